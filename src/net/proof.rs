@@ -60,6 +60,23 @@ mod tests {
     use super::*;
 
     #[test]
+    fn proofs_keep_their_released_bytes() {
+        let dialler = NodeId([0xa1; 32]);
+        let acceptor = NodeId([0xb0; 32]);
+        let hex = |role, me, peer| {
+            data_encoding::HEXLOWER.encode(&proof(b"secret", &[9; 32], role, me, peer))
+        };
+        assert_eq!(
+            hex(Role::Dialler, dialler, acceptor),
+            "be884447cbc841dcb83604be678773bff3773257691333caf9531063266b9422"
+        );
+        assert_eq!(
+            hex(Role::Acceptor, acceptor, dialler),
+            "780b6e606aa61c2a45bd299875612a263296f47992a2b4c66d5cb078a50fd823"
+        );
+    }
+
+    #[test]
     fn each_end_accepts_the_other_and_nothing_else() {
         let (a, b, c) = (NodeId([1; 32]), NodeId([2; 32]), NodeId([3; 32]));
         let (secret, exporter) = (b"geheim".as_slice(), [9; 32]);

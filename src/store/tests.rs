@@ -1,5 +1,7 @@
 //! Helpers for the tests of several modules.
 
+pub(super) mod golden;
+
 use std::fs::File;
 use std::io::Write;
 use std::path::PathBuf;

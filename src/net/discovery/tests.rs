@@ -33,6 +33,18 @@ fn full(name: &str) -> String {
 }
 
 #[test]
+fn an_announcement_keeps_its_released_text() {
+    let node = NodeId([0xa1; 32]);
+    let hex = "a1".repeat(32);
+    let released = [("v", "1"), ("id", &hex), ("n", "4cc1fdbec8a93cb690cba849fc6a7dc2")];
+    assert_eq!(SERVICE, "_kith._tcp.local.");
+    assert_eq!(txt(node, "home"), released.map(|(key, text)| (key, text.to_owned())));
+    let event = announced("a", &released, &["192.0.2.7"], 8100);
+    let addrs = vec![addr("192.0.2.7:8100")];
+    assert_eq!(sighting(event), Some(LanEvent::Here { name: full("a"), peer: node, addrs }));
+}
+
+#[test]
 fn a_node_of_this_network_is_found_by_what_another_one_tells() {
     let told = Announcement::of(id(2), "home", addr("[::]:8100"), &[]).expect("others can dial it");
     let info = announcement(&told).expect("fits DNS");

@@ -315,3 +315,9 @@ fn what_openssl_thinks_of_us() {
     assert_eq!(ours, Some(theirs.id()), "TLS 1.3 with a certificate of openssl's making");
     assert_eq!(served, None, "TLS 1.2");
 }
+
+#[test]
+fn the_protocol_name_and_the_exporter_label_are_as_released() {
+    assert_eq!(ALPN, b"kith/1");
+    assert_eq!(EXPORTER_LABEL, b"EXPORTER-kith-network");
+}

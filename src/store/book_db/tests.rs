@@ -1,3 +1,5 @@
+mod golden;
+
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 

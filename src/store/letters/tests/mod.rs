@@ -7,6 +7,7 @@ use crate::mail::rows::{
 };
 
 mod failing;
+mod golden;
 mod lists;
 mod loans;
 mod model;

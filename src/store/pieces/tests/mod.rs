@@ -4,6 +4,7 @@ mod attributes;
 mod downloads;
 mod existing_targets;
 mod full_disks;
+mod golden;
 mod parts;
 mod rules;
 mod shares;

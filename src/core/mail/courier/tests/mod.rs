@@ -2,6 +2,7 @@
 
 mod clocks;
 mod fragments;
+mod golden;
 mod hostile;
 mod keys;
 mod letters;

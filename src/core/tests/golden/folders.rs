@@ -1,0 +1,107 @@
+//! Synced folders, as released in 0.2.0: frames, index rows, digests and what is derived from the key.
+
+use kith_core::folders::entry::{Content, Entry, Kind};
+use kith_core::folders::frame::FolderFrame;
+use kith_core::folders::index::{Index, Row, Seen, Stamp};
+use kith_core::folders::layout::Part;
+use kith_core::folders::{FolderId, FolderKey, Version};
+use kith_core::pieces::frame::Reject;
+use kith_core::wire::Frame;
+
+use crate::{ALICE, BOB, check_bytes, check_frames, check_postcard, from_postcard, list, text};
+
+const CONTENT: Content = Content { bytes: 3_000_000, hash: [0xc7; 32] };
+const FILE: Kind = Kind::File { content: CONTENT, executable: true };
+
+/// A version from pairs of author and counter.
+fn version(counters: &[(u64, u64)]) -> Version {
+    from_postcard(&postcard::to_stdvec(counters).unwrap())
+}
+
+fn entry(kind: Kind) -> Entry {
+    Entry {
+        kind,
+        modified_ns: 1_800_000_000_123_456_789,
+        by: text("alice"),
+        version: version(&[(300, 1), (u64::MAX, 400)]),
+    }
+}
+
+#[test]
+fn folder_frames_keep_their_bytes() {
+    let folder = FolderId([0xf0; 16]);
+    let request = 1 << 63;
+    let join = |known, writer| FolderFrame::Join { folder, proof: [0x33; 32], known, writer };
+    let entries = |kind| FolderFrame::Entries {
+        folder,
+        number: 300,
+        entries: list([(text("a/b"), entry(kind))]),
+    };
+    let ask =
+        |part| FolderFrame::Ask { request, folder, path: text("a/b"), content: CONTENT, part };
+    check_frames(
+        "folders",
+        Frame::Folders,
+        &[
+            ("join-reader", join(true, None)),
+            ("join-writer", join(false, Some([0x44; 32]))),
+            ("leave", FolderFrame::Leave { folder }),
+            ("digest", FolderFrame::Digest { folder, buckets: list([0, 300, u64::MAX]) }),
+            ("entries-deleted", entries(Kind::Deleted)),
+            ("entries-directory", entries(Kind::Directory)),
+            ("entries-link", entries(Kind::Link { target: text("../c") })),
+            ("entries-file", entries(FILE)),
+            ("taken", FolderFrame::Taken { folder, number: 300 }),
+            ("ask-list", ask(Part::List)),
+            ("ask-piece", ask(Part::Piece(300))),
+            ("nope", FolderFrame::Nope { request, why: Reject::Changed }),
+            ("members", FolderFrame::Members { folder, members: list([ALICE, BOB]) }),
+        ],
+    );
+}
+
+#[test]
+fn index_rows_keep_their_bytes() {
+    let stamp = Some(Stamp(0x0102_0304_0506_0708));
+    let stray = Some(Box::new(Seen { kind: Kind::Directory, modified_ns: -300 }));
+    check_postcard(
+        "folder-row",
+        &[
+            ("deleted", Row { entry: entry(Kind::Deleted), stamp: None, stray: None }),
+            ("file", Row { entry: entry(FILE), stamp, stray: None }),
+            ("stray", Row { entry: entry(FILE), stamp, stray }),
+        ],
+    );
+}
+
+#[test]
+fn index_digests_keep_their_buckets_and_values() {
+    let mut index = Index::default();
+    index.set("a".into(), Row::new(entry(Kind::Directory), None));
+    index.set("a/b".into(), Row::new(entry(FILE), Some(Stamp(7))));
+    // An entry without authors is local, and no part of any digest.
+    index.set("local".into(), Row::new(Entry { version: version(&[]), ..entry(FILE) }, None));
+    let digests = index.digests().iter().flat_map(|digest| digest.to_be_bytes()).collect();
+    check_bytes("folder-index", &[("digests", digests)]);
+}
+
+#[test]
+fn a_folder_key_keeps_its_id_and_proofs() {
+    let writer = FolderKey::Write([0x77; 32]);
+    let reader = writer.reader();
+    let member_proof = writer.proof(&ALICE, &BOB);
+    let writer_proof = writer.writer_proof(&ALICE, &BOB).unwrap();
+    check_bytes(
+        "folder-derived",
+        &[
+            ("id", writer.id().0.to_vec()),
+            ("member-proof", member_proof.to_vec()),
+            ("writer-proof", writer_proof.to_vec()),
+        ],
+    );
+    check_postcard("folder-key", &[("write", writer), ("read", reader)]);
+    assert_eq!(reader.id(), writer.id());
+    assert_eq!(reader.proof(&ALICE, &BOB), member_proof);
+    assert!(reader.is_proved_by(&member_proof, &ALICE, &BOB));
+    assert!(writer.is_writer_proved_by(&writer_proof, &ALICE, &BOB));
+}

@@ -1,0 +1,101 @@
+//! The released rows of the catalog of shared files and downloads.
+
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt;
+use std::path::Path;
+
+use serde_json::json;
+
+use crate::pieces::attributes::{Attribute, Attributes};
+use crate::pieces::manifest::{Entry, Manifest};
+use crate::pieces::{Bitmap, FileId};
+use crate::store::pieces::catalog::{Catalog, Kind, Loaded, Row};
+use crate::store::pieces::place::{FileIdentity, Stamp};
+use crate::store::tests::golden::{assert_rows, restore};
+
+const RELEASED: &str = include_str!("golden.txt");
+
+/// The fields are private. JSON sets them by name, so their order in postcard is still tested.
+fn stamp() -> Stamp {
+    let fields = json!({
+        "bytes": 3_000_000,
+        "inode": 400,
+        "written": [1_800_000_001, 500],
+        "changed": [1_800_000_002, 600],
+    });
+    serde_json::from_value(fields).unwrap()
+}
+
+fn part_identity() -> FileIdentity {
+    let fields = json!({ "inode": 700, "created": { "secs": 1_800_000_003, "nanos": 800 } });
+    serde_json::from_value(fields).unwrap()
+}
+
+fn held() -> Bitmap {
+    let mut held = Bitmap::none(3);
+    held.insert(0);
+    held
+}
+
+/// A file of three pieces. Only the shared one has attributes; the others are as version 0.1.0 wrote them.
+fn file(name: &str, kind: Kind) -> (FileId, Row, Loaded) {
+    let entry = Entry { path: name.into(), bytes: 3_000_000, executable: false, directory: false };
+    let hashes = vec![[0x01; 32], [0x02; 32], [0x03; 32]];
+    let manifest = Manifest::new(name.into(), false, vec![entry], hashes).unwrap();
+    let mut loaded =
+        Loaded { bytes: manifest.encode(), manifest, stamps: Vec::new(), attributes: Vec::new() };
+    if kind != Kind::Unfinished {
+        loaded.stamps.push(stamp());
+    }
+    if kind == Kind::Shared {
+        let entries = vec![Attribute { modified_ns: 900, permissions: 0o644 }];
+        loaded.attributes = Attributes { entries, ..Attributes::default() }.encode();
+    }
+    // A path need not be UTF-8.
+    let root = Path::new(OsStr::from_bytes(b"/srv/\xff")).join(name);
+    let row = Row::new(&loaded, &root, kind, kind == Kind::Unfinished, 1_800_000_000_000);
+    (FileId::of_manifest(&loaded.bytes), row, loaded)
+}
+
+fn files() -> [(FileId, Row, Loaded); 3] {
+    [file("s", Kind::Shared), file("d", Kind::Downloaded), file("u", Kind::Unfinished)]
+}
+
+#[test]
+fn the_catalog_is_written_as_released() {
+    let tmp = tempfile::tempdir().unwrap();
+    let (catalog, ..) = Catalog::open(Some(tmp.path())).unwrap();
+    for (id, row, loaded) in files() {
+        if row.kind == Kind::Unfinished {
+            catalog.put_unfinished(&id, &row, &loaded).unwrap();
+            catalog.put_held(&id, &held()).unwrap();
+            catalog.put_part(&id, &part_identity()).unwrap();
+            catalog.put_stopped(&id).unwrap();
+        } else {
+            catalog.put_whole(&id, &row, &loaded, &[]).unwrap();
+        }
+    }
+    drop(catalog);
+    assert_rows(&tmp.path().join("pieces.redb"), RELEASED);
+}
+
+#[test]
+fn a_released_catalog_is_read() {
+    let tmp = tempfile::tempdir().unwrap();
+    restore(&tmp.path().join("pieces.redb"), RELEASED);
+    let (catalog, rows, aside) = Catalog::open(Some(tmp.path())).unwrap();
+    assert_eq!((rows.len(), aside), (3, None));
+    for (id, row, loaded) in files() {
+        assert_eq!(rows[&id], row);
+        let read = catalog.loaded(&id).unwrap().unwrap();
+        assert_eq!(read.manifest, loaded.manifest);
+        assert_eq!(read.stamps, loaded.stamps);
+        assert_eq!(read.attributes, loaded.attributes);
+        let unfinished = row.kind == Kind::Unfinished;
+        assert_eq!(catalog.stopped(&id).unwrap(), unfinished);
+        assert_eq!(catalog.part(&id).unwrap(), unfinished.then(part_identity));
+        if unfinished {
+            assert_eq!(catalog.held(&id, 3).unwrap(), held());
+        }
+    }
+}
