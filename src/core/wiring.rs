@@ -2,7 +2,7 @@
 
 use crate::folders::event as folders;
 use crate::mail::event as courier;
-use crate::mesh::record::{FOLDERS, Record};
+use crate::mesh::record::{FOLDERS, HISTORY, Record};
 use crate::mesh::{NodeId, failure_detector, peers, topology};
 use crate::pieces::event as exchange;
 use crate::streams::forwarder;
@@ -69,8 +69,12 @@ impl Signal {
 /// The signal that tells the folders core of a new link. The peer's card says whether the peer understands frames about
 /// folders.
 fn folders_link_up(peer: NodeId, card: &Record) -> Signal {
-    let speaks = card.card().is_some_and(|card| card.speaks(FOLDERS));
-    Signal::Folders(folders::Event::LinkUp { peer, speaks })
+    let speaks = |capability: &str| card.card().is_some_and(|card| card.speaks(capability));
+    Signal::Folders(folders::Event::LinkUp {
+        peer,
+        speaks: speaks(FOLDERS),
+        history: speaks(HISTORY),
+    })
 }
 
 /// The events of other cores that an effect of [`crate::mesh::peers`] causes.

@@ -1,4 +1,7 @@
-//! Messages about folders that are kept the same on several machines.
+//! Messages about synced folders.
+//!
+//! A `folder: String` is a folder's name, its absolute path, or the absolute path of anything in it. Answers that take
+//! a scan or a transfer come when that work is done, which can take minutes.
 
 use std::path::PathBuf;
 
@@ -6,6 +9,8 @@ use actix::Message;
 
 use super::Refused;
 use crate::folders::FolderRow;
+use crate::folders::restore::{RestoreOptions, RestoreReport, Versions};
+use crate::folders::status::LogEntry;
 use crate::folders::ticket::FolderTicket;
 use crate::store::folders::Leftovers;
 
@@ -20,6 +25,10 @@ pub struct AddFolder {
     pub ticket: Option<FolderTicket>,
     /// Whether to only receive changes. Changes made here then stay here.
     pub receive_only: bool,
+    /// Whether mass deletions and rewrites wait for confirmation.
+    pub confirm_deletes: bool,
+    /// Whether a missing directory is created. If not, it is an error.
+    pub create: bool,
 }
 
 /// To the Folders actor: leave a folder. The files stay on disk. The answer is the folder's path.
@@ -30,13 +39,92 @@ pub struct LeaveFolder {
     pub folder: String,
 }
 
-/// To the Folders actor: bring the newest version of a file back from the trash. The answer is the time at which this
-/// version was replaced or deleted, in Unix milliseconds.
+/// To the Folders actor: restore a file, a directory or a whole folder from the history of this node and its members.
 #[derive(Message)]
-#[rtype(result = "Result<u64, Refused>")]
+#[rtype(result = "Result<RestoreReport, Refused>")]
 pub struct RestoreFile {
-    /// The file, absolute.
+    /// The path, absolute.
     pub path: PathBuf,
+    /// What to restore.
+    pub options: RestoreOptions,
+}
+
+/// To the Folders actor: list the versions of a file, or of the files below a directory.
+#[derive(Message)]
+#[rtype(result = "Result<Versions, Refused>")]
+pub struct VersionsWanted {
+    /// The path, absolute.
+    pub path: PathBuf,
+}
+
+/// To the Folders actor: list the latest changes, newest first.
+#[derive(Message)]
+#[rtype(result = "Result<Vec<LogEntry>, Refused>")]
+pub struct FolderLogWanted {
+    /// The folder. If this is a path in a folder, only changes at or below that path are listed.
+    pub folder: String,
+    /// Maximum number of changes. The log keeps 10,000.
+    pub limit: usize,
+}
+
+/// To the Folders actor: act on a folder.
+#[derive(Message)]
+#[rtype(result = "Result<FolderDone, Refused>")]
+pub struct ControlFolder {
+    /// The folder. For `Exclude` and `Include`, the absolute path in it.
+    pub folder: String,
+    /// What to do.
+    pub action: FolderAction,
+}
+
+/// What [`ControlFolder`] does.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FolderAction {
+    /// Stop scanning and syncing, also across restarts.
+    Pause,
+    /// End a pause.
+    Resume,
+    /// Scan the whole folder. The answer comes after the scan.
+    Rescan {
+        /// Whether to hash every file, even if its size and times are unchanged.
+        verify: bool,
+    },
+    /// Publish the held changes, and dismiss the alerts about mass changes.
+    Confirm,
+    /// Dismiss the alerts about mass changes.
+    Dismiss,
+    /// Discard held changes, or the local changes of a receive-only folder, and fetch the members' files. Local files
+    /// go to the history. The answer comes when the downloads are queued.
+    Revert,
+    /// Move the folder's directory to this absolute path, or use the copy that is already there.
+    Move(PathBuf),
+    /// Stop syncing the path on this machine. Its local files stay.
+    Exclude,
+    /// Sync the path again, after `Exclude` or after it was withheld.
+    Include,
+    /// Delete stored versions from this machine's history, including protected ones. If `folder` is a path in a folder,
+    /// only versions at or below that path are deleted.
+    Purge,
+    /// Change options; none leaves an option as it is.
+    Set {
+        /// Whether mass deletions and rewrites wait for confirmation.
+        confirm_deletes: Option<bool>,
+        /// The size cap of the history; 0 selects the default, a tenth of the disk.
+        history_max_bytes: Option<u64>,
+    },
+}
+
+/// The answer to [`ControlFolder`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct FolderDone {
+    /// The folder's name.
+    pub name: String,
+    /// The folder's directory.
+    pub path: PathBuf,
+    /// Number of confirmed or reverted changes, or of purged versions.
+    pub count: u64,
+    /// Size of the purged versions.
+    pub bytes: u64,
 }
 
 /// To the Folders actor: list all folders.
@@ -53,17 +141,21 @@ pub struct ShownFolder {
     pub path: PathBuf,
     /// The core's data about the folder.
     pub row: FolderRow,
-    /// Whether files here may have changed that are not read yet.
-    pub reading: bool,
     /// When something in the folder changed last, in Unix milliseconds; none if nothing has changed since the daemon
     /// started.
     pub changed_ms: Option<u64>,
-    /// Why the folder cannot be used; empty if it can be used.
-    pub problem: String,
     /// The ticket with which other nodes join.
     pub ticket: FolderTicket,
     /// Files here that are not shared, and why; at most 100. Hostile text until it is escaped.
     pub skipped: Vec<(String, String)>,
+    /// Whether mass deletions and rewrites wait for confirmation.
+    pub confirm_deletes: bool,
+    /// Paths that the user has excluded on this machine.
+    pub excluded: Vec<String>,
+    /// Paths that stay private because they were ignored here until another member changed `.kithignore`; at most 100.
+    pub withheld: Vec<String>,
+    /// Why the index cannot be saved, if it cannot.
+    pub unsaved: Option<String>,
 }
 
 /// To the Folders actor: list the versions that lost a conflict in a folder, and its trash.

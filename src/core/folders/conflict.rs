@@ -44,6 +44,12 @@ pub fn conflict_path(path: &str, by: &str, modified_ns: i64, more: usize) -> Str
     format!("{above}{}{mark}", cut(stem, NAME_BYTES_MAX - mark.len()))
 }
 
+/// The text with which the paths of all conflict copies of the same file begin, given one of them. Copies of copies count.
+pub fn family_of(copy: &str) -> &str {
+    let name = copy.rfind('/').map_or(0, |slash| slash + 1);
+    copy[name..].find(MARK).map_or(copy, |mark| &copy[..name + mark + MARK.len()])
+}
+
 /// The beginning of a text, at most `max` bytes.
 fn cut(text: &str, max: usize) -> &str {
     let ends = text.char_indices().map(|(at, c)| at + c.len_utf8());

@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 
 use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
 
 use super::version::Version;
 use crate::mesh::record::LABEL_BYTES_MAX;
@@ -58,6 +59,21 @@ impl Kind {
             Kind::File { content, .. } => Some(*content),
             _ => None,
         }
+    }
+
+    /// A 64-bit hash of the content, link target or type. Kinds that are alike have the same fingerprint.
+    pub fn fingerprint(&self) -> u64 {
+        let hash: [u8; 32] = match self {
+            Kind::File { content, .. } => content.hash,
+            other => Sha256::digest(postcard::to_stdvec(other).expect("plain data always encodes"))
+                .into(),
+        };
+        u64::from_be_bytes(*hash.first_chunk().expect("32 bytes"))
+    }
+
+    /// The length of a file; 0 for anything else.
+    pub fn bytes(&self) -> u64 {
+        self.content().map_or(0, |content| content.bytes)
     }
 
     /// Whether both have the same content. Two files may still differ in `executable`.
@@ -145,7 +161,7 @@ mod tests {
     }
 
     fn made(member: u8, after: &Version) -> Version {
-        after.changed_by(&NodeId([member; 32]), 1)
+        after.changed_by(crate::folders::Author::new(&NodeId([member; 32]), 0), 1)
     }
 
     #[test]

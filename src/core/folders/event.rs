@@ -1,10 +1,20 @@
 //! The events and effects of the core of folders.
 
-use super::entry::{Content, Entry, Kind};
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::entry::{Content, Kind};
 use super::frame::FolderFrame;
-use super::index::{FolderPath, Row, Seen, Stamp};
+use super::history::{Cursor, Fate, Page};
+use super::index::{FolderPath, Index, Row, Stamp};
 use super::key::{FolderId, FolderKey};
 use super::layout::Part;
+use super::restore::{Refusal, RestoreOptions, RestoreReport, Versions};
+pub use super::scan::Found;
+use super::scan::{Conditions, Notice, ScanReport, Scope};
+use super::state::FolderState;
+use super::status::{HistoryUsage, Hold, MassChange, Stop};
 use crate::mesh::NodeId;
 use crate::pieces::event::Policy;
 use crate::pieces::frame::Reject;
@@ -16,22 +26,91 @@ pub struct OpenFolder {
     pub key: FolderKey,
     /// Whether this node sends no changes of its own to other members.
     pub receive_only: bool,
-    /// The rows of the index, as saved by an earlier run.
-    pub rows: Vec<(FolderPath, Row)>,
+    /// Whether the user has paused the folder.
+    pub paused: bool,
+    /// Whether mass changes wait for confirmation.
+    pub confirm_deletes: bool,
+    /// The index, as saved by an earlier run.
+    pub index: Index,
+    /// The rest of the saved state.
+    pub state: FolderState,
     /// Other nodes that may change the folder, as far as this node knows them.
     pub members: Vec<NodeId>,
 }
 
-/// The state of a path on the disk.
+/// A request of the user. [`Effect::Answer`] follows.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Found {
-    /// The path.
-    pub path: FolderPath,
-    /// The stamp that the index had for this path when the disk was looked at. If the index has another stamp by now,
-    /// this report is out of date.
-    pub known: Option<Stamp>,
-    /// What is at the path; None if there is nothing.
-    pub now: Option<(Seen, Stamp)>,
+pub enum Command {
+    /// Scan the whole folder.
+    Rescan {
+        /// Whether to hash every file.
+        verify: bool,
+    },
+    /// Scan the whole folder, then publish the held changes.
+    Confirm,
+    /// Scan the whole folder, then replace unpublished local changes with the members' files.
+    Revert,
+    /// Dismiss the alerts about mass changes.
+    Dismiss,
+    /// List the versions at and below a path.
+    Versions(FolderPath),
+    /// Restore versions at and below a path.
+    Restore(FolderPath, RestoreOptions),
+}
+
+/// The result of a [`Command`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Answer {
+    /// It is done, and concerned this many paths or alerts.
+    Done(u64),
+    /// The versions.
+    Versions(Versions),
+    /// What was restored.
+    Restored(RestoreReport),
+}
+
+/// Something that the user should find in the log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Warning {
+    /// The folder has stopped.
+    Stopped(Stop),
+    /// Local changes are held.
+    Held(Hold),
+    /// Many files were deleted or rewritten.
+    MassChange(MassChange),
+    /// Paths are left out, because the index is full.
+    LimitReached,
+}
+
+/// A change of the saved index.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RowUpdate {
+    /// Save this row, or remove it if it is [blank](Row::is_blank).
+    Put(Row),
+    /// Save this tombstone. The file was not deleted but moved.
+    Moved(Row),
+    /// The path is ignored from now on. Keep its entry for [`Found::parked`].
+    Park,
+    /// Remove the row.
+    Remove,
+}
+
+/// Who has asked for a page of the history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Reader {
+    /// The member; none for this node. Members see only versions that were published.
+    pub peer: Option<NodeId>,
+    /// The number of the query.
+    pub query: u64,
+}
+
+/// What to do when the history and the partial files of a folder are tidied.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Tidy {
+    /// Whether to go through the whole history, and not only the paths that have changed.
+    pub full: bool,
+    /// Whether the folder has everything that its members have, so that no partial file is needed.
+    pub complete: bool,
 }
 
 /// Why an [`Effect::Apply`] was not done.
@@ -79,6 +158,8 @@ pub enum Event {
         peer: NodeId,
         /// Whether the peer's card says that the peer understands frames about folders.
         speaks: bool,
+        /// Whether it also understands progress reports and history queries.
+        history: bool,
     },
     /// A link is down. All its requests are void.
     LinkDown {
@@ -128,21 +209,82 @@ pub enum Event {
         /// Sent bytes.
         given: u32,
     },
-    /// This node takes part in a folder, or the folder is back after it had vanished. `Found` and `Scanned` follow.
+    /// This node takes part in a folder. If the folder is open already, it starts afresh.
     Open(Box<OpenFolder>),
     /// This node leaves a folder.
     Close(FolderId),
-    /// The disk reports what is at some paths.
+    /// The folder stops until it is opened again.
+    Pause(FolderId),
+    /// The option that holds mass changes was set.
+    ConfirmDeletes {
+        /// The folder.
+        folder: FolderId,
+        /// Its new value.
+        on: bool,
+    },
+    /// The user asks for something.
+    Command {
+        /// The folder.
+        folder: FolderId,
+        /// The number under which the answer comes.
+        job: u64,
+        /// The request.
+        command: Command,
+    },
+    /// The system has reported changes.
+    Noticed {
+        /// The folder.
+        folder: FolderId,
+        /// The paths.
+        paths: Vec<(FolderPath, Notice)>,
+        /// Whether notices were lost, or the root itself has changed.
+        rescan: bool,
+    },
+    /// The conditions of a folder are these, unless the core knows later ones.
+    Conditions {
+        /// The folder.
+        folder: FolderId,
+        /// The conditions.
+        conditions: Arc<Conditions>,
+    },
+    /// A scan reports what is at some paths. Missing paths come before all others.
     Found {
         /// The folder.
         folder: FolderId,
-        /// Paths that differ from the index, and each path that [`Effect::Look`] named.
+        /// The number of the scan.
+        scan: u64,
+        /// The paths.
         found: Vec<Found>,
     },
-    /// The whole folder was scanned, and all differences from the index were reported.
-    Scanned(FolderId),
-    /// The folder is not there, for example because its disk is not mounted. Nothing in it counts as deleted.
-    Vanished(FolderId),
+    /// A scan has ended.
+    Scanned {
+        /// The folder.
+        folder: FolderId,
+        /// The number of the scan.
+        scan: u64,
+        /// What is left to do, or why the folder cannot run.
+        report: Result<ScanReport, Stop>,
+    },
+    /// [`Effect::Prune`] is done.
+    Pruned(FolderId),
+    /// [`Effect::Tidy`] is done.
+    Tidied {
+        /// The folder.
+        folder: FolderId,
+        /// Disk use of the history; none if it could not be read.
+        usage: Option<HistoryUsage>,
+        /// Whether a program still has a replaced file open.
+        open: bool,
+    },
+    /// [`Effect::ReadHistory`] is done.
+    History {
+        /// The folder.
+        folder: FolderId,
+        /// Who has asked.
+        reader: Reader,
+        /// The page, or why it cannot be read.
+        page: Result<Page, String>,
+    },
     /// The disk has made room for the new content of a file.
     Prepared {
         /// The folder.
@@ -264,21 +406,88 @@ pub enum Effect {
         /// The node.
         member: NodeId,
     },
-    /// Find out what is at one path on the disk. `Found` follows.
-    Look {
+    /// Compare the disk with the index. `Conditions` and `Found` follow any number of times, and then `Scanned`.
+    Scan {
         /// The folder.
         folder: FolderId,
-        /// The path.
-        path: FolderPath,
+        /// The number of the scan.
+        scan: u64,
+        /// What to scan.
+        scope: Scope,
     },
-    /// Save this row in the index on the disk.
+    /// A stopped folder can run again: finish its interrupted changes and read its index. `Open` follows.
+    Reopen(FolderId),
+    /// The folder agrees with its index: drop the doubts, unless the conditions have changed. `Conditions` follows.
+    Trust {
+        /// The folder.
+        folder: FolderId,
+        /// The [`Conditions::epoch`] that the core knows.
+        epoch: u64,
+    },
+    /// Change the index on the disk. If what is at the path changes, the history gets a record of the old state.
     Save {
         /// The folder.
         folder: FolderId,
         /// The path.
         path: FolderPath,
-        /// The row.
-        row: Row,
+        /// The change.
+        update: RowUpdate,
+        /// The time, Unix milliseconds.
+        at_ms: u64,
+    },
+    /// Save the state of a folder, together with the rows before it.
+    SaveState {
+        /// The folder.
+        folder: FolderId,
+        /// The state.
+        state: Box<FolderState>,
+    },
+    /// Remove these directories if they are empty, in this order. `Pruned` follows.
+    Prune {
+        /// The folder.
+        folder: FolderId,
+        /// The directories.
+        directories: Vec<FolderPath>,
+    },
+    /// Thin out the history, recover late writes to replaced files, and remove stale partial files. `Tidied` follows.
+    Tidy {
+        /// The folder.
+        folder: FolderId,
+        /// What to do.
+        tidy: Tidy,
+    },
+    /// Read a page of the versions at and below a path, after all rows so far are saved. `History` follows.
+    ReadHistory {
+        /// The folder.
+        folder: FolderId,
+        /// Who asks.
+        reader: Reader,
+        /// The path; empty for the whole folder.
+        path: FolderPath,
+        /// Where the page begins.
+        cursor: Cursor,
+    },
+    /// The answer to a [`Command`].
+    Answer {
+        /// The number of the command.
+        job: u64,
+        /// The result.
+        answer: Result<Answer, Refusal>,
+    },
+    /// Log a warning.
+    Warn {
+        /// The folder.
+        folder: FolderId,
+        /// The warning.
+        warning: Warning,
+    },
+    /// The content that was prepared for a path is not needed for now. The next `Prepare` starts from what is on the
+    /// disk.
+    Release {
+        /// The folder.
+        folder: FolderId,
+        /// The path.
+        path: FolderPath,
     },
     /// Make room for the new content of a file, and find out which parts of the content are on this disk already.
     /// `Prepared` or `NotPrepared` follows.
@@ -308,7 +517,7 @@ pub enum Effect {
     /// Bring a path to a new state, and save its row. `Applied` or `NotApplied` follows.
     ///
     /// New content has already been prepared, unless the old file has the same content. A file that is replaced or
-    /// deleted goes to the trash of the folder, or to the path in [`Apply::keep`]. A file with another stamp than
+    /// deleted goes to the history, or to the path in [`Apply::keep`]. A file with another stamp than
     /// [`Apply::known`] must not be overwritten.
     Apply(Box<Apply>),
 }
@@ -322,24 +531,31 @@ pub struct FileState {
     pub path: FolderPath,
     /// The content of the file.
     pub content: Content,
-    /// The stamp of the file.
+    /// The stamp of the file. None for an earlier version, which is looked up by its content.
     pub stamp: Option<Stamp>,
 }
 
 /// A change of one path on the disk.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Apply {
     /// The folder.
     pub folder: FolderId,
     /// The path.
     pub path: FolderPath,
-    /// The new state.
-    pub entry: Entry,
+    /// The new row, still without a stamp. [`Row::seen`] is what must be on the disk.
+    pub row: Row,
     /// The stamp that the index has for the path; None if nothing is there.
     pub known: Option<Stamp>,
     /// The old state: what is at the path before the change, according to the index.
     pub old: Kind,
     /// The path at which to keep the old file, and the row for that path, still without a stamp. None if the old file
-    /// goes to the trash.
+    /// goes to the history.
     pub keep: Option<(FolderPath, Row)>,
+    /// Why the old state ends.
+    pub fate: Fate,
+    /// The time, Unix milliseconds.
+    pub at_ms: u64,
+    /// A directory outside the folder, and a path in it. If set, the file is written there, and neither the folder nor
+    /// its index changes.
+    pub export: Option<(String, FolderPath)>,
 }

@@ -8,11 +8,13 @@
 //! A: entries(folder, 7, [...])       B: taken(folder, 7)       what B lacks, or what has changed at A
 //! A: members(folder, [C, D])                                   other nodes that may change the folder
 //! B: ask(folder, path, piece 3)      A: block … block | nope   in blocks, like the pieces of shared files
+//! A: status(folder, probe 5)         B: status(folder, echo 5, wanted 0)   B has everything that A sent
 //! ```
 
 use serde::{Deserialize, Serialize};
 
 use super::entry::{Content, Entry};
+use super::history::{Cursor, Page};
 use super::index::BUCKETS;
 use super::key::FolderId;
 use super::layout::Part;
@@ -101,4 +103,74 @@ pub enum FolderFrame {
         /// The ids of these nodes.
         members: List<NodeId, MEMBERS_MAX>,
     },
+    /// The sender's progress. This and all later frames go only to peers whose card says
+    /// [`HISTORY`](crate::mesh::record::HISTORY).
+    Status {
+        /// The folder.
+        folder: FolderId,
+        /// The progress.
+        status: Progress,
+    },
+    /// Like `Leave`, with the reason.
+    Gone {
+        /// The folder.
+        folder: FolderId,
+        /// The reason.
+        why: Absence,
+    },
+    /// Requests one page of the versions at and below a path. Only members that may change the folder get any.
+    AskHistory {
+        /// The folder.
+        folder: FolderId,
+        /// The number of the query.
+        query: u64,
+        /// The path; empty for the whole folder.
+        path: Text<PATH_BYTES_MAX>,
+        /// Where the page begins.
+        cursor: Cursor,
+    },
+    /// The answer to `AskHistory`.
+    History {
+        /// The folder.
+        folder: FolderId,
+        /// The number of the query.
+        query: u64,
+        /// The sender's clock, Unix milliseconds. The receiver converts the times in the page to its own.
+        now_ms: u64,
+        /// The page; none if the sender refuses or cannot read it.
+        page: Option<Page>,
+    },
+}
+
+/// What a member still has to do.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Progress {
+    /// A number that the receiver returns as `echo`. The sender changes it once all its entries are acknowledged.
+    pub probe: u64,
+    /// The last `probe` that the sender has received. The other fields account for all entries before that probe.
+    pub echo: u64,
+    /// Whether the sender has handled a `Digest` of the receiver. If not, the receiver sends one.
+    pub compared: bool,
+    /// How often the sender has forgotten entries. When this changes, the receiver needs a new `Digest`, and answers it
+    /// in full.
+    pub rechecks: u32,
+    /// Number of entries that the sender has yet to deliver to the receiver.
+    pub unsent: u32,
+    /// Number of changes that are not on the sender's disk yet.
+    pub wanted: u32,
+    /// How many of those have failed.
+    pub failing: u32,
+    /// Number of unpublished local changes at the sender.
+    pub differing: u32,
+}
+
+/// Why a member stops syncing a folder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Absence {
+    /// Its user has left the folder.
+    Left,
+    /// Its user has paused the folder.
+    Paused,
+    /// It cannot use the folder for now.
+    Stopped,
 }

@@ -1,8 +1,8 @@
 //! The index of a folder: what this member has at each path. Members compare their indexes by one digest for each
 //! bucket of paths.
 
-use std::collections::BTreeMap;
-use std::ops::Bound::{Excluded, Unbounded};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -56,8 +56,8 @@ pub struct Row {
     pub entry: Entry,
     /// Identifies the state of the file on this disk; None if there is no file.
     pub stamp: Option<Stamp>,
-    /// What is on this disk instead of `entry`. Only receive-only folders have such differences, because they do not
-    /// share changes made here.
+    /// What is on this disk instead of `entry`. This local change is not published: the folder is receive-only, or
+    /// the change is settling or held.
     pub stray: Option<Box<Seen>>,
 }
 
@@ -70,6 +70,21 @@ impl Row {
     /// What is on this disk.
     pub fn seen(&self) -> Seen {
         self.stray.as_deref().cloned().unwrap_or_else(|| Seen::of(&self.entry))
+    }
+
+    /// Whether members know this entry. Otherwise the path exists only on this node.
+    pub fn is_shared(&self) -> bool {
+        self.entry.version.authors() > 0
+    }
+
+    /// Whether this row says nothing. Such a row is not kept.
+    pub fn is_blank(&self) -> bool {
+        !self.is_shared() && self.stray.is_none()
+    }
+
+    /// Whether this row only records a deletion.
+    pub fn is_tombstone(&self) -> bool {
+        !self.entry.kind.is_live() && self.stray.is_none()
     }
 
     /// The kind of what is on this disk.
@@ -95,11 +110,20 @@ pub struct Index {
     rows: BTreeMap<FolderPath, Row>,
     digests: Vec<u64>,
     totals: Totals,
+    /// Paths whose rows have a [`Row::stray`].
+    strays: BTreeSet<FolderPath>,
+    tombstones: usize,
 }
 
 impl Default for Index {
     fn default() -> Index {
-        Index { rows: BTreeMap::new(), digests: vec![0; BUCKETS], totals: Totals::default() }
+        Index {
+            rows: BTreeMap::new(),
+            digests: vec![0; BUCKETS],
+            totals: Totals::default(),
+            strays: BTreeSet::new(),
+            tombstones: 0,
+        }
     }
 }
 
@@ -129,10 +153,49 @@ impl Index {
         let digest = &mut self.digests[bucket(&path)];
         *digest = digest.wrapping_add(digest_of(&path, &row.entry));
         self.totals.count(&path, row.kind(), u64::wrapping_add);
-        if let Some(old) = self.rows.insert(path.clone(), row) {
-            *digest = digest.wrapping_sub(digest_of(&path, &old.entry));
-            self.totals.count(&path, old.kind(), u64::wrapping_sub);
+        self.tombstones += usize::from(row.is_tombstone());
+        if row.stray.is_some() {
+            self.strays.insert(path.clone());
+        } else {
+            self.strays.remove(&path);
         }
+        if let Some(old) = self.rows.insert(path.clone(), row) {
+            self.uncount(&path, &old);
+        }
+    }
+
+    /// Removes the row of a path.
+    pub fn remove(&mut self, path: &str) {
+        if let Some(old) = self.rows.remove(path) {
+            self.strays.remove(path);
+            self.uncount(path, &old);
+        }
+    }
+
+    fn uncount(&mut self, path: &str, old: &Row) {
+        let digest = &mut self.digests[bucket(path)];
+        *digest = digest.wrapping_sub(digest_of(path, &old.entry));
+        self.totals.count(path, old.kind(), u64::wrapping_sub);
+        self.tombstones -= usize::from(old.is_tombstone());
+    }
+
+    /// The paths with unpublished local changes.
+    pub fn strays(&self) -> &BTreeSet<FolderPath> {
+        &self.strays
+    }
+
+    /// Number of rows that only record a deletion.
+    pub fn tombstones(&self) -> usize {
+        self.tombstones
+    }
+
+    /// The rows whose paths begin with this text.
+    pub fn starting_with<'a>(
+        &'a self,
+        prefix: &'a str,
+    ) -> impl Iterator<Item = (&'a FolderPath, &'a Row)> {
+        let rows = self.rows.range::<str, _>((Included(prefix), Unbounded));
+        rows.take_while(move |(path, _)| path.starts_with(prefix))
     }
 
     /// One hash for each bucket. Two members with the same entries have the same hashes.
@@ -140,15 +203,11 @@ impl Index {
         &self.digests
     }
 
-    /// The paths in the buckets whose hashes differ from `digests`.
-    pub fn differing<'a>(&'a self, digests: &'a [u64]) -> impl Iterator<Item = &'a FolderPath> {
-        let differ: Vec<bool> =
-            self.digests.iter().enumerate().map(|(i, ours)| digests.get(i) != Some(ours)).collect();
-        let any = differ.contains(&true);
-        // If no bucket differs, all rows are skipped, because hashing their paths takes time.
-        let rows = self.rows.iter().take(if any { usize::MAX } else { 0 });
-        let shared = |row: &Row| row.entry.version.authors() > 0;
-        rows.filter(move |(path, row)| differ[bucket(path)] && shared(row)).map(|(path, _)| path)
+    /// The shared rows in the buckets for which `wanted` is true.
+    pub fn in_buckets(&self, wanted: Vec<bool>) -> impl Iterator<Item = (&FolderPath, &Row)> {
+        // If no bucket is wanted, all rows are skipped, because hashing their paths takes time.
+        let rows = self.rows.iter().take(if wanted.contains(&true) { usize::MAX } else { 0 });
+        rows.filter(move |(path, row)| wanted[bucket(path)] && row.is_shared())
     }
 
     /// The nearest file or link above this path. A directory must replace the file before anything can be at this path.
@@ -181,8 +240,14 @@ impl Totals {
 }
 
 /// The directories above a path, the nearest first.
-pub(super) fn above(path: &str) -> impl Iterator<Item = &str> {
+pub fn above(path: &str) -> impl DoubleEndedIterator<Item = &str> {
     path.rmatch_indices('/').map(|(at, _)| &path[..at])
+}
+
+/// Whether `path` is `directory` or below it. The empty path is the root.
+pub fn is_within(path: &str, directory: &str) -> bool {
+    let rest = path.strip_prefix(directory);
+    directory.is_empty() || rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 /// The items of a map whose paths are below `path`.
@@ -203,7 +268,7 @@ pub fn fnv1a(bytes: impl Iterator<Item = u8>) -> u64 {
 }
 
 /// The bucket of a path (FNV-1a, folded).
-fn bucket(path: &str) -> usize {
+pub(super) fn bucket(path: &str) -> usize {
     let hash = fnv1a(path.bytes());
     usize::try_from((hash ^ (hash >> 32)) % BUCKETS as u64).expect("a small number")
 }
@@ -227,7 +292,8 @@ mod tests {
     fn row(byte: u8) -> Row {
         let kind =
             Kind::File { content: Content { bytes: 10, hash: [byte; 32] }, executable: false };
-        let version = super::super::Version::default().changed_by(&NodeId([byte; 32]), 1);
+        let version = super::super::Version::default()
+            .changed_by(crate::folders::Author::new(&NodeId([byte; 32]), 0), 1);
         let entry = Entry { kind, modified_ns: 1, by: Text::default(), version };
         Row::new(entry, Some(Stamp(1)))
     }
@@ -244,10 +310,16 @@ mod tests {
         }
         assert_eq!(one.digests(), other.digests());
         assert_eq!(one.totals(), Totals { files: 3, bytes: 30, conflicts: 1 });
-        assert_eq!(one.differing(other.digests()).count(), 0);
+        let differing = |other: &Index| -> Vec<String> {
+            let buckets = one.digests().iter().zip(other.digests()).map(|(a, b)| a != b).collect();
+            one.in_buckets(buckets).map(|(path, _)| path.to_string()).collect()
+        };
+        assert!(differing(&other).is_empty());
+        other.set("new".into(), row(3));
+        other.remove("new");
+        assert_eq!((one.digests(), one.totals()), (other.digests(), other.totals()));
         other.set("b/c".into(), row(3));
-        let differing: Vec<_> = one.differing(other.digests()).map(|path| &**path).collect();
-        assert!(differing.contains(&"b/c"));
+        assert_eq!(differing(&other), ["b/c"]);
     }
 
     #[test]

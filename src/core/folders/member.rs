@@ -1,13 +1,13 @@
-//! Sends entries to another member, a few messages at a time: entries that have changed, and entries that the member
-//! may lack.
+//! The conversation with one connected member: digests, entries a few messages at a time, and progress reports.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
 use super::entry::{Entry, Kind};
 use super::event::Effect;
-use super::frame::{ENTRIES_MAX, FolderFrame};
-use super::index::{FolderPath, Index};
+use super::filter::RULES_FILE;
+use super::frame::{ENTRIES_MAX, FolderFrame, Progress};
+use super::index::{FolderPath, Index, bucket};
 use super::key::FolderId;
 use crate::mesh::{NodeId, Time};
 use crate::wire::bounded::{List, Text};
@@ -20,30 +20,148 @@ const BATCH_BYTES: usize = 32 * 1024;
 const LOST_AFTER: Duration = Duration::from_secs(20);
 /// How often members compare their whole indexes.
 const COMPARE_EVERY: Duration = Duration::from_secs(300);
+/// Minimum interval of progress reports in which only counts have changed.
+const REPORT_EVERY: Duration = Duration::from_secs(1);
+/// How often a member that has not confirmed everything is asked again, in case a report was lost.
+const PROBE_EVERY: Duration = Duration::from_secs(10);
+/// How long a node that has just joined waits for a member's ignore rules before it names its own files.
+const RULES_AWAITED: Duration = Duration::from_secs(3);
+
+/// The order in which changes are sent and applied.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Priority {
+    /// The ignore rules come before the files that they cover.
+    Rules,
+    /// An empty directory comes before the deletions that empty it.
+    Directory,
+    /// A moved file leaves its old path first. Its new path then takes it from the history, with a rename.
+    Deletion,
+    File,
+}
+
+impl Priority {
+    pub fn of(path: &str, kind: &Kind) -> Priority {
+        match kind {
+            _ if path == RULES_FILE => Priority::Rules,
+            Kind::Directory => Priority::Directory,
+            Kind::Deleted => Priority::Deletion,
+            _ => Priority::File,
+        }
+    }
+}
+
+/// What a member is told about the folder as a whole.
+pub(super) struct Outlook<'a> {
+    pub folder: FolderId,
+    pub index: &'a Index,
+    /// The counts of this node's progress.
+    pub progress: Progress,
+    /// Whether new ignore rules are on their way here. Until they are in force, only the rules are sent.
+    pub awaits_rules: bool,
+}
 
 /// A linked peer that has the ticket.
 #[derive(Debug)]
 pub(super) struct Member {
+    /// Whether the member understands the frames from [`FolderFrame::Status`] on.
+    pub modern: bool,
     /// Paths whose entries must still be sent to the member.
-    news: BTreeSet<FolderPath>,
-    sent: VecDeque<(u32, Time, Vec<FolderPath>)>,
+    news: BTreeSet<(Priority, FolderPath)>,
+    sent: VecDeque<(u32, Time, Vec<(Priority, FolderPath)>)>,
     number: u32,
     compare_at: Time,
+    /// When our last digest was sent.
+    compared_at: Time,
+    /// When the digest is sent again, because the member reports that it needs one.
+    repeat_at: Option<Time>,
+    /// How often this node has forgotten entries of the member.
+    rechecks: u32,
+    /// The probe that went with the last recheck.
+    recheck_probe: u64,
+    /// Our hash and the member's for each bucket at the last comparison; empty before the first. Buckets differ forever
+    /// if either side ignores files, and need not be sent again.
+    answered: Vec<(u64, u64)>,
+    compared: bool,
+    /// Until when only the ignore rules are sent.
+    quiet_until: Option<Time>,
+    /// The member's last report.
+    pub progress: Option<Progress>,
+    /// Our last report, and when it was sent.
+    reported: Option<(Progress, Time)>,
+    report_at: Option<Time>,
+    probe: u64,
+    /// Whether entries were sent since the probe was changed.
+    unprobed: bool,
+    probe_at: Time,
 }
 
 impl Member {
-    pub fn new(now: Time) -> Member {
-        Member { news: BTreeSet::new(), sent: VecDeque::new(), number: 0, compare_at: now }
+    /// `joining`: whether this node has not seen the folder's ignore rules yet.
+    pub fn new(modern: bool, joining: bool, now: Time) -> Member {
+        Member {
+            modern,
+            news: BTreeSet::new(),
+            sent: VecDeque::new(),
+            number: 0,
+            compare_at: now,
+            compared_at: now,
+            repeat_at: None,
+            rechecks: 0,
+            recheck_probe: 0,
+            answered: Vec::new(),
+            compared: false,
+            quiet_until: joining.then_some(now + LOST_AFTER),
+            progress: None,
+            reported: None,
+            report_at: None,
+            // Probes of an earlier conversation with this member are lower.
+            probe: now.0,
+            unprobed: true,
+            probe_at: now,
+        }
     }
 
-    /// Lets the next [`Member::send`] begin a comparison of both indexes.
-    pub fn compare(&mut self, now: Time) {
-        self.compare_at = now;
+    /// Has the member send all entries that this node lacks, even those that it has sent before.
+    pub fn recheck(&mut self, now: Time) {
+        if !self.modern {
+            self.compare_at = now;
+        }
+        self.rechecks = self.rechecks.wrapping_add(1);
+        self.probe += 1;
+        self.recheck_probe = self.probe;
+    }
+
+    /// Queues the entries in the buckets that differ from the member's digest.
+    pub fn digest(&mut self, index: &Index, buckets: &[u64], now: Time) {
+        let theirs = |bucket: usize| buckets.get(bucket).copied().unwrap_or(0);
+        let pairs: Vec<(u64, u64)> =
+            index.digests().iter().enumerate().map(|(at, ours)| (*ours, theirs(at))).collect();
+        let wanted = pairs
+            .iter()
+            .enumerate()
+            .map(|(at, pair)| pair.0 != pair.1 && self.answered.get(at) != Some(pair));
+        for (path, row) in index.in_buckets(wanted.collect()) {
+            self.tell(path.clone(), &row.entry.kind);
+        }
+        let (ours, theirs) = pairs[bucket(RULES_FILE)];
+        let may_have_rules = theirs != 0 && theirs != ours;
+        self.quiet_until =
+            self.quiet_until.filter(|_| may_have_rules).map(|until| until.min(now + RULES_AWAITED));
+        self.compared = true;
+        if self.modern {
+            self.answered = pairs;
+        }
+    }
+
+    /// The member has sent entries. Its ignore rules would have been the first.
+    pub fn has_spoken(&mut self) {
+        self.quiet_until = None;
     }
 
     /// Notes that the entry of this path must be sent to the member.
-    pub fn tell(&mut self, path: FolderPath) {
-        self.news.insert(path);
+    pub fn tell(&mut self, path: FolderPath, kind: &Kind) {
+        self.news.insert((Priority::of(&path, kind), path));
+        self.unprobed = true;
     }
 
     /// The member has received a message.
@@ -51,53 +169,150 @@ impl Member {
         self.sent.retain(|(sent, _, _)| *sent != number);
     }
 
-    /// Sends a digest if it is time for a comparison, and as many waiting entries as are allowed now.
-    pub fn send(
-        &mut self,
-        peer: NodeId,
-        (folder, index): (FolderId, &Index),
-        now: Time,
-        out: &mut Vec<Effect>,
-    ) {
-        if self.compare_at <= now {
+    /// Takes the member's report.
+    pub fn reported(&mut self, progress: Progress, now: Time) {
+        if self.progress.map_or(0, |last| last.rechecks) != progress.rechecks {
+            self.answered.clear();
+            self.compared = false;
+        }
+        self.repeat_at = (!progress.compared).then(|| now.max(self.compared_at + REPORT_EVERY));
+        self.progress = Some(progress);
+    }
+
+    fn unsent(&self) -> usize {
+        self.news.len() + self.sent.iter().map(|(_, _, paths)| paths.len()).sum::<usize>()
+    }
+
+    /// Whether both sides have compared their indexes, and the member's report accounts for everything that was sent.
+    fn has_answered(&self) -> bool {
+        self.compared
+            && !self.unprobed
+            && self.progress.is_some_and(|theirs| theirs.compared && theirs.echo == self.probe)
+    }
+
+    /// Whether the member has yet to say what this node lacks.
+    pub fn is_comparing(&self) -> bool {
+        self.modern
+            && self
+                .progress
+                .is_none_or(|theirs| !theirs.compared || theirs.echo < self.recheck_probe)
+    }
+
+    /// Number of changes that are not on the member's disk. Zero only if the member has confirmed that.
+    pub fn backlog(&self) -> Option<u64> {
+        let theirs = self.progress?;
+        let known = self.unsent() as u64 + u64::from(theirs.wanted);
+        Some(if self.has_answered() && theirs.unsent == 0 { known } else { known.max(1) })
+    }
+
+    /// Sends what is due: a digest, as many waiting entries as are allowed now, and a report.
+    pub fn send(&mut self, peer: NodeId, outlook: &Outlook, now: Time, out: &mut Vec<Effect>) {
+        let folder = outlook.folder;
+        let mut send = |frame: FolderFrame| out.push(Effect::Send { peer, frame });
+        if self.repeat_at.take_if(|at| *at <= now).is_some() || self.compare_at <= now {
             self.compare_at = now + COMPARE_EVERY;
-            let buckets = List::first_of(index.digests().iter().copied());
-            out.push(Effect::Send { peer, frame: FolderFrame::Digest { folder, buckets } });
+            self.compared_at = now;
+            send(FolderFrame::Digest {
+                folder,
+                buckets: List::first_of(outlook.index.digests().iter().copied()),
+            });
         }
         if self.sent.front().is_some_and(|(_, at, _)| now.since(*at) >= LOST_AFTER) {
             self.news.extend(self.sent.drain(..).flat_map(|(_, _, paths)| paths));
         }
-        while self.sent.len() < WINDOW && !self.news.is_empty() {
-            let (mut paths, mut entries, mut bytes) = (Vec::new(), Vec::new(), 0);
-            while bytes < BATCH_BYTES && entries.len() < ENTRIES_MAX {
-                let Some(path) = self.news.pop_first() else { break };
-                let (Some(row), Ok(name)) = (index.get(&path), Text::new(&*path)) else { continue };
-                bytes += size(&path, &row.entry);
-                entries.push((name, row.entry.clone()));
-                paths.push(path);
-            }
-            if entries.is_empty() {
-                return;
-            }
-            self.number = self.number.wrapping_add(1);
-            let (number, entries) = (self.number, List::first_of(entries));
-            out.push(Effect::Send {
-                peer,
-                frame: FolderFrame::Entries { folder, number, entries },
-            });
-            self.sent.push_back((number, now, paths));
+        self.quiet_until.take_if(|until| *until <= now);
+        while self.sent.len() < WINDOW
+            && let Some(frame) = self.next_entries(outlook, now)
+        {
+            send(frame);
         }
+        if let Some(status) = self.next_report(outlook, now) {
+            send(FolderFrame::Status { folder, status });
+        }
+    }
+
+    fn next_entries(&mut self, outlook: &Outlook, now: Time) -> Option<FolderFrame> {
+        let rules_only = outlook.awaits_rules || self.quiet_until.is_some();
+        let mut paths = Vec::new();
+        let mut entries = Vec::new();
+        let mut bytes = 0;
+        while bytes < BATCH_BYTES
+            && entries.len() < ENTRIES_MAX
+            && self
+                .news
+                .first()
+                .is_some_and(|(priority, _)| !rules_only || *priority == Priority::Rules)
+            && let Some((priority, path)) = self.news.pop_first()
+        {
+            let row = outlook.index.get(&path).filter(|row| row.is_shared());
+            let (Some(row), Ok(name)) = (row, Text::new(&*path)) else { continue };
+            bytes += size(&path, &row.entry);
+            entries.push((name, row.entry.clone()));
+            paths.push((priority, path));
+        }
+        if entries.is_empty() {
+            return None;
+        }
+        self.number = self.number.wrapping_add(1);
+        self.sent.push_back((self.number, now, paths));
+        Some(FolderFrame::Entries {
+            folder: outlook.folder,
+            number: self.number,
+            entries: List::first_of(entries),
+        })
+    }
+
+    fn next_report(&mut self, outlook: &Outlook, now: Time) -> Option<Progress> {
+        if !self.modern {
+            return None;
+        }
+        let unsent = self.unsent();
+        let repeat = self.probe_at <= now && self.backlog() != Some(0);
+        if self.unprobed && unsent == 0 || repeat {
+            self.probe += 1;
+            self.probe_at = now + PROBE_EVERY;
+            self.unprobed = unsent > 0;
+        }
+        let progress = Progress {
+            probe: self.probe,
+            echo: self.progress.map_or(0, |theirs| theirs.probe),
+            compared: self.compared,
+            rechecks: self.rechecks,
+            unsent: u32::try_from(unsent).unwrap_or(u32::MAX),
+            ..outlook.progress
+        };
+        self.report_at = None;
+        if let Some((last, at)) = self.reported {
+            if last == progress {
+                return None;
+            }
+            if milestones(&last) == milestones(&progress) && now < at + REPORT_EVERY {
+                self.report_at = Some(at + REPORT_EVERY);
+                return None;
+            }
+        }
+        self.reported = Some((progress, now));
+        Some(progress)
     }
 
     /// The next time at which [`Member::send`] has something to do if no entry changes before.
     pub fn next_wake(&self) -> Time {
         let lost = self.sent.front().map(|(_, at, _)| *at + LOST_AFTER);
-        lost.map_or(self.compare_at, |lost| lost.min(self.compare_at))
+        let probe = (self.modern && self.backlog() != Some(0)).then_some(self.probe_at);
+        [lost, probe, self.report_at, self.repeat_at, self.quiet_until]
+            .into_iter()
+            .flatten()
+            .fold(self.compare_at, Time::min)
     }
+}
+
+/// The parts of a report whose change the member must learn at once.
+fn milestones(progress: &Progress) -> impl Eq {
+    (progress.probe, progress.echo, progress.compared, progress.unsent == 0, progress.wanted == 0)
 }
 
 /// About how many bytes an entry takes on the wire.
 fn size(path: &str, entry: &Entry) -> usize {
     let target = if let Kind::Link { target } = &entry.kind { target.len() } else { 0 };
-    64 + path.len() + entry.by.len() + target + 16 * entry.version.authors()
+    64 + path.len() + entry.by.len() + target + 20 * entry.version.authors()
 }

@@ -1,43 +1,63 @@
-//! Folders that are kept the same on all nodes that have their ticket.
+//! Synced folders.
 //!
 //! PURE: nothing here opens a socket, reads a clock, touches a disk or draws randomness of its own. `tests/folders_sim`
-//! runs many of these cores on disks in memory.
+//! runs many of these cores on disks in memory. ARCHITECTURE.md lists the invariants.
 //!
 //! Read in this order: `version` and [`entry`] (which state of a file is newer), [`index`] (what a member has),
 //! [`frame`] (what members send each other), [`event`] (events and effects of the core), `folder` (the decisions).
+//! [`anchors`], [`filter`] and [`retention`] are decisions that the store calls directly, while it reads the disk.
 
+pub mod anchors;
+mod burst;
 mod conflict;
 pub mod entry;
 pub mod event;
+pub mod filter;
 mod folder;
 pub mod frame;
+pub mod history;
 pub mod index;
 mod key;
 pub mod layout;
 mod member;
 mod requests;
+pub mod restore;
+pub mod retention;
+pub mod scan;
+mod schedule;
+pub mod state;
+pub mod status;
 pub mod ticket;
 mod uploads;
 mod version;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-pub use self::conflict::{is_conflict, winner_of};
-use self::event::{Effect, Event, FileState, Limits};
-use self::folder::{Folder, Turn};
-pub use self::folder::{OWN_DIRECTORY, PATHS_MAX};
-use self::frame::FolderFrame;
-use self::index::{Index, Totals};
+pub use self::conflict::{conflict_path, is_conflict, winner_of};
+use self::entry::Content;
+use self::event::{Effect, Event, FileState, Limits, OpenFolder, Reader};
+pub use self::filter::OWN_DIRECTORY;
+pub use self::folder::{CONFLICT_COPIES_MAX, PATHS_MAX, TOMBSTONES_MAX};
+use self::folder::{Folder, Miss, Peers, Turn};
+use self::frame::{Absence, FolderFrame};
+use self::history::Page;
+use self::index::{Index, Row};
 pub use self::key::{FolderId, FolderKey};
+use self::layout::Part;
 pub use self::requests::FOLDER_REQUEST;
-use self::requests::Requests;
+use self::requests::{Request, Requests};
+use self::restore::Refusal;
+pub use self::status::FolderRow;
 use self::uploads::{Uploads, nope};
-pub use self::version::Version;
+pub use self::version::{Author, Version};
 use crate::mesh::record::LABEL_BYTES_MAX;
+use crate::mesh::seeded_rng::SeededRng;
 use crate::mesh::{Calendar, ClockReading, Core, NodeId, Time};
 use crate::pieces::frame::Reject;
 use crate::wire::bounded::Text;
 
+/// Maximum number of pages of history that are being read for one peer.
+const PAGES_MAX: usize = 8;
 /// Maximum number of folders of a node.
 pub const FOLDERS_MAX: usize = 256;
 
@@ -51,37 +71,8 @@ pub struct LocalNode {
     pub label: Text<LABEL_BYTES_MAX>,
     /// The wall clock at [`Time`] 0, in Unix milliseconds.
     pub start_ms: u64,
-}
-
-/// Maximum number of [`FolderRow::troubles`].
-const TROUBLES_SHOWN: usize = 100;
-
-/// The status of a folder, for people.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FolderRow {
-    /// The folder.
-    pub folder: FolderId,
-    /// Whether the whole folder was scanned, and has not vanished since.
-    pub scanned: bool,
-    /// Whether this node sends no changes of its own to other members.
-    pub receive_only: bool,
-    /// Number and size of the folder's files on this node.
-    pub totals: Totals,
-    /// Number of changes by other members that are not on this disk yet.
-    pub wanted: usize,
-    /// Linked members.
-    pub with: Vec<NodeId>,
-    /// Paths at which changes by other members cannot be made here, and the reasons; at most 100. Hostile text until it
-    /// is escaped.
-    pub troubles: Vec<(String, String)>,
-}
-
-impl FolderRow {
-    /// The status of a folder whose index has not been read yet.
-    pub fn unread(folder: FolderId, receive_only: bool) -> FolderRow {
-        let (totals, wanted, with, troubles) = Default::default();
-        FolderRow { folder, scanned: false, receive_only, totals, wanted, with, troubles }
-    }
+    /// A random number that differs in each run.
+    pub seed: u64,
 }
 
 /// The core: all folders of this node.
@@ -90,10 +81,17 @@ pub struct Folders {
     home: LocalNode,
     calendar: Calendar,
     now: Time,
-    peers: BTreeSet<NodeId>,
+    rng: SeededRng,
+    /// Signs this node's changes. It is replaced whenever the node may have forgotten changes that it has made.
+    author: Author,
+    peers: Peers,
     folders: BTreeMap<FolderId, Folder>,
     requests: Requests,
     uploads: Uploads,
+    /// The last number that a scan or a query has got.
+    numbers: u64,
+    /// How many pages of history are being read for each peer.
+    pages: BTreeMap<NodeId, usize>,
 }
 
 impl Folders {
@@ -101,29 +99,22 @@ impl Folders {
     pub fn new(home: LocalNode, limits: Limits) -> Folders {
         Folders {
             calendar: Calendar::new(home.start_ms),
+            rng: SeededRng::new(home.seed),
+            author: Author::new(&home.me, home.seed),
             home,
             now: Time(0),
-            peers: BTreeSet::new(),
+            peers: Peers::new(),
             folders: BTreeMap::new(),
             requests: Requests::new(limits.download),
             uploads: Uploads::new(&limits),
+            numbers: 0,
+            pages: BTreeMap::new(),
         }
     }
 
     /// The status of each folder.
-    pub fn rows(&self) -> Vec<FolderRow> {
-        let row = |(id, folder): (&FolderId, &Folder)| FolderRow {
-            folder: *id,
-            scanned: folder.scanned,
-            receive_only: folder.receive_only,
-            totals: folder.index.totals(),
-            wanted: folder.wanted(),
-            with: folder.members.keys().copied().collect(),
-            troubles: (folder.troubles().take(TROUBLES_SHOWN))
-                .map(|(path, why)| (path.to_string(), why.to_owned()))
-                .collect(),
-        };
-        self.folders.iter().map(row).collect()
+    pub fn rows(&self, now: Time) -> Vec<FolderRow> {
+        self.folders.values().map(|folder| folder.row(now, self.calendar.unix_ms(now))).collect()
     }
 
     /// Whether parts of files are requested.
@@ -153,10 +144,28 @@ impl Folders {
         run: impl FnOnce(&mut Folder, &mut Turn) -> T,
     ) -> Option<T> {
         let folder = self.folders.get_mut(folder)?;
-        let LocalNode { me, label, .. } = &self.home;
-        let (now, unix_ms) = (self.now, self.calendar.unix_ms(self.now));
-        let requests = &mut self.requests;
-        Some(run(folder, &mut Turn { me, label, unix_ms, now, requests, out }))
+        let mut turn = Turn {
+            me: &self.home.me,
+            author: self.author,
+            label: &self.home.label,
+            unix_ms: self.calendar.unix_ms(self.now),
+            now: self.now,
+            peers: &self.peers,
+            requests: &mut self.requests,
+            numbers: &mut self.numbers,
+            out,
+        };
+        Some(run(folder, &mut turn))
+    }
+
+    /// Runs a function on a folder, if it is open.
+    fn tell(
+        &mut self,
+        folder: FolderId,
+        out: &mut Vec<Effect>,
+        run: impl FnOnce(&mut Folder, &mut Turn),
+    ) {
+        self.on(&folder, out, run);
     }
 
     fn on_all(&mut self, out: &mut Vec<Effect>, mut run: impl FnMut(&mut Folder, &mut Turn)) {
@@ -167,31 +176,28 @@ impl Folders {
 
     fn route(&mut self, event: Event, out: &mut Vec<Effect>) {
         match event {
-            Event::LinkUp { peer, speaks } => {
+            Event::LinkUp { peer, speaks, history } => {
                 self.link_down(&peer, out);
-                if !speaks {
-                    return;
+                if speaks {
+                    self.peers.insert(peer, history);
+                    self.on_all(out, |folder, turn| folder.greet(peer, false, turn));
                 }
-                self.peers.insert(peer);
-                self.on_all(out, |folder, turn| {
-                    if folder.scanned {
-                        folder.greet(peer, false, turn);
-                    }
-                });
             }
             Event::LinkDown { peer } => self.link_down(&peer, out),
             Event::FromPeer { peer, frame } => self.handle_frame(peer, frame, out),
             Event::Received { peer, request: number } => {
-                if let Some(request) = self.requests.received(&peer, number) {
-                    let requests::Request { folder, path, content, part, .. } = request;
+                if let Some(request) = self.requests.received(&peer, number, self.now) {
+                    let Request { folder, path, content, part, .. } = request;
                     out.push(Effect::Store { folder, path, content, part, peer, request: number });
                 }
             }
             Event::Sent { peer, request, bytes } => self.uploads.sent(&peer, request, bytes),
             Event::ReadFailed { peer, request, why } => {
                 let file = self.uploads.fail(peer, request, why, out);
-                if let Some(file) = file.filter(|_| why == Reject::Changed) {
-                    self.on(&file.folder, out, |folder, turn| folder.look(&file.path, turn));
+                if let Some(file) =
+                    file.filter(|file| why == Reject::Changed && file.stamp.is_some())
+                {
+                    self.tell(file.folder, out, |folder, turn| folder.look(&file.path, turn));
                 }
             }
             Event::Configure(limits) => {
@@ -202,47 +208,87 @@ impl Folders {
                 self.requests.asked_elsewhere(self.now, asked);
                 self.uploads.given_elsewhere(self.now, &peer, given);
             }
-            Event::Open(opened) => {
-                let id = opened.key.id();
-                self.on(&id, out, Folder::halt);
-                if self.folders.contains_key(&id) || self.folders.len() < FOLDERS_MAX {
-                    self.folders.insert(id, Folder::new(*opened));
-                }
-            }
+            Event::Open(opened) => self.open(*opened, out),
             Event::Close(id) => {
-                self.on(&id, out, Folder::halt);
+                self.tell(id, out, |folder, turn| folder.halt(Absence::Left, turn));
                 self.folders.remove(&id);
             }
-            Event::Vanished(id) => drop(self.on(&id, out, Folder::halt)),
-            Event::Scanned(id) => {
-                self.on(&id, out, |folder, _| folder.scanned = true);
+            Event::Pause(id) => {
+                self.tell(id, out, |folder, turn| folder.halt(Absence::Paused, turn))
             }
-            Event::Found { folder, found } => {
-                self.on(&folder, out, |folder, turn| {
-                    found.into_iter().for_each(|found| folder.found(found, turn));
-                });
+            Event::ConfirmDeletes { folder, on } => {
+                self.tell(folder, out, |folder, _| folder.confirm_deletes = on)
             }
+            Event::Command { folder, job, command } => {
+                if self
+                    .on(&folder, out, |folder, turn| folder.command(job, command, turn))
+                    .is_none()
+                {
+                    out.push(Effect::Answer { job, answer: Err(Refusal::NotRunning) });
+                }
+            }
+            Event::Noticed { folder, paths, rescan } => {
+                self.tell(folder, out, |folder, turn| folder.noticed(paths, rescan, turn))
+            }
+            Event::Conditions { folder, conditions } => {
+                self.tell(folder, out, |folder, turn| folder.conditions(conditions, turn))
+            }
+            Event::Found { folder, scan, found } => {
+                self.tell(folder, out, |folder, turn| folder.found_all(scan, found, turn))
+            }
+            Event::Scanned { folder, scan, report } => {
+                self.tell(folder, out, |folder, turn| folder.scanned(scan, report, turn))
+            }
+            Event::Pruned(folder) => self.tell(folder, out, |folder, _| folder.pruned()),
+            Event::Tidied { folder, usage, open } => {
+                self.tell(folder, out, |folder, turn| folder.tidied(usage, open, turn))
+            }
+            Event::History { folder, reader, page } => self.page_read(folder, reader, page, out),
             Event::Prepared { folder, path, content, missing } => {
-                self.on(&folder, out, |folder, turn| {
-                    folder.prepared(&path, content, missing, turn);
+                self.tell(folder, out, |folder, turn| {
+                    folder.prepared(&path, content, missing, turn)
                 });
             }
             Event::NotPrepared { folder, path, content, why } => {
-                self.on(&folder, out, |folder, turn| {
-                    folder.not_prepared(&path, content, why, turn);
+                self.tell(folder, out, |folder, turn| {
+                    folder.not_prepared(&path, content, &why, turn)
                 });
             }
             Event::Stored { folder, path, content, part, peer, good } => {
-                let request = requests::Request { folder, path, content, part, bytes: 0 };
-                self.on(&folder, out, |folder, turn| folder.stored(&request, &peer, good, turn));
+                let request = Request { folder, path, content, part, bytes: 0 };
+                if good {
+                    self.tell(folder, out, |folder, turn| folder.stored(&request, turn));
+                } else {
+                    self.missed(&request, &peer, Miss::Lacks);
+                }
             }
             Event::Freed { bytes } => self.requests.freed(bytes),
             Event::Applied { folder, path, stamp, kept } => {
-                self.on(&folder, out, |folder, turn| folder.applied(&path, stamp, kept, turn));
+                self.tell(folder, out, |folder, turn| folder.applied(&path, stamp, kept, turn))
             }
             Event::NotApplied { folder, path, why } => {
-                self.on(&folder, out, |folder, turn| folder.not_applied(&path, why, turn));
+                self.tell(folder, out, |folder, turn| folder.not_applied(&path, why, turn))
             }
+        }
+    }
+
+    fn open(&mut self, opened: OpenFolder, out: &mut Vec<Effect>) {
+        let id = opened.key.id();
+        self.tell(id, out, |folder, turn| folder.halt(Absence::Stopped, turn));
+        if self.folders.contains_key(&id) || self.folders.len() < FOLDERS_MAX {
+            // The index may be older than changes that this run has made in the same folder.
+            self.renew_author(0);
+            self.folders.insert(id, Folder::new(opened, self.now, self.calendar.unix_ms(self.now)));
+        }
+    }
+
+    fn renew_author(&mut self, salt: u64) {
+        self.author = Author::new(&self.home.me, self.rng.below(u64::MAX) ^ salt);
+    }
+
+    fn missed(&mut self, request: &Request, peer: &NodeId, miss: Miss) {
+        if let Some(folder) = self.folders.get_mut(&request.folder) {
+            folder.missed(request, peer, miss);
         }
     }
 
@@ -250,47 +296,54 @@ impl Folders {
         self.peers.remove(peer);
         self.uploads.forget(peer);
         for request in self.requests.take_all(peer) {
-            self.on(&request.folder, out, |folder, turn| {
-                folder.refused(&request, peer, true, turn)
-            });
+            self.missed(&request, peer, Miss::Lacks);
         }
-        self.on_all(out, |folder, turn| folder.left(peer, turn));
+        self.on_all(out, |folder, turn| folder.parted(peer, None, turn));
+    }
+
+    /// The folder, if the peer is a member of it. Until a peer proves that it has the ticket, it learns nothing about
+    /// the folder.
+    fn shared_with(&self, peer: &NodeId, folder: &FolderId) -> Option<&Folder> {
+        self.folders.get(folder).filter(|folder| folder.members.contains_key(peer))
     }
 
     fn handle_frame(&mut self, peer: NodeId, frame: FolderFrame, out: &mut Vec<Effect>) {
-        if !self.peers.contains(&peer) {
+        if !self.peers.contains_key(&peer) {
             return;
         }
-        // Until a peer proves that it has the ticket, the peer learns nothing about the folder, not even that the
-        // folder exists here.
-        let is_member = |folders: &Folders, folder: &FolderId| {
-            folders.folders.get(folder).is_some_and(|folder| folder.members.contains_key(&peer))
-        };
         match frame {
             FolderFrame::Join { folder, proof, known, writer } => {
-                self.on(&folder, out, |folder, turn| {
-                    folder.greeted(peer, (&proof, writer.as_ref()), known, turn);
+                self.tell(folder, out, |folder, turn| {
+                    folder.greeted(peer, (&proof, writer.as_ref()), known, turn)
                 });
             }
             FolderFrame::Leave { folder } => {
-                self.on(&folder, out, |folder, turn| folder.left(&peer, turn));
+                self.tell(folder, out, |folder, turn| folder.parted(&peer, None, turn))
+            }
+            FolderFrame::Gone { folder, why } => {
+                self.tell(folder, out, |folder, turn| folder.parted(&peer, Some(why), turn))
             }
             FolderFrame::Digest { folder, buckets } => {
-                self.on(&folder, out, |folder, _| folder.digest(&peer, &buckets));
+                self.tell(folder, out, |folder, turn| folder.digest(&peer, &buckets, turn))
             }
-            FolderFrame::Entries { folder, number, entries } if is_member(self, &folder) => {
-                self.on(&folder, out, |folder, turn| {
-                    for (path, entry) in entries.into_vec() {
-                        folder.offered(&peer, &path, entry, turn);
-                    }
+            FolderFrame::Status { folder, status } => {
+                self.tell(folder, out, |folder, turn| folder.reported(&peer, status, turn))
+            }
+            FolderFrame::Entries { folder, number, entries }
+                if self.shared_with(&peer, &folder).is_some() =>
+            {
+                self.tell(folder, out, |folder, turn| {
+                    folder.entries(&peer, entries.into_vec(), turn)
                 });
                 out.push(Effect::Send { peer, frame: FolderFrame::Taken { folder, number } });
             }
-            FolderFrame::Members { folder, members } if is_member(self, &folder) => {
-                self.on(&folder, out, |folder, turn| {
-                    if folder.may_write(&peer) {
-                        members.into_vec().into_iter().for_each(|member| folder.meet(member, turn));
-                    }
+            FolderFrame::Members { folder, members }
+                if self
+                    .shared_with(&peer, &folder)
+                    .is_some_and(|folder| folder.may_write(&peer)) =>
+            {
+                self.tell(folder, out, |folder, turn| {
+                    members.into_vec().into_iter().for_each(|member| folder.meet(member, turn))
                 });
             }
             FolderFrame::Taken { folder, number } => {
@@ -298,17 +351,12 @@ impl Folders {
                 member.into_iter().for_each(|member| member.taken(number));
             }
             FolderFrame::Ask { request, folder, path, content, part } => {
-                let row = self.folders.get(&folder).filter(|_| is_member(self, &folder));
-                let row = row.and_then(|folder| folder.index.get(&path));
-                let bytes = content.part_bytes(part);
-                let Some(row) = row.filter(|row| row.kind().content() == Some(content)) else {
-                    return out.push(nope(peer, request, Reject::Absent));
-                };
-                if bytes == 0 {
-                    return out.push(nope(peer, request, Reject::OutOfRange));
+                match self.file_for(&peer, folder, &path, content, part) {
+                    Ok(file) => {
+                        self.uploads.add(peer, request, (file, part, content.part_bytes(part)), out)
+                    }
+                    Err(why) => out.push(nope(peer, request, why)),
                 }
-                let file = FileState { folder, path: (&*path).into(), content, stamp: row.stamp };
-                self.uploads.add(peer, request, (file, part, bytes), out);
             }
             FolderFrame::Nope { request: number, why } => {
                 let Some(request) = self.requests.take(&peer, number) else { return };
@@ -316,23 +364,109 @@ impl Folders {
                 if why == Reject::Busy {
                     self.requests.pause(&peer, self.now);
                 }
-                let lacks = why != Reject::Busy;
-                self.on(&request.folder, out, |folder, turn| {
-                    folder.refused(&request, &peer, lacks, turn);
+                self.missed(
+                    &request,
+                    &peer,
+                    if why == Reject::Busy { Miss::Busy } else { Miss::Lacks },
+                );
+            }
+            FolderFrame::AskHistory { folder, query, path, cursor } => {
+                let Some(writes) =
+                    self.shared_with(&peer, &folder).map(|folder| folder.may_write(&peer))
+                else {
+                    return;
+                };
+                let reading = self.pages.entry(peer).or_default();
+                if writes && *reading < PAGES_MAX {
+                    *reading += 1;
+                    out.push(Effect::ReadHistory {
+                        folder,
+                        reader: Reader { peer: Some(peer), query },
+                        path: (&*path).into(),
+                        cursor,
+                    });
+                } else {
+                    out.push(Effect::Send {
+                        peer,
+                        frame: FolderFrame::History { folder, query, now_ms: 0, page: None },
+                    });
+                }
+            }
+            FolderFrame::History { folder, query, now_ms, page } => {
+                let page = page.ok_or_else(String::new);
+                self.tell(folder, out, |folder, turn| {
+                    folder.page(Reader { peer: Some(peer), query }, now_ms, page, turn)
                 });
             }
             FolderFrame::Entries { .. } | FolderFrame::Members { .. } => {}
         }
     }
 
-    fn settle(&mut self, out: &mut Vec<Effect>) {
-        let peers = std::mem::take(&mut self.peers);
-        self.on_all(out, |folder, turn| {
-            folder.join(&peers, turn);
-            folder.settle(turn);
+    /// The file from which a peer's request is answered. Only members that may change the folder get earlier versions.
+    fn file_for(
+        &self,
+        peer: &NodeId,
+        id: FolderId,
+        path: &str,
+        content: Content,
+        part: Part,
+    ) -> Result<FileState, Reject> {
+        let folder = self.shared_with(peer, &id).ok_or(Reject::Absent)?;
+        let row = folder.index.get(path);
+        let current = row.filter(|row| {
+            row.kind().content() == Some(content) && row.entry.kind.content() == Some(content)
         });
+        let earlier = row.is_some_and(Row::is_shared)
+            && folder.may_write(peer)
+            && self.peers.get(peer) == Some(&true);
+        if current.is_none() && !earlier {
+            return Err(Reject::Absent);
+        }
+        if content.part_bytes(part) == 0 || !content.is_valid() {
+            return Err(Reject::OutOfRange);
+        }
+        Ok(FileState {
+            folder: id,
+            path: path.into(),
+            content,
+            stamp: current.and_then(|row| row.stamp),
+        })
+    }
+
+    /// The disk has read a page of the history, for this node or for a member.
+    fn page_read(
+        &mut self,
+        folder: FolderId,
+        reader: Reader,
+        page: Result<Page, String>,
+        out: &mut Vec<Effect>,
+    ) {
+        let now_ms = self.calendar.unix_ms(self.now);
+        let Some(peer) = reader.peer else {
+            return self.tell(folder, out, |folder, turn| folder.page(reader, now_ms, page, turn));
+        };
+        self.pages.entry(peer).and_modify(|reading| *reading = reading.saturating_sub(1));
+        self.pages.retain(|_, reading| *reading > 0);
+        if self.shared_with(&peer, &folder).is_some() {
+            out.push(Effect::Send {
+                peer,
+                frame: FolderFrame::History {
+                    folder,
+                    query: reader.query,
+                    now_ms,
+                    page: page.ok(),
+                },
+            });
+        }
+    }
+
+    fn settle(&mut self, out: &mut Vec<Effect>) {
+        for (peer, number, request) in self.requests.take_overdue(self.now) {
+            out.push(Effect::Drop { peer, request: number });
+            self.missed(&request, &peer, Miss::Lacks);
+        }
+        self.on_all(out, Folder::settle);
         self.uploads.read(self.now, out);
-        self.peers = peers;
     }
 }
 
@@ -347,7 +481,7 @@ impl Core for Folders {
     }
 
     fn next_wake(&self) -> Option<Time> {
-        let folders = self.folders.values().filter_map(Folder::next_wake);
+        let folders = self.folders.values().filter_map(|folder| folder.next_wake(self.now));
         let limits = self.uploads.next_wake().filter(|at| *at > self.now);
         folders.chain(self.requests.next_wake(self.now)).chain(limits).min()
     }
@@ -358,6 +492,9 @@ impl Core for Folders {
     }
 
     fn read_clock(&mut self, now: Time, reading: ClockReading) {
-        self.calendar.read(now, reading);
+        // A virtual machine that is reverted to a snapshot sees its clock jump.
+        if self.calendar.read(now, reading) {
+            self.renew_author(reading.unix_ms);
+        }
     }
 }

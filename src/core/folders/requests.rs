@@ -1,6 +1,6 @@
 //! Open requests to other members for parts of files.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::entry::Content;
@@ -8,6 +8,7 @@ use super::index::FolderPath;
 use super::key::FolderId;
 use super::layout::Part;
 use crate::mesh::{NodeId, Time};
+use crate::pieces::deadline::{PATIENCE, patience_for};
 use crate::pieces::rate_limit::ByteRateLimit;
 
 /// The bit that marks numbers of requests about folders. The exchange never sets this bit in the numbers of its
@@ -20,6 +21,10 @@ const OPEN_MAX: usize = 64;
 const BYTES_MAX: u64 = 32 << 20;
 /// Pause between a peer's answer that it is busy and the next request to it.
 const PAUSE: Duration = Duration::from_secs(1);
+/// Maximum bytes of open requests to one peer, so that a peer that hangs leaves room for the others.
+const PEER_BYTES_MAX: u64 = BYTES_MAX / 4;
+/// Each timeout doubles the next deadline of a peer, at most this many times. So a very slow link still makes progress.
+const DOUBLINGS_MAX: u32 = 5;
 
 /// A part that was asked for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,7 +40,29 @@ pub(super) struct Request {
 #[derive(Debug, Default)]
 struct Peer {
     open: BTreeMap<u64, Request>,
+    /// Bytes of the open requests.
+    bytes: u64,
     paused_until: Time,
+    /// When the open requests time out, unless an answer comes first.
+    deadline: Time,
+    /// Number of timeouts since the last answer that came promptly.
+    timeouts: u32,
+    /// When the wait for the next answer began.
+    waiting_since: Time,
+}
+
+impl Peer {
+    fn restart_deadline(&mut self, now: Time, bytes: u32) {
+        self.waiting_since = now;
+        self.deadline =
+            now + patience_for(u64::from(bytes)) * (1 << self.timeouts.min(DOUBLINGS_MAX));
+    }
+
+    /// A peer that has timed out gets one request at a time.
+    fn takes_more(&self, now: Time) -> bool {
+        let most = if self.timeouts > 0 { 1 } else { OPEN_MAX };
+        self.open.len() < most && self.bytes < PEER_BYTES_MAX && self.paused_until <= now
+    }
 }
 
 /// All open requests.
@@ -66,15 +93,14 @@ impl Requests {
         self.limit.take(now, u64::from(bytes));
     }
 
-    /// The holder with the fewest open requests. None if no holder can take another request.
-    pub fn least_busy(&self, holders: &BTreeSet<NodeId>, now: Time) -> Option<NodeId> {
-        let open = |id: &&NodeId| match self.peers.get(id) {
-            Some(peer) => (peer.open.len(), peer.paused_until),
-            None => (0, Time(0)),
-        };
-        let free =
-            |id: &&NodeId| matches!(open(id), (open, until) if open < OPEN_MAX && until <= now);
-        holders.iter().filter(free).min_by_key(|id| open(id).0).copied()
+    /// The holder with the fewest open requests, among those with the fewest timeouts. None if none of those can take
+    /// another request.
+    pub fn least_busy(&self, holders: &[NodeId], now: Time) -> Option<NodeId> {
+        let idle = Peer::default();
+        let peers = holders.iter().map(|id| (*id, self.peers.get(id).unwrap_or(&idle)));
+        let fewest = peers.clone().map(|(_, peer)| peer.timeouts).min()?;
+        let free = peers.filter(|(_, peer)| peer.timeouts == fewest && peer.takes_more(now));
+        free.min_by_key(|(_, peer)| peer.open.len()).map(|(id, _)| id)
     }
 
     /// Whether nothing more may be requested now, from any peer.
@@ -88,22 +114,49 @@ impl Requests {
         self.next += 1;
         self.open += u64::from(request.bytes);
         let number = self.next | FOLDER_REQUEST;
-        self.peers.entry(peer).or_default().open.insert(number, request);
+        let peer = self.peers.entry(peer).or_default();
+        if peer.open.is_empty() {
+            peer.restart_deadline(now, request.bytes);
+        }
+        peer.bytes += u64::from(request.bytes);
+        peer.open.insert(number, request);
         number
     }
 
     /// Removes a request that has ended.
     pub fn take(&mut self, peer: &NodeId, number: u64) -> Option<Request> {
-        let request = self.peers.get_mut(peer)?.open.remove(&number)?;
+        let peer = self.peers.get_mut(peer)?;
+        let request = peer.open.remove(&number)?;
+        peer.bytes -= u64::from(request.bytes);
         self.open -= u64::from(request.bytes);
         Some(request)
     }
 
     /// Removes a request whose part has arrived. The part counts until [`Requests::freed`].
-    pub fn received(&mut self, peer: &NodeId, number: u64) -> Option<Request> {
+    pub fn received(&mut self, peer: &NodeId, number: u64, now: Time) -> Option<Request> {
         let request = self.take(peer, number)?;
         self.received += u64::from(request.bytes);
+        let peer = self.peers.get_mut(peer)?;
+        if now.since(peer.waiting_since) < PATIENCE / 4 {
+            peer.timeouts = 0;
+        }
+        let longest = peer.open.values().map(|open| open.bytes).max();
+        peer.restart_deadline(now, longest.unwrap_or(0));
         Some(request)
+    }
+
+    /// Removes the requests to peers that have answered nothing before their deadline.
+    pub fn take_overdue(&mut self, now: Time) -> Vec<(NodeId, u64, Request)> {
+        let mut overdue = Vec::new();
+        for (id, peer) in &mut self.peers {
+            if !peer.open.is_empty() && peer.deadline <= now {
+                peer.timeouts = peer.timeouts.saturating_add(1);
+                self.open -= std::mem::take(&mut peer.bytes);
+                let open = std::mem::take(&mut peer.open);
+                overdue.extend(open.into_iter().map(|(number, request)| (*id, number, request)));
+            }
+        }
+        overdue
     }
 
     /// The buffer of a received part is free again.
@@ -140,10 +193,12 @@ impl Requests {
         peers.filter(|(_, (_, request))| about(request)).map(|(id, (n, _))| (id, *n)).collect()
     }
 
-    /// When the next pause ends or the limit lets more pass, whichever is first.
+    /// When the next pause ends, a deadline passes or the limit lets more pass, whichever is first.
     pub fn next_wake(&self, now: Time) -> Option<Time> {
         let pauses = self.peers.values().map(|peer| peer.paused_until);
-        pauses.chain([self.limit.next_at()]).filter(|until| *until > now).min()
+        let deadlines =
+            self.peers.values().filter(|peer| !peer.open.is_empty()).map(|peer| peer.deadline);
+        pauses.chain([self.limit.next_at()]).filter(|until| *until > now).chain(deadlines).min()
     }
 }
 
@@ -168,10 +223,36 @@ mod tests {
         }
         assert_eq!(numbers.len(), 2);
         for number in numbers {
-            assert!(requests.received(&peer, number).is_some());
+            assert!(requests.received(&peer, number, now).is_some());
         }
         assert!(!requests.are_open() && requests.is_full(now), "both wait for the disk");
         requests.freed(bytes);
         assert!(!requests.is_full(now));
+    }
+
+    #[test]
+    fn a_hung_peer_leaves_room_for_others_and_loses_its_requests() {
+        let (mut requests, hung, good) = (Requests::new(0), NodeId([1; 32]), NodeId([2; 32]));
+        let request = Request {
+            folder: FolderId([0; 16]),
+            path: "film".into(),
+            content: Content { bytes: 1 << 33, hash: [0; 32] },
+            part: super::Part::Piece(0),
+            bytes: 1 << 20,
+        };
+        while let Some(peer) = requests.least_busy(&[hung], Time(0)) {
+            requests.add(Time(0), peer, request.clone());
+        }
+        assert!(!requests.is_full(Time(0)));
+        let deadline = requests.next_wake(Time(0)).expect("a deadline");
+        assert!(requests.take_overdue(Time(deadline.0 - 1)).is_empty());
+        assert_eq!(requests.take_overdue(deadline).len(), 8);
+        assert!(!requests.are_open());
+        assert_eq!(requests.least_busy(&[hung, good], deadline), Some(good));
+        assert_eq!(
+            requests.least_busy(&[hung], deadline),
+            Some(hung),
+            "the only holder is tried again"
+        );
     }
 }

@@ -36,11 +36,13 @@ pub const EPOCH_MAX: u64 = 1 << 53;
 
 /// What this version of the program can do beyond version 0.1.0, as words on a node's card. A node closes a link on
 /// which an unknown frame arrives. So newer frames are only sent to nodes whose card has the word for them.
-pub const CAPABILITIES: [&str; 4] = [STREAMS, FOLDERS, WITHDRAWALS, READ_RECEIPTS];
+pub const CAPABILITIES: [&str; 5] = [STREAMS, FOLDERS, WITHDRAWALS, READ_RECEIPTS, HISTORY];
 /// The node supports streams and everything built on them.
 pub const STREAMS: &str = "streams";
 /// The node supports shared folders.
 pub const FOLDERS: &str = "folders";
+/// The node reports its backlog in a folder, and serves the folder's history.
+pub const HISTORY: &str = "history";
 /// The node deletes an unread letter when its sender withdraws it.
 pub const WITHDRAWALS: &str = "withdrawals";
 /// The node confirms read receipts.

@@ -10,6 +10,7 @@
 
 pub mod attributes;
 mod bitmap;
+pub mod deadline;
 pub mod event;
 pub mod exchange;
 pub mod frame;

@@ -407,7 +407,8 @@ mod tests {
         let (folder, path) = (FolderId([5; 16]), Text::new("a/b").expect("fits"));
         let content = Content { bytes: 300_000, hash: [6; 32] };
         let kind = Kind::File { content, executable: true };
-        let version = Version::default().changed_by(&NodeId([3; 32]), 1);
+        let version =
+            Version::default().changed_by(crate::folders::Author::new(&NodeId([3; 32]), 0), 1);
         let entry = Entry { kind, modified_ns: -1, by: Text::default(), version };
         let entries = List::first_of([(path.clone(), entry)]);
         [

@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::Downloads;
 use super::links::{PeerLink, PieceRequest};
 use crate::mesh::{NodeId, Time};
+use crate::pieces::deadline::{MANIFEST_RATE, PATIENCE};
 use crate::pieces::event::{Effect, TransferId};
 use crate::pieces::frame::FilePart;
 use crate::pieces::rows::TransferPhase;
@@ -13,11 +14,6 @@ use crate::pieces::rows::TransferPhase;
 /// If a peer is silent for this long, its requests go to other peers that can answer them. Requests that are partly
 /// answered stay.
 const SILENCE: Duration = Duration::from_secs(5);
-/// If a peer is silent for this long, it loses all its requests. This time is long, because only whole blocks are
-/// reported, and a block takes many seconds on a slow link.
-const PATIENCE: Duration = Duration::from_secs(20);
-/// Bytes a second. A manifest that comes more slowly is requested from another peer.
-const MANIFEST_RATE: u64 = 64 * 1024;
 /// Microseconds. A piece that is expected within this time is not requested from another peer.
 const SOON_US: u64 = 250_000;
 /// Like [`SOON_US`], but for a piece that has partly arrived.

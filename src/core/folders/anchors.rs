@@ -1,0 +1,151 @@
+//! The evidence for deletions: which root and which mounts the index describes, and how recent the folder must be.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::index::is_within;
+use super::status::{Hold, HoldReason};
+
+/// Identifies a directory across restarts and remounts. A copy of the directory has another identity.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Identity {
+    /// The inode number, if the file system keeps it stable.
+    pub inode: Option<u64>,
+    /// The creation time in Unix nanoseconds, if the file system records it.
+    pub created_ns: Option<i64>,
+}
+
+impl Identity {
+    fn differs_from(&self, other: &Identity) -> bool {
+        let inode = self.inode.zip(other.inode).is_some_and(|(ours, theirs)| ours != theirs);
+        inode || self.created_ns.zip(other.created_ns).is_some_and(|(ours, theirs)| ours != theirs)
+    }
+}
+
+/// What the index of a folder was made from. It must be saved before anything that a scan found under it is reported.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Anchors {
+    root: Option<Identity>,
+    /// Mount points and subvolumes below the root.
+    mounts: BTreeMap<String, Identity>,
+    /// Directories whose contents are not evidence, and why.
+    doubts: BTreeMap<String, HoldReason>,
+}
+
+impl Anchors {
+    /// Compares the root with the indexed one. `behind`: whether the generation in the folder is lower than the one in
+    /// the index. Returns whether there is new doubt or anything else to save.
+    pub fn observe_root(&mut self, identity: Identity, behind: bool) -> bool {
+        let before = self.root.replace(identity);
+        if behind {
+            self.doubts.insert(String::new(), HoldReason::Restored);
+        } else if before.is_some_and(|before| before.differs_from(&identity)) {
+            self.doubts.insert(String::new(), HoldReason::Replaced);
+        }
+        behind || before != self.root
+    }
+
+    /// Compares a directory with what was mounted there. `mount`: its identity if it is a mount point now. Returns
+    /// whether anything has changed.
+    pub fn observe_directory(&mut self, path: &str, mount: Option<Identity>) -> bool {
+        let Some(identity) = mount else {
+            return self.mounts.contains_key(path)
+                && self.doubts.insert(path.into(), HoldReason::Unmounted)
+                    != Some(HoldReason::Unmounted);
+        };
+        let before = self.mounts.insert(path.into(), identity);
+        if before.is_none_or(|before| before.differs_from(&identity)) || self.is_unmounted_at(path)
+        {
+            // A new mount hides what was indexed below it. A disk that comes back was out of sight, and may have been
+            // changed elsewhere.
+            self.doubts.insert(path.into(), HoldReason::Replaced);
+            return true;
+        }
+        before != Some(identity)
+    }
+
+    fn is_unmounted_at(&self, path: &str) -> bool {
+        self.doubts.get(path) == Some(&HoldReason::Unmounted)
+    }
+
+    /// Whether the file system that a path belongs to is missing. Such paths are neither scanned nor written.
+    pub fn is_unmounted(&self, path: &str) -> bool {
+        self.doubts
+            .iter()
+            .any(|(mount, why)| *why == HoldReason::Unmounted && is_within(path, mount))
+    }
+
+    /// The known mount points at or below a path.
+    pub fn mounts_within(&self, path: &str) -> Vec<String> {
+        self.mounts.keys().filter(|mount| is_within(mount, path)).cloned().collect()
+    }
+
+    /// Stops waiting for missing file systems. The next scan finds their files missing, and those deletions are held.
+    pub fn give_up_mounts(&mut self) {
+        for (path, why) in self.doubts.iter_mut().filter(|(_, why)| **why == HoldReason::Unmounted)
+        {
+            self.mounts.remove(path);
+            *why = HoldReason::Replaced;
+        }
+    }
+
+    /// Doubts the whole folder.
+    pub fn doubt_root(&mut self) {
+        self.doubts.insert(String::new(), HoldReason::Replaced);
+    }
+
+    /// Accepts the folder as it is, because it agrees with the index. Missing file systems are still waited for.
+    pub fn trust(&mut self) {
+        self.doubts.retain(|_, why| *why == HoldReason::Unmounted);
+    }
+
+    /// The directories whose contents are not evidence.
+    pub fn doubts(&self) -> Vec<Hold> {
+        self.doubts
+            .iter()
+            .map(|(path, reason)| Hold { path: path.clone(), reason: *reason })
+            .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn identity(number: u64) -> Identity {
+        Identity { inode: Some(number), created_ns: None }
+    }
+
+    fn reasons(anchors: &Anchors) -> Vec<HoldReason> {
+        anchors.doubts().into_iter().map(|hold| hold.reason).collect()
+    }
+
+    #[test]
+    fn a_copied_or_older_root_is_doubted_until_it_is_trusted() {
+        let mut anchors = Anchors::default();
+        assert!(
+            anchors.observe_root(identity(1), false) && !anchors.observe_root(identity(1), false)
+        );
+        assert_eq!(reasons(&anchors), []);
+        anchors.observe_root(identity(2), false);
+        anchors.observe_root(identity(2), false);
+        assert_eq!(reasons(&anchors), [HoldReason::Replaced]);
+        anchors.trust();
+        assert!(anchors.observe_root(identity(2), true));
+        assert_eq!(reasons(&anchors), [HoldReason::Restored]);
+    }
+
+    #[test]
+    fn a_missing_mount_is_waited_for_until_the_user_gives_it_up() {
+        let mut anchors = Anchors::default();
+        assert!(!anchors.observe_directory("photos", None));
+        anchors.observe_directory("photos", Some(identity(1)));
+        assert!(anchors.observe_directory("photos", None));
+        anchors.trust();
+        assert!(anchors.is_unmounted("photos/a") && !anchors.is_unmounted("photos2"));
+        anchors.give_up_mounts();
+        assert!(!anchors.observe_directory("photos", None));
+        assert_eq!(reasons(&anchors), [HoldReason::Replaced]);
+    }
+}

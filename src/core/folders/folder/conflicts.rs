@@ -1,0 +1,55 @@
+//! Where the loser of a conflict is kept.
+
+use super::{Folder, Turn};
+use crate::folders::conflict::{conflict_path, family_of};
+use crate::folders::entry::Entry;
+use crate::folders::history::Fate;
+use crate::folders::index::{FolderPath, Row};
+
+/// Maximum number of conflict copies of one file. Further losers go to the history.
+pub const CONFLICT_COPIES_MAX: usize = 10;
+
+impl Folder {
+    /// The path at which to keep a file that lost a conflict, and the row for that path. None if the same content is
+    /// there already, or if the file has too many copies.
+    pub(super) fn place_beside(
+        &self,
+        path: &str,
+        row: &Row,
+        turn: &Turn,
+    ) -> (Option<(FolderPath, Row)>, Fate) {
+        let seen = row.seen();
+        let by = if row.stray.is_some() { turn.label } else { &row.entry.by };
+        let mut more = 0;
+        let (beside, there) = loop {
+            let beside: FolderPath = conflict_path(path, by, seen.modified_ns, more).into();
+            let there = self.index.get(&beside);
+            match there.map(Row::kind) {
+                Some(kind) if kind.is_like(&seen.kind) => return (None, Fate::Replaced),
+                Some(kind) if kind.is_live() || self.wants.is_applying(&beside) => more += 1,
+                _ => break (beside, there),
+            }
+        };
+        let ending = |path: &str| {
+            path.rsplit_once('.')
+                .map(|(_, ending)| ending.to_owned())
+                .filter(|ending| !ending.starts_with("conflict-"))
+        };
+        let copies = self.index.starting_with(family_of(&beside));
+        let copies = copies
+            .filter(|(copy, row)| row.kind().has_content() && ending(copy) == ending(&beside));
+        // The name may also be too long for a path.
+        if copies.count() >= CONFLICT_COPIES_MAX
+            || crate::pieces::names::check_path(&beside).is_err()
+        {
+            return (None, Fate::Conflict);
+        }
+        let row = if self.receive_only {
+            let entry = there.map_or_else(Entry::unknown, |there| there.entry.clone());
+            Row { entry, stamp: None, stray: Some(Box::new(seen)) }
+        } else {
+            Row::new(Entry { by: by.clone(), ..turn.successor(there, seen) }, None)
+        };
+        (Some((beside, row)), Fate::Conflict)
+    }
+}

@@ -1,0 +1,136 @@
+//! Fetches the content of wanted files from the members that have it.
+
+use super::wants::{Stage, Want};
+use super::{Folder, Turn};
+use crate::folders::entry::Content;
+use crate::folders::event::Effect;
+use crate::folders::frame::FolderFrame;
+use crate::folders::index::FolderPath;
+use crate::folders::layout::Part;
+use crate::folders::requests::Request;
+use crate::mesh::NodeId;
+use crate::wire::bounded::Text;
+
+/// Maximum number of files that wait for busy peers. When it is reached, no parts of further files are requested.
+const BUSY_MAX: usize = 16;
+
+/// Why a part did not arrive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::folders) enum Miss {
+    /// The peer is busy. It is asked again.
+    Busy,
+    /// The peer does not have the part, sent a wrong one, or did not answer in time.
+    Lacks,
+}
+
+impl Folder {
+    /// The want of a path, if it is waiting for this content.
+    fn fetching(&mut self, path: &str, content: Content) -> Option<&mut Want> {
+        let want =
+            self.wants.get_mut(path).filter(|want| want.entry.kind.content() == Some(content))?;
+        matches!(want.stage, Stage::Preparing | Stage::Fetching { .. }).then_some(want)
+    }
+
+    /// The disk has made room for a file, and lacks these parts of it.
+    pub fn prepared(
+        &mut self,
+        path: &FolderPath,
+        content: Content,
+        mut missing: Vec<Part>,
+        turn: &mut Turn,
+    ) {
+        if self.fetching(path, content).is_none() {
+            return;
+        }
+        if missing.is_empty() {
+            return self.apply(path, turn);
+        }
+        missing.reverse();
+        self.wants.set_stage(path, Stage::Fetching { missing, open: 0 });
+    }
+
+    /// The disk cannot write the new content of a file.
+    pub fn not_prepared(
+        &mut self,
+        path: &FolderPath,
+        content: Content,
+        why: &str,
+        turn: &mut Turn,
+    ) {
+        if self.fetching(path, content).is_some() {
+            self.fail(path, why, false, turn);
+        }
+    }
+
+    /// Asks other members for missing parts.
+    pub(super) fn request(&mut self, turn: &mut Turn) {
+        let mut busy = 0;
+        let mut last = None;
+        while busy < BUSY_MAX
+            && !turn.requests.is_full(turn.now)
+            && let Some(next) = self.wants.next_hungry(last.as_ref())
+        {
+            let path = &last.insert(next).1;
+            if self.wants.get(path).is_some_and(|want| want.sources().is_empty()) {
+                self.fail(path, "no connected member delivers this version", true, turn);
+            } else if self.request_parts(path, turn) {
+                self.wants.reindex(path);
+            } else {
+                busy += 1;
+            }
+        }
+    }
+
+    /// Requests parts of one file. Returns whether all are requested now.
+    fn request_parts(&mut self, path: &FolderPath, turn: &mut Turn) -> bool {
+        let folder = self.id;
+        let Some(Want {
+            entry, holders, lacking, stage: Stage::Fetching { missing, open }, ..
+        }) = self.wants.get_mut(path)
+        else {
+            return true;
+        };
+        let Some(content) = entry.kind.content() else { return true };
+        while !turn.requests.is_full(turn.now)
+            && let Some(peer) = turn.requests.least_busy(&holders[*lacking..], turn.now)
+            && let Some(part) = missing.pop()
+        {
+            *open += 1;
+            let bytes = content.part_bytes(part);
+            let request = turn.requests.add(
+                turn.now,
+                peer,
+                Request { folder, path: path.clone(), content, part, bytes },
+            );
+            let frame =
+                FolderFrame::Ask { request, folder, path: Text::first_of(path), content, part };
+            turn.out.push(Effect::Ask { peer, frame, bytes });
+        }
+        missing.is_empty()
+    }
+
+    /// The disk has written a part.
+    pub fn stored(&mut self, request: &Request, turn: &mut Turn) {
+        let Some(Want { stage: Stage::Fetching { missing, open }, .. }) =
+            self.fetching(&request.path, request.content)
+        else {
+            return;
+        };
+        *open = open.saturating_sub(1);
+        if *open == 0 && missing.is_empty() {
+            self.apply(&request.path, turn);
+        }
+    }
+
+    /// A part did not arrive, and must be requested again.
+    pub fn missed(&mut self, request: &Request, peer: &NodeId, miss: Miss) {
+        let Some(want) = self.fetching(&request.path, request.content) else { return };
+        let Stage::Fetching { missing, open } = &mut want.stage else { return };
+        *open = open.saturating_sub(1);
+        missing.push(request.part);
+        if miss == Miss::Lacks {
+            want.mark_lacking(peer);
+        }
+        self.wants.reindex(&request.path);
+    }
+}

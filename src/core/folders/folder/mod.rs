@@ -1,0 +1,361 @@
+//! One folder: its index, its members, and the work between the two and the disk.
+//!
+//! - `scanning` runs the scans, and `publisher` turns what they find into entries, or holds it.
+//! - `members` exchanges entries with other members.
+//! - `puller` brings their changes to this disk, with `fetcher` for the content and `conflicts` for what loses.
+//! - `restoring` lists and restores versions; `upkeep` removes what is not needed any more.
+//!
+//! A remote entry comes into the index only after its content is on this disk.
+
+mod conflicts;
+mod fetcher;
+mod members;
+mod publisher;
+mod puller;
+mod restoring;
+mod scanning;
+mod status;
+mod upkeep;
+mod wants;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+pub(super) use self::fetcher::Miss;
+use self::publisher::Settling;
+use self::restoring::Job;
+use self::scanning::AfterScan;
+use self::upkeep::Upkeep;
+use self::wants::Wants;
+pub use self::{conflicts::CONFLICT_COPIES_MAX, upkeep::TOMBSTONES_MAX};
+use super::burst::Burst;
+use super::entry::Entry;
+use super::event::{Answer, Command, Effect, OpenFolder, RowUpdate, Warning};
+use super::frame::{Absence, MEMBERS_MAX};
+use super::index::{FolderPath, Index, Row, Seen};
+use super::key::{FolderId, FolderKey};
+use super::member::Member;
+use super::requests::Requests;
+use super::restore::Refusal;
+use super::scan::Conditions;
+use super::schedule::Schedule;
+use super::state::FolderState;
+use super::status::Stop;
+use super::version::{Author, Version};
+use crate::mesh::record::LABEL_BYTES_MAX;
+use crate::mesh::{NodeId, Time};
+use crate::wire::bounded::Text;
+
+/// Maximum number of paths of a folder, deleted ones included.
+pub const PATHS_MAX: usize = 1 << 20;
+/// Maximum number of commands that are under way in one folder.
+const COMMANDS_MAX: usize = 64;
+/// Minimum interval at which the state is saved. The first change after a pause is saved at once.
+const SAVE_EVERY: Duration = Duration::from_secs(1);
+
+/// Linked peers that understand folders, and whether each understands progress reports and history queries.
+pub(super) type Peers = BTreeMap<NodeId, bool>;
+
+/// What a folder needs from outside while it handles an event.
+pub(super) struct Turn<'a> {
+    pub me: &'a NodeId,
+    pub author: Author,
+    pub label: &'a Text<LABEL_BYTES_MAX>,
+    pub unix_ms: u64,
+    pub now: Time,
+    pub peers: &'a Peers,
+    pub requests: &'a mut Requests,
+    /// The last number that a scan or a query has got.
+    pub numbers: &'a mut u64,
+    pub out: &'a mut Vec<Effect>,
+}
+
+impl Turn<'_> {
+    fn next_number(&mut self) -> u64 {
+        *self.numbers += 1;
+        *self.numbers
+    }
+
+    fn answer(&mut self, job: u64, answer: Result<Answer, Refusal>) {
+        self.out.push(Effect::Answer { job, answer });
+    }
+
+    /// The entry for a change that was made here, on top of `base`.
+    fn entry(&self, base: &Version, seen: Seen) -> Entry {
+        let version = base.changed_by(self.author, self.unix_ms);
+        Entry { kind: seen.kind, modified_ns: seen.modified_ns, by: self.label.clone(), version }
+    }
+
+    /// The entry that follows a row's entry.
+    fn successor(&self, row: Option<&Row>, seen: Seen) -> Entry {
+        match row.map(|row| &row.entry) {
+            None => self.entry(&Version::default(), seen),
+            Some(old) if seen.kind.is_live() || !old.kind.is_live() => {
+                self.entry(&old.version, seen)
+            }
+            Some(old) => self.entry(&old.version.superseding(&old.kind), seen),
+        }
+    }
+}
+
+/// Whether a folder runs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Phase {
+    /// The first scan is under way. Until it ends, this node talks to no member.
+    Starting,
+    Running,
+    Paused,
+    /// The folder cannot run. `probe_at`: when that is checked again; none while a check is under way.
+    Stopped {
+        why: Stop,
+        probe_at: Option<Time>,
+    },
+}
+
+/// A folder.
+#[derive(Debug)]
+pub(super) struct Folder {
+    id: FolderId,
+    key: FolderKey,
+    receive_only: bool,
+    pub confirm_deletes: bool,
+    pub index: Index,
+    phase: Phase,
+    state: FolderState,
+    /// When `state` is saved; none if it is unchanged.
+    save_at: Option<Time>,
+    saved_at: Option<Time>,
+    /// None until the first scan has reported them.
+    conditions: Option<Arc<Conditions>>,
+    schedule: Schedule,
+    after_scan: Vec<AfterScan>,
+    /// Directories that have just come into doubt. Changed files in them may be older copies. None once they are
+    /// scanned; the time is the earliest end.
+    suspect_until: Option<Time>,
+    /// Whether the doubts were asked to be dropped under the current conditions.
+    trusting: bool,
+    settling: Settling,
+    /// Deletions and rewrites on this disk, and those of other members.
+    local_burst: Option<Burst>,
+    remote_burst: Option<Burst>,
+    /// Whether paths were left out because the index is full.
+    limit_reached: bool,
+    pub members: BTreeMap<NodeId, Member>,
+    /// All other nodes that may change the folder, linked or not.
+    writers: BTreeSet<NodeId>,
+    /// Whether this node has just joined and has not heard from a member that may change the folder.
+    joining: bool,
+    /// The next request for links skips this many of `writers`. The number grows while no member is linked, so that
+    /// other members are tried.
+    sought: usize,
+    /// When peers that are not members are greeted again.
+    join_at: Time,
+    wants: Wants,
+    jobs: BTreeMap<u64, Job>,
+    upkeep: Upkeep,
+}
+
+impl Folder {
+    pub fn new(opened: OpenFolder, now: Time, unix_ms: u64) -> Folder {
+        let OpenFolder { key, receive_only, paused, confirm_deletes, index, mut state, members } =
+            opened;
+        let first_start = state.tracked_since_ms == 0;
+        if first_start {
+            state.tracked_since_ms = unix_ms;
+        }
+        Folder {
+            id: key.id(),
+            key,
+            receive_only: receive_only || !key.writes(),
+            confirm_deletes,
+            index,
+            phase: if paused { Phase::Paused } else { Phase::Starting },
+            joining: state.members.is_empty(),
+            state,
+            save_at: first_start.then_some(now),
+            saved_at: None,
+            conditions: None,
+            schedule: Schedule::new(now),
+            after_scan: Vec::new(),
+            suspect_until: None,
+            trusting: false,
+            settling: Settling::default(),
+            local_burst: None,
+            remote_burst: None,
+            limit_reached: false,
+            members: BTreeMap::new(),
+            writers: members.into_iter().take(MEMBERS_MAX).collect(),
+            sought: 0,
+            join_at: Time(0),
+            wants: Wants::default(),
+            jobs: BTreeMap::new(),
+            upkeep: Upkeep::new(now),
+        }
+    }
+
+    fn is_active(&self) -> bool {
+        matches!(self.phase, Phase::Starting | Phase::Running)
+    }
+
+    /// Gives up everything that is under way. The folder stays halted until it is opened again.
+    pub fn halt(&mut self, why: Absence, turn: &mut Turn) {
+        if why == Absence::Paused {
+            self.phase = Phase::Paused;
+        }
+        self.review_bursts(true, turn);
+        self.part_from_all(why, turn);
+        let jobs = std::mem::take(&mut self.jobs).into_keys();
+        for job in jobs.chain(self.after_scan.drain(..).map(|after| after.job)) {
+            turn.answer(job, Err(Refusal::NotRunning));
+        }
+        // Changes that the disk is making already must still come into the index.
+        for path in self.wants.not_applying() {
+            self.drop_want(&path, turn);
+        }
+        self.schedule = Schedule::new(turn.now);
+        if why != Absence::Left {
+            self.save_state_now(turn);
+        }
+    }
+
+    /// Handles a request of the user.
+    pub fn command(&mut self, job: u64, command: Command, turn: &mut Turn) {
+        if self.jobs.len() + self.after_scan.len() >= COMMANDS_MAX {
+            return turn.answer(job, Err(Refusal::TooMany));
+        }
+        match command {
+            Command::Dismiss => {
+                let dismissed = self.dismiss_alerts(turn);
+                turn.answer(job, Ok(Answer::Done(dismissed)));
+            }
+            _ if !self.is_active() => turn.answer(job, Err(Refusal::NotRunning)),
+            Command::Confirm if self.receive_only => turn.answer(job, Err(Refusal::ReceiveOnly)),
+            Command::Versions(path) => self.begin_job(job, path, None, turn),
+            Command::Restore(path, options) => self.begin_job(job, path, Some(options), turn),
+            Command::Rescan { .. } | Command::Confirm | Command::Revert => {
+                self.scan_for(job, command, turn)
+            }
+        }
+    }
+
+    /// Does everything that is due, as far as limits allow.
+    pub fn settle(&mut self, turn: &mut Turn) {
+        if self.phase == Phase::Running {
+            self.end_survey(turn);
+            self.review_bursts(false, turn);
+            self.settle_local_changes(turn);
+            self.join(turn);
+            self.advance_jobs(turn);
+            self.pull(turn);
+            self.keep_up(turn);
+            self.talk(turn);
+        }
+        self.begin_scans(turn);
+        if self.save_at.is_some_and(|at| at <= turn.now) {
+            self.save_state_now(turn);
+        }
+    }
+
+    /// The next time at which the folder has something to do if no event comes before.
+    pub fn next_wake(&self, now: Time) -> Option<Time> {
+        let own = match &self.phase {
+            Phase::Paused => None,
+            Phase::Stopped { probe_at, .. } => *probe_at,
+            Phase::Starting => self.schedule.next_wake(),
+            Phase::Running => {
+                let bursts =
+                    self.local_burst.iter().chain(&self.remote_burst).map(Burst::review_at);
+                let members = self.members.values().map(Member::next_wake);
+                let jobs = self.jobs.values().filter_map(Job::next_wake);
+                // These wait for a scan once their time has come.
+                let waiting = self
+                    .suspect_until
+                    .into_iter()
+                    .chain(self.settling.times())
+                    .filter(|at| *at > now);
+                let others = [
+                    self.schedule.next_wake(),
+                    self.wants.next_retry(),
+                    self.upkeep.next_wake(),
+                    Some(self.join_at),
+                ];
+                others
+                    .into_iter()
+                    .flatten()
+                    .chain(bursts)
+                    .chain(members)
+                    .chain(jobs)
+                    .chain(waiting)
+                    .min()
+            }
+        };
+        own.into_iter().chain(self.save_at).min()
+    }
+
+    fn is_ignored(&self, path: &str, directory: bool) -> bool {
+        self.conditions
+            .as_ref()
+            .is_some_and(|conditions| conditions.filter.ignores(path, directory))
+    }
+
+    /// Saves a row and puts it into the index.
+    fn put(&mut self, path: &FolderPath, row: Row, turn: &mut Turn) {
+        self.save_row(path, &row, turn);
+        self.set(path, row, &[], turn.now);
+    }
+
+    fn save_row(&self, path: &FolderPath, row: &Row, turn: &mut Turn) {
+        self.save(path, RowUpdate::Put(row.clone()), turn);
+    }
+
+    fn save(&self, path: &FolderPath, update: RowUpdate, turn: &mut Turn) {
+        turn.out.push(Effect::Save {
+            folder: self.id,
+            path: path.clone(),
+            update,
+            at_ms: turn.unix_ms,
+        });
+    }
+
+    /// Puts a row into the index. If its entry is new, all members except those in `but` are told.
+    fn set(&mut self, path: &FolderPath, row: Row, but: &[NodeId], now: Time) {
+        if row.is_shared() && self.index.get(path).is_none_or(|old| old.entry != row.entry) {
+            for (_, member) in self.members.iter_mut().filter(|(id, _)| !but.contains(id)) {
+                member.tell(path.clone(), &row.entry.kind);
+            }
+            self.state.changes += 1;
+            self.state_changed(now);
+        }
+        if row.is_blank() {
+            self.index.remove(path);
+        } else {
+            self.index.set(path.clone(), row);
+        }
+        self.wants.unblock_around(path);
+    }
+
+    fn state_changed(&mut self, now: Time) {
+        self.save_at.get_or_insert(self.saved_at.map_or(now, |at| now.max(at + SAVE_EVERY)));
+    }
+
+    fn save_state_now(&mut self, turn: &mut Turn) {
+        self.record_members(turn);
+        self.save_at = None;
+        self.saved_at = Some(turn.now);
+        turn.out.push(Effect::SaveState { folder: self.id, state: Box::new(self.state.clone()) });
+    }
+
+    fn warn(&self, warning: Warning, turn: &mut Turn) {
+        turn.out.push(Effect::Warn { folder: self.id, warning });
+    }
+
+    /// Whether the index has room for another path. If not, the status says so.
+    fn has_room(&mut self, turn: &mut Turn) -> bool {
+        let full = self.index.len() + self.wants.len() >= PATHS_MAX;
+        if full && !std::mem::replace(&mut self.limit_reached, true) {
+            self.warn(Warning::LimitReached, turn);
+        }
+        !full
+    }
+}

@@ -1,0 +1,402 @@
+//! Decides which local changes are published, and when.
+//!
+//! A change that is not published yet is the [`Row::stray`] of its row. Every deletion, and every rewrite in a mass
+//! change, first settles there for a moment, and is published only if a second scan still finds it. A change stays held
+//! there while its directory is in doubt, or while a mass change waits for confirmation.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::wants::{Origin, Stage};
+use super::{Folder, Turn};
+use crate::folders::burst::Burst;
+use crate::folders::entry::{Entry, Kind};
+use crate::folders::event::{RowUpdate, Warning};
+use crate::folders::index::{FolderPath, Row, Seen, Stamp};
+use crate::folders::scan::Found;
+use crate::folders::status::{Hold, HoldReason};
+use crate::folders::version::Version;
+use crate::mesh::Time;
+
+/// Changes settle until no further one has come for the first time, and at most for the second.
+const SETTLE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
+/// The same for a mass change. Removing a large folder from a slow disk takes minutes, with pauses.
+const SETTLE_MASS: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(1_800));
+
+/// Local changes that are about to be published.
+#[derive(Debug, Default)]
+pub(super) struct Settling {
+    /// When the first and the last of them were found.
+    span: Option<(Time, Time)>,
+    mass: bool,
+    /// Changes that have settled, and are published when a scan confirms them.
+    ripe: BTreeSet<FolderPath>,
+    /// The deleted files by their fingerprint, to recognise moves.
+    departed: BTreeMap<u64, Vec<FolderPath>>,
+    /// Whether the log says that changes are held.
+    warned: bool,
+}
+
+impl Settling {
+    fn extend(&mut self, now: Time) {
+        self.span.get_or_insert((now, now)).1 = now;
+    }
+
+    /// When the changes have settled, and when they are published at the latest.
+    pub fn times(&self) -> impl Iterator<Item = Time> {
+        let (quiet, longest) = if self.mass { SETTLE_MASS } else { SETTLE };
+        self.span.into_iter().flat_map(move |(first, last)| [last + quiet, first + longest])
+    }
+
+    pub fn is_pending(&self) -> bool {
+        self.span.is_some()
+    }
+}
+
+/// What becomes of a local change.
+enum Decision {
+    /// The disk has what the entry says.
+    Agrees,
+    Publish(Entry),
+    /// It is not published for now.
+    Withhold,
+}
+
+impl Folder {
+    /// Counts the deletions and rewrites in a batch before any of them is decided, so that none of a mass change is
+    /// published early.
+    pub(super) fn count_local_changes(&mut self, found: &[Found], turn: &mut Turn) {
+        for Found { path, known, now, .. } in found {
+            let new = now.as_ref().map_or(&Kind::Deleted, |(seen, _)| &seen.kind);
+            let row = self.index.get(path).filter(|row| row.stamp == *known);
+            if row.is_some_and(|row| row.kind().is_like(new)) || self.wants.is_applying(path) {
+                continue;
+            }
+            let old = row.map_or(Kind::Deleted, |row| row.entry.kind.clone());
+            self.count_local_change(path, &old, new, turn);
+        }
+    }
+
+    fn count_local_change(&mut self, path: &str, old: &Kind, new: &Kind, turn: &mut Turn) {
+        if self.receive_only || self.is_doubted(path) {
+            return;
+        }
+        if old.has_content() && !old.is_like(new) {
+            let files = self.index.totals().files;
+            let burst = self
+                .local_burst
+                .get_or_insert_with(|| Burst::new(turn.now, turn.unix_ms, files, turn.label));
+            if burst.count(path, old, new, turn.now) && burst.is_mass() {
+                self.settling.mass = true;
+                self.settling.extend(turn.now);
+            }
+        }
+        if let Some(burst) = self.local_burst.as_mut().filter(|_| new.has_content()) {
+            burst.arrived(new, turn.now);
+        }
+    }
+
+    /// Lets changes settle again that an earlier run did not get to publish.
+    pub(super) fn resume_settling(&mut self, turn: &mut Turn) {
+        for path in self.index.strays().clone() {
+            let Some(row) = self.index.get(&path).cloned() else { continue };
+            self.count_local_change(&path, &row.entry.kind, row.kind(), turn);
+            self.settling.extend(turn.now);
+        }
+    }
+
+    /// The disk reports what is at a path.
+    pub(super) fn found(&mut self, found: Found, turn: &mut Turn) {
+        let Found { path, known, now, parked } = found;
+        // This report may be about the change that the disk is making.
+        if let Some(Stage::Applying { look, .. }) =
+            self.wants.get_mut(&path).map(|want| &mut want.stage)
+        {
+            return *look = true;
+        }
+        let row = self.index.get(&path).cloned();
+        if row.as_ref().and_then(|row| row.stamp) != known {
+            return self.look(&path, turn);
+        }
+        let stamp = now.as_ref().map(|(_, stamp)| *stamp);
+        let seen = now.map_or_else(|| Seen::deleted(turn.unix_ms), |(seen, _)| seen);
+        let ripe = self.settling.ripe.remove(&path);
+        if row.as_ref().map_or(!seen.kind.is_live(), |row| is_unchanged(row, &seen)) {
+            return row.map_or((), |row| self.found_unchanged(&path, row, stamp, ripe, turn));
+        }
+        if self.is_ignored(&path, seen.kind == Kind::Directory) {
+            return row.map_or((), |_| self.park(&path, turn));
+        }
+        if seen.kind == Kind::Directory && self.upkeep.will_prune(&path)
+            || row.is_none() && !self.has_room(turn)
+        {
+            return;
+        }
+        let decision = match &row {
+            None => self.decide_new(&seen, parked, turn),
+            Some(row) => self.decide(&path, row, &seen, turn),
+        };
+        let entry = row.map_or_else(Entry::unknown, |row| row.entry);
+        let arrived = seen.kind.has_content().then(|| seen.kind.fingerprint());
+        match decision {
+            Decision::Agrees => self.put(&path, Row::new(entry, stamp), turn),
+            Decision::Publish(entry) => self.put(&path, Row::new(entry, stamp), turn),
+            Decision::Withhold => {
+                self.withhold(&path, Row { entry, stamp, stray: Some(Box::new(seen)) }, turn)
+            }
+        }
+        if let Some(fingerprint) = arrived {
+            self.publish_move(fingerprint, &path, turn);
+        }
+    }
+
+    fn found_unchanged(
+        &mut self,
+        path: &FolderPath,
+        row: Row,
+        stamp: Option<Stamp>,
+        ripe: bool,
+        turn: &mut Turn,
+    ) {
+        if ripe && row.stray.is_some() && !self.is_held(path) {
+            let entry = turn.successor(Some(&row), row.seen());
+            self.put(path, Row::new(entry, stamp), turn);
+        } else if row.stamp != stamp {
+            self.put(path, Row { stamp, ..row }, turn);
+        }
+    }
+
+    /// Decides about a path that has no row.
+    fn decide_new(&self, seen: &Seen, parked: Option<Box<Entry>>, turn: &Turn) -> Decision {
+        let returning = parked.is_some();
+        match parked {
+            // Nobody has touched the file since it was last synced, so its version still holds.
+            Some(entry) if entry.kind == seen.kind && entry.version.authors() > 0 => {
+                Decision::Publish(*entry)
+            }
+            _ if self.receive_only => Decision::Withhold,
+            _ if returning || self.state.adopting => {
+                let version = Version::of_unknown_origin(&seen.kind);
+                Decision::Publish(Entry { version, ..turn.successor(None, seen.clone()) })
+            }
+            _ => Decision::Publish(turn.successor(None, seen.clone())),
+        }
+    }
+
+    /// Decides about a path that differs from its row.
+    fn decide(&self, path: &str, row: &Row, seen: &Seen, turn: &Turn) -> Decision {
+        let old = &row.entry;
+        let doubted = self.is_doubted(path);
+        // A copy may have lost its dates.
+        if seen.is_as(old) || doubted && seen.kind == old.kind {
+            return Decision::Agrees;
+        }
+        if self.receive_only || !seen.kind.is_live() || row.stray.is_some() && self.is_held(path) {
+            return Decision::Withhold;
+        }
+        if doubted && self.suspect_until.is_some() {
+            // The file may come from a backup or an unfinished copy, so it need not descend from the entry. What looks
+            // like that is held. Anything else is concurrent with the entry, so that both are kept.
+            let looks_old = match old.kind {
+                Kind::Deleted => old.version.supersedes(&seen.kind),
+                _ => seen.modified_ns <= old.modified_ns || seen.kind.bytes() < old.kind.bytes(),
+            };
+            return if looks_old {
+                Decision::Withhold
+            } else {
+                Decision::Publish(turn.successor(None, seen.clone()))
+            };
+        }
+        let rewritten = old.kind.has_content() && !old.kind.is_like(&seen.kind);
+        if rewritten && self.settling.mass {
+            return Decision::Withhold;
+        }
+        Decision::Publish(turn.successor(Some(row), seen.clone()))
+    }
+
+    fn withhold(&mut self, path: &FolderPath, row: Row, turn: &mut Turn) {
+        if !self.receive_only {
+            let deleted = !row.kind().is_live();
+            if deleted && row.entry.kind.has_content() {
+                self.settling
+                    .departed
+                    .entry(row.entry.kind.fingerprint())
+                    .or_default()
+                    .push(path.clone());
+            }
+            // A file that is saved again and again must not keep a mass change from settling.
+            if deleted || !self.settling.is_pending() {
+                self.settling.extend(turn.now);
+            }
+        }
+        self.put(path, row, turn);
+    }
+
+    /// Content has appeared at `to`. If a file with that content has just gone, it was moved, and that is evidence
+    /// enough. Its deletion is published with the new path, so that other members can rename it.
+    fn publish_move(&mut self, fingerprint: u64, to: &FolderPath, turn: &mut Turn) {
+        if self.index.strays().contains(to) {
+            return;
+        }
+        while let Some(from) = self.settling.departed.get_mut(&fingerprint).and_then(Vec::pop) {
+            let is_gone =
+                |row: &&Row| !row.kind().is_live() && row.entry.kind.fingerprint() == fingerprint;
+            let Some(row) = self.index.get(&from).filter(is_gone) else { continue };
+            if self.is_doubted(&from) || self.wants.get(&from).is_some() {
+                continue;
+            }
+            let row = Row::new(turn.successor(Some(row), row.seen()), None);
+            self.save(&from, RowUpdate::Moved(row.clone()), turn);
+            return self.set(&from, row, &[], turn.now);
+        }
+    }
+
+    /// Whether an unpublished change at this path waits for the user.
+    fn is_held(&self, path: &str) -> bool {
+        self.receive_only || self.state.awaiting_confirmation || self.is_doubted(path)
+    }
+
+    /// Has the changes that have settled scanned once more.
+    pub(super) fn settle_local_changes(&mut self, turn: &mut Turn) {
+        if self.index.strays().is_empty() && std::mem::take(&mut self.state.awaiting_confirmation) {
+            self.state_changed(turn.now);
+        }
+        let due = match self.settling.times().map(|at| at <= turn.now).collect::<Vec<bool>>()[..] {
+            // Further deletions, or the new names of moved files, may be among the files that are being read.
+            [quiet, overdue] => overdue || quiet && !self.schedule.is_reading(),
+            _ => false,
+        };
+        if !due {
+            return;
+        }
+        self.settling = Settling { warned: self.settling.warned, ..Settling::default() };
+        let mass = self.local_burst.as_ref().is_some_and(Burst::is_mass);
+        if mass && self.confirm_deletes && !self.index.strays().is_empty() {
+            self.state.awaiting_confirmation = true;
+            self.save_state_now(turn);
+        }
+        let free = self
+            .index
+            .strays()
+            .iter()
+            .filter(|path| !self.is_held(path) && !self.is_reverting(path));
+        self.settling.ripe = free.cloned().collect();
+        for path in &self.settling.ripe {
+            self.schedule.look(path.clone(), turn.now);
+        }
+        let holds = self.holds();
+        if !std::mem::replace(&mut self.settling.warned, !holds.is_empty()) {
+            holds.into_iter().for_each(|hold| self.warn(Warning::Held(hold), turn));
+        }
+    }
+
+    /// A path has lost the change that was coming for it. If it has a local change, that must settle again.
+    pub(super) fn settle_again(&mut self, path: &str, turn: &Turn) {
+        if !self.receive_only && self.index.strays().contains(path) && !self.settling.is_pending() {
+            self.settling.extend(turn.now);
+        }
+    }
+
+    fn is_reverting(&self, path: &str) -> bool {
+        self.wants.get(path).is_some_and(|want| want.origin == Origin::Revert)
+    }
+
+    /// Why local changes wait for the user.
+    pub(super) fn holds(&self) -> Vec<Hold> {
+        let undecided = !self.receive_only && self.index.strays().len() > self.wants.reverting();
+        let holding = |doubt: &&Hold| {
+            doubt.reason == HoldReason::Unmounted
+                || undecided && self.has_strays_within(&doubt.path)
+        };
+        let mass = Hold { path: String::new(), reason: HoldReason::MassChange };
+        self.doubts()
+            .filter(holding)
+            .cloned()
+            .chain((undecided && self.state.awaiting_confirmation).then_some(mass))
+            .collect()
+    }
+
+    /// Publishes all held changes. Returns their number.
+    pub(super) fn confirm(&mut self, turn: &mut Turn) -> u64 {
+        let mut count = 0;
+        for path in self.index.strays().clone() {
+            if self.wants.is_applying(&path) {
+                continue;
+            }
+            if self.is_reverting(&path) {
+                self.drop_want(&path, turn);
+            }
+            let Some(row) = self.index.get(&path) else { continue };
+            let row = Row::new(turn.successor(Some(row), row.seen()), row.stamp);
+            self.put(&path, row, turn);
+            count += 1;
+        }
+        self.dismiss_alerts(turn);
+        self.end_hold(turn);
+        count
+    }
+
+    /// Fetches the members' state of every path with an unpublished change. Returns their number.
+    pub(super) fn revert(&mut self, turn: &mut Turn) -> u64 {
+        let strays = self.index.strays().clone();
+        for path in &strays {
+            // A remote change that is on its way ends the local one anyway.
+            if let Some(row) = self.index.get(path).filter(|_| self.wants.get(path).is_none()) {
+                self.wants.insert(
+                    path.clone(),
+                    row.entry.clone(),
+                    self.members.keys().copied().collect(),
+                    Origin::Revert,
+                );
+            }
+        }
+        if self.state.awaiting_confirmation {
+            self.dismiss_alerts(turn);
+        }
+        self.end_hold(turn);
+        strays.len() as u64
+    }
+
+    fn end_hold(&mut self, turn: &Turn) {
+        self.settling = Settling::default();
+        self.local_burst = None;
+        self.suspect_until = self.suspect_until.map(|_| turn.now);
+    }
+
+    /// Records the mass changes among the bursts that are due, or among all of them.
+    pub(super) fn review_bursts(&mut self, all: bool, turn: &mut Turn) {
+        let busy = [self.settling.is_pending(), self.wants.active() > 0];
+        let mut changes = Vec::new();
+        for (slot, busy) in [&mut self.local_burst, &mut self.remote_burst].into_iter().zip(busy) {
+            let Some(burst) = slot.as_mut().filter(|burst| all || burst.review_at() <= turn.now)
+            else {
+                continue;
+            };
+            if busy && burst.is_mass() {
+                burst.extend(turn.now);
+            }
+            changes.extend(burst.review(turn.now, turn.unix_ms));
+            slot.take_if(|burst| burst.is_over(turn.now));
+        }
+        for change in changes {
+            if self.state.record(change.clone()) {
+                self.warn(Warning::MassChange(change), turn);
+            }
+            self.save_state_now(turn);
+        }
+    }
+
+    /// Dismisses the alerts about mass changes. Returns their number.
+    pub(super) fn dismiss_alerts(&mut self, turn: &mut Turn) -> u64 {
+        self.review_bursts(true, turn);
+        let count = self.alerts(turn.unix_ms).count();
+        self.state.mass_changes.iter_mut().for_each(|change| change.dismissed = true);
+        self.state_changed(turn.now);
+        count as u64
+    }
+}
+
+/// Whether the disk is as the row says. Only the dates of files and links count.
+fn is_unchanged(row: &Row, seen: &Seen) -> bool {
+    if seen.kind.has_content() { row.seen() == *seen } else { *row.kind() == seen.kind }
+}

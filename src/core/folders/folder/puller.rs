@@ -1,0 +1,410 @@
+//! Brings wanted states to this disk.
+
+use std::cmp::Ordering;
+
+use super::wants::{Origin, Stage};
+use super::{Folder, Turn};
+use crate::folders::burst::Burst;
+use crate::folders::entry::{Entry, Kind, Verdict};
+use crate::folders::event::{Apply, Effect, Obstacle};
+use crate::folders::history::Fate;
+use crate::folders::index::{FolderPath, Row, Seen, Stamp, is_within};
+use crate::folders::status::HoldReason;
+use crate::mesh::NodeId;
+use crate::pieces::names::check_path;
+
+/// Maximum number of changes that are being made at once.
+const ACTIVE_MAX: usize = 256;
+
+impl Folder {
+    /// How a member's entry compares with the index.
+    fn judge(&self, path: &str, entry: &Entry) -> Verdict {
+        self.index.get(path).map_or(Verdict::Take { conflict: false }, |row| row.entry.judge(entry))
+    }
+
+    /// Handles an entry that a member has sent.
+    pub(super) fn offered(&mut self, peer: &NodeId, path: &str, entry: Entry, turn: &mut Turn) {
+        let content = entry.kind.content().is_none_or(|content| content.is_valid());
+        let valid = entry.version.is_valid()
+            && entry.version.authors() > 0
+            && content
+            && check_path(path).is_ok();
+        if !valid || self.is_ignored(path, entry.kind == Kind::Directory) {
+            return;
+        }
+        let path: FolderPath = path.into();
+        if self.wants.get(&path).is_some() && !self.gives_way(&path, peer, &entry, turn) {
+            return;
+        }
+        match self.judge(&path, &entry) {
+            Verdict::Same => {}
+            Verdict::Keep => {
+                if let Some((member, row)) = self.members.get_mut(peer).zip(self.index.get(&path)) {
+                    member.tell(path, &row.entry.kind);
+                }
+            }
+            // New entries from a member that can only read are ignored.
+            Verdict::Take { .. } if !self.may_write(peer) => {}
+            Verdict::Take { .. } => {
+                self.drop_want(&path, turn);
+                let collected =
+                    !entry.kind.is_live() && Some(entry.modified_ns) <= self.state.horizon_ns;
+                if self.index.get(&path).is_some() || !collected && self.has_room(turn) {
+                    self.count_remote_change(&path, &entry, turn);
+                    self.wants.insert(path, entry, vec![*peer], Origin::Remote);
+                }
+            }
+        }
+    }
+
+    /// Compares a member's entry with the want of its path. Returns whether the entry may replace the want.
+    fn gives_way(
+        &mut self,
+        path: &FolderPath,
+        peer: &NodeId,
+        entry: &Entry,
+        turn: &mut Turn,
+    ) -> bool {
+        let writes = self.may_write(peer);
+        let fixed = self.wants.is_fixed(path);
+        let Some(want) = self.wants.get_mut(path) else { return true };
+        if want.entry == *entry {
+            // Even a member that can only read may have the content.
+            want.add_holder(*peer);
+            if matches!(want.stage, Stage::Waiting { passing: true, .. }) {
+                self.wants.set_stage(path, Stage::Ready);
+            }
+            return false;
+        }
+        if fixed {
+            self.wants.defer(path.clone(), *peer, entry.clone());
+            return false;
+        }
+        // Members that are not holders get the wanted entry once it is on this disk. If a member's own entry is newer,
+        // the member then sends it again.
+        let better = writes && matches!(want.entry.judge(entry), Verdict::Take { .. });
+        if want.remove_holder(peer) && want.holders.is_empty() && want.origin == Origin::Remote {
+            self.drop_want(path, turn);
+            if !better {
+                self.recheck(turn);
+            }
+            return true;
+        }
+        better
+    }
+
+    fn count_remote_change(&mut self, path: &str, entry: &Entry, turn: &Turn) {
+        let old = self
+            .index
+            .get(path)
+            .map(Row::kind)
+            .filter(|old| old.has_content() && !old.is_like(&entry.kind));
+        if let Some(old) = old {
+            let files = self.index.totals().files;
+            let burst = self
+                .remote_burst
+                .get_or_insert_with(|| Burst::new(turn.now, turn.unix_ms, files, &entry.by));
+            burst.count(path, old, &entry.kind, turn.now);
+        }
+        if let Some(burst) = self.remote_burst.as_mut().filter(|_| entry.kind.has_content()) {
+            burst.arrived(&entry.kind, turn.now);
+        }
+    }
+
+    /// Forgets a want. The disk must not have begun to make the change.
+    pub(super) fn drop_want(&mut self, path: &FolderPath, turn: &mut Turn) {
+        self.end_attempt(path, turn);
+        if self.wants.remove(path).is_some() {
+            self.settle_again(path, turn);
+        }
+    }
+
+    /// Gives up the requests and the prepared content of a want.
+    fn end_attempt(&mut self, path: &FolderPath, turn: &mut Turn) {
+        let Some(want) = self.wants.get(path).filter(|want| want.is_prepared()) else { return };
+        if matches!(want.stage, Stage::Fetching { open: 1.., .. }) {
+            for (peer, request) in turn.requests.of(self.id, Some(path)) {
+                turn.requests.take(&peer, request);
+                turn.out.push(Effect::Drop { peer, request });
+            }
+        }
+        turn.out.push(Effect::Release { folder: self.id, path: path.clone() });
+        self.upkeep.tidy_soon(turn.now);
+    }
+
+    /// The current attempt of a want has failed. `passing`: whether the cause usually goes away by itself.
+    pub(super) fn fail(&mut self, path: &FolderPath, why: &str, passing: bool, turn: &mut Turn) {
+        let Some(want) = self.wants.get(path) else { return };
+        match want.origin {
+            Origin::Restore(_) if want.failures >= 1 => {
+                self.fail_job_item(path, why, turn);
+                self.drop_want(path, turn);
+            }
+            // The changes that the file blocks move it when they are tried again.
+            Origin::Aside => self.drop_want(path, turn),
+            _ => {
+                self.end_attempt(path, turn);
+                self.wants.wait(path, why, passing, turn.now);
+            }
+        }
+    }
+
+    /// Begins changes and requests their content, as far as limits allow.
+    pub(super) fn pull(&mut self, turn: &mut Turn) {
+        for (path, entries) in self.wants.take_deferred() {
+            for (peer, entry) in entries {
+                if self.members.contains_key(&peer) {
+                    self.offered(&peer, &path, entry, turn);
+                }
+            }
+        }
+        self.wants.retry_due(turn.now);
+        while self.wants.active() < ACTIVE_MAX
+            && let Some(path) = self.wants.next_ready()
+        {
+            self.begin(&path, turn);
+        }
+        self.request(turn);
+    }
+
+    /// Begins to make a change on this disk.
+    fn begin(&mut self, path: &FolderPath, turn: &mut Turn) {
+        let Some(want) = self.wants.get(path) else {
+            return debug_assert!(false, "every ready path is wanted");
+        };
+        if self.is_obsolete(path) || want.origin == Origin::Aside {
+            return self.drop_want(path, turn);
+        }
+        let kind = want.entry.kind.clone();
+        let remote = want.origin == Origin::Remote;
+        let export = self.export_of(path).is_some();
+        if !export {
+            if self
+                .doubts()
+                .any(|doubt| doubt.reason == HoldReason::Unmounted && is_within(path, &doubt.path))
+            {
+                return self.fail(path, "its file system is not mounted", false, turn);
+            }
+            if self.schedule.is_unread(path) {
+                return self.wants.wait(path, "the local file is being hashed", true, turn.now);
+            }
+            if kind.is_live()
+                && let Some(file) = self.index.file_above(path)
+            {
+                self.fail(path, "a file or link is where its directory must be", true, turn);
+                if remote && self.wants.get(&file).is_none() {
+                    self.move_aside(&file, turn);
+                }
+                return;
+            }
+            if kind.has_content() && self.index.has_below(path) {
+                return self.fail(path, "there is a directory with files in its place", true, turn);
+            }
+        }
+        let here = self.index.get(path).and_then(|row| row.kind().content()).filter(|_| !export);
+        match kind.content().filter(|content| content.bytes > 0 && Some(*content) != here) {
+            Some(content) => {
+                self.wants.set_stage(path, Stage::Preparing);
+                turn.out.push(Effect::Prepare { folder: self.id, path: path.clone(), content });
+            }
+            None => self.apply(path, turn),
+        }
+    }
+
+    /// Whether the index has overtaken the want of a path.
+    fn is_obsolete(&self, path: &str) -> bool {
+        self.wants.get(path).is_none_or(|want| match want.origin {
+            Origin::Remote => !matches!(self.judge(path, &want.entry), Verdict::Take { .. }),
+            Origin::Revert => self
+                .index
+                .get(path)
+                .is_none_or(|row| row.stray.is_none() || row.entry != want.entry),
+            Origin::Aside | Origin::Restore(_) => false,
+        })
+    }
+
+    /// Moves a file out of the way of a directory that another member has at the same path.
+    fn move_aside(&mut self, path: &FolderPath, turn: &mut Turn) {
+        let Some(row) = self.index.get(path) else { return };
+        let entry = match &row.stray {
+            // Only this node has a file here. The entry that the members share needs no change.
+            Some(_) if !row.entry.kind.has_content() => row.entry.clone(),
+            // This node must not publish anything here. Another member will move the file.
+            Some(_) => return,
+            None if self.receive_only => return,
+            None => turn.entry(&row.entry.version, Seen::deleted(turn.unix_ms)),
+        };
+        self.wants.insert(path.clone(), entry, Vec::new(), Origin::Aside);
+        self.apply(path, turn);
+    }
+
+    /// Lets the disk make a change. New content is on this disk already.
+    pub(super) fn apply(&mut self, path: &FolderPath, turn: &mut Turn) {
+        let Some(want) = self.wants.get(path).filter(|_| !self.is_obsolete(path)) else {
+            return self.drop_want(path, turn);
+        };
+        let old = self.index.get(path);
+        let export = self.export_of(path);
+        let row = match (&want.origin, old) {
+            (Origin::Restore(_), _) => self.restored_row(old, Seen::of(&want.entry), turn),
+            // This node keeps and shares the file that lost the conflict. The joined version tells this to other
+            // members. A node that does not have that file, or does not share it, leaves the version as it is.
+            (Origin::Remote, Some(old)) if !self.receive_only && old.stray.is_none() => {
+                Row::new(want.entry.over(&old.entry), None)
+            }
+            _ => Row::new(want.entry.clone(), None),
+        };
+        let known = old.and_then(|old| old.stamp);
+        if export.is_none()
+            && old.map_or(!row.kind().is_live(), |old| old.seen().is_as(&want.entry))
+        {
+            self.end_attempt(path, turn);
+            let row = Row { stamp: known, ..row };
+            self.save_row(path, &row, turn);
+            return self.done(path, row, turn);
+        }
+        let (keep, fate) = self.fate_of_old(path, &row, turn);
+        let old = old.map_or(Kind::Deleted, |old| old.kind().clone());
+        let change = Box::new(Apply {
+            folder: self.id,
+            path: path.clone(),
+            row,
+            known,
+            old,
+            keep,
+            fate,
+            at_ms: turn.unix_ms,
+            export,
+        });
+        self.wants.set_stage(path, Stage::Applying { change: change.clone(), look: false });
+        turn.out.push(Effect::Apply(change));
+    }
+
+    /// The new state of a path is on the disk.
+    pub fn applied(
+        &mut self,
+        path: &FolderPath,
+        stamp: Option<Stamp>,
+        kept: Option<Stamp>,
+        turn: &mut Turn,
+    ) {
+        let Some(Stage::Applying { change, look }) = self.wants.get(path).map(|want| &want.stage)
+        else {
+            return;
+        };
+        let look = *look;
+        let Apply { row, keep, old, export, .. } = *change.clone();
+        if export.is_some() {
+            self.finish_job_item(path, false, turn);
+            self.drop_want(path, turn);
+        } else {
+            if !row.kind().is_live() {
+                self.upkeep.emptied(path, turn.now);
+            }
+            if old.has_content() {
+                self.upkeep.tidy_soon(turn.now);
+            }
+            self.done(path, Row { stamp, ..row }, turn);
+        }
+        if let Some((beside, row)) = keep.filter(|_| kept.is_some()) {
+            self.kept_beside(&beside, Row { stamp: kept, ..row }, turn);
+        }
+        if look {
+            self.look(path, turn);
+        }
+    }
+
+    fn kept_beside(&mut self, beside: &FolderPath, mut row: Row, turn: &mut Turn) {
+        if let Some(there) = self.index.get(beside)
+            && row.entry.version.partial_cmp(&there.entry.version).is_none_or(Ordering::is_lt)
+        {
+            // A scan has found the kept file before this event came.
+            row.entry = row.entry.over(&there.entry);
+            self.save_row(beside, &row, turn);
+        }
+        self.set(beside, row, &[], turn.now);
+        if self.is_ignored(beside, false) {
+            self.park(beside, turn);
+        }
+    }
+
+    /// Ends a want, because the wanted state is on the disk. `row`: the new row of the path.
+    fn done(&mut self, path: &FolderPath, row: Row, turn: &mut Turn) {
+        let replaced = self.index.get(path).is_some_and(|old| old.kind().has_content());
+        self.finish_job_item(path, replaced, turn);
+        let Some(want) = self.wants.remove(path) else { return };
+        let holders = if want.entry == row.entry { want.holders } else { Vec::new() };
+        let directory = *row.kind() == Kind::Directory;
+        self.set(path, row, &holders, turn.now);
+        // The rules may have changed while the disk made the change.
+        if self.is_ignored(path, directory) {
+            self.park(path, turn);
+        }
+    }
+
+    /// A change could not be made.
+    pub fn not_applied(&mut self, path: &FolderPath, why: Obstacle, turn: &mut Turn) {
+        let Some(Stage::Applying { change, look }) = self.wants.get(path).map(|want| &want.stage)
+        else {
+            return;
+        };
+        let look = *look;
+        let beside = change.keep.as_ref().map(|(beside, _)| beside.clone());
+        match why {
+            Obstacle::Changed => {
+                beside.iter().for_each(|beside| self.look(beside, turn));
+                self.look(path, turn);
+                self.fail(path, "the local file keeps changing, or cannot be read", true, turn);
+            }
+            Obstacle::Failed(why) => {
+                if look {
+                    self.look(path, turn);
+                }
+                self.fail(path, &why, false, turn);
+            }
+        }
+        let directory = self.wants.get(path).is_some_and(|want| want.entry.kind == Kind::Directory);
+        if self.is_ignored(path, directory) {
+            self.park_ignored(turn);
+        }
+    }
+
+    /// What a restore makes of a row.
+    fn restored_row(&self, old: Option<&Row>, seen: Seen, turn: &Turn) -> Row {
+        match old {
+            Some(old) if seen.is_as(&old.entry) => Row::new(old.entry.clone(), None),
+            _ if self.receive_only => {
+                let entry = old.map_or_else(Entry::unknown, |old| old.entry.clone());
+                Row { entry, stamp: None, stray: Some(Box::new(seen)) }
+            }
+            _ => Row::new(turn.successor(old, seen), None),
+        }
+    }
+
+    /// Where the file goes that `new` replaces: beside it, or into the history.
+    fn fate_of_old(
+        &self,
+        path: &FolderPath,
+        new: &Row,
+        turn: &Turn,
+    ) -> (Option<(FolderPath, Row)>, Fate) {
+        let plain = if new.kind().is_live() { Fate::Replaced } else { Fate::Deleted };
+        let Some((want, old)) = self.wants.get(path).zip(self.index.get(path)) else {
+            return (None, plain);
+        };
+        let differs = old.kind().has_content() && !old.kind().is_like(new.kind());
+        let lost = match want.origin {
+            Origin::Revert | Origin::Restore(_) if new.kind().is_live() => {
+                return (None, Fate::Discarded);
+            }
+            Origin::Revert | Origin::Restore(_) => false,
+            Origin::Aside => true,
+            Origin::Remote if old.stray.is_some() => true,
+            Origin::Remote => {
+                !self.receive_only
+                    && old.entry.judge(&want.entry) == Verdict::Take { conflict: true }
+            }
+        };
+        if lost && differs { self.place_beside(path, old, turn) } else { (None, plain) }
+    }
+}

@@ -1,0 +1,334 @@
+//! Lists and restores versions: gathers the histories of this node and its members, then fetches what the plan says.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::wants::Origin;
+use super::{Folder, Turn};
+use crate::folders::entry::Entry;
+use crate::folders::event::{Answer, Effect, Reader};
+use crate::folders::frame::FolderFrame;
+use crate::folders::history::{Cursor, Page};
+use crate::folders::index::FolderPath;
+use crate::folders::restore::catalog::{Catalog, Source};
+use crate::folders::restore::plan::{Plan, plan};
+use crate::folders::restore::{Refusal, RestoreOptions, RestoreReport};
+use crate::mesh::{NodeId, Time};
+use crate::pieces::deadline::PATIENCE;
+use crate::wire::bounded::Text;
+
+/// How long a job waits for local changes to be scanned and for members to connect.
+const START_AWAITED: Duration = Duration::from_secs(5);
+
+/// A command that lists or restores versions.
+#[derive(Debug)]
+pub(super) struct Job {
+    path: FolderPath,
+    /// None if versions are only listed.
+    options: Option<RestoreOptions>,
+    step: Step,
+    unasked: BTreeSet<NodeId>,
+}
+
+#[derive(Debug)]
+enum Step {
+    /// The index must first have the latest local changes.
+    Waiting {
+        until: Time,
+    },
+    Gathering {
+        catalog: Catalog,
+        queries: BTreeMap<u64, Query>,
+    },
+    Restoring {
+        plan: Plan,
+        report: RestoreReport,
+    },
+}
+
+/// A page that was asked for.
+#[derive(Debug)]
+struct Query {
+    /// None for this node.
+    peer: Option<NodeId>,
+    cursor: Cursor,
+    deadline: Option<Time>,
+}
+
+impl Job {
+    pub fn next_wake(&self) -> Option<Time> {
+        match &self.step {
+            Step::Waiting { until } => Some(*until),
+            Step::Gathering { queries, .. } => {
+                queries.values().filter_map(|query| query.deadline).min()
+            }
+            Step::Restoring { .. } => None,
+        }
+    }
+}
+
+impl Folder {
+    pub(super) fn begin_job(
+        &mut self,
+        number: u64,
+        path: FolderPath,
+        options: Option<RestoreOptions>,
+        turn: &mut Turn,
+    ) {
+        let step = Step::Waiting { until: turn.now + START_AWAITED };
+        self.jobs.insert(number, Job { path, options, step, unasked: BTreeSet::new() });
+    }
+
+    /// Takes each job to its next step, if it is ready for that.
+    pub(super) fn advance_jobs(&mut self, turn: &mut Turn) {
+        for number in self.jobs.keys().copied().collect::<Vec<u64>>() {
+            let Some(mut job) = self.jobs.remove(&number) else { continue };
+            match self.advance(number, &mut job, turn) {
+                Some(answer) => turn.answer(number, answer),
+                None => drop(self.jobs.insert(number, job)),
+            }
+        }
+    }
+
+    /// Returns the answer if the job has ended.
+    fn advance(
+        &mut self,
+        number: u64,
+        job: &mut Job,
+        turn: &mut Turn,
+    ) -> Option<Result<Answer, Refusal>> {
+        match &mut job.step {
+            Step::Waiting { until } => {
+                let greeting = turn
+                    .peers
+                    .keys()
+                    .any(|peer| self.may_write(peer) && !self.members.contains_key(peer));
+                let starting = greeting && self.members.is_empty();
+                if turn.now < *until && (self.schedule.is_behind() || starting) {
+                    return None;
+                }
+                if !job.path.is_empty() && self.is_ignored(&job.path, false) {
+                    return Some(Err(Refusal::Ignored));
+                }
+                // This node's own history comes first, because the members' versions are matched with it.
+                let queries = BTreeMap::from([self.ask(
+                    &job.path,
+                    None,
+                    Cursor::Past(Text::default(), 0),
+                    turn,
+                )]);
+                job.step = Step::Gathering { catalog: Catalog::default(), queries };
+                None
+            }
+            Step::Gathering { catalog, queries } => {
+                queries.retain(|_, query| {
+                    let gone = query.peer.is_some_and(|peer| !self.members.contains_key(&peer));
+                    let lost = gone || query.deadline.is_some_and(|deadline| deadline <= turn.now);
+                    job.unasked.extend(query.peer.filter(|_| lost));
+                    !lost
+                });
+                if !queries.is_empty() {
+                    return None;
+                }
+                let catalog = std::mem::take(catalog);
+                self.gathered(number, job, catalog, turn).transpose()
+            }
+            Step::Restoring { plan, report } => {
+                plan.items.is_empty().then(|| Ok(Answer::Restored(std::mem::take(report))))
+            }
+        }
+    }
+
+    fn ask(
+        &self,
+        path: &FolderPath,
+        peer: Option<NodeId>,
+        cursor: Cursor,
+        turn: &mut Turn,
+    ) -> (u64, Query) {
+        let folder = self.id;
+        let query = turn.next_number();
+        turn.out.push(match peer {
+            Some(peer) => {
+                let frame = FolderFrame::AskHistory {
+                    folder,
+                    query,
+                    path: Text::first_of(path),
+                    cursor: cursor.clone(),
+                };
+                Effect::Send { peer, frame }
+            }
+            None => Effect::ReadHistory {
+                folder,
+                reader: Reader { peer, query },
+                path: path.clone(),
+                cursor: cursor.clone(),
+            },
+        });
+        (query, Query { peer, cursor, deadline: peer.map(|_| turn.now + PATIENCE) })
+    }
+
+    /// A page of a history has come. `now_ms`: the clock of the node that has read it.
+    pub fn page(
+        &mut self,
+        Reader { peer, query }: Reader,
+        now_ms: u64,
+        page: Result<Page, String>,
+        turn: &mut Turn,
+    ) {
+        let asks = |job: &Job| matches!(&job.step, Step::Gathering { queries, .. } if queries.get(&query).is_some_and(|asked| asked.peer == peer));
+        let Some(number) = self.jobs.iter().find(|(_, job)| asks(job)).map(|(number, _)| *number)
+        else {
+            return;
+        };
+        let Some(mut job) = self.jobs.remove(&number) else { return };
+        match self.take_page(&mut job, query, now_ms, page, turn) {
+            Ok(()) => drop(self.jobs.insert(number, job)),
+            Err(refusal) => turn.answer(number, Err(refusal)),
+        }
+    }
+
+    fn take_page(
+        &self,
+        job: &mut Job,
+        query: u64,
+        now_ms: u64,
+        page: Result<Page, String>,
+        turn: &mut Turn,
+    ) -> Result<(), Refusal> {
+        let Step::Gathering { catalog, queries } = &mut job.step else { return Ok(()) };
+        let Some(Query { peer, cursor, .. }) = queries.remove(&query) else { return Ok(()) };
+        let page = match (page, peer) {
+            (Ok(page), _) if page.next.as_ref().is_none_or(|next| *next > cursor) => page,
+            (Err(why), None) => return Err(Refusal::Disk(why)),
+            _ => {
+                job.unasked.extend(peer);
+                return Ok(());
+            }
+        };
+        let ahead_ms = now_ms.cast_signed().saturating_sub(turn.unix_ms.cast_signed());
+        let source = peer.map_or(Source::Local, |id| Source::Member {
+            id,
+            trusted: self.may_write(&id),
+            ahead_ms,
+        });
+        let wanted = page
+            .records
+            .into_vec()
+            .into_iter()
+            .filter(|listed| !self.is_ignored(&listed.path, false));
+        catalog.add(&job.path, source, wanted)?;
+        if let Some(next) = page.next {
+            queries.extend([self.ask(&job.path, peer, next, turn)]);
+        } else if peer.is_none() {
+            for id in self.member_ids() {
+                if self.members.get(&id).is_some_and(|member| member.modern) {
+                    queries.extend([self.ask(
+                        &job.path,
+                        Some(id),
+                        Cursor::Current(Text::default()),
+                        turn,
+                    )]);
+                } else {
+                    job.unasked.insert(id);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// All histories are in the catalog. Returns the answer if nothing is to be fetched.
+    fn gathered(
+        &mut self,
+        number: u64,
+        job: &mut Job,
+        mut catalog: Catalog,
+        turn: &mut Turn,
+    ) -> Result<Option<Answer>, Refusal> {
+        catalog.finish();
+        let unasked: Vec<NodeId> = job.unasked.iter().copied().collect();
+        let Some(options) = &job.options else {
+            return Ok(Some(Answer::Versions(catalog.versions(&job.path, &self.index, unasked))));
+        };
+        let (mut plan, report) =
+            plan(&catalog, &self.index, &job.path, options, self.state.tracked_since_ms)?;
+        let mut report =
+            RestoreReport { unasked, undo_ms: turn.unix_ms.saturating_sub(1), ..report };
+        if options.dry_run {
+            for (path, version) in plan.items {
+                let replaces = options.to.is_none()
+                    && self.index.get(&path).is_some_and(|row| row.kind().has_content());
+                report.restored(version, replaces);
+            }
+            return Ok(Some(Answer::Restored(report)));
+        }
+        plan.items.retain(|path, version| {
+            if self.wants.is_fixed(path) {
+                report.failed(path, "it is being changed; try again");
+                return false;
+            }
+            if self.wants.get(path).is_some() {
+                self.drop_want(path, turn);
+                self.recheck(turn);
+            }
+            let entry = Entry {
+                kind: version.kind.clone(),
+                modified_ns: version.modified_ns,
+                ..Entry::unknown()
+            };
+            self.wants.insert(
+                path.clone(),
+                entry,
+                version.holders.clone(),
+                Origin::Restore(number),
+            );
+            true
+        });
+        if plan.items.is_empty() {
+            return Ok(Some(Answer::Restored(report)));
+        }
+        job.step = Step::Restoring { plan, report };
+        Ok(None)
+    }
+
+    fn job_of(&self, path: &str) -> Option<u64> {
+        match self.wants.get(path)?.origin {
+            Origin::Restore(job) => Some(job),
+            _ => None,
+        }
+    }
+
+    /// Where the want of a path is written, if that is outside the folder.
+    pub(super) fn export_of(&self, path: &str) -> Option<(String, FolderPath)> {
+        let job = self.jobs.get(&self.job_of(path)?)?;
+        let Step::Restoring { plan, .. } = &job.step else { return None };
+        Some((job.options.as_ref()?.to.clone()?, plan.relative(path).into()))
+    }
+
+    /// If a restore wants this path, it has got it.
+    pub(super) fn finish_job_item(&mut self, path: &str, replaced: bool, turn: &mut Turn) {
+        self.end_job_item(path, Ok(replaced), turn);
+    }
+
+    /// If a restore wants this path, it does not get it.
+    pub(super) fn fail_job_item(&mut self, path: &str, why: &str, turn: &mut Turn) {
+        self.end_job_item(path, Err(why), turn);
+    }
+
+    fn end_job_item(&mut self, path: &str, replaced: Result<bool, &str>, turn: &mut Turn) {
+        let Some(number) = self.job_of(path) else { return };
+        let Some(Job { step: Step::Restoring { plan, report }, .. }) = self.jobs.get_mut(&number)
+        else {
+            return;
+        };
+        match (plan.items.remove(path), replaced) {
+            (Some(version), Ok(replaced)) => report.restored(version, replaced),
+            (Some(_), Err(why)) => report.failed(path, why),
+            (None, _) => {}
+        }
+        if plan.items.is_empty() {
+            turn.answer(number, Ok(Answer::Restored(std::mem::take(report))));
+            self.jobs.remove(&number);
+        }
+    }
+}

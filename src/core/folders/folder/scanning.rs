@@ -1,0 +1,234 @@
+//! Runs the scans of a folder, and follows the conditions that they report.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::{Folder, Phase, Turn};
+use crate::folders::entry::Kind;
+use crate::folders::event::{Answer, Command, Effect, RowUpdate, Warning};
+use crate::folders::frame::Absence;
+use crate::folders::index::{FolderPath, is_within};
+use crate::folders::scan::{Conditions, Found, Notice, ScanReport, Scope};
+use crate::folders::status::{Hold, HoldReason, Stop};
+
+/// How often a stopped folder, or a missing file system, is checked.
+const PROBE_EVERY: Duration = Duration::from_secs(3);
+/// A restore that is noticed while the folder runs may still be under way. The folder stays in doubt for this long.
+const RESTORE_TAKES: Duration = Duration::from_secs(30);
+
+/// A command that waits for a full scan.
+#[derive(Debug)]
+pub(super) struct AfterScan {
+    pub job: u64,
+    command: Command,
+    /// The first full scan that began after the command.
+    scan: Option<u64>,
+}
+
+impl Folder {
+    /// The system has reported changes.
+    pub fn noticed(&mut self, paths: Vec<(FolderPath, Notice)>, rescan: bool, turn: &mut Turn) {
+        if !self.is_active() {
+            return;
+        }
+        for (path, notice) in paths {
+            self.schedule.noticed(path, notice, turn.now);
+        }
+        if rescan {
+            self.schedule.rescan(turn.now);
+        }
+    }
+
+    /// Scans a path soon.
+    pub fn look(&mut self, path: &FolderPath, turn: &Turn) {
+        self.schedule.look(path.clone(), turn.now);
+    }
+
+    pub(super) fn scan_for(&mut self, job: u64, command: Command, turn: &mut Turn) {
+        self.schedule.rescan_now(command == Command::Rescan { verify: true }, turn.now);
+        self.after_scan.push(AfterScan { job, command, scan: None });
+    }
+
+    pub(super) fn begin_scans(&mut self, turn: &mut Turn) {
+        let folder = self.id;
+        if let Phase::Stopped { probe_at, .. } = &mut self.phase
+            && probe_at.take_if(|at| *at <= turn.now).is_some()
+        {
+            turn.out.push(Effect::Scan { folder, scan: PROBE, scope: Scope::Probe });
+        }
+        while self.is_active()
+            && let Some(scope) = self.schedule.begin(*turn.numbers + 1, turn.now)
+        {
+            let scan = turn.next_number();
+            if matches!(scope, Scope::Full { .. }) {
+                for after in &mut self.after_scan {
+                    after.scan.get_or_insert(scan);
+                }
+            }
+            turn.out.push(Effect::Scan { folder, scan, scope });
+        }
+    }
+
+    /// A scan reports what is at some paths.
+    pub fn found_all(&mut self, scan: u64, found: Vec<Found>, turn: &mut Turn) {
+        if self.schedule.is_running(scan) {
+            self.count_local_changes(&found, turn);
+            found.into_iter().for_each(|found| self.found(found, turn));
+        }
+    }
+
+    /// A scan has ended.
+    pub fn scanned(&mut self, scan: u64, report: Result<ScanReport, Stop>, turn: &mut Turn) {
+        let probed = scan == PROBE && matches!(self.phase, Phase::Stopped { .. });
+        if !probed && !self.schedule.is_running(scan) {
+            return;
+        }
+        let report = match report {
+            Ok(report) => report,
+            Err(why) => return self.stop(why, turn),
+        };
+        if let Phase::Stopped { probe_at, .. } = &mut self.phase {
+            // If the folder cannot be opened, it is probed again.
+            *probe_at = Some(turn.now + PROBE_EVERY * 10);
+            return turn.out.push(Effect::Reopen(self.id));
+        }
+        let scope = self.schedule.end(scan, report, turn.now);
+        if matches!(scope, Some(Scope::Full { .. })) && self.phase == Phase::Starting {
+            self.phase = Phase::Running;
+            self.resume_settling(turn);
+        }
+        if self.doubts().any(|doubt| doubt.reason == HoldReason::Unmounted) {
+            self.schedule.poll_within(PROBE_EVERY, turn.now);
+        }
+    }
+
+    fn stop(&mut self, why: Stop, turn: &mut Turn) {
+        if !matches!(&self.phase, Phase::Stopped { why: known, .. } if *known == why) {
+            self.warn(Warning::Stopped(why.clone()), turn);
+        }
+        if self.is_active() {
+            self.halt(Absence::Stopped, turn);
+        }
+        self.phase = Phase::Stopped { why, probe_at: Some(turn.now + PROBE_EVERY) };
+    }
+
+    /// Ends what has waited for the whole folder to be read.
+    pub(super) fn end_survey(&mut self, turn: &mut Turn) {
+        let surveyed = !self.schedule.is_surveying();
+        let is_due = |after: &mut AfterScan| {
+            let scanned = after.scan.is_some_and(|scan| !self.schedule.is_running(scan));
+            scanned && (surveyed || matches!(after.command, Command::Rescan { .. }))
+        };
+        let due: Vec<AfterScan> = self.after_scan.extract_if(.., is_due).collect();
+        for AfterScan { job, command, .. } in due {
+            let count = match command {
+                Command::Confirm => self.confirm(turn),
+                Command::Revert => self.revert(turn),
+                _ => 0,
+            };
+            turn.answer(job, Ok(Answer::Done(count)));
+        }
+        if !surveyed {
+            return;
+        }
+        if std::mem::take(&mut self.state.adopting) {
+            self.state_changed(turn.now);
+        }
+        self.suspect_until.take_if(|until| *until <= turn.now);
+        let droppable = self.doubts().any(|doubt| doubt.reason != HoldReason::Unmounted);
+        if droppable
+            && !self.trusting
+            && self.suspect_until.is_none()
+            && !self.has_doubted_changes()
+            && let Some(conditions) = &self.conditions
+        {
+            self.trusting = true;
+            turn.out.push(Effect::Trust { folder: self.id, epoch: conditions.epoch });
+        }
+    }
+
+    /// Whether an unpublished change depends on a doubt.
+    pub(super) fn has_doubted_changes(&self) -> bool {
+        !self.receive_only && self.doubts().any(|doubt| self.has_strays_within(&doubt.path))
+    }
+
+    pub(super) fn has_strays_within(&self, directory: &str) -> bool {
+        let strays = self.index.strays();
+        let prefix = FolderPath::from(if directory.is_empty() {
+            String::new()
+        } else {
+            format!("{directory}/")
+        });
+        strays.contains(directory)
+            || strays.range(prefix..).next().is_some_and(|path| is_within(path, directory))
+    }
+
+    pub(super) fn doubts(&self) -> impl Iterator<Item = &Hold> {
+        self.conditions.iter().flat_map(|conditions| &conditions.doubts)
+    }
+
+    /// Whether what is at a path is no evidence of a deliberate change.
+    pub(super) fn is_doubted(&self, path: &str) -> bool {
+        self.doubts().any(|doubt| is_within(path, &doubt.path))
+    }
+
+    /// Follows new conditions.
+    pub fn conditions(&mut self, new: Arc<Conditions>, turn: &mut Turn) {
+        if !self.is_active()
+            || self.conditions.as_ref().is_some_and(|known| known.epoch >= new.epoch)
+        {
+            return;
+        }
+        let old = self.conditions.replace(Arc::clone(&new));
+        self.trusting = false;
+        for doubt in new
+            .doubts
+            .iter()
+            .filter(|doubt| old.as_ref().is_none_or(|old| !old.doubts.contains(doubt)))
+        {
+            let under_way = doubt.reason == HoldReason::Restored && old.is_some();
+            let until = if under_way { turn.now + RESTORE_TAKES } else { turn.now };
+            self.suspect_until = self.suspect_until.max(Some(until));
+            if old.is_some() {
+                self.schedule.rescan(turn.now);
+            }
+        }
+        if old.as_ref().is_none_or(|old| old.filter != new.filter) {
+            self.park_ignored(turn);
+            if old.is_some() {
+                self.schedule.rescan(turn.now);
+                self.recheck(turn);
+            }
+        }
+    }
+
+    /// Takes ignored paths out of the index. From then on nothing that happens to them counts, and when they are
+    /// included again, missing files are fetched.
+    pub(super) fn park_ignored(&mut self, turn: &mut Turn) {
+        let is_ignored = |path: &str, kind: &Kind| self.is_ignored(path, *kind == Kind::Directory);
+        let wants = self
+            .wants
+            .iter()
+            .filter(|(path, want)| !want.is_applying() && is_ignored(path, &want.entry.kind));
+        let wants: Vec<FolderPath> = wants.map(|(path, _)| path.clone()).collect();
+        let rows = self.index.iter().filter(|(path, row)| {
+            is_ignored(path, &row.entry.kind) && !self.wants.is_applying(path)
+        });
+        let rows: Vec<FolderPath> = rows.map(|(path, _)| path.clone()).collect();
+        for path in &wants {
+            self.fail_job_item(path, "it is ignored", turn);
+            self.drop_want(path, turn);
+        }
+        for path in &rows {
+            self.park(path, turn);
+        }
+    }
+
+    pub(super) fn park(&mut self, path: &FolderPath, turn: &mut Turn) {
+        self.save(path, RowUpdate::Park, turn);
+        self.index.remove(path);
+    }
+}
+
+/// The number of every probe. Other scans count from 1.
+const PROBE: u64 = 0;

@@ -1,0 +1,120 @@
+//! Describes a folder for people.
+
+use std::collections::BTreeSet;
+
+use super::{Folder, Phase};
+use crate::folders::status::{
+    Action, FolderRow, LocalChanges, MassChange, MemberStatus, PATHS_SHOWN, Presence,
+};
+use crate::mesh::{NodeId, Time};
+
+/// How long a mass change is an alert, milliseconds.
+const ALERT_MS: u64 = 24 * 3_600_000;
+/// Maximum number of alerts that are shown.
+const ALERTS_SHOWN: usize = 5;
+
+impl Folder {
+    pub fn row(&self, now: Time, unix_ms: u64) -> FolderRow {
+        let writers =
+            || self.members.iter().filter(|(id, _)| self.may_write(id)).map(|(_, member)| member);
+        let announced =
+            writers().filter_map(|member| member.progress).map(|progress| progress.unsent).max();
+        let holds = self.holds();
+        let settling = !self.receive_only && self.settling.is_pending() && holds.is_empty();
+        let troubles = self.wants.troubles().take(PATHS_SHOWN);
+        FolderRow {
+            folder: self.id,
+            scanned: self.phase == Phase::Running,
+            scanning: self.is_active()
+                && (self.schedule.is_behind()
+                    || settling
+                    || writers().any(|member| member.is_comparing())),
+            receive_only: self.receive_only,
+            paused: self.phase == Phase::Paused,
+            stopped: if let Phase::Stopped { why, .. } = &self.phase {
+                Some(why.clone())
+            } else {
+                None
+            },
+            totals: self.index.totals(),
+            wanted: self.wanted_here() + announced.unwrap_or(0) as usize,
+            with: self.members.keys().copied().collect(),
+            members: self
+                .member_ids()
+                .into_iter()
+                .map(|id| self.member_status(id, unix_ms))
+                .collect(),
+            troubles: troubles.map(|(path, why)| (path.to_string(), why.to_owned())).collect(),
+            busy: self.schedule.busy(now).take(PATHS_SHOWN).map(ToString::to_string).collect(),
+            local: if self.receive_only || !holds.is_empty() {
+                self.local_changes()
+            } else {
+                LocalChanges::default()
+            },
+            holds,
+            alerts: self.alerts(unix_ms).take(ALERTS_SHOWN).cloned().collect(),
+            polling: self.schedule.polling,
+            limit_reached: self.limit_reached,
+            history: self.upkeep.usage,
+        }
+    }
+
+    /// Number of changes that this node knows of and has not finished.
+    pub(super) fn wanted_here(&self) -> usize {
+        self.wants.len().max(usize::from(self.limit_reached || self.upkeep.is_pruning()))
+    }
+
+    pub(super) fn alerts(&self, unix_ms: u64) -> impl Iterator<Item = &MassChange> {
+        let changes = self.state.mass_changes.iter().rev();
+        changes.filter(move |change| {
+            !change.dismissed && unix_ms.saturating_sub(change.until_ms) < ALERT_MS
+        })
+    }
+
+    fn local_changes(&self) -> LocalChanges {
+        let rows =
+            self.index.strays().iter().filter_map(|path| Some((path, self.index.get(path)?)));
+        let paths = rows
+            .take(PATHS_SHOWN)
+            .map(|(path, row)| (path.to_string(), Action::between(&row.entry.kind, row.kind())));
+        LocalChanges { count: self.index.strays().len(), paths: paths.collect() }
+    }
+
+    /// All members that have not left, as far as this node knows.
+    pub(super) fn member_ids(&self) -> BTreeSet<NodeId> {
+        let known = self.writers.iter().chain(self.state.members.keys());
+        let stayed =
+            known.filter(|id| self.state.members.get(id).is_none_or(|record| !record.left));
+        stayed.chain(self.members.keys()).copied().collect()
+    }
+
+    pub(super) fn backlog_of(&self, id: &NodeId) -> Option<u64> {
+        if let Some(member) = self.members.get(id) {
+            return member.backlog();
+        }
+        let record = self.state.members.get(id)?;
+        Some(record.backlog? + self.state.changes.saturating_sub(record.changes))
+    }
+
+    fn member_status(&self, id: NodeId, unix_ms: u64) -> MemberStatus {
+        let member = self.members.get(&id);
+        let record = self.state.members.get(&id);
+        let progress = member.and_then(|member| member.progress).unwrap_or_default();
+        MemberStatus {
+            id,
+            presence: member
+                .map_or(record.map_or(Presence::Offline, |record| record.presence), |_| {
+                    Presence::Online
+                }),
+            writer: self.may_write(&id),
+            last_contact_ms: member
+                .map(|_| unix_ms)
+                .or(record.map(|record| record.last_contact_ms)),
+            backlog: self.backlog_of(&id),
+            failing: progress.failing.into(),
+            differing: progress.differing.into(),
+            legacy: member
+                .map_or(record.is_some_and(|record| record.legacy), |member| !member.modern),
+        }
+    }
+}

@@ -1,0 +1,170 @@
+//! Removes what a folder does not need any more: emptied directories, old versions, partial files and tombstones.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::{Folder, PATHS_MAX, Turn};
+use crate::folders::entry::Kind;
+use crate::folders::event::{Effect, RowUpdate, Tidy};
+use crate::folders::index::{FolderPath, Row, above};
+use crate::folders::status::HistoryUsage;
+use crate::mesh::Time;
+
+/// An emptied directory stays for this long. If a file was only renamed in it, the directory keeps its permissions.
+const PRUNE_AFTER: Duration = Duration::from_millis(300);
+/// Wait between a change of the history and the next tidying. While nothing changes, the wait doubles each time.
+const TIDY_AFTER: Duration = Duration::from_secs(1);
+/// Interval at which the whole history is tidied.
+const TIDY_ALL_EVERY: Duration = Duration::from_secs(1_800);
+/// Tombstones are collected when there are this many. The newer half stays, for nodes that rejoin.
+pub const TOMBSTONES_MAX: usize = 1 << 16;
+
+/// The housekeeping of one folder.
+#[derive(Debug)]
+pub(super) struct Upkeep {
+    /// Directories that deletions may have emptied, and those that are being removed.
+    emptied: BTreeSet<FolderPath>,
+    pruning: BTreeSet<FolderPath>,
+    prune_at: Option<Time>,
+    tidy_at: Time,
+    tidy_wait: Duration,
+    tidy_all_at: Time,
+    tidying: bool,
+    pub usage: HistoryUsage,
+}
+
+impl Upkeep {
+    pub fn new(now: Time) -> Upkeep {
+        Upkeep {
+            emptied: BTreeSet::new(),
+            pruning: BTreeSet::new(),
+            prune_at: None,
+            tidy_at: now,
+            tidy_wait: TIDY_AFTER,
+            tidy_all_at: now,
+            tidying: false,
+            usage: HistoryUsage::default(),
+        }
+    }
+
+    /// A remote deletion of this path was applied. The path may be a directory that still has files.
+    pub fn emptied(&mut self, path: &FolderPath, now: Time) {
+        self.emptied.insert(path.clone());
+        for directory in above(path) {
+            if !self.emptied.contains(directory) {
+                self.emptied.insert(directory.into());
+            }
+        }
+        self.prune_at.get_or_insert(now + PRUNE_AFTER);
+    }
+
+    /// Whether a directory is about to be removed if it is empty. It is then not a local change.
+    pub fn will_prune(&self, path: &str) -> bool {
+        self.emptied.contains(path) || self.pruning.contains(path)
+    }
+
+    pub fn is_pruning(&self) -> bool {
+        !self.emptied.is_empty() || !self.pruning.is_empty()
+    }
+
+    pub fn tidy_soon(&mut self, now: Time) {
+        self.tidy_wait = TIDY_AFTER;
+        self.tidy_at = self.tidy_at.min(now + TIDY_AFTER);
+    }
+
+    pub fn next_wake(&self) -> Option<Time> {
+        let prune = self.prune_at.filter(|_| self.pruning.is_empty());
+        prune.into_iter().chain((!self.tidying).then_some(self.tidy_at)).min()
+    }
+}
+
+impl Folder {
+    pub(super) fn keep_up(&mut self, turn: &mut Turn) {
+        if self.upkeep.pruning.is_empty()
+            && self.upkeep.prune_at.take_if(|at| *at <= turn.now).is_some()
+        {
+            self.prune(turn);
+        }
+        if !self.upkeep.tidying && self.upkeep.tidy_at <= turn.now {
+            self.tidy(turn);
+        }
+        if self.index.tombstones() >= TOMBSTONES_MAX && self.is_confirmed_by_all() {
+            self.collect_tombstones(turn);
+        }
+        if self.limit_reached && self.index.len() + self.wants.len() < PATHS_MAX - PATHS_MAX / 64 {
+            self.limit_reached = false;
+            self.schedule.rescan(turn.now);
+            self.recheck(turn);
+        }
+    }
+
+    fn prune(&mut self, turn: &mut Turn) {
+        let is_unused = |path: &FolderPath| {
+            let listed = self.index.get(path).map(Row::kind).is_some_and(Kind::is_live);
+            !listed && !self.index.has_below(path) && !self.wants.fills(path)
+        };
+        let unused: BTreeSet<FolderPath> =
+            self.upkeep.emptied.iter().filter(|path| is_unused(path)).cloned().collect();
+        self.upkeep.emptied.clear();
+        if !unused.is_empty() {
+            // In reverse order, each directory comes after everything in it.
+            turn.out.push(Effect::Prune {
+                folder: self.id,
+                directories: unused.iter().rev().cloned().collect(),
+            });
+            self.upkeep.pruning = unused;
+        }
+    }
+
+    /// The emptied directories are removed.
+    pub fn pruned(&mut self) {
+        self.upkeep.pruning.clear();
+    }
+
+    fn tidy(&mut self, turn: &mut Turn) {
+        let informed = self
+            .members
+            .iter()
+            .any(|(id, member)| self.may_write(id) && member.backlog() == Some(0));
+        let complete = informed && self.wants.len() == 0;
+        let upkeep = &mut self.upkeep;
+        let full = upkeep.tidy_all_at <= turn.now;
+        if full {
+            upkeep.tidy_all_at = turn.now + TIDY_ALL_EVERY;
+        }
+        upkeep.tidying = true;
+        upkeep.tidy_wait = (upkeep.tidy_wait * 2).min(TIDY_ALL_EVERY);
+        upkeep.tidy_at = upkeep.tidy_all_at.min(turn.now + upkeep.tidy_wait);
+        turn.out.push(Effect::Tidy { folder: self.id, tidy: Tidy { full, complete } });
+    }
+
+    /// The history was tidied. `open`: whether a program may still write to a replaced file.
+    pub fn tidied(&mut self, usage: Option<HistoryUsage>, open: bool, turn: &Turn) {
+        self.upkeep.tidying = false;
+        self.upkeep.usage = usage.unwrap_or(self.upkeep.usage);
+        if open {
+            self.upkeep.tidy_at = self.upkeep.tidy_at.min(turn.now + TIDY_AFTER * 3);
+        }
+    }
+
+    /// Whether every known member has confirmed every change.
+    fn is_confirmed_by_all(&self) -> bool {
+        self.wants.len() == 0 && self.member_ids().iter().all(|id| self.backlog_of(id) == Some(0))
+    }
+
+    /// Forgets the oldest deletions. All members have applied them, so none has the files.
+    fn collect_tombstones(&mut self, turn: &mut Turn) {
+        let tombstones = self.index.iter().filter(|(_, row)| row.is_tombstone());
+        let mut tombstones: Vec<(i64, FolderPath)> =
+            tombstones.map(|(path, row)| (row.entry.modified_ns, path.clone())).collect();
+        tombstones.sort_unstable();
+        tombstones.truncate(tombstones.len() - TOMBSTONES_MAX / 2);
+        self.state.horizon_ns =
+            self.state.horizon_ns.max(tombstones.last().map(|(deleted_ns, _)| *deleted_ns));
+        self.state_changed(turn.now);
+        for (_, path) in &tombstones {
+            self.save(path, RowUpdate::Remove, turn);
+            self.index.remove(path);
+        }
+    }
+}

@@ -1,0 +1,340 @@
+//! The states that must still be brought to this disk, and how far each has come.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use crate::folders::entry::Entry;
+use crate::folders::event::Apply;
+use crate::folders::filter::RULES_FILE;
+use crate::folders::index::{FolderPath, above, below};
+use crate::folders::layout::Part;
+use crate::folders::member::Priority;
+use crate::mesh::{NodeId, Time};
+
+/// The wait after the first failure. It doubles with each further one.
+const RETRY_FIRST: Duration = Duration::from_secs(1);
+/// The longest wait while few changes fail.
+const RETRY_MAX: Duration = Duration::from_secs(8);
+/// Each time this many changes are waiting, the longest wait grows by a second, so that a full disk costs little.
+const RETRIED_A_SECOND: usize = 500;
+
+/// Why a state is wanted.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Origin {
+    /// Another member has made it.
+    Remote,
+    /// The file at the path is only renamed, to make room for a directory.
+    Aside,
+    /// It is the members' state, and replaces a local change.
+    Revert,
+    /// The restore with this number brings it back. The entry has no version yet.
+    Restore(u64),
+}
+
+/// A state of a path that is not on this disk yet.
+#[derive(Debug)]
+pub(super) struct Want {
+    pub entry: Entry,
+    /// Members that should have the content. The first `lacking` have not delivered it in this attempt.
+    pub holders: Vec<NodeId>,
+    pub lacking: usize,
+    pub origin: Origin,
+    pub stage: Stage,
+    /// Number of failed attempts.
+    pub failures: u8,
+}
+
+/// The progress of a [`Want`].
+#[derive(Debug)]
+pub(super) enum Stage {
+    /// The change can begin.
+    Ready,
+    /// The disk makes room for the new content, and looks for parts of it that are here already.
+    Preparing,
+    /// Missing parts of the content come from other members.
+    Fetching {
+        /// Parts that must still be requested. The next request is for the last part in this list.
+        missing: Vec<Part>,
+        /// Number of parts that were requested and are not on the disk yet.
+        open: usize,
+    },
+    /// The disk is making the change.
+    Applying {
+        change: Box<Apply>,
+        /// Whether the disk must look at the path again afterwards.
+        look: bool,
+    },
+    /// The attempt has failed. The next one starts from scratch.
+    Waiting {
+        until: Time,
+        why: Box<str>,
+        /// Whether the cause usually passes by itself. It is then shown only if it persists, and the wait ends when the
+        /// path, or one above or below it, changes.
+        passing: bool,
+    },
+}
+
+impl Want {
+    pub fn is_applying(&self) -> bool {
+        matches!(self.stage, Stage::Applying { .. })
+    }
+
+    /// Whether the store holds a partial file for this want.
+    pub fn is_prepared(&self) -> bool {
+        matches!(self.stage, Stage::Preparing | Stage::Fetching { .. } | Stage::Applying { .. })
+    }
+
+    /// The members that have not failed to deliver the content.
+    pub fn sources(&self) -> &[NodeId] {
+        &self.holders[self.lacking..]
+    }
+
+    pub fn add_holder(&mut self, peer: NodeId) {
+        self.remove_holder(&peer);
+        self.holders.push(peer);
+    }
+
+    /// Returns whether the peer was a holder.
+    pub fn remove_holder(&mut self, peer: &NodeId) -> bool {
+        let Some(at) = self.holders.iter().position(|holder| holder == peer) else { return false };
+        self.holders.remove(at);
+        self.lacking -= usize::from(at < self.lacking);
+        true
+    }
+
+    /// The peer is not asked again in this attempt.
+    pub fn mark_lacking(&mut self, peer: &NodeId) {
+        if self.remove_holder(peer) {
+            self.holders.insert(0, *peer);
+            self.lacking += 1;
+        }
+    }
+
+    /// Why the want is stuck, if the user should know.
+    fn trouble(&self) -> Option<&str> {
+        match &self.stage {
+            Stage::Waiting { why, passing, .. } if !passing || self.failures > 2 => Some(why),
+            _ => None,
+        }
+    }
+}
+
+/// All wants of a folder, indexed by stage.
+#[derive(Debug, Default)]
+pub(super) struct Wants {
+    all: BTreeMap<FolderPath, Want>,
+    ready: BTreeSet<(Priority, FolderPath)>,
+    /// Wants with parts to request, by size. Small files first, so that a large one delays nothing else.
+    hungry: BTreeSet<(u64, FolderPath)>,
+    waiting: BTreeSet<(Time, FolderPath)>,
+    /// The last trouble of each want. It stays while the want is tried again.
+    troubles: BTreeMap<FolderPath, Box<str>>,
+    /// Number of wants that use the disk or the network, and of deletions among them.
+    active: usize,
+    deleting: usize,
+    reverting: usize,
+    /// Entries that came for a path while its want could not be replaced.
+    deferred: BTreeMap<FolderPath, Vec<(NodeId, Entry)>>,
+}
+
+impl Wants {
+    /// Number of paths with changes to come.
+    pub fn len(&self) -> usize {
+        self.all.len() + self.deferred.len()
+    }
+
+    pub fn active(&self) -> usize {
+        self.active
+    }
+
+    pub fn reverting(&self) -> usize {
+        self.reverting
+    }
+
+    pub fn get(&self, path: &str) -> Option<&Want> {
+        self.all.get(path)
+    }
+
+    /// The want of a path. Its stage may be changed only in ways that [`Wants::reindex`] follows.
+    pub fn get_mut(&mut self, path: &str) -> Option<&mut Want> {
+        self.all.get_mut(path)
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = (&FolderPath, &Want)> {
+        self.all.iter()
+    }
+
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = (&FolderPath, &mut Want)> {
+        self.all.iter_mut()
+    }
+
+    pub fn is_applying(&self, path: &str) -> bool {
+        self.get(path).is_some_and(Want::is_applying)
+    }
+
+    pub fn not_applying(&self) -> Vec<FolderPath> {
+        self.all
+            .iter()
+            .filter(|(_, want)| !want.is_applying())
+            .map(|(path, _)| path.clone())
+            .collect()
+    }
+
+    /// Whether anything will appear at or below a path.
+    pub fn fills(&self, path: &str) -> bool {
+        self.all
+            .get_key_value(path)
+            .into_iter()
+            .chain(below(&self.all, path))
+            .any(|(_, want)| want.entry.kind.is_live())
+    }
+
+    /// Whether new ignore rules are on their way.
+    pub fn awaits_rules(&self) -> bool {
+        self.get(RULES_FILE).is_some_and(|want| want.failures < 2)
+    }
+
+    /// Adds a want for a path that has none.
+    pub fn insert(&mut self, path: FolderPath, entry: Entry, holders: Vec<NodeId>, origin: Origin) {
+        debug_assert!(!self.all.contains_key(&path), "{path} is wanted already");
+        self.reverting += usize::from(origin == Origin::Revert);
+        self.all.insert(
+            path.clone(),
+            Want { entry, holders, lacking: 0, origin, stage: Stage::Ready, failures: 0 },
+        );
+        self.index(&path, true);
+    }
+
+    pub fn remove(&mut self, path: &FolderPath) -> Option<Want> {
+        self.index(path, false);
+        self.troubles.remove(path);
+        let want = self.all.remove(path)?;
+        self.reverting -= usize::from(want.origin == Origin::Revert);
+        Some(want)
+    }
+
+    pub fn set_stage(&mut self, path: &FolderPath, stage: Stage) {
+        self.index(path, false);
+        if let Some(want) = self.all.get_mut(path) {
+            want.stage = stage;
+        }
+        self.index(path, true);
+    }
+
+    /// Follows a change of the parts that a want has yet to request.
+    pub fn reindex(&mut self, path: &FolderPath) {
+        self.index(path, false);
+        self.index(path, true);
+    }
+
+    /// Adds a want to the index of its stage, or removes it from there.
+    fn index(&mut self, path: &FolderPath, add: bool) {
+        fn toggle<T: Ord>(set: &mut BTreeSet<T>, key: T, add: bool) {
+            if add {
+                set.insert(key);
+            } else {
+                set.remove(&key);
+            }
+        }
+        let Some(want) = self.all.get(path) else { return };
+        let kind = &want.entry.kind;
+        match &want.stage {
+            Stage::Ready => toggle(&mut self.ready, (Priority::of(path, kind), path.clone()), add),
+            Stage::Waiting { until, .. } => toggle(&mut self.waiting, (*until, path.clone()), add),
+            Stage::Fetching { missing, .. } => {
+                toggle(&mut self.hungry, (kind.bytes(), path.clone()), add && !missing.is_empty())
+            }
+            Stage::Preparing | Stage::Applying { .. } => {}
+        }
+        if want.is_prepared() {
+            let deleting = usize::from(!kind.is_live());
+            self.active = if add { self.active + 1 } else { self.active - 1 };
+            self.deleting = if add { self.deleting + deleting } else { self.deleting - deleting };
+        }
+    }
+
+    /// Ends the current attempt of a want.
+    pub fn wait(&mut self, path: &FolderPath, why: &str, passing: bool, now: Time) {
+        let longest =
+            RETRY_MAX + Duration::from_secs((self.waiting.len() / RETRIED_A_SECOND) as u64);
+        let Some(want) = self.all.get_mut(path) else { return };
+        let until = now + (RETRY_FIRST * (1 << want.failures.min(12))).min(longest);
+        want.failures = want.failures.saturating_add(1);
+        want.lacking = 0;
+        self.set_stage(path, Stage::Waiting { until, why: why.into(), passing });
+        if let Some(why) = self.all.get(path).and_then(Want::trouble) {
+            self.troubles.insert(path.clone(), why.into());
+        }
+    }
+
+    /// Lets the wants begin again whose wait is over.
+    pub fn retry_due(&mut self, now: Time) {
+        while let Some((_, path)) = self.waiting.first().filter(|(until, _)| *until <= now).cloned()
+        {
+            self.set_stage(&path, Stage::Ready);
+        }
+    }
+
+    pub fn next_retry(&self) -> Option<Time> {
+        self.waiting.first().map(|(until, _)| *until)
+    }
+
+    /// Lets blocked changes at, above and below this path begin, because the obstacle may be gone.
+    pub fn unblock_around(&mut self, path: &str) {
+        if self.waiting.is_empty() {
+            return;
+        }
+        let near = above(path)
+            .chain([path])
+            .filter_map(|path| self.all.get_key_value(path))
+            .chain(below(&self.all, path));
+        let blocked =
+            near.filter(|(_, want)| matches!(want.stage, Stage::Waiting { passing: true, .. }));
+        for path in blocked.map(|(path, _)| path.clone()).collect::<Vec<_>>() {
+            self.set_stage(&path, Stage::Ready);
+        }
+    }
+
+    /// The next want that may begin.
+    pub fn next_ready(&self) -> Option<FolderPath> {
+        let (priority, path) = self.ready.first()?;
+        let held_back = match priority {
+            Priority::Rules => false,
+            Priority::Directory | Priority::Deletion => self.awaits_rules(),
+            Priority::File => self.awaits_rules() || self.deleting > 0,
+        };
+        (!held_back).then(|| path.clone())
+    }
+
+    /// The next want with parts to request, in the order of `hungry`.
+    pub fn next_hungry(&self, after: Option<&(u64, FolderPath)>) -> Option<(u64, FolderPath)> {
+        use std::ops::Bound::{Excluded, Unbounded};
+        self.hungry.range((after.map_or(Unbounded, Excluded), Unbounded)).next().cloned()
+    }
+
+    /// Paths whose changes keep failing, and the reasons.
+    pub fn troubles(&self) -> impl ExactSizeIterator<Item = (&FolderPath, &str)> {
+        self.troubles.iter().map(|(path, why)| (path, &**why))
+    }
+
+    /// Keeps a member's entry until the want of its path can be replaced.
+    pub fn defer(&mut self, path: FolderPath, peer: NodeId, entry: Entry) {
+        let entries = self.deferred.entry(path).or_default();
+        entries.retain(|(known, _)| *known != peer);
+        entries.push((peer, entry));
+    }
+
+    /// Removes the deferred entries that can be handled now.
+    pub fn take_deferred(&mut self) -> Vec<(FolderPath, Vec<(NodeId, Entry)>)> {
+        let free: Vec<FolderPath> =
+            self.deferred.keys().filter(|path| !self.is_fixed(path)).cloned().collect();
+        free.iter().filter_map(|path| self.deferred.remove_entry(path)).collect()
+    }
+
+    /// Whether the want of a path must not be replaced by a member's entry.
+    pub fn is_fixed(&self, path: &str) -> bool {
+        self.get(path).is_some_and(|want| {
+            want.is_applying() || matches!(want.origin, Origin::Restore(_) | Origin::Aside)
+        })
+    }
+}

@@ -1,0 +1,84 @@
+//! The history of a folder: the states that its paths had on this disk.
+//!
+//! Every replaced state has a record. Its content is stored only if kith replaced it; after a local change, the old
+//! content is in the histories of the other members.
+
+use serde::{Deserialize, Serialize};
+
+use super::index::Seen;
+use crate::mesh::record::LABEL_BYTES_MAX;
+use crate::pieces::names::PATH_BYTES_MAX;
+use crate::wire::bounded::{List, Text};
+
+/// Maximum number of records in a [`Page`].
+pub const PAGE_RECORDS_MAX: usize = 512;
+/// Once the records of a [`Page`] have about this many bytes, no more are added.
+pub const PAGE_BYTES: usize = 32 * 1024;
+
+/// Why a state ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Fate {
+    /// A newer state replaced it.
+    Replaced,
+    /// It was deleted.
+    Deleted,
+    /// The file was moved to another path.
+    Moved,
+    /// It lost a conflict when the path had too many conflict copies already.
+    Conflict,
+    /// `folder restore` or `folder revert` replaced it.
+    Discarded,
+    /// It has not ended: this is the member's current file.
+    Current,
+}
+
+impl Fate {
+    /// Whether nothing was at the path afterwards.
+    pub fn left_nothing(self) -> bool {
+        matches!(self, Fate::Deleted | Fate::Moved)
+    }
+}
+
+/// A state that a path had.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Record {
+    /// What was at the path.
+    pub seen: Seen,
+    /// The name of the node that wrote it; empty if unknown.
+    pub by: Text<LABEL_BYTES_MAX>,
+    /// When it came into the index, Unix milliseconds; 0 if unknown.
+    pub since_ms: u64,
+    /// When it ended, Unix milliseconds.
+    pub until_ms: u64,
+    /// Why it ended.
+    pub fate: Fate,
+}
+
+/// A record with its path.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Listed {
+    /// The path.
+    pub path: Text<PATH_BYTES_MAX>,
+    /// The record.
+    pub record: Record,
+    /// Whether the node that lists it has the content.
+    pub available: bool,
+}
+
+/// A position in a listing. Current files come first, so a file that is replaced between two pages is not missed.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Cursor {
+    /// The current files after this path; all of them if it is empty.
+    Current(Text<PATH_BYTES_MAX>),
+    /// The records after this path and [`Record::until_ms`]; all of them if the path is empty.
+    Past(Text<PATH_BYTES_MAX>, u64),
+}
+
+/// A part of a listing.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Page {
+    /// The records.
+    pub records: List<Listed, PAGE_RECORDS_MAX>,
+    /// Where the next page begins; none after the last one.
+    pub next: Option<Cursor>,
+}

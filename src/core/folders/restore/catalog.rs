@@ -1,0 +1,198 @@
+//! The histories of this node and its members, merged.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{FileVersion, LISTED_MAX, Refusal, Versions};
+use crate::folders::history::{Fate, Listed, Record};
+use crate::folders::index::{FolderPath, Index, Row, is_within};
+use crate::mesh::NodeId;
+use crate::pieces::names::check_path;
+
+/// Maximum number of versions in a catalog.
+const VERSIONS_MAX: usize = 4 << 20;
+/// Maximum number of versions of one path. A history keeps far fewer.
+const OF_PATH_MAX: usize = 4_096;
+
+/// Whose history a record is from.
+#[derive(Clone, Copy, Debug)]
+pub enum Source {
+    Local,
+    Member {
+        id: NodeId,
+        /// Whether the member may change the folder. Others only supply content that someone else vouches for.
+        trusted: bool,
+        /// How far the member's clock is ahead of ours, milliseconds.
+        ahead_ms: i64,
+    },
+}
+
+/// A version, and who has it.
+#[derive(Clone, Debug)]
+pub struct Candidate {
+    pub record: Record,
+    /// Whether this node has recorded it. Its times are then exact for this disk.
+    pub local: bool,
+    vouched: bool,
+    here: bool,
+    holders: Vec<NodeId>,
+}
+
+impl Candidate {
+    /// Whether it can be restored now.
+    pub fn is_available(&self) -> bool {
+        self.here || !self.holders.is_empty() || self.record.seen.kind.bytes() == 0
+    }
+
+    /// Whether the path is in this state now.
+    pub fn is_current(&self, row: Option<&Row>) -> bool {
+        row.is_some_and(|row| {
+            *row.kind() == self.record.seen.kind
+                && (row.seen() == self.record.seen || !row.kind().has_content())
+        })
+    }
+
+    pub fn describe(&self, path: &str, number: u32) -> FileVersion {
+        FileVersion {
+            path: path.to_owned(),
+            number,
+            kind: self.record.seen.kind.clone(),
+            modified_ns: self.record.seen.modified_ns,
+            by: self.record.by.to_string(),
+            replaced_ms: Some(self.record.until_ms),
+            deleted: self.record.fate == Fate::Deleted,
+            here: self.here,
+            holders: self.holders.clone(),
+        }
+    }
+}
+
+/// The versions of each path, oldest first once the catalog is finished.
+#[derive(Debug, Default)]
+pub struct Catalog {
+    pub paths: BTreeMap<FolderPath, Vec<Candidate>>,
+    versions: usize,
+}
+
+impl Catalog {
+    /// Adds records at and below `scope`. The local ones must come first.
+    pub fn add(
+        &mut self,
+        scope: &str,
+        source: Source,
+        records: impl Iterator<Item = Listed>,
+    ) -> Result<(), Refusal> {
+        for listed in records {
+            let kind = &listed.record.seen.kind;
+            let valid = kind.is_live() && kind.content().is_none_or(|content| content.is_valid());
+            if valid && is_within(&listed.path, scope) && check_path(&listed.path).is_ok() {
+                self.add_one(source, listed);
+            }
+        }
+        if self.versions > VERSIONS_MAX { Err(Refusal::TooMany) } else { Ok(()) }
+    }
+
+    fn add_one(&mut self, source: Source, Listed { path, mut record, available }: Listed) {
+        let Source::Member { id, trusted, ahead_ms } = source else {
+            let candidate = Candidate {
+                record,
+                local: true,
+                vouched: true,
+                here: available,
+                holders: Vec::new(),
+            };
+            return self.push(&path, candidate);
+        };
+        let mut known = false;
+        for candidate in self.paths.get_mut(&*path).into_iter().flatten() {
+            if available
+                && candidate.record.seen.kind.is_like(&record.seen.kind)
+                && !candidate.holders.contains(&id)
+            {
+                candidate.holders.push(id);
+            }
+            if candidate.record.seen == record.seen {
+                candidate.vouched |= trusted;
+                known = true;
+            }
+        }
+        if !known && record.fate != Fate::Current {
+            record.until_ms = record.until_ms.saturating_sub_signed(ahead_ms);
+            if record.since_ms > 0 {
+                record.since_ms = record.since_ms.saturating_sub_signed(ahead_ms);
+            }
+            let holders = Vec::from_iter(available.then_some(id));
+            self.push(
+                &path,
+                Candidate { record, local: false, vouched: trusted, here: false, holders },
+            );
+        }
+    }
+
+    fn push(&mut self, path: &str, candidate: Candidate) {
+        let candidates = self.paths.entry(path.into()).or_insert_with(|| Vec::with_capacity(1));
+        if candidates.len() < OF_PATH_MAX {
+            candidates.push(candidate);
+            self.versions += 1;
+        }
+    }
+
+    /// Orders the versions, after all records are added.
+    pub fn finish(&mut self) {
+        self.paths.retain(|_, candidates| {
+            candidates.retain(|candidate| candidate.vouched);
+            candidates.sort_by_key(|candidate| candidate.record.until_ms);
+            !candidates.is_empty()
+        });
+    }
+
+    /// The earlier versions of a path that can be restored, newest first, with their numbers.
+    pub fn numbered<'a>(
+        &'a self,
+        path: &str,
+        row: Option<&'a Row>,
+    ) -> impl Iterator<Item = (u32, &'a Candidate)> + use<'a> {
+        let mut listed = BTreeSet::new();
+        let candidates = self.paths.get(path).into_iter().flatten().rev();
+        let distinct = candidates.filter(move |candidate| {
+            let seen = &candidate.record.seen;
+            candidate.is_available()
+                && !candidate.is_current(row)
+                && listed.insert((&seen.kind, seen.modified_ns))
+        });
+        (1..).zip(distinct)
+    }
+
+    /// The listing for `folder versions`. A file without earlier versions is listed only if it was asked for by name.
+    pub fn versions(&self, scope: &FolderPath, index: &Index, unasked: Vec<NodeId>) -> Versions {
+        let own = Some(scope).filter(|scope| !self.paths.contains_key(*scope));
+        let all = own.into_iter().chain(self.paths.keys()).flat_map(|path| {
+            let row = index.get(path);
+            let current =
+                row.filter(|row| row.kind().has_content()).map(|row| describe_current(path, row));
+            current.into_iter().chain(
+                self.numbered(path, row)
+                    .map(|(number, candidate)| candidate.describe(path, number)),
+            )
+        });
+        let mut versions: Vec<FileVersion> = all.take(LISTED_MAX + 1).collect();
+        let more = versions.len() > LISTED_MAX;
+        versions.truncate(LISTED_MAX);
+        Versions { versions, more, unasked }
+    }
+}
+
+/// The version that is on this disk.
+pub fn describe_current(path: &str, row: &Row) -> FileVersion {
+    let seen = row.seen();
+    FileVersion {
+        path: path.to_owned(),
+        number: 0,
+        kind: seen.kind,
+        modified_ns: seen.modified_ns,
+        by: if row.stray.is_some() { String::new() } else { row.entry.by.to_string() },
+        replaced_ms: None,
+        deleted: false,
+        here: true,
+        holders: Vec::new(),
+    }
+}

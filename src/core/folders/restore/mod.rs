@@ -1,0 +1,10 @@
+//! Which versions of files exist in the histories of a folder's members, and which of them a restore brings back.
+
+pub(super) mod catalog;
+pub(super) mod plan;
+mod request;
+
+pub use self::request::{FileVersion, Refusal, RestoreOptions, RestoreReport, Select, Versions};
+
+/// Maximum number of versions that an answer lists.
+const LISTED_MAX: usize = 1_000;

@@ -1,0 +1,225 @@
+//! Chooses the versions that a restore brings back. A plan never removes anything.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::catalog::{Candidate, Catalog, describe_current};
+use super::{FileVersion, LISTED_MAX, Refusal, RestoreOptions, RestoreReport, Select};
+use crate::folders::entry::Kind;
+use crate::folders::history::Fate;
+use crate::folders::index::{FolderPath, Index, Row, is_within};
+use crate::folders::status::PATHS_SHOWN;
+
+/// The versions to bring back.
+#[derive(Debug)]
+pub struct Plan {
+    pub items: BTreeMap<FolderPath, FileVersion>,
+    /// The length of the part of each path that `--to` replaces.
+    prefix: usize,
+}
+
+impl Plan {
+    /// Where a path goes in the target directory.
+    pub fn relative<'a>(&self, path: &'a str) -> &'a str {
+        path.get(self.prefix..).unwrap_or_default()
+    }
+}
+
+impl RestoreReport {
+    pub(in crate::folders) fn restored(&mut self, version: FileVersion, replaced: bool) {
+        self.restored += 1;
+        self.bytes += version.kind.bytes();
+        self.replaced += u64::from(replaced);
+        if self.files.len() < LISTED_MAX {
+            self.files.push(version);
+        }
+    }
+
+    pub(in crate::folders) fn failed(&mut self, path: &str, why: &str) {
+        self.failed += 1;
+        if self.failures.len() < PATHS_SHOWN {
+            self.failures.push((path.to_owned(), why.to_owned()));
+        }
+    }
+}
+
+/// What a path should be restored to.
+enum Choice<'a> {
+    /// There is nothing to bring back.
+    Nothing,
+    /// What is there now.
+    Current,
+    Exact(&'a Candidate),
+    /// An older version, in place of one that nobody has.
+    Older(&'a Candidate),
+    /// Nobody who is connected has the version.
+    Unavailable,
+}
+
+/// Plans a restore of `scope`. The report counts the paths that are not in the plan. `tracked_since_ms`: since when this
+/// node has a history.
+pub fn plan(
+    catalog: &Catalog,
+    index: &Index,
+    scope: &FolderPath,
+    options: &RestoreOptions,
+    tracked_since_ms: u64,
+) -> Result<(Plan, RestoreReport), Refusal> {
+    let is_file = is_file(catalog, index, scope);
+    let paths = if is_file { BTreeSet::from([scope]) } else { paths_below(catalog, index, scope) };
+    let prefix = match scope.rfind('/') {
+        _ if !is_file && !scope.is_empty() => scope.len() + 1,
+        slash => slash.map_or(0, |slash| slash + 1),
+    };
+    let mut plan = Plan { items: BTreeMap::new(), prefix };
+    let mut report = RestoreReport::default();
+    for path in paths {
+        let row = index.get(path);
+        let candidates = catalog.paths.get(path).map_or(&[][..], Vec::as_slice);
+        let choice = match options.select {
+            Select::At(at_ms) => at(candidates, row, at_ms, tracked_since_ms),
+            Select::Previous if is_file => previous(catalog, path, row),
+            Select::Previous => deleted(candidates, row),
+            Select::Number(_) if !is_file => return Err(Refusal::NumberOfDirectory),
+            Select::Number(0) if row.is_some_and(|row| row.kind().has_content()) => Choice::Current,
+            Select::Number(wanted) => {
+                let found = catalog.numbered(path, row).find(|(number, _)| *number == wanted);
+                Choice::Exact(found.ok_or(Refusal::NoSuchNumber(wanted))?.1)
+            }
+        };
+        report.approximate += u64::from(matches!(choice, Choice::Older(_)));
+        let version = match choice {
+            Choice::Nothing => continue,
+            Choice::Unavailable => {
+                report.failed(path, "no connected member has this version");
+                continue;
+            }
+            Choice::Exact(candidate) | Choice::Older(candidate) if !candidate.is_current(row) => {
+                let same =
+                    |(_, listed): &(u32, &Candidate)| listed.record.seen == candidate.record.seen;
+                Some(candidate.describe(
+                    path,
+                    catalog.numbered(path, row).find(same).map_or(0, |(number, _)| number),
+                ))
+            }
+            _ => row.filter(|_| options.to.is_some()).map(|row| describe_current(path, row)),
+        };
+        match version {
+            // A directory that is being restored is never replaced by a file that once had its name.
+            Some(version)
+                if !is_file
+                    && path == scope
+                    && (version.kind != Kind::Directory || options.to.is_some()) => {}
+            Some(version) => drop(plan.items.insert(path.clone(), version)),
+            None => report.unchanged += 1,
+        }
+    }
+    if plan.items.is_empty() && report.unchanged + report.failed == 0 {
+        return Err(if matches!(options.select, Select::At(_)) {
+            Refusal::NothingAtThatTime
+        } else {
+            Refusal::NoVersion
+        });
+    }
+    Ok((plan, report))
+}
+
+/// Whether a path names a file. If it has been both a file and a directory, its latest use decides.
+fn is_file(catalog: &Catalog, index: &Index, path: &str) -> bool {
+    if index.get(path).is_some_and(|row| row.kind().has_content()) {
+        return true;
+    }
+    let own = catalog
+        .paths
+        .get(path)
+        .into_iter()
+        .flatten()
+        .filter(|candidate| candidate.record.seen.kind.has_content());
+    let below = catalog
+        .paths
+        .iter()
+        .filter(|(other, _)| ***other != *path)
+        .flat_map(|(_, candidates)| candidates);
+    let latest = |candidate: &Candidate| candidate.record.until_ms;
+    !path.is_empty() && !index.has_below(path) && own.map(latest).max() > below.map(latest).max()
+}
+
+fn paths_below<'a>(
+    catalog: &'a Catalog,
+    index: &'a Index,
+    scope: &'a str,
+) -> BTreeSet<&'a FolderPath> {
+    let live = index
+        .starting_with(scope)
+        .filter(|(path, row)| is_within(path, scope) && row.kind().is_live());
+    live.map(|(path, _)| path).chain(catalog.paths.keys()).collect()
+}
+
+/// The newest earlier version of a file, preferably one with other content.
+fn previous<'a>(catalog: &'a Catalog, path: &str, row: Option<&'a Row>) -> Choice<'a> {
+    let versions = || {
+        catalog
+            .numbered(path, row)
+            .map(|(_, candidate)| candidate)
+            .filter(|candidate| candidate.record.seen.kind.has_content())
+    };
+    let other = versions()
+        .find(|candidate| row.is_none_or(|row| !row.kind().is_like(&candidate.record.seen.kind)));
+    other.or_else(|| versions().next()).map_or(Choice::Nothing, Choice::Exact)
+}
+
+/// The last version of a path, if it was deleted and not moved.
+fn deleted<'a>(candidates: &'a [Candidate], row: Option<&Row>) -> Choice<'a> {
+    let last = candidates
+        .iter()
+        .rposition(|candidate| candidate.local)
+        .or(candidates.len().checked_sub(1));
+    match last.filter(|_| row.is_none_or(|row| !row.kind().is_live())) {
+        Some(last) if candidates[last].record.fate != Fate::Moved => available(candidates, last),
+        _ => Choice::Nothing,
+    }
+}
+
+/// The state of a path at a time. This node's own records decide for the time that they cover.
+fn at<'a>(
+    candidates: &'a [Candidate],
+    row: Option<&Row>,
+    at_ms: u64,
+    tracked_since_ms: u64,
+) -> Choice<'a> {
+    let tracked = at_ms >= tracked_since_ms;
+    let timeline =
+        || candidates.iter().enumerate().filter(|(_, candidate)| candidate.local || !tracked);
+    let before = timeline().rfind(|(_, candidate)| candidate.record.until_ms <= at_ms);
+    let existed = before.filter(|(_, candidate)| !candidate.record.fate.left_nothing());
+    let Some((position, next)) =
+        timeline().find(|(_, candidate)| candidate.record.until_ms > at_ms)
+    else {
+        return if row.is_some_and(|row| row.kind().is_live()) {
+            Choice::Current
+        } else {
+            Choice::Nothing
+        };
+    };
+    // Before any record begins, only the date of a file tells whether it existed.
+    let predates = !tracked
+        && before.is_none()
+        && next.record.seen.modified_ns / 1_000_000 <= at_ms.cast_signed();
+    if next.record.since_ms <= at_ms || predates {
+        return available(candidates, position);
+    }
+    match existed.map(|(position, _)| available(candidates, position)) {
+        Some(Choice::Exact(older)) => Choice::Older(older),
+        choice => choice.unwrap_or(Choice::Nothing),
+    }
+}
+
+/// The version at this position, or else the newest older one that somebody has.
+fn available(candidates: &[Candidate], position: usize) -> Choice<'_> {
+    if candidates[position].is_available() {
+        return Choice::Exact(&candidates[position]);
+    }
+    candidates[..position]
+        .iter()
+        .rfind(|older| older.is_available())
+        .map_or(Choice::Unavailable, Choice::Older)
+}

@@ -1,0 +1,118 @@
+//! Requests to list and restore versions, and their results.
+
+use crate::folders::entry::Kind;
+use crate::mesh::NodeId;
+
+/// Which version to restore.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Select {
+    /// For a file, the newest earlier version. For a directory, the last version of each deleted file below it.
+    Previous,
+    /// The version of a file with this [`FileVersion::number`].
+    Number(u32),
+    /// The state at this time, Unix milliseconds.
+    At(u64),
+}
+
+/// What to restore.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RestoreOptions {
+    /// Which version.
+    pub select: Select,
+    /// An absolute directory that receives the files, in the form of [`crate::pieces::names::portable_path`]. The folder
+    /// then stays as it is, and nothing in that directory is overwritten.
+    pub to: Option<String>,
+    /// Whether to report the plan without changing anything.
+    pub dry_run: bool,
+}
+
+/// A version of a path.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FileVersion {
+    /// The path in the folder.
+    pub path: String,
+    /// 0 for the current version, 1 for the one before it, and so on.
+    pub number: u32,
+    /// The file, link or empty directory.
+    pub kind: Kind,
+    /// Its modification time, Unix nanoseconds.
+    pub modified_ns: i64,
+    /// The name of the node that wrote it; empty if unknown.
+    pub by: String,
+    /// When it was replaced or deleted, Unix milliseconds; none for the current version.
+    pub replaced_ms: Option<u64>,
+    /// Whether it was deleted, as opposed to replaced.
+    pub deleted: bool,
+    /// Whether its content is on this machine.
+    pub here: bool,
+    /// Connected members that have its content.
+    pub holders: Vec<NodeId>,
+}
+
+/// The versions of a file, or of all files below a directory.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Versions {
+    /// The versions that can be restored now, by path and then newest first; at most 1,000.
+    pub versions: Vec<FileVersion>,
+    /// Whether there are more.
+    pub more: bool,
+    /// Members whose history is missing here, because they are offline, too old or did not answer.
+    pub unasked: Vec<NodeId>,
+}
+
+/// The result of a restore, or its plan in a dry run.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RestoreReport {
+    /// Number of restored paths.
+    pub restored: u64,
+    /// Their size.
+    pub bytes: u64,
+    /// The first 1,000 of them.
+    pub files: Vec<FileVersion>,
+    /// Number of existing files that were replaced. They are in the history now.
+    pub replaced: u64,
+    /// Number of paths that were already in the requested state.
+    pub unchanged: u64,
+    /// Number of files for which an older version was used, because no history has the exact one.
+    pub approximate: u64,
+    /// Number of paths that could not be restored.
+    pub failed: u64,
+    /// The first 100 of them, each with the reason.
+    pub failures: Vec<(String, String)>,
+    /// Restoring at this time brings the replaced files back, Unix milliseconds.
+    pub undo_ms: u64,
+    /// As [`Versions::unasked`].
+    pub unasked: Vec<NodeId>,
+}
+
+/// Why a request about a folder is refused. Nothing has changed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Refusal {
+    /// The folder is paused, stopped or gone.
+    #[error("the folder is paused or stopped")]
+    NotRunning,
+    /// No history has a matching version.
+    #[error("no earlier version is in the history of this machine or of a connected member")]
+    NoVersion,
+    /// The file has fewer versions.
+    #[error("there is no version {0}")]
+    NoSuchNumber(u32),
+    /// Version numbers belong to single files.
+    #[error("a version number applies to a file, and this is a directory")]
+    NumberOfDirectory,
+    /// The path did not exist at the requested time.
+    #[error("no history has anything at this path at that time")]
+    NothingAtThatTime,
+    /// The path is ignored or excluded on this machine.
+    #[error("this path is ignored or excluded on this machine")]
+    Ignored,
+    /// A receive-only folder publishes nothing.
+    #[error("the folder is receive-only, so it publishes no changes")]
+    ReceiveOnly,
+    /// Too many requests are under way, or the history is too large for one request.
+    #[error("too many requests or versions; try again, or name a smaller directory")]
+    TooMany,
+    /// The disk failed, for this reason.
+    #[error("{0}")]
+    Disk(String),
+}

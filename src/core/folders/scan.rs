@@ -1,0 +1,94 @@
+//! What the core asks a scan to do, and what the scan reports.
+
+use std::sync::Arc;
+
+use super::entry::Entry;
+use super::filter::Filter;
+use super::index::{FolderPath, Seen, Stamp};
+use super::status::{Hold, Polling};
+
+/// What the system has reported about a path.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Notice {
+    /// A program that had the file open for writing has closed it. Writes through a memory map, or within one step of a
+    /// coarse clock, leave the stamp unchanged, so the file must be hashed in any case.
+    pub verify: bool,
+    /// The last thing that happened was a close or a rename, so the file is complete.
+    pub finished: bool,
+}
+
+impl Notice {
+    /// This notice, followed by a later one.
+    pub fn then(self, later: Notice) -> Notice {
+        Notice { verify: self.verify || later.verify, finished: later.finished }
+    }
+}
+
+/// A path to scan, with everything below it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Target {
+    /// The path.
+    pub path: FolderPath,
+    /// What is known about it.
+    pub notice: Notice,
+    /// The file has been busy for long. If it only grows, what it has so far is reported.
+    pub force: bool,
+}
+
+/// What a scan covers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Scope {
+    /// The whole folder. Only differences from the index are reported.
+    Full {
+        /// Whether to hash files whose stamp is unchanged, too.
+        verify: bool,
+    },
+    /// These paths. Each is reported, even if it is unchanged.
+    Paths(Vec<Target>),
+    /// One file that an earlier scan left in [`ScanReport::large`].
+    Large(Target),
+    /// The files that programs have mapped into memory for writing.
+    Mapped,
+    /// No files: only whether the folder can run.
+    Probe,
+}
+
+/// The state of a path on the disk.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Found {
+    /// The path.
+    pub path: FolderPath,
+    /// The stamp that the index had for this path when the disk was looked at. If the index has another stamp by now,
+    /// this report is out of date.
+    pub known: Option<Stamp>,
+    /// What is at the path; None if there is nothing.
+    pub now: Option<(Seen, Stamp)>,
+    /// For a path without a row: its last entry before it was ignored or the folder was left.
+    pub parked: Option<Box<Entry>>,
+}
+
+/// The conditions under which a folder is scanned. They reach the core before anything that was found under them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Conditions {
+    /// Grows with each change.
+    pub epoch: u64,
+    /// What is left out.
+    pub filter: Arc<Filter>,
+    /// Directories whose contents are not evidence of deliberate changes.
+    pub doubts: Vec<Hold>,
+}
+
+/// What is left to do after a scan.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ScanReport {
+    /// Files that are being written, or could not be read for a passing reason.
+    pub moving: Vec<Target>,
+    /// Changed files that take long to hash. They get scans of their own, so that they delay nothing else.
+    pub large: Vec<Target>,
+    /// Whether the whole folder must be scanned soon: the rules are changing, or a changed file has other names.
+    pub rescan: bool,
+    /// Whether some paths could not be read.
+    pub incomplete: bool,
+    /// Why notifications do not cover everything that was scanned.
+    pub polling: Option<Polling>,
+}

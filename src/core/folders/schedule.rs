@@ -1,0 +1,371 @@
+//! Decides when a folder is scanned, and which parts of it.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::index::FolderPath;
+use super::scan::{Notice, ScanReport, Scope, Target};
+use super::status::Polling;
+use crate::mesh::Time;
+
+/// Wait before a changed file is read, because most programs write a file in several steps.
+const LOOK_AFTER: Duration = Duration::from_millis(50);
+/// Wait before the next read of a file that is still being written.
+const MOVING_AFTER: Duration = Duration::from_secs(1);
+/// A file that is being written for this long is named in the status.
+const BUSY_AFTER: Duration = Duration::from_secs(5);
+/// A busy file is hashed this often, in case it only grows.
+const FORCE_EVERY: Duration = Duration::from_secs(10);
+/// Wait before a full scan that something has made necessary.
+const SCAN_AFTER: Duration = Duration::from_millis(500);
+/// Interval of full scans, which find the changes whose notices were lost.
+const SCAN_EVERY: Duration = Duration::from_secs(1_800);
+/// Interval of full scans where notices are not enough, or paths were unreadable.
+const POLL_EVERY: Duration = Duration::from_secs(30);
+/// Interval of checks for files that are written through memory maps.
+const MAPPED_EVERY: Duration = Duration::from_secs(60);
+/// The same, after a write to a file that stays open.
+const MAPPED_AFTER: Duration = Duration::from_secs(10);
+/// Work that is repeated without a known change rests this many times as long as it took.
+const REST_FACTOR: u32 = 10;
+/// Number of large files that are hashed at once.
+const LARGE_AT_ONCE: usize = 2;
+
+/// A scan that is under way.
+#[derive(Debug)]
+struct Running {
+    scope: Scope,
+    begun: Time,
+}
+
+/// A file that is being written.
+#[derive(Clone, Copy, Debug)]
+struct Moving {
+    notice: Notice,
+    since: Time,
+    force_at: Time,
+}
+
+/// The scans of one folder.
+#[derive(Debug)]
+pub(super) struct Schedule {
+    running: BTreeMap<u64, Running>,
+    paths: BTreeMap<FolderPath, Notice>,
+    paths_at: Option<Time>,
+    moving: BTreeMap<FolderPath, Moving>,
+    moving_at: Option<Time>,
+    large: BTreeMap<FolderPath, Target>,
+    /// When each large file was hashed last, and how long that took.
+    hashed: BTreeMap<FolderPath, (Time, Duration)>,
+    large_at: Option<Time>,
+    full_at: Time,
+    /// Whether the next full scan is needed for a known reason, and not only routine.
+    full_needed: bool,
+    full_verifies: bool,
+    full_took: Duration,
+    mapped_at: Time,
+    pub polling: Option<Polling>,
+}
+
+impl Schedule {
+    /// A schedule that begins with a full scan.
+    pub fn new(now: Time) -> Schedule {
+        Schedule {
+            running: BTreeMap::new(),
+            paths: BTreeMap::new(),
+            paths_at: None,
+            moving: BTreeMap::new(),
+            moving_at: None,
+            large: BTreeMap::new(),
+            hashed: BTreeMap::new(),
+            large_at: None,
+            full_at: now,
+            full_needed: true,
+            full_verifies: false,
+            full_took: Duration::ZERO,
+            mapped_at: now + MAPPED_EVERY,
+            polling: None,
+        }
+    }
+
+    /// The system has reported a change.
+    pub fn noticed(&mut self, path: FolderPath, notice: Notice, now: Time) {
+        if !notice.finished {
+            self.mapped_at = self.mapped_at.min(now + MAPPED_AFTER);
+        }
+        let known = self.paths.entry(path).or_default();
+        *known = known.then(notice);
+        // The watcher has already waited for the writer's next step.
+        self.paths_at = Some(now);
+    }
+
+    /// Scans a path soon.
+    pub fn look(&mut self, path: FolderPath, now: Time) {
+        self.paths.entry(path).or_default();
+        self.paths_at.get_or_insert(now + LOOK_AFTER);
+    }
+
+    /// Scans the whole folder soon.
+    pub fn rescan(&mut self, now: Time) {
+        self.full_needed = true;
+        self.full_at = self.full_at.min(now + SCAN_AFTER.max(self.full_took));
+    }
+
+    /// Scans the whole folder at once, or after the full scan that is under way.
+    pub fn rescan_now(&mut self, verify: bool, now: Time) {
+        self.full_needed = true;
+        self.full_verifies |= verify;
+        self.full_at = now;
+    }
+
+    /// Scans the whole folder within this time, or as often as the cost of a scan allows.
+    pub fn poll_within(&mut self, interval: Duration, now: Time) {
+        self.full_at = self.full_at.min(now + interval.max(self.full_took * REST_FACTOR));
+    }
+
+    fn count(&self, is: fn(&Scope) -> bool) -> usize {
+        self.running.values().filter(|running| is(&running.scope)).count()
+    }
+
+    fn is_full_running(&self) -> bool {
+        self.count(|scope| matches!(scope, Scope::Full { .. } | Scope::Mapped)) > 0
+    }
+
+    fn are_paths_running(&self) -> bool {
+        self.count(|scope| matches!(scope, Scope::Paths(_))) > 0
+    }
+
+    fn is_large_lane_free(&self) -> bool {
+        self.count(|scope| matches!(scope, Scope::Large(_))) < LARGE_AT_ONCE
+    }
+
+    /// Begins the next scan that is due, under this number.
+    pub fn begin(&mut self, number: u64, now: Time) -> Option<Scope> {
+        let scope = self
+            .next_full(now)
+            .or_else(|| self.next_paths(now))
+            .or_else(|| self.next_large(now))?;
+        self.running.insert(number, Running { scope: scope.clone(), begun: now });
+        Some(scope)
+    }
+
+    fn next_full(&mut self, now: Time) -> Option<Scope> {
+        if self.is_full_running() || now < self.full_at.min(self.mapped_at) {
+            return None;
+        }
+        self.mapped_at = now + MAPPED_EVERY;
+        if now < self.full_at {
+            return Some(Scope::Mapped);
+        }
+        self.full_at = now + SCAN_EVERY;
+        self.full_needed = false;
+        Some(Scope::Full { verify: std::mem::take(&mut self.full_verifies) })
+    }
+
+    fn next_paths(&mut self, now: Time) -> Option<Scope> {
+        if self.are_paths_running() {
+            return None;
+        }
+        if self.moving_at.take_if(|at| *at <= now).is_some() {
+            for path in self.moving.keys() {
+                self.paths.entry(path.clone()).or_default();
+            }
+            self.paths_at = Some(now);
+        }
+        self.paths_at.take_if(|at| *at <= now)?;
+        let mut targets = Vec::with_capacity(self.paths.len());
+        for (path, mut notice) in std::mem::take(&mut self.paths) {
+            let mut force = false;
+            if let Some(moving) = self.moving.get_mut(&path) {
+                notice.verify |= moving.notice.verify;
+                force = moving.force_at <= now;
+                if force {
+                    moving.force_at = now + FORCE_EVERY;
+                }
+            }
+            targets.push(Target { path, notice, force });
+        }
+        (!targets.is_empty()).then_some(Scope::Paths(targets))
+    }
+
+    fn next_large(&mut self, now: Time) -> Option<Scope> {
+        if !self.is_large_lane_free() {
+            return None;
+        }
+        self.large_at.take_if(|at| *at <= now)?;
+        let waiting = self.large.values().filter(|target| !self.is_hashing(&target.path));
+        let mut next = None;
+        let mut earliest: Option<Time> = None;
+        for target in waiting {
+            let at = self.rested_at(target);
+            if at <= now {
+                next = Some(target.path.clone());
+                break;
+            }
+            earliest = Some(earliest.map_or(at, |earliest| earliest.min(at)));
+        }
+        self.large_at = if next.is_some() { Some(now) } else { earliest };
+        self.large.remove(&next?).map(Scope::Large)
+    }
+
+    /// When a large file may be hashed again. A file that is still open could otherwise keep a processor busy.
+    fn rested_at(&self, target: &Target) -> Time {
+        let factor = if target.notice.finished { 1 } else { REST_FACTOR };
+        self.hashed.get(&target.path).map_or(Time(0), |(at, took)| *at + *took * factor)
+    }
+
+    fn is_hashing(&self, path: &str) -> bool {
+        self.running
+            .values()
+            .any(|running| matches!(&running.scope, Scope::Large(target) if &*target.path == path))
+    }
+
+    pub fn is_running(&self, number: u64) -> bool {
+        self.running.contains_key(&number)
+    }
+
+    /// A scan has ended. Returns what it covered; None if it is not one of this schedule.
+    pub fn end(&mut self, number: u64, report: ScanReport, now: Time) -> Option<Scope> {
+        let Running { scope, begun } = self.running.remove(&number)?;
+        let took = now.since(begun);
+        let targets = match &scope {
+            Scope::Paths(targets) => targets.as_slice(),
+            Scope::Large(target) => {
+                self.hashed.retain(|_, (at, took)| now < *at + *took * REST_FACTOR);
+                self.hashed.insert(target.path.clone(), (now, took));
+                std::slice::from_ref(target)
+            }
+            Scope::Full { .. } => {
+                self.full_took = took;
+                self.polling = None;
+                &[]
+            }
+            Scope::Mapped | Scope::Probe => &[],
+        };
+        let before: BTreeMap<FolderPath, Moving> =
+            targets.iter().filter_map(|target| self.moving.remove_entry(&target.path)).collect();
+        for Target { path, notice, .. } in report.moving {
+            let new = Moving { notice, since: now, force_at: now + FORCE_EVERY };
+            let known = before.get(&path).copied().unwrap_or(new);
+            self.moving.entry(path).or_insert(known).notice = notice;
+            self.moving_at.get_or_insert(now + MOVING_AFTER);
+        }
+        for mut target in report.large {
+            if let Some(moving) = before.get(&target.path).filter(|_| target.force) {
+                self.moving.insert(target.path.clone(), *moving);
+            }
+            target.notice.verify |=
+                self.large.get(&target.path).is_some_and(|known| known.notice.verify);
+            self.large.insert(target.path.clone(), target);
+        }
+        self.large_at = (!self.large.is_empty()).then_some(now);
+        self.polling = self.polling.max(report.polling);
+        if self.polling.is_some() || report.incomplete {
+            self.poll_within(POLL_EVERY, now);
+        }
+        if report.rescan {
+            self.rescan(now);
+        }
+        Some(scope)
+    }
+
+    /// Whether a file is known to have changed, and has not been hashed yet.
+    pub fn is_unread(&self, path: &str) -> bool {
+        self.large.contains_key(path) || self.is_hashing(path)
+    }
+
+    /// Whether files are being read, or are about to be. Files that are being written do not count.
+    pub fn is_reading(&self) -> bool {
+        self.full_needed
+            || !self.paths.is_empty()
+            || !self.large.is_empty()
+            || self.count(|scope| *scope != Scope::Mapped) > 0
+    }
+
+    /// Whether a full scan is due or under way, or has left large files that were never hashed.
+    pub fn is_surveying(&self) -> bool {
+        self.full_needed
+            || self.large.keys().any(|path| !self.hashed.contains_key(path))
+            || self.count(|scope| matches!(scope, Scope::Full { .. } | Scope::Large(_))) > 0
+    }
+
+    /// Whether local changes may exist that no scan has reported yet.
+    pub fn is_behind(&self) -> bool {
+        self.is_reading() || !self.moving.is_empty()
+    }
+
+    /// Files that have been changing for too long to be published.
+    pub fn busy(&self, now: Time) -> impl Iterator<Item = &FolderPath> {
+        self.moving
+            .iter()
+            .filter(move |(_, moving)| now.since(moving.since) >= BUSY_AFTER)
+            .map(|(path, _)| path)
+    }
+
+    pub fn next_wake(&self) -> Option<Time> {
+        let full = (!self.is_full_running()).then_some(self.full_at.min(self.mapped_at));
+        let paths = self
+            .paths_at
+            .into_iter()
+            .chain(self.moving_at)
+            .min()
+            .filter(|_| !self.are_paths_running());
+        let large = self.large_at.filter(|_| self.is_large_lane_free());
+        [full, paths, large].into_iter().flatten().min()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn target(path: &str) -> Target {
+        Target { path: path.into(), notice: Notice::default(), force: false }
+    }
+
+    fn after_first_scan(report: ScanReport) -> Schedule {
+        let mut schedule = Schedule::new(Time(0));
+        assert_eq!(schedule.begin(0, Time(0)), Some(Scope::Full { verify: false }));
+        schedule.end(0, report, Time(0));
+        schedule
+    }
+
+    #[test]
+    fn a_large_file_delays_no_other_change() {
+        let mut schedule =
+            after_first_scan(ScanReport { large: vec![target("film")], ..ScanReport::default() });
+        assert_eq!(schedule.begin(1, Time(0)), Some(Scope::Large(target("film"))));
+        schedule.noticed("note".into(), Notice::default(), Time(5));
+        assert_eq!(schedule.begin(2, Time(5)), Some(Scope::Paths(vec![target("note")])));
+        assert!(schedule.is_unread("film") && schedule.is_surveying());
+    }
+
+    #[test]
+    fn polling_begins_when_any_scan_finds_that_watching_fails() {
+        let mut schedule = after_first_scan(ScanReport::default());
+        schedule.noticed("d".into(), Notice { verify: false, finished: true }, Time(0));
+        schedule.begin(1, Time(0));
+        schedule.end(
+            1,
+            ScanReport { polling: Some(Polling::WatchLimit), ..ScanReport::default() },
+            Time(0),
+        );
+        assert_eq!(schedule.next_wake(), Some(Time(0) + POLL_EVERY));
+        assert_eq!(schedule.begin(2, Time(0) + POLL_EVERY), Some(Scope::Full { verify: false }));
+    }
+
+    #[test]
+    fn a_file_that_never_rests_is_named_and_forced() {
+        let moving = || ScanReport { moving: vec![target("log")], ..ScanReport::default() };
+        let mut schedule = after_first_scan(moving());
+        let mut forced = Vec::new();
+        for second in 1..=25 {
+            let now = Time::from_ms(second * 1_000);
+            let Some(Scope::Paths(targets)) = schedule.begin(second, now) else { panic!("due") };
+            forced.extend(targets[0].force.then_some(second));
+            schedule.end(second, moving(), now);
+        }
+        assert_eq!(forced, [10, 20]);
+        assert_eq!(schedule.busy(Time::from_ms(25_000)).count(), 1);
+    }
+}

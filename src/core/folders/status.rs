@@ -1,0 +1,236 @@
+//! The status of a folder, as the API reports it. Paths and reasons are untrusted text until they are escaped.
+
+use serde::{Deserialize, Serialize};
+
+use super::entry::Kind;
+use super::index::Totals;
+use super::key::FolderId;
+use crate::mesh::NodeId;
+
+/// Maximum length of each list of paths in a [`FolderRow`].
+pub const PATHS_SHOWN: usize = 100;
+
+/// The status of a folder.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FolderRow {
+    /// The folder.
+    pub folder: FolderId,
+    /// Whether the first scan has finished and the folder is running.
+    pub scanned: bool,
+    /// Whether local changes may exist that are not published yet: a scan is due or changes are settling.
+    pub scanning: bool,
+    /// Whether this node publishes no changes.
+    pub receive_only: bool,
+    /// Whether the user has paused the folder.
+    pub paused: bool,
+    /// Why the folder has stopped, if it has.
+    pub stopped: Option<Stop>,
+    /// Number and size of the folder's files on this node.
+    pub totals: Totals,
+    /// Number of remote changes that are not on this disk yet, including those that members have only announced.
+    pub wanted: usize,
+    /// Connected members.
+    pub with: Vec<NodeId>,
+    /// All known members, connected or not.
+    pub members: Vec<MemberStatus>,
+    /// Remote changes that cannot be applied, each with the reason.
+    pub troubles: Vec<(String, String)>,
+    /// Local files that change too often to be published.
+    pub busy: Vec<String>,
+    /// Local changes that are not published: all of them in a receive-only folder, otherwise the held ones.
+    pub local: LocalChanges,
+    /// Why local changes are held. Each hold ends with `folder confirm` or `folder revert`.
+    pub holds: Vec<Hold>,
+    /// Mass changes of the last day that the user has not dismissed, newest first.
+    pub alerts: Vec<MassChange>,
+    /// Why the folder is polled, if change notifications do not cover it.
+    pub polling: Option<Polling>,
+    /// Whether paths were left out because the index is full.
+    pub limit_reached: bool,
+    /// Disk use of the history.
+    pub history: HistoryUsage,
+}
+
+impl FolderRow {
+    /// The status of a folder whose index has not been read yet.
+    pub fn unread(folder: FolderId, receive_only: bool) -> FolderRow {
+        FolderRow {
+            folder,
+            scanned: false,
+            scanning: true,
+            receive_only,
+            paused: false,
+            stopped: None,
+            totals: Totals::default(),
+            wanted: 0,
+            with: Vec::new(),
+            members: Vec::new(),
+            troubles: Vec::new(),
+            busy: Vec::new(),
+            local: LocalChanges::default(),
+            holds: Vec::new(),
+            alerts: Vec::new(),
+            polling: None,
+            limit_reached: false,
+            history: HistoryUsage::default(),
+        }
+    }
+}
+
+/// Why a folder has stopped. A stopped folder publishes and applies nothing, and resumes when the cause is gone.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Stop {
+    /// The root or its marker is missing: it was moved, removed or unmounted. `folder move` points the folder at its
+    /// new place, `folder revert` downloads it again, and `folder confirm` deletes its files everywhere.
+    RootMissing,
+    /// `.kithignore` exists but cannot be read, for this reason.
+    Rules(String),
+    /// The root or the index cannot be read, for this reason.
+    Disk(String),
+}
+
+/// Why missing or older files are not evidence of a deliberate change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum HoldReason {
+    /// The directory is not the one that was indexed: it is a copy, possibly unfinished, or another disk.
+    Replaced,
+    /// The folder is older than its index: it was restored from a backup or a snapshot.
+    Restored,
+    /// The file system that was mounted here is gone.
+    Unmounted,
+    /// A mass change waits for confirmation, because the folder has `confirm_deletes` set.
+    MassChange,
+}
+
+/// Local changes below a directory are held.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Hold {
+    /// The directory; empty for the whole folder.
+    pub path: String,
+    /// The reason.
+    pub reason: HoldReason,
+}
+
+/// What happened at a path.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Action {
+    /// It was created.
+    Added,
+    /// Its content, date or executable bit changed.
+    Modified,
+    /// It was deleted.
+    Deleted,
+}
+
+impl Action {
+    /// What turns `old` into `new`.
+    pub fn between(old: &Kind, new: &Kind) -> Action {
+        match (old.is_live(), new.is_live()) {
+            (_, false) => Action::Deleted,
+            (false, true) => Action::Added,
+            (true, true) => Action::Modified,
+        }
+    }
+}
+
+/// Local changes that are not published.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct LocalChanges {
+    /// Number of changed paths.
+    pub count: usize,
+    /// The first of them.
+    pub paths: Vec<(String, Action)>,
+}
+
+/// Many files were deleted or rewritten in a short time. Restoring the folder at `before_ms` undoes that.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MassChange {
+    /// The last moment before the change, Unix milliseconds.
+    pub before_ms: u64,
+    /// The end of the change, Unix milliseconds.
+    pub until_ms: u64,
+    /// Number of deleted files. Moved files do not count.
+    pub deleted: u64,
+    /// Number of rewritten files.
+    pub rewritten: u64,
+    /// The name of the node that made the change.
+    pub by: String,
+    /// Whether the user has dismissed the alert.
+    pub dismissed: bool,
+}
+
+/// Why a folder is polled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Polling {
+    /// Files have hard links, and changes through another name cause no notification.
+    HardLinks,
+    /// A FUSE or network file system does not report changes made elsewhere.
+    FileSystem,
+    /// The system refused a watch, usually because of `fs.inotify.max_user_watches`.
+    WatchLimit,
+}
+
+/// Disk use of a folder's history.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct HistoryUsage {
+    /// Number of stored versions.
+    pub versions: u64,
+    /// Their size.
+    pub bytes: u64,
+    /// The size cap in force.
+    pub max_bytes: u64,
+    /// Whether protected versions keep the disk below its free-space reserve, or leave no room for an incoming file.
+    /// `folder purge` removes them.
+    pub fills_disk: bool,
+}
+
+/// Whether a member is syncing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Presence {
+    /// There is no link to it.
+    #[default]
+    Offline,
+    /// It is connected.
+    Online,
+    /// Its user has paused the folder.
+    Paused,
+    /// The folder has stopped there, for example because its disk is not mounted.
+    Stopped,
+}
+
+/// Another member of a folder.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MemberStatus {
+    /// The member.
+    pub id: NodeId,
+    /// Whether it is syncing.
+    pub presence: Presence,
+    /// Whether it may change the folder.
+    pub writer: bool,
+    /// When it was last connected, Unix milliseconds; none if it never was.
+    pub last_contact_ms: Option<u64>,
+    /// Number of changes that are here and not on its disk; an upper estimate while it is offline. Zero only if the
+    /// member has confirmed every change. None if unknown: it has not reported yet, or runs a version that cannot.
+    pub backlog: Option<u64>,
+    /// Number of changes that it has failed to apply.
+    pub failing: u64,
+    /// Number of paths at which its disk differs on purpose: local changes on a receive-only copy, and held changes.
+    pub differing: u64,
+    /// Whether it runs a version that does not report its backlog.
+    pub legacy: bool,
+}
+
+/// One line of a folder's change log.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogEntry {
+    /// When the change reached this node's index, Unix milliseconds.
+    pub at_ms: u64,
+    /// The path in the folder.
+    pub path: String,
+    /// What happened.
+    pub action: Action,
+    /// The name of the node that made the change.
+    pub by: String,
+    /// The size of the file afterwards.
+    pub bytes: u64,
+}
