@@ -3,7 +3,7 @@
 //!
 //! Reading order, from the lowest layer up: [`mesh`] (nodes and links), [`streams`] (pipes on a link), [`pieces`]
 //! (files by hash), [`folders`] (folders that stay the same), [`mail`] (letters), [`wire`] (frames on a link),
-//! [`settings`], [`store`] (the disk), [`net`] (sockets), [`actors`] (the running daemon), [`api`] (the control API),
+//! [`settings`], [`os`] (the platform layer), [`store`] (the disk), [`net`] (sockets), [`actors`] (the running daemon), [`api`] (the control API),
 //! [`cli`] (the verbs).
 #![forbid(unsafe_code)]
 #![deny(missing_docs)]
@@ -15,6 +15,7 @@ pub mod cli;
 pub mod daemon;
 pub mod logs;
 pub mod net;
+pub mod os;
 pub mod settings;
 pub mod store;
 #[cfg(test)]

@@ -119,7 +119,7 @@ fn none(wrong: Vec<String>) {
 }
 
 /// The rooms (top-level modules) that each room may use. Rooms that are not listed may use none.
-const MAY_KNOW: [(&str, &[&str]); 20] = [
+const MAY_KNOW: [(&str, &[&str]); 21] = [
     ("mesh", &["mesh", "wire", "text", "streams", "seconds"]),
     ("wire", &["wire", "mesh", "pieces", "mail", "streams", "folders"]),
     ("streams", &["streams", "wire", "mesh", "text"]),
@@ -129,13 +129,14 @@ const MAY_KNOW: [(&str, &[&str]); 20] = [
     ("text", &["text"]),
     ("seconds", &[]),
     ("wiring", &["mesh", "wire", "pieces", "mail", "streams", "folders"]),
+    ("os", &["os"]),
     ("logs", &["logs"]),
     ("alarms", &["alarms"]),
     (
         "settings",
         &["settings", "logs", "mesh", "pieces", "mail", "text", "streams", "wire", "seconds"],
     ),
-    ("store", &["store", "mesh", "wire", "pieces", "mail", "folders", "text"]),
+    ("store", &["store", "os", "mesh", "wire", "pieces", "mail", "folders", "text"]),
     ("net", &["net", "mesh", "wire", "pieces", "mail", "folders", "store", "text", "streams"]),
     (
         "actors",
@@ -159,7 +160,7 @@ const MAY_KNOW: [(&str, &[&str]); 20] = [
         "daemon",
         &[
             "daemon", "actors", "api", "cli", "logs", "mail", "mesh", "net", "alarms", "settings",
-            "store", "text", "wire",
+            "store", "text", "wire", "os",
         ],
     ),
     ("lib", &[]),
@@ -286,8 +287,8 @@ fn what_has_a_better_way_is_not_used() {
         ("src/cli/client.rs", "thread::sleep("),
         ("src/cli/watch.rs", "thread::sleep("),
         // These functions run on threads that only read folders, so sleeping delays nothing else.
-        ("src/actors/folders/changes.rs", "thread::sleep("),
-        ("src/store/folders/look.rs", "thread::sleep("),
+        ("src/actors/folders/scans.rs", "thread::sleep("),
+        ("src/store/folders/scanner/inspect.rs", "thread::sleep("),
     ];
     let mut wrong = Vec::new();
     for source in product() {

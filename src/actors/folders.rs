@@ -1,25 +1,25 @@
 //! The Folders actor: the actor around [`crate::folders`]. Its worker threads read and write the folders.
 
-mod changes;
+mod commands;
 mod disk;
-mod leftovers;
 mod requests;
+mod scans;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use actix::{Context, SpawnHandle};
+use actix::Context;
 use tokio::sync::watch;
 
-use self::disk::ReceivedPart;
+use self::commands::Reply;
+use self::disk::{Batch, ReceivedPart};
 use super::blocks::{Blocks, MovesBlocks};
 use super::core_actor::{CoreActor, Driver};
 use super::cores::Cores;
 use super::gathering::Gathering;
 use super::worker::Workers;
-use crate::folders::event::{Apply, Effect, Event, FileState, Limits};
+use crate::folders::event::{Effect, Event, FileState, Limits};
 use crate::folders::frame::FolderFrame;
-use crate::folders::index::{FolderPath, Row};
 use crate::folders::layout::Part;
 use crate::folders::{FolderId, Folders as FoldersCore};
 use crate::mesh::NodeId;
@@ -37,8 +37,12 @@ pub struct Ports {
     pub quick: Workers<FolderStore>,
     /// Writes changes to the disk, one batch after the other.
     pub writer: Workers<FolderStore>,
-    /// Scans folders and hashes files.
+    /// Scans changed paths, and reads histories.
+    pub looks: Workers<FolderStore>,
+    /// Scans whole folders, and tidies their histories.
     pub long: Workers<FolderStore>,
+    /// Hashes large files.
+    pub large: Workers<FolderStore>,
     /// The other cores.
     pub cores: Cores,
     /// The graph, for the addresses in tickets.
@@ -56,24 +60,18 @@ pub struct FoldersDriver {
     gathering: Gathering<ReceivedPart>,
     /// Whether the settings limit the speed of transfers. If so, the Exchange must know what folders transfer.
     limited: bool,
-    /// Rows of the index for the next batch.
-    rows: BTreeMap<FolderId, Vec<(FolderPath, Row)>>,
-    /// Changes of files for the next batch.
-    changes: BTreeMap<FolderId, Vec<Apply>>,
+    /// What the next batch writes.
+    batches: BTreeMap<FolderId, Batch>,
     writing: bool,
     /// Whether a timer will write rows again after the disk was full.
     saving_again: bool,
-    /// Paths that will soon be checked for changes.
-    looks: BTreeMap<FolderId, BTreeSet<FolderPath>>,
-    looking: bool,
-    /// How many scans, and checks of changed files, have begun or are planned in each folder.
-    reads: BTreeMap<FolderId, usize>,
-    /// When each folder is scanned next.
-    next_scans: BTreeMap<FolderId, SpawnHandle>,
     /// When something in a folder changed last, in Unix milliseconds.
     changed_ms: BTreeMap<FolderId, u64>,
-    /// Why a folder cannot be used.
-    problems: BTreeMap<FolderId, String>,
+    /// Why the index of a folder cannot be read.
+    unreadable: BTreeMap<FolderId, String>,
+    /// Who waits for the answer to each command of the core.
+    replies: BTreeMap<u64, Reply>,
+    last_job: u64,
 }
 
 impl FoldersDriver {
@@ -85,16 +83,13 @@ impl FoldersDriver {
             blocks: Blocks::default(),
             gathering: Gathering::default(),
             limited: limits.any(),
-            rows: BTreeMap::new(),
-            changes: BTreeMap::new(),
+            batches: BTreeMap::new(),
             writing: false,
             saving_again: false,
-            looks: BTreeMap::new(),
-            looking: false,
-            reads: BTreeMap::new(),
-            next_scans: BTreeMap::new(),
             changed_ms: BTreeMap::new(),
-            problems: BTreeMap::new(),
+            unreadable: BTreeMap::new(),
+            replies: BTreeMap::new(),
+            last_job: 0,
         }
     }
 }
@@ -162,7 +157,7 @@ impl Driver for FoldersDriver {
     fn started(actor: &mut Folders, ctx: &mut Context<Folders>) {
         actor.watch(ctx);
         for folder in actor.store.folders() {
-            actor.open(folder, ctx);
+            actor.open(folder.key.id(), ctx, |_, _| {});
         }
     }
 
@@ -203,15 +198,18 @@ impl Driver for FoldersDriver {
                     }
                 });
             }
-            Effect::Look { folder, path } => actor.look_soon(folder, [path], ctx),
-            Effect::Save { folder, path, row } => {
-                actor.rows.entry(folder).or_default().push((path, row));
-                actor.write(ctx);
-            }
-            Effect::Apply(change) => {
-                actor.changes.entry(change.folder).or_default().push(*change);
-                actor.write(ctx);
-            }
+            Effect::Scan { folder, scan, scope } => actor.scan(folder, scan, scope, ctx),
+            Effect::Reopen(folder) => actor.open(folder, ctx, |_, _| {}),
+            Effect::Tidy { folder, tidy } => actor.tidy(folder, tidy, ctx),
+            Effect::Save { folder, path, update, at_ms } => actor.enqueue(folder, ctx, |batch| batch.rows.push((path, update, at_ms))),
+            Effect::SaveState { folder, state } => actor.enqueue(folder, ctx, |batch| batch.state = Some(state)),
+            Effect::Apply(change) => actor.enqueue(change.folder, ctx, |batch| batch.changes.push(*change)),
+            Effect::Prune { folder, directories } => actor.enqueue(folder, ctx, |batch| batch.prune = directories),
+            Effect::Trust { folder, epoch } => actor.enqueue(folder, ctx, |batch| batch.trust = Some(epoch)),
+            Effect::ReadHistory { folder, reader, path, cursor } => actor.enqueue(folder, ctx, |batch| batch.pages.push((reader, path, cursor))),
+            Effect::Release { folder, path } => actor.store.release(&folder, &path),
+            Effect::Answer { job, answer } => actor.answer(job, answer),
+            Effect::Warn { folder, warning } => actor.warn(folder, &warning),
             Effect::Prepare { folder, path, content } => {
                 actor.prepare(folder, path, content, ctx);
             }

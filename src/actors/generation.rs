@@ -256,11 +256,15 @@ impl Generation {
         let ports = folders::Ports {
             quick: workers(FILE_THREADS),
             writer: workers(1),
-            long: workers(FILE_THREADS),
+            looks: workers(FILE_THREADS),
+            long: workers(2 * FILE_THREADS),
+            large: workers(FILE_THREADS),
             cores: mesh.cores.clone(),
             graph,
         };
-        let home = shared_folders::LocalNode { me, label, start_ms };
+        // The standard library seeds each `RandomState` from the system's random numbers.
+        let seed = std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), start_ms);
+        let home = shared_folders::LocalNode { me, label, start_ms, seed };
         let core = shared_folders::Folders::new(home, limits);
         let driver = FoldersDriver::new(ports, config.folders.clone(), &limits);
         folders_ctx.run(Folders::new(core, driver, &shared, lifeline(Child::Folders)));
@@ -330,6 +334,9 @@ impl Generation {
             restore_file: to(&self.folders),
             folders: to(&self.folders),
             leftovers: to(&self.folders),
+            control_folder: to(&self.folders),
+            folder_versions: to(&self.folders),
+            folder_log: to(&self.folders),
             config: supervisor.config.clone(),
             reload: supervisor.reload.clone(),
             settings: supervisor.settings.clone(),

@@ -3,7 +3,7 @@
 use actix::Recipient;
 
 use super::messages::{
-    Acknowledge, AddFolder, ChangeSetting, ClearTransfers, CloseForward, ConfigWanted, Connect,
+    ControlFolder, FolderLogWanted, VersionsWanted, Acknowledge, AddFolder, ChangeSetting, ClearTransfers, CloseForward, ConfigWanted, Connect,
     ConversationWanted, Decide, DeleteLetters, FiguresWanted, FindLetters, FoldersWanted, Forget,
     ForwardsWanted, GetFile, LeaveFolder, LeftoversWanted, LetterWanted, LettersWanted,
     OpenForward, OpenPort, PeersWanted, PinsWanted, Probe, Pull, Push, RelaysWanted, Reload,
@@ -75,8 +75,14 @@ pub struct Services {
     pub add_folder: Recipient<AddFolder>,
     /// Folders: leaves a folder.
     pub leave_folder: Recipient<LeaveFolder>,
-    /// Folders: brings a file back from the trash.
+    /// Folders: restores versions from the history.
     pub restore_file: Recipient<RestoreFile>,
+    /// Folders: lists the versions of files.
+    pub folder_versions: Recipient<VersionsWanted>,
+    /// Folders: lists the latest changes.
+    pub folder_log: Recipient<FolderLogWanted>,
+    /// Folders: acts on a folder.
+    pub control_folder: Recipient<ControlFolder>,
     /// Folders: lists the folders.
     pub folders: Recipient<FoldersWanted>,
     /// Folders: lists the versions that lost a conflict in a folder, and its trash.

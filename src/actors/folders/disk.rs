@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
-use actix::{AsyncContext, Context};
+use actix::{ActorFutureExt, AsyncContext, Context, fut};
 
 use super::Folders;
 use crate::folders::FolderId;
 use crate::folders::entry::Content;
-use crate::folders::event::Event;
+use crate::folders::event::{Apply, Event, Reader, RowUpdate, Tidy};
+use crate::folders::history::Cursor;
 use crate::folders::index::FolderPath;
 use crate::folders::layout::Part;
+use crate::folders::state::FolderState;
 use crate::mesh::NodeId;
 use crate::net::buffers::Buffer;
 use crate::store::folders::{FolderStore, Stored, UncheckedPart};
@@ -29,46 +31,97 @@ pub(super) struct ReceivedPart {
     pub bytes: Buffer,
 }
 
+/// What is written for one folder at once, in the order of the fields.
+#[derive(Debug, Default)]
+pub(super) struct Batch {
+    pub rows: Vec<(FolderPath, RowUpdate, u64)>,
+    pub state: Option<Box<FolderState>>,
+    pub changes: Vec<Apply>,
+    pub prune: Vec<FolderPath>,
+    pub trust: Option<u64>,
+    /// Pages of the history, which are read once the rows before them are saved.
+    pub pages: Vec<(Reader, FolderPath, Cursor)>,
+}
+
+impl Batch {
+    /// Saves the rows and the state.
+    pub fn save(&mut self, store: &FolderStore, folder: FolderId) {
+        let known = store.save_error().is_some();
+        if let Err(error) = store.save(&folder, std::mem::take(&mut self.rows), self.state.take().as_deref())
+            && !known
+        {
+            log::error!("the index of a folder is not saved, and is tried again: {error}");
+        }
+    }
+
+    fn write(mut self, store: &FolderStore, folder: FolderId) -> Vec<Event> {
+        self.save(store, folder);
+        let mut events = if self.changes.is_empty() { Vec::new() } else { store.apply(&folder, self.changes) };
+        if !self.prune.is_empty() {
+            store.prune(&folder, &self.prune);
+            events.push(Event::Pruned(folder));
+        }
+        let conditions = self.trust.and_then(|epoch| store.trust(&folder, epoch));
+        events.extend(conditions.map(|conditions| Event::Conditions { folder, conditions }));
+        events
+    }
+}
+
 impl Folders {
-    /// Writes all waiting changes as one batch, so that they share their syncs. Changes that come meanwhile are written
-    /// in the next batch.
-    pub(super) fn write(&mut self, ctx: &mut Context<Self>) {
-        if self.writing || self.rows.is_empty() && self.changes.is_empty() {
+    /// Adds to the next batch of a folder. The batch begins after the current turn, so that all effects of one event share
+    /// their syncs.
+    pub(super) fn enqueue(&mut self, folder: FolderId, ctx: &mut Context<Self>, add: impl FnOnce(&mut Batch)) {
+        add(self.batches.entry(folder).or_default());
+        if !std::mem::replace(&mut self.writing, true) {
+            ctx.spawn(fut::ready(()).map(|(), actor: &mut Self, ctx| actor.write(ctx)));
+        }
+    }
+
+    /// Writes all waiting batches. What comes meanwhile is written afterwards.
+    fn write(&mut self, ctx: &mut Context<Self>) {
+        let mut batches = std::mem::take(&mut self.batches);
+        self.writing = !batches.is_empty();
+        if !self.writing {
             return;
         }
-        self.writing = true;
-        let (rows, changes) = (std::mem::take(&mut self.rows), std::mem::take(&mut self.changes));
-        let changed = rows.iter().filter(|(_, rows)| !rows.is_empty()).map(|(folder, _)| folder);
-        for folder in changed.chain(changes.keys()) {
-            self.changed_ms.insert(*folder, unix_ms());
-        }
-        let call = move |store: &FolderStore| {
-            for (folder, rows) in rows {
-                let told = store.has_unsaved();
-                if let Err(error) = store.save(&folder, rows)
-                    && !told
-                {
-                    log::error!("the index of a folder is not saved, and is tried again: {error}");
-                }
+        let mut pages = Vec::new();
+        for (folder, batch) in &mut batches {
+            if !batch.rows.is_empty() || !batch.changes.is_empty() {
+                self.changed_ms.insert(*folder, unix_ms());
             }
-            let done =
-                changes.into_iter().flat_map(|(folder, changes)| store.apply(&folder, changes));
-            (done.collect::<Vec<Event>>(), store.has_unsaved())
-        };
-        self.ports.writer.run(ctx, call, |actor, (events, unsaved), ctx| {
-            actor.writing = false;
+            pages.extend(batch.pages.drain(..).map(|page| (*folder, page)));
+        }
+        let call = move |store: &FolderStore| Vec::from_iter(batches.into_iter().flat_map(|(folder, batch)| batch.write(store, folder)));
+        self.ports.writer.run(ctx, call, |actor, events, ctx| {
             events.into_iter().for_each(|event| actor.handle_event(event, ctx));
-            if unsaved && !std::mem::replace(&mut actor.saving_again, true) {
-                ctx.run_later(SAVE_AGAIN_AFTER, |actor, ctx| {
-                    actor.saving_again = false;
-                    let folder = actor.store.folders().first().map(|folder| folder.key.id());
-                    // With every list of rows, even an empty one, the store also writes the rows that it could not
-                    // write before.
-                    folder.map(|folder| actor.rows.entry(folder).or_default());
-                    actor.write(ctx);
-                });
+            pages.into_iter().for_each(|(folder, page)| actor.read_history(folder, page, ctx));
+            if actor.store.save_error().is_some() && !std::mem::replace(&mut actor.saving_again, true) {
+                ctx.run_later(SAVE_AGAIN_AFTER, Folders::save_again);
             }
             actor.write(ctx);
+        });
+    }
+
+    /// With every batch, even an empty one, the store also writes the rows that it could not write before.
+    fn save_again(&mut self, ctx: &mut Context<Self>) {
+        self.saving_again = false;
+        if let Some(folder) = self.store.folders().first() {
+            self.enqueue(folder.key.id(), ctx, |_| {});
+        }
+    }
+
+    fn read_history(&mut self, folder: FolderId, (reader, path, cursor): (Reader, FolderPath, Cursor), ctx: &mut Context<Self>) {
+        let call = move |store: &FolderStore| store.history(&folder, &path, &cursor, reader.peer.is_some());
+        self.ports.looks.run(ctx, call, move |actor, page, ctx| {
+            actor.handle_event(Event::History { folder, reader, page: page.map_err(|error| error.to_string()) }, ctx);
+        });
+    }
+
+    pub(super) fn tidy(&mut self, folder: FolderId, tidy: Tidy, ctx: &mut Context<Self>) {
+        self.ports.long.run(ctx, move |store: &FolderStore| store.tidy(&folder, &tidy), move |actor, tidied, ctx| {
+            let tidied = tidied.inspect_err(|error| log::warn!("the history of {} is not tidied: {error}", actor.name_of(folder))).ok();
+            let open = tidied.is_some_and(|(_, open)| open);
+            actor.handle_event(Event::Tidied { folder, usage: tidied.map(|(usage, _)| usage), open }, ctx);
         });
     }
 

@@ -1,17 +1,22 @@
-//! Handles requests from the API about folders.
+//! Handles requests from the API that add, leave and list folders.
+
+use std::path::{Path, PathBuf};
 
 use actix::{Context, Handler, MessageResult, ResponseFuture};
 use tokio::sync::oneshot;
 
 use super::super::messages::{
-    AddFolder, FoldersWanted, LeaveFolder, Refused, RestoreFile, ShownFolder,
+    AddFolder, FolderLogWanted, FoldersWanted, LeaveFolder, LeftoversWanted, Refused, ShownFolder,
 };
 use super::Folders;
+use super::commands::Caller;
 use crate::folders::event::Event;
+use crate::folders::status::{LogEntry, Stop};
 use crate::folders::ticket::FolderTicket;
 use crate::folders::{FolderKey, FolderRow};
 use crate::mesh::{NodeId, peers};
-use crate::store::folders::{Folder, FolderStore};
+use crate::pieces::names::portable;
+use crate::store::folders::{AddError, Folder, FolderStore, LeftOut, Leftovers, NewFolder};
 use crate::store::random_secret;
 use crate::wire::bounded::{List, Text};
 use crate::wiring::Signal;
@@ -42,7 +47,8 @@ impl Folders {
         // Nodes that join take changes from the members in the ticket, so only members that can write are named.
         let own = addrs(graph.me, if folder.key.writes() { 2 } else { 0 });
         let hints = List::first_of(own.chain(others));
-        let name = Text::new(folder.name.clone()).unwrap_or_default();
+        // Tickets are only accepted with a portable name.
+        let name = Text::first_of(&portable(folder.name.as_bytes()).unwrap_or_else(|_| "folder".to_owned()));
         FolderTicket { key: folder.key, name, hints }
     }
 }
@@ -51,93 +57,84 @@ impl Handler<AddFolder> for Folders {
     type Result = Later<FolderTicket>;
 
     fn handle(&mut self, message: AddFolder, ctx: &mut Context<Self>) -> Self::Result {
-        let AddFolder { path, ticket, receive_only } = message;
-        let (tell, told) = oneshot::channel();
+        let AddFolder { path, ticket, receive_only, confirm_deletes, create } = message;
+        let (caller, later) = Caller::new();
         let key = match &ticket {
             Some(ticket) => Ok(ticket.key),
             None => random_secret().map(FolderKey::Write),
         };
         let members = ticket.iter().flat_map(|ticket| ticket.hints.iter());
-        let members: Vec<NodeId> = members.map(|(member, _)| *member).collect();
+        let me = self.ports.graph.borrow().me;
+        let members: Vec<NodeId> = members.map(|(member, _)| *member).filter(|member| *member != me).collect();
         let call = move |store: &FolderStore| {
-            let folder = store.add(key.map_err(refused)?, &path, receive_only).map_err(refused)?;
+            let folder = store.add(&NewFolder { key: key.map_err(refused)?, path, receive_only, confirm_deletes, create }).map_err(refused)?;
             store.remember(&folder.key.id(), &members).map_err(refused)?;
             Ok(folder)
         };
-        self.ports.writer.run(ctx, call, move |actor, added, ctx| {
-            let ticket = added.map(|folder| {
-                for (peer, addr) in ticket.into_iter().flat_map(|ticket| ticket.hints.into_vec()) {
-                    // If this event is lost, the peer is not dialled for this folder, and the folder waits for the next
-                    // link with the peer.
-                    let need = peers::Event::NeedLink { peer, addrs: vec![addr] };
-                    actor.ports.cores.tell([Signal::Peers(need)]);
-                }
-                let ticket = actor.ticket(&folder);
-                actor.open(folder, ctx);
-                ticket
-            });
-            // The caller may have stopped waiting.
-            let _ = tell.send(ticket);
+        self.ports.writer.run(ctx, call, move |actor, added: Result<Folder, Refused>, ctx| {
+            let folder = match added {
+                Ok(folder) => folder,
+                Err(why) => return caller.answer(Err(why)),
+            };
+            for (peer, addr) in ticket.into_iter().flat_map(|ticket| ticket.hints.into_vec()) {
+                // If this event is lost, the peer is not dialled for this folder, and the folder waits for the next
+                // link with the peer.
+                let need = peers::Event::NeedLink { peer, addrs: vec![addr] };
+                actor.ports.cores.tell([Signal::Peers(need)]);
+            }
+            actor.open(folder.key.id(), ctx, move |actor, _| caller.answer(Ok(actor.ticket(&folder))));
         });
-        later(told)
+        later
     }
 }
 
 impl Handler<LeaveFolder> for Folders {
-    type Result = Later<std::path::PathBuf>;
+    type Result = Later<PathBuf>;
 
-    fn handle(
-        &mut self,
-        LeaveFolder { folder }: LeaveFolder,
-        ctx: &mut Context<Self>,
-    ) -> Self::Result {
-        let (tell, told) = oneshot::channel();
-        let folders = self.store.folders();
-        let mut fit =
-            folders.iter().filter(|one| one.name == folder || one.root().as_os_str() == &*folder);
-        let found = match (fit.next(), fit.next()) {
-            (Some(one), None) => one.clone(),
-            (None, _) => {
-                return Box::pin(
-                    async move { Err(refused(format!("there is no folder {folder}"))) },
-                );
+    fn handle(&mut self, LeaveFolder { folder: named }: LeaveFolder, ctx: &mut Context<Self>) -> Self::Result {
+        self.with_folder(Path::new(&named.clone()), ctx, |actor, folder, path, caller, ctx| {
+            if !path.is_empty() {
+                return caller.answer(Err(refused(AddError::Unknown(named))));
             }
-            _ => {
-                return Box::pin(async {
-                    Err(refused("several folders have this name: say its path"))
-                });
-            }
-        };
-        let (id, root) = (found.key.id(), found.root());
-        self.handle_event(Event::Close(id), ctx);
-        let call = move |store: &FolderStore| store.remove(&id);
-        self.ports.writer.run(ctx, call, move |_, removed, _| {
-            // The caller may have stopped waiting.
-            let _ = tell.send(removed.map(|()| root).map_err(refused));
-        });
-        later(told)
+            let id = folder.key.id();
+            actor.handle_event(Event::Close(id), ctx);
+            let mut batch = actor.batches.remove(&id).unwrap_or_default();
+            let call = move |store: &FolderStore| {
+                batch.save(store, id);
+                store.remove(&id)
+            };
+            actor.ports.writer.run(ctx, call, move |actor, removed, ctx| {
+                if removed.is_err() {
+                    actor.open(id, ctx, |_, _| {});
+                }
+                caller.answer(removed.map(|()| folder.root()).map_err(refused));
+            });
+        })
     }
 }
 
-impl Handler<RestoreFile> for Folders {
-    type Result = Later<u64>;
+impl Handler<FolderLogWanted> for Folders {
+    type Result = Later<Vec<LogEntry>>;
 
-    fn handle(
-        &mut self,
-        RestoreFile { path }: RestoreFile,
-        ctx: &mut Context<Self>,
-    ) -> Self::Result {
-        let (tell, told) = oneshot::channel();
-        let call = move |store: &FolderStore| match store.restore(&path) {
-            Ok(Some(time)) => Ok(time),
-            Ok(None) => Err(refused(format!("{} is not in the trash of a folder", path.display()))),
-            Err(error) => Err(refused(error)),
-        };
-        self.ports.writer.run(ctx, call, move |_, restored, _| {
-            // The caller may have stopped waiting.
-            let _ = tell.send(restored);
-        });
-        later(told)
+    fn handle(&mut self, FolderLogWanted { folder, limit }: FolderLogWanted, ctx: &mut Context<Self>) -> Self::Result {
+        self.with_folder(Path::new(&folder), ctx, move |actor, folder, path, caller, ctx| {
+            let call = move |store: &FolderStore| store.log(&folder.key.id(), &path, limit);
+            actor.ports.quick.run(ctx, call, |_, lines, _| caller.answer(lines.map_err(refused)));
+        })
+    }
+}
+
+impl Handler<LeftoversWanted> for Folders {
+    type Result = Later<Leftovers>;
+
+    fn handle(&mut self, LeftoversWanted { root }: LeftoversWanted, ctx: &mut Context<Self>) -> Self::Result {
+        self.with_folder(&root.clone(), ctx, move |actor, folder, path, caller, ctx| {
+            if !path.is_empty() {
+                return caller.answer(Err(refused(AddError::Unknown(root.display().to_string()))));
+            }
+            let call = move |store: &FolderStore| store.leftovers(&folder.key.id());
+            actor.ports.looks.run(ctx, call, |_, found, _| caller.answer(found.map_err(refused)));
+        })
     }
 }
 
@@ -145,18 +142,24 @@ impl Handler<FoldersWanted> for Folders {
     type Result = MessageResult<FoldersWanted>;
 
     fn handle(&mut self, _: FoldersWanted, _: &mut Context<Self>) -> Self::Result {
-        let rows = self.core.rows();
+        let rows = self.core.rows(self.now());
         let shown = |folder: Folder| {
             let id = folder.key.id();
             let row = rows.iter().find(|row| row.folder == id).cloned();
-            let row = row.unwrap_or_else(|| FolderRow::unread(id, folder.receive_only));
+            let mut row = row.unwrap_or_else(|| FolderRow::unread(id, folder.receive_only));
+            row.scanning |= row.scanned && self.store.has_notices(&folder);
+            row.stopped = self.unreadable.get(&id).cloned().map(Stop::Disk).or(row.stopped);
+            let options = self.store.options(&id);
+            let LeftOut { skipped, withheld } = self.store.left_out(&id);
             ShownFolder {
                 path: folder.root(),
                 ticket: self.ticket(&folder),
-                reading: self.is_reading(&folder),
                 changed_ms: self.changed_ms.get(&id).copied(),
-                problem: self.problems.get(&id).cloned().unwrap_or_default(),
-                skipped: self.store.skipped(&id),
+                skipped,
+                withheld,
+                confirm_deletes: options.confirm_deletes,
+                excluded: options.excluded.into_iter().collect(),
+                unsaved: self.store.save_error(),
                 name: folder.name,
                 row,
             }

@@ -90,8 +90,21 @@ impl Anchors {
         }
     }
 
-    /// Doubts the whole folder.
+    /// Whether a file system is missing.
+    pub fn waits_for_mounts(&self) -> bool {
+        self.doubts.values().any(|why| *why == HoldReason::Unmounted)
+    }
+
+    /// Forgets a mount point that is ignored now. Returns whether it was known.
+    pub fn forget_mount(&mut self, path: &str) -> bool {
+        self.doubts.remove(path);
+        self.mounts.remove(path).is_some()
+    }
+
+    /// Doubts the whole folder, because its root was created again.
     pub fn doubt_root(&mut self) {
+        self.mounts.clear();
+        self.doubts.clear();
         self.doubts.insert(String::new(), HoldReason::Replaced);
     }
 

@@ -1,17 +1,17 @@
 //! Hashes the content of files. The hash of a content with one piece is the hash of that piece. With several pieces, it
 //! is the hash of the list of their hashes.
 
-use std::fs::File;
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 
 use sha2::{Digest, Sha256};
 
-use crate::folders::entry::Content;
+use crate::folders::entry::{Content, Kind};
 use crate::folders::layout::{HASH_BYTES, Part};
+use crate::os::{Dir, File, FileType, Meta};
 use crate::pieces::sha256::{Hasher, Method};
+use crate::wire::bounded::Text;
 
 /// Bytes of a piece that are read at once.
 const READ_BYTES: u32 = 128 * 1024;
@@ -59,7 +59,7 @@ impl PieceHasher {
                 let buffer = &mut buffer[..rest as usize];
                 if read.is_ok() {
                     let start = u64::from(piece.number) * piece.content.piece_bytes();
-                    *read = piece.file.read_exact_at(buffer, start + u64::from(offset));
+                    *read = piece.file.read_at(buffer, start + u64::from(offset));
                 }
                 parts.push(buffer);
             }
@@ -84,6 +84,22 @@ pub(super) fn content(file: &File, bytes: u64) -> io::Result<(Content, Vec<u8>)>
     }
     let list = Vec::from_iter(hashes.into_iter().flat_map(|(_, hash)| hash));
     Ok((Content { bytes, hash: Sha256::digest(&list).into() }, list))
+}
+
+/// What a name in a directory holds. None for a special file, or a link whose target cannot be synced.
+pub(super) fn kind_of(dir: &Dir, name: &[u8], meta: &Meta) -> io::Result<Option<Kind>> {
+    Ok(match meta.kind {
+        FileType::Directory => Some(Kind::Directory),
+        FileType::Link => {
+            let target = String::from_utf8(dir.read_link(name)?).ok().and_then(|target| Text::new(target).ok());
+            target.map(|target| Kind::Link { target })
+        }
+        FileType::File => {
+            let content = content(&dir.open_file(name)?, meta.bytes)?.0;
+            Some(Kind::File { content, executable: meta.is_executable() })
+        }
+        FileType::Special => None,
+    })
 }
 
 /// The numbers and hashes of these pieces, in any order.

@@ -1,22 +1,18 @@
 //! What a folder keeps beside its files: versions that lost a conflict, and the trash.
 
-use std::collections::BTreeSet;
-use std::ffi::OsStr;
-use std::fs::{self, Metadata};
+use std::collections::BTreeMap;
 use std::io;
-use std::os::unix::ffi::OsStrExt;
-use std::path::{Path, PathBuf};
-use std::time::UNIX_EPOCH;
+use std::ops::ControlFlow;
+use std::path::PathBuf;
 
 use super::FolderStore;
-use super::tree::Tree;
+use super::history::History;
+use super::site::Site;
+use crate::folders::index::Seen;
 use crate::folders::{FolderId, is_conflict, winner_of};
-use crate::pieces::names::real_path;
 
 /// Maximum number of files of each kind that are listed.
 const LISTED_MAX: usize = 1_000;
-/// Maximum number of entries of the trash that are looked at.
-const LOOKED_AT_MAX: usize = 200_000;
 
 /// A file on this disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,67 +57,61 @@ pub struct Leftovers {
 }
 
 impl FoundFile {
-    fn at(path: PathBuf) -> Option<FoundFile> {
-        let meta = fs::symlink_metadata(&path).ok().filter(|meta| !meta.is_dir())?;
-        Some(FoundFile { path, bytes: meta.len(), modified_ms: modified_ms(&meta) })
+    fn new(site: &Site, path: &str, seen: &Seen) -> FoundFile {
+        let modified_ms = u64::try_from(seen.modified_ns / 1_000_000).unwrap_or(0);
+        FoundFile { path: site.path(path), bytes: seen.kind.bytes(), modified_ms }
     }
-}
-
-/// The date of a file, Unix milliseconds; 0 before 1970.
-fn modified_ms(meta: &Metadata) -> u64 {
-    let since = meta.modified().ok().and_then(|at| at.duration_since(UNIX_EPOCH).ok());
-    since.and_then(|since| u64::try_from(since.as_millis()).ok()).unwrap_or(0)
 }
 
 impl FolderStore {
     /// What a folder keeps beside its files.
     pub fn leftovers(&self, id: &FolderId) -> io::Result<Leftovers> {
-        let Some(tree) = self.tree(id) else { return Ok(Leftovers::default()) };
-        tree.check().map_err(io::Error::other)?;
-        let (trash, mut more) = tree.trashed()?;
-        let rows = self.0.tables.rows(id).map_err(io::Error::other)?;
-        let here =
-            |path: &str| FoundFile::at(tree.place.root.join(OsStr::from_bytes(&real_path(path))));
-        let lost = rows.iter().map(|(path, _)| path).filter(|path| is_conflict(path));
-        let mut conflicts = Vec::new();
-        for path in lost {
-            // The index also has deleted files, which are left out.
-            let Some(lost) = here(path) else { continue };
-            if conflicts.len() >= LISTED_MAX {
-                more = true;
-                break;
-            }
-            conflicts
-                .push(LostVersion { lost, stayed: winner_of(path).and_then(|path| here(&path)) });
-        }
+        let site = self.site_or_error(id)?;
+        site.open_marked().map_err(|_| io::Error::other(format!("{} is not there", site.root.display())))?;
+        let mut conflicts = conflicts(&site)?;
+        let mut trash = trash(&site)?;
+        let more = conflicts.len().max(trash.len()) > LISTED_MAX;
+        conflicts.truncate(LISTED_MAX);
+        trash.truncate(LISTED_MAX);
         Ok(Leftovers { conflicts, trash, more })
     }
 }
 
-impl Tree {
-    /// The newest version of each file in the trash, and whether there are more.
-    fn trashed(&self) -> io::Result<(Vec<TrashedFile>, bool)> {
-        let (mut found, mut seen, mut looked_at) = (Vec::new(), BTreeSet::new(), 0);
-        for (replaced_ms, dir) in self.times()? {
-            let mut ahead = vec![PathBuf::new()];
-            while let Some(below) = ahead.pop() {
-                for entry in fs::read_dir(dir.join(&below))? {
-                    let entry = entry?;
-                    let path = below.join(entry.file_name());
-                    looked_at += 1;
-                    if found.len() >= LISTED_MAX || looked_at > LOOKED_AT_MAX {
-                        return Ok((found, true));
-                    }
-                    let meta = entry.metadata()?;
-                    if meta.is_dir() {
-                        ahead.push(path);
-                    } else if seen.insert(path.clone()) {
-                        let path = self.place.root.join(Path::new(&path));
-                        found.push(TrashedFile { path, bytes: meta.len(), replaced_ms });
-                    }
-                }
-            }
+fn conflicts(site: &Site) -> io::Result<Vec<LostVersion>> {
+    let mut copies = BTreeMap::new();
+    let visited = site.tables().visit_rows(&site.id, "", |path, row| {
+        if is_conflict(path) && row.kind().has_content() && copies.len() <= LISTED_MAX {
+            copies.insert(path.to_owned(), row.seen());
         }
-        Ok((found, false))
-    }
+    });
+    visited.map_err(io::Error::other)?;
+    let describe = |(path, seen): (String, Seen)| {
+        let winner = winner_of(&path).unwrap_or_default();
+        let row = site.tables().row(&site.id, &winner).map_err(io::Error::other)?;
+        let stayed = row.filter(|row| row.kind().has_content()).map(|row| FoundFile::new(site, &winner, &row.seen()));
+        Ok(LostVersion { lost: FoundFile::new(site, &path, &seen), stayed })
+    };
+    copies.into_iter().map(describe).collect()
+}
+
+/// The newest stored version of each path, the latest first.
+fn trash(site: &Site) -> io::Result<Vec<TrashedFile>> {
+    History(site).reconcile_if_needed()?;
+    let newest_first = |file: &TrashedFile| std::cmp::Reverse(file.replaced_ms);
+    let mut files: Vec<TrashedFile> = Vec::new();
+    let visited = site.tables().visit_records(&site.id, "", ("", 0), |path, row| {
+        if let Some(stored) = row.stored {
+            let path = site.path(path);
+            // The records of a path come one after the other, the newest last.
+            if files.pop_if(|last| last.path == path).is_none() && files.len() > 2 * LISTED_MAX {
+                files.sort_by_key(newest_first);
+                files.truncate(LISTED_MAX + 1);
+            }
+            files.push(TrashedFile { path, bytes: stored.bytes, replaced_ms: row.record.until_ms });
+        }
+        ControlFlow::Continue(())
+    });
+    visited.map_err(io::Error::other)?;
+    files.sort_by_key(newest_first);
+    Ok(files)
 }

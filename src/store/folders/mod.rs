@@ -1,91 +1,69 @@
-//! Folders that are kept the same on several nodes: their indexes, and the changes from other members.
+//! Synced folders on this disk: their indexes, their files and their histories.
 //!
-//! Everything here blocks and may be called from several threads at once. This program keeps its own files for a folder
-//! in [`crate::folders::OWN_DIRECTORY`]: the mark that says which folder this is, files that are not complete yet, and
-//! the trash.
+//! Everything here blocks and may be called from several threads at once. All access to a folder goes through
+//! [`crate::os::Dir`]. kith keeps its own files for a folder in [`OWN_DIRECTORY`]: the marker that says which folder this
+//! is, its generation, files that are not complete yet, and the history.
 //!
-//! Read in this order: [`FolderStore`], `tables` (the database), `watch` and `tree` (find changes), `partial` (fetches
-//! content), `apply` (applies changes) with `journal` (recovers from a crash) and `rename` (works on any disk),
-//! `trash`.
+//! - `guard` and `root` establish that the folder is the indexed one, and what is left out.
+//! - `scanner` finds local changes.
+//! - `staging` collects new content, `sources` reads what is here, and `applier` changes the folder.
+//! - `history` keeps what was replaced.
+//! - `tables` is the database, `site` what all of these share, and `admin` the user's commands.
 
-mod apply;
+mod admin;
+mod applier;
+mod guard;
 mod hash;
-mod journal;
+mod history;
 mod leftovers;
-mod look;
-mod partial;
-mod rename;
-mod rules;
+mod root;
+mod scanner;
+mod site;
 mod skipped;
+mod sources;
+mod staging;
+mod stamp;
 mod tables;
-mod trash;
-mod tree;
-mod watch;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::ffi::OsString;
+use std::collections::BTreeMap;
 use std::io;
-use std::os::unix::ffi::{OsStrExt, OsStringExt};
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError, RwLock};
 
+pub use self::admin::{AddError, NewFolder};
+use self::applier::Applier;
+use self::history::History;
 pub use self::leftovers::{FoundFile, Leftovers, LostVersion, TrashedFile};
-pub use self::partial::{Stored, UncheckedPart};
-pub use self::rules::RULES_FILE;
-use self::tables::{Change, Tables};
-pub use self::tables::{FOLDERS_FILE, Folder};
-pub use self::tree::{ScanError, Vanished};
-use self::tree::{Tree, is_gone, stamp};
-pub use self::watch::Notices;
-use self::watch::Watcher;
-use super::database::DbError;
-use super::unix_ms;
+use self::scanner::Scanner;
+pub use self::site::Options;
+use self::site::{Shared, Site, locked};
+use self::staging::Staging;
+pub use self::staging::{Stored, UncheckedPart};
+use self::tables::{Change, Item, Tables};
+pub use self::tables::{FOLDERS_FILE, Folder, loss};
+use super::database::{DbError, encode};
 use crate::folders::entry::Content;
-use crate::folders::event::{Apply, Event, FileState, Found, OpenFolder};
-use crate::folders::index::{FolderPath, Row};
+use crate::folders::event::{Apply, Event, FileState, Obstacle, OpenFolder, RowUpdate, Tidy};
+pub use crate::folders::filter::RULES_FILE;
+use crate::folders::history::{Cursor, Page};
+use crate::folders::index::FolderPath;
 use crate::folders::layout::Part;
-use crate::folders::{FOLDERS_MAX, FolderId, FolderKey, OWN_DIRECTORY};
+use crate::folders::scan::{Conditions, Notice, ScanReport, Scope};
+use crate::folders::state::FolderState;
+use crate::folders::status::{HistoryUsage, LogEntry, Stop};
+use crate::folders::{FolderId, OWN_DIRECTORY};
 use crate::mesh::NodeId;
+pub use crate::os::watch::Notices;
+use crate::os::watch::Watcher;
+use crate::os::{Faults, is_gone, path_bytes, path_from};
 use crate::pieces::frame::Reject;
 use crate::pieces::names::{check_path, portable_path};
 use crate::pieces::sha256::{self, Method};
-use crate::store::pieces::place::{Use, split};
-
-/// Why a directory does not become a folder.
-#[derive(Debug, thiserror::Error)]
-pub enum AddError {
-    /// The directory cannot be used.
-    #[error("{} cannot be used: {source}", path.display())]
-    Unusable {
-        /// The directory.
-        path: PathBuf,
-        /// The error of the system.
-        source: io::Error,
-    },
-    /// The directory is in a folder, or has a folder in it.
-    #[error("{} is in a folder, or has one in it: {}", path.display(), other.display())]
-    Nested {
-        /// The directory.
-        path: PathBuf,
-        /// The folder.
-        other: PathBuf,
-    },
-    /// This node has the folder already.
-    #[error("this folder is here already, at {}", .0.display())]
-    Here(PathBuf),
-    /// There are too many folders.
-    #[error("there are {FOLDERS_MAX} folders, and more are not possible")]
-    Full,
-    /// The list of folders cannot be written.
-    #[error(transparent)]
-    Database(#[from] DbError),
-}
 
 impl Folder {
     /// The directory of the folder.
     pub fn root(&self) -> PathBuf {
-        PathBuf::from(OsString::from_vec(self.root.clone()))
+        path_from(&self.root).to_owned()
     }
 }
 
@@ -95,278 +73,231 @@ pub struct FolderStore(Arc<Inner>);
 
 #[derive(Debug)]
 struct Inner {
-    tables: Arc<Tables>,
-    watcher: Arc<Watcher>,
-    trees: RwLock<BTreeMap<FolderId, Arc<Tree>>>,
+    shared: Arc<Shared>,
+    sites: RwLock<BTreeMap<FolderId, Arc<Site>>>,
+}
+
+/// What a folder leaves out, for people. Hostile text until it is escaped.
+#[derive(Clone, Debug, Default)]
+pub struct LeftOut {
+    /// Files that cannot be synced, and why.
+    pub skipped: Vec<(String, String)>,
+    /// Paths that were ignored here until another member changed the rules.
+    pub withheld: Vec<String>,
 }
 
 impl FolderStore {
     /// Reads the list of folders from the state directory. Its file, [`FOLDERS_FILE`], is created with the first
-    /// folder. Without a state directory the list is only in memory. Also returns a line for the log if a damaged list
-    /// was set aside.
-    pub fn open(dir: Option<&Path>) -> Result<(FolderStore, Option<String>), DbError> {
+    /// folder. Without a state directory the list is only in memory. `private`: absolute paths that no folder may sync.
+    /// Also returns a line for the log if a damaged list was set aside.
+    pub fn open(dir: Option<&Path>, private: Vec<PathBuf>, faults: Faults) -> Result<(FolderStore, Option<String>), DbError> {
         let (tables, folders, aside) = Tables::open(dir)?;
-        let (tables, watcher) = (Arc::new(tables), Arc::<Watcher>::default());
-        let tree = |folder: Folder| {
-            (folder.key.id(), Arc::new(Tree::new(folder, tables.clone(), watcher.clone())))
-        };
-        let trees = RwLock::new(folders.into_values().map(tree).collect());
-        Ok((FolderStore(Arc::new(Inner { tables, watcher, trees })), aside))
+        let shared = Arc::new(Shared { tables, watcher: Watcher::default(), faults, private });
+        let site = |(id, folder): (FolderId, Folder)| Ok((id, Arc::new(Site::load(folder, Arc::clone(&shared))?)));
+        let sites = RwLock::new(folders.into_iter().map(site).collect::<Result<_, DbError>>()?);
+        Ok((FolderStore(Arc::new(Inner { shared, sites })), aside))
     }
 
     /// Closes the list properly, so that it opens fast the next time.
     pub fn close(&self) {
-        self.0.tables.close();
+        for site in self.sites() {
+            if let Err(error) = site.tables().put_item(&site.id, Item::Age, &site.age_ms()) {
+                log::debug!("versions are kept a little longer: {error}");
+            }
+        }
+        self.0.shared.tables.close();
+    }
+
+    fn site(&self, id: &FolderId) -> Option<Arc<Site>> {
+        self.0.sites.read().unwrap_or_else(PoisonError::into_inner).get(id).cloned()
+    }
+
+    fn sites(&self) -> Vec<Arc<Site>> {
+        self.0.sites.read().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
+    }
+
+    fn site_or_error(&self, id: &FolderId) -> io::Result<Arc<Site>> {
+        self.site(id).ok_or_else(|| io::Error::other("the folder was left"))
     }
 
     /// All folders.
     pub fn folders(&self) -> Vec<Folder> {
-        let trees = self.0.trees.read().unwrap_or_else(PoisonError::into_inner);
-        trees.values().map(|tree| tree.folder.clone()).collect()
+        self.sites().iter().map(|site| site.folder.clone()).collect()
     }
 
-    /// Turns a directory into a folder. A missing directory is created.
-    pub fn add(&self, key: FolderKey, path: &Path, receive_only: bool) -> Result<Folder, AddError> {
-        let unusable = |source| AddError::Unusable { path: path.to_owned(), source };
-        std::fs::create_dir_all(path).map_err(unusable)?;
-        let path = path.canonicalize().map_err(unusable)?;
-        let folders = self.folders();
-        if let Some(other) = folders.iter().find(|other| other.key.id() == key.id()) {
-            return Err(AddError::Here(other.root()));
-        }
-        let nested = |other: &PathBuf| path.starts_with(other) || other.starts_with(&path);
-        if let Some(other) = folders.iter().map(Folder::root).find(nested) {
-            return Err(AddError::Nested { path, other });
-        }
-        if folders.len() >= FOLDERS_MAX {
-            return Err(AddError::Full);
-        }
-        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        let root = path.as_os_str().as_bytes().to_vec();
-        let folder = Folder { key, name, root, receive_only, added_ms: unix_ms() };
-        let tree = Tree::new(folder.clone(), self.0.tables.clone(), self.0.watcher.clone());
-        tree.make_mark().map_err(|source| AddError::Unusable { path, source })?;
-        self.0.tables.put_folder(&folder)?;
-        let mut trees = self.0.trees.write().unwrap_or_else(PoisonError::into_inner);
-        trees.insert(key.id(), Arc::new(tree));
-        Ok(folder)
-    }
-
-    /// Forgets a folder. Its files stay.
-    pub fn remove(&self, id: &FolderId) -> Result<(), DbError> {
-        self.0.tables.remove_folder(id)?;
-        let mut trees = self.0.trees.write().unwrap_or_else(PoisonError::into_inner);
-        let Some(tree) = trees.remove(id) else { return Ok(()) };
-        self.0.watcher.forget(&tree.place.root);
-        if let Err(error) = std::fs::remove_file(tree.mark()) {
-            log::warn!("the mark of a folder that was left is still there: {error}");
-        }
-        Ok(())
-    }
-
-    /// Waits until the system reports changes. [`FolderStore::notices`] then returns them.
-    pub fn noticed(&self) -> impl Future<Output = ()> + use<> {
-        self.0.watcher.changed()
-    }
-
-    /// The changes that the system has reported since the last call.
-    pub fn notices(&self) -> Notices {
-        self.0.watcher.take()
-    }
-
-    /// Whether [`FolderStore::notices`] has changes in a folder.
-    pub fn has_notices(&self, folder: &Folder) -> bool {
-        self.0.watcher.has_notices(&folder.root())
-    }
-
-    /// Whether the system reports all changes in a folder. If not, only a scan finds the rest.
-    pub fn is_watched(&self, id: &FolderId) -> bool {
-        self.tree(id).is_some_and(|tree| tree.is_watched())
-    }
-
-    /// Checks that a folder is there.
-    pub fn check(&self, id: &FolderId) -> Result<(), Vanished> {
-        self.tree(id).map_or(Ok(()), |tree| tree.check())
-    }
-
-    /// Remembers nodes that take part in a folder.
+    /// Remembers nodes that may change a folder.
     pub fn remember(&self, id: &FolderId, members: &[NodeId]) -> Result<(), DbError> {
-        self.0.tables.put_members(id, members)
+        self.0.shared.tables.put_members(id, members)
     }
 
     /// Finishes the changes that an earlier run has begun, and returns the folder with its index.
-    pub fn recall(&self, folder: &Folder) -> Result<OpenFolder, DbError> {
-        let (key, receive_only, id) = (folder.key, folder.receive_only, &folder.key.id());
-        if let Some(tree) = self.tree(id).filter(|tree| tree.check().is_ok())
-            && let Err(error) = tree.recover()
+    pub fn recall(&self, id: &FolderId) -> io::Result<OpenFolder> {
+        let site = self.site_or_error(id)?;
+        let tables = site.tables();
+        let Options { paused, confirm_deletes, .. } = self.options(id);
+        if tables.item::<Options>(id, Item::Options).map_err(io::Error::other)?.is_none()
+            && let Err(error) = tables.migrate(id, encode(&Options::default()))
         {
-            log::warn!("cannot finish changes in {}: {error}", tree.place.root.display());
+            log::warn!("files in {} are not reused for others until the next start: {error}", site.root.display());
         }
-        let (rows, members) = (self.0.tables.rows(id)?, self.0.tables.members(id)?);
-        Ok(OpenFolder { key, receive_only, rows, members })
-    }
-
-    fn tree(&self, id: &FolderId) -> Option<Arc<Tree>> {
-        self.0.trees.read().unwrap_or_else(PoisonError::into_inner).get(id).cloned()
-    }
-
-    /// Compares all files with the index, and reports the differences. Returns files that are being written to.
-    pub fn scan(
-        &self,
-        id: &FolderId,
-        report: impl FnMut(Vec<Found>),
-    ) -> Result<Vec<FolderPath>, ScanError> {
-        let Some(tree) = self.tree(id) else { return Ok(Vec::new()) };
-        tree.check()?;
-        if let Err(error) = tree.empty_trash() {
-            log::warn!("cannot empty the trash of {}: {error}", tree.place.root.display());
+        site.partials.release_all();
+        site.history.reconcile_soon();
+        // A folder that cannot be opened is stopped by its first scan, and recalled again when it is back.
+        locked(&site.unfinished).recovered = false;
+        if !paused && let Err(error) = Applier::recover(&site) {
+            log::debug!("interrupted changes in {} are not finished: {error}", site.root.display());
         }
-        if let Err(error) = tree.clear_partials() {
-            log::warn!("cannot tidy {}: {error}", tree.place.root.display());
+        let read = || {
+            let state = tables.item(id, Item::State)?.unwrap_or_default();
+            let Folder { key, receive_only, .. } = site.folder;
+            Ok(OpenFolder { key, receive_only, paused, confirm_deletes, index: tables.index(id)?, state, members: tables.members(id)? })
+        };
+        read().map_err(|error: DbError| io::Error::other(error))
+    }
+
+    /// Waits until the system reports changes. [`FolderStore::take_notices`] then returns them.
+    pub fn noticed(&self) -> impl Future<Output = ()> + use<> {
+        self.0.shared.watcher.changed()
+    }
+
+    /// Whether the system has reported changes in a folder that are not taken yet.
+    pub fn has_notices(&self, folder: &Folder) -> bool {
+        self.0.shared.watcher.has_notices(&folder.root())
+    }
+
+    /// The changes that the system has reported since the last call, as events for the core. This does not block.
+    pub fn take_notices(&self) -> Vec<Event> {
+        let Notices { paths, lost } = self.0.shared.watcher.take();
+        let noticed = |site: Arc<Site>| {
+            let mut found = Vec::new();
+            let mut rescan = lost;
+            for (file, change) in paths.range(site.root.clone()..).take_while(|(file, _)| file.starts_with(&site.root)) {
+                let inside = portable_path(path_bytes(file.strip_prefix(&site.root).ok()?)).ok();
+                match inside.filter(|path| check_path(path).is_ok() && path != OWN_DIRECTORY) {
+                    Some(path) => found.push((path.into(), Notice { verify: change.closed, finished: !change.open })),
+                    // The root or its marker has changed, or a full scan must list a file that cannot be synced.
+                    None => rescan = true,
+                }
+            }
+            (rescan || !found.is_empty()).then(|| Event::Noticed { folder: site.id, paths: found, rescan })
+        };
+        self.sites().into_iter().filter_map(noticed).collect()
+    }
+
+    /// Compares files with the index, and sends what it finds.
+    pub fn scan(&self, id: &FolderId, number: u64, scope: Scope, mut send: impl FnMut(Event)) -> Result<ScanReport, Stop> {
+        let site = self.site(id).ok_or(Stop::RootMissing)?;
+        Applier::retry(&site);
+        if scope != Scope::Probe && !locked(&site.unfinished).recovered {
+            // A file that an interrupted change has displaced would count as deleted.
+            site.inspect()?;
+            return Err(Stop::Disk("interrupted changes cannot be finished".to_owned()));
         }
-        tree.scan(report)
+        Scanner::run(&site, number, scope, &mut send)
     }
 
-    /// Compares these paths and everything below them with the index. The paths below are necessary, because the system
-    /// reports nothing for the files in a moved directory. Returns the differences, and the paths that are being
-    /// written to.
-    pub fn look(
-        &self,
-        id: &FolderId,
-        paths: BTreeSet<FolderPath>,
-    ) -> Result<(Vec<Found>, Vec<FolderPath>), Vanished> {
-        let Some(tree) = self.tree(id) else { return Ok(Default::default()) };
-        tree.check()?;
-        let (rules, mut found) = (tree.rules(), Vec::new());
-        paths.iter().for_each(|path| tree.skipped.forget(&tree.place.path(path)));
-        let all = paths.iter().flat_map(|path| tree.with_all_below(path, &rules));
-        let mut all: BTreeSet<FolderPath> = all.collect();
-        // When a directory loses its last file, it needs an entry of its own in the index. So the directories above
-        // missing files are compared, too.
-        let gone = |path: &&FolderPath| tree.meta(path).is_err_and(|error| is_gone(&error));
-        let above =
-            all.iter().filter(gone).map(|path| split(path).0).filter(|path| !path.is_empty());
-        let above: Vec<FolderPath> = above.map(Into::into).collect();
-        all.extend(above);
-        let all = Vec::from_iter(all);
-        let moving = tree.look_at_all(&all, &rules, &mut |batch| found.extend(batch));
-        found.sort_by(|a, b| a.path.cmp(&b.path));
-        tree.check()?;
-        Ok((found, moving))
+    /// Drops the doubts about a folder, unless its conditions have changed since `epoch`.
+    pub fn trust(&self, id: &FolderId, epoch: u64) -> Option<Arc<Conditions>> {
+        // Rows that are not saved would be compared with the disk again, and then without the doubts.
+        let site = self.site(id).filter(|site| site.tables().save_error().is_none())?;
+        Some(site.change_anchors(|anchors, conditions| {
+            let current = conditions.epoch == epoch;
+            if current {
+                anchors.trust();
+            }
+            current
+        }))
     }
 
-    /// The path of a file in its folder; None if it cannot be shared.
-    pub fn path_in(&self, id: &FolderId, file: &Path) -> Option<FolderPath> {
-        let tree = self.tree(id)?;
-        let path = portable_path(file.strip_prefix(&tree.place.root).ok()?.as_os_str().as_bytes());
-        let path = path.ok().filter(|path| check_path(path).is_ok())?;
-        (path.split('/').next() != Some(OWN_DIRECTORY)).then(|| path.into())
+    /// What a folder leaves out; at most 100 paths of each kind.
+    pub fn left_out(&self, id: &FolderId) -> LeftOut {
+        let Some(site) = self.site(id) else { return LeftOut::default() };
+        LeftOut { skipped: site.skipped.all(&site.root), withheld: locked(&site.withheld).clone() }
     }
 
-    /// Adds a changed file to [`FolderStore::skipped`] if its name cannot be shared. Removes it from there if it is
-    /// gone or ignored.
-    pub fn note_unnamed(&self, id: &FolderId, file: &Path) {
-        let Some(tree) = self.tree(id) else { return };
-        tree.skipped.forget(file);
-        let Ok(below) = file.strip_prefix(&tree.place.root) else { return };
-        let path = portable_path(below.as_os_str().as_bytes());
-        if let Err(why) = path.and_then(|path| check_path(&path))
-            && file.symlink_metadata().is_ok()
-            && !tree.rules().ignore(&below.to_string_lossy(), false)
-        {
-            tree.skipped.add(file.to_owned(), &format!("its name cannot be shared: {why}"));
-        }
+    /// Saves changes of the index, each with its time, and the state of the core.
+    pub fn save(&self, id: &FolderId, rows: Vec<(FolderPath, RowUpdate, u64)>, state: Option<&FolderState>) -> Result<(), DbError> {
+        let Some(site) = self.site(id) else { return Ok(()) };
+        let age_ms = site.age_ms();
+        site.save(rows.into_iter().map(|(path, update, at_ms)| Change::new(path, update, at_ms, age_ms)).collect(), state)
     }
 
-    /// Files of a folder that are not shared, and why; at most 100. Their names may be hostile and must be escaped.
-    pub fn skipped(&self, id: &FolderId) -> Vec<(String, String)> {
-        let tree = self.tree(id);
-        tree.map(|tree| tree.skipped.all(&tree.place.root)).unwrap_or_default()
-    }
-
-    /// Writes changed rows.
-    pub fn save(&self, id: &FolderId, rows: Vec<(FolderPath, Row)>) -> Result<(), DbError> {
-        let change = |(path, row)| Change { path, row, trashed: None };
-        self.0.tables.save(id, rows.into_iter().map(change).collect())
-    }
-
-    /// Whether some changed rows are not in the database yet, for example because the disk takes no writes. The next
-    /// [`FolderStore::save`] writes them, too.
-    pub fn has_unsaved(&self) -> bool {
-        self.0.tables.has_unsaved()
+    /// Why changes are not in the database, if some are not. The next [`FolderStore::save`] writes them, too.
+    pub fn save_error(&self) -> Option<String> {
+        self.0.shared.tables.save_error()
     }
 
     /// Prepares to fetch new content, and returns the parts that are not on this disk.
-    pub fn prepare(
-        &self,
-        id: &FolderId,
-        path: &FolderPath,
-        content: Content,
-    ) -> io::Result<Vec<Part>> {
-        let tree = self.tree(id).ok_or(io::ErrorKind::NotFound)?;
-        tree.check().map_err(io::Error::other)?;
-        tree.prepare(path, content)
+    pub fn prepare(&self, id: &FolderId, path: &FolderPath, content: Content) -> io::Result<Vec<Part>> {
+        Staging(&*self.site_or_error(id)?).prepare(path, content)
+    }
+
+    /// Forgets what was prepared for a path. This does not block for long.
+    pub fn release(&self, id: &FolderId, path: &str) {
+        if let Some(site) = self.site(id) {
+            site.partials.release(path);
+        }
     }
 
     /// Checks received parts, and writes them. This is faster for several parts together than for one by one.
     pub fn store(&self, parts: &[UncheckedPart]) -> Vec<Stored> {
         let bytes = Vec::from_iter(parts.iter().map(|part| part.bytes));
         let hashes = sha256::digests(Method::best(), &bytes);
-        let store = |(part, hash): (&UncheckedPart, _)| {
-            self.tree(&part.folder).map_or(Stored::Wrong, |tree| tree.store(part, hash))
-        };
+        let store = |(part, hash): (&UncheckedPart, _)| self.site(&part.folder).map_or(Stored::Wrong, |site| Staging(&site).store(part, hash));
         parts.iter().zip(hashes).map(store).collect()
     }
 
     /// Applies changes to one folder. Their rows are in the index when this returns.
     pub fn apply(&self, id: &FolderId, changes: Vec<Apply>) -> Vec<Event> {
-        self.tree(id).map_or_else(Vec::new, |tree| tree.apply(changes))
+        let left = |Apply { folder, path, .. }: Apply| Event::NotApplied { folder, path, why: Obstacle::Changed };
+        match self.site(id) {
+            Some(site) => Applier::run(&site, changes),
+            None => changes.into_iter().map(left).collect(),
+        }
+    }
+
+    /// Removes these directories if they are empty.
+    pub fn prune(&self, id: &FolderId, directories: &[FolderPath]) {
+        if let Some(site) = self.site(id) {
+            Applier::prune(&site, directories);
+        }
     }
 
     /// Fills the buffer with bytes of a part, from `offset` on.
-    pub fn read(
-        &self,
-        file: &FileState,
-        part: Part,
-        offset: u32,
-        buffer: &mut [u8],
-    ) -> Result<(), Reject> {
-        let tree = self.tree(&file.folder).ok_or(Reject::Absent)?;
-        let reject = |error: io::Error| {
-            log::debug!("cannot give {}: {error}", tree.place.path(&file.path).display());
-            if is_gone(&error) { Reject::Changed } else { Reject::Disk }
-        };
-        let offset = u64::from(offset);
-        match part {
-            Part::List => {
-                let list = tree.list_of(&file.path, file.content).map_err(reject)?;
-                let from = usize::try_from(offset).unwrap_or(usize::MAX);
-                let bytes = list.get(from..).and_then(|rest| rest.get(..buffer.len()));
-                buffer.copy_from_slice(bytes.ok_or(Reject::Changed)?);
-            }
-            Part::Piece(piece) => {
-                let open = tree.place.open(&file.path, Use::Read).map_err(reject)?;
-                let start = u64::from(piece) * file.content.piece_bytes() + offset;
-                open.read_exact_at(buffer, start).map_err(|_| Reject::Changed)?;
-                if Some(stamp(&open.metadata().map_err(reject)?)) != file.stamp {
-                    return Err(Reject::Changed);
-                }
-            }
-        }
-        Ok(())
+    pub fn read(&self, file: &FileState, part: Part, offset: u32, buffer: &mut [u8]) -> Result<(), Reject> {
+        let site = self.site(&file.folder).ok_or(Reject::Absent)?;
+        sources::read(&site, file, part, offset, buffer).map_err(|error| {
+            log::debug!("cannot give {}: {error}", site.path(&file.path).display());
+            if is_gone(&error) || error.kind() == io::ErrorKind::UnexpectedEof { Reject::Changed } else { Reject::Disk }
+        })
     }
 
-    /// Moves the newest version of a file from the trash back to its path. Returns the time at which that version was
-    /// replaced or deleted, in Unix milliseconds. None if the trash has no version of the file, or if its path is in no
-    /// folder.
-    pub fn restore(&self, file: &Path) -> io::Result<Option<u64>> {
-        for folder in self.folders() {
-            let id = folder.key.id();
-            if let (Some(path), Some(tree)) = (self.path_in(&id, file), self.tree(&id)) {
-                return tree.restore(&path);
-            }
+    /// Thins out the history and removes unused partial files and piece lists. Returns the disk use of the history, and
+    /// whether the next tidying should come soon.
+    pub fn tidy(&self, id: &FolderId, tidy: &Tidy) -> io::Result<(HistoryUsage, bool)> {
+        let site = self.site_or_error(id)?;
+        Applier::retry(&site);
+        let (usage, open) = History(&site).tidy(tidy)?;
+        Staging(&site).collect(tidy.complete)?;
+        if tidy.full {
+            site.tables().collect_lists(id, &site.partials.hashes()).map_err(io::Error::other)?;
         }
-        Ok(None)
+        Ok((usage, open || !locked(&site.unfinished).is_empty()))
+    }
+
+    /// A page of the versions at and below a path. `member`: whether it is for another node.
+    pub fn history(&self, id: &FolderId, path: &str, cursor: &Cursor, member: bool) -> io::Result<Page> {
+        History(&*self.site_or_error(id)?).page(path, cursor, member)
+    }
+
+    /// Removes all stored versions at and below a path. Returns their number and size.
+    pub fn purge(&self, id: &FolderId, path: &str) -> io::Result<(u64, u64)> {
+        History(&*self.site_or_error(id)?).purge(path)
+    }
+
+    /// The latest changes at and below a path, newest first.
+    pub fn log(&self, id: &FolderId, path: &str, limit: usize) -> Result<Vec<LogEntry>, DbError> {
+        self.0.shared.tables.log(id, path, limit)
     }
 }
 

@@ -67,7 +67,7 @@ pub struct Limits {
 
 impl Default for Limits {
     fn default() -> Limits {
-        Limits { files_max: 10_000, quota_bytes: 0, reserve_bytes: 64 << 20 }
+        Limits { files_max: 10_000, quota_bytes: 0, reserve_bytes: crate::os::space::RESERVE_BYTES }
     }
 }
 

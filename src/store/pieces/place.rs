@@ -10,13 +10,11 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, UNIX_EPOCH};
 
-use rustix::fs::{
-    AtFlags, CWD, Mode, OFlags, RawMode, fgetxattr_query, fstat, getxattr_query, mkdir, mkdirat,
-    openat, stat, unlinkat,
-};
+use rustix::fs::{AtFlags, CWD, Mode, OFlags, RawMode, mkdir, mkdirat, openat, unlinkat};
 use rustix::io::Errno;
 use serde::{Deserialize, Serialize};
 
+use crate::os::access::{mode_below, mode_in};
 use crate::pieces::manifest::Manifest;
 use crate::pieces::names;
 use crate::store::sync::sync_dir_of;
@@ -145,36 +143,9 @@ impl Use {
     }
 }
 
-/// The default access list of a directory, which applies to new files in it.
-const DEFAULT_ACL: &str = "system.posix_acl_default";
-
-/// The permission bits for a new file or directory. The parent directory limits which bits of `all` it gets, and the
-/// umask may remove more.
-///
-/// Manifests have no permission bits, because version 0.1 would refuse them. So a private key cannot be distinguished
-/// from a holiday picture, and only the owner can read new files. If the directory has the setgid bit, its group can
-/// read them as well. If the directory has a default access list, that list decides instead.
-fn new_mode(all: RawMode, directory: RawMode, has_acl: bool) -> Mode {
-    let shared = Mode::from_raw_mode(directory).contains(Mode::SGID);
-    let allowed = match (has_acl, shared) {
-        (true, _) => 0o777,
-        (false, true) => 0o750,
-        (false, false) => 0o700,
-    };
-    Mode::from_raw_mode(all & allowed)
-}
-
-/// The result of [`new_mode`] for a new file or directory in an open directory.
-pub(in crate::store) fn mode_below(dir: &OwnedFd, all: RawMode) -> Mode {
-    let has_acl = fgetxattr_query(dir, DEFAULT_ACL).is_ok_and(|bytes| bytes > 0);
-    new_mode(all, fstat(dir).map_or(0, |dir| dir.st_mode), has_acl)
-}
-
-/// The result of [`new_mode`] for a new file or directory beside this path.
+/// The mode for a new file or directory beside this path.
 fn mode_beside(path: &Path, all: RawMode) -> Mode {
-    let dir = parent(path);
-    let has_acl = getxattr_query(dir, DEFAULT_ACL).is_ok_and(|bytes| bytes > 0);
-    new_mode(all, stat(dir).map_or(0, |dir| dir.st_mode), has_acl)
+    mode_in(parent(path), all)
 }
 
 /// A file, or a directory with files below it.

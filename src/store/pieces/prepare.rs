@@ -18,6 +18,7 @@ use super::layout::{Existing, Layout};
 use super::place::{FileIdentity, Place, Use, parent};
 use super::zeros::bytes_without_zeros;
 use super::{Item, PieceStore, locked};
+use crate::os::space::Space;
 use crate::pieces::attributes::{Attributes, AttributesId, BadAttributes};
 use crate::pieces::event::DownloadError;
 use crate::pieces::manifest::{BadManifest, Manifest};
@@ -26,8 +27,7 @@ use crate::store::database::DbError;
 use crate::store::unix_ms;
 use crate::text::size;
 
-/// The room that must stay free on a disk is at most the size of the disk divided by this number.
-const RESERVE_SHARE: u64 = 20;
+
 
 /// The target of a download.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -498,20 +498,8 @@ pub(in crate::store) struct Room {
 
 /// The room on the disk of this directory. `reserve_max` limits the number of bytes that must stay free.
 pub(in crate::store) fn room(dir: &Path, reserve_max: u64) -> io::Result<Room> {
-    let disk = rustix::fs::statvfs(dir)?;
-    let unit = if disk.f_frsize == 0 { disk.f_bsize } else { disk.f_frsize };
-    Ok(room_of(disk.f_blocks, disk.f_bavail, unit, reserve_max))
-}
-
-/// The room on a disk with `blocks` blocks of `unit` bytes, of which `free` are free. On a large disk, `reserve_max`
-/// bytes must stay free. On a small disk, less must stay free, because downloads could not use such a disk otherwise.
-fn room_of(blocks: u64, free: u64, unit: u64, reserve_max: u64) -> Room {
-    if blocks == 0 {
-        // Some network and FUSE disks do not report their size. That does not mean that they are full.
-        return Room { free: u64::MAX, reserve: 0 };
-    }
-    let bytes = |blocks: u64| blocks.saturating_mul(unit);
-    Room { free: bytes(free), reserve: reserve_max.min(bytes(blocks) / RESERVE_SHARE) }
+    let space = Space::at(dir)?;
+    Ok(Room { free: space.free, reserve: space.reserve(reserve_max) })
 }
 
 /// Checks that the final path is free, or may be overwritten.
@@ -524,20 +512,5 @@ pub(super) fn check_free(root: &Path, directory: bool, force: bool) -> Result<()
         }
         Ok(_) if !force => Err(PrepareError::Exists(root.to_owned())),
         Ok(_) => Ok(()),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_small_disk_keeps_little_free_and_one_that_tells_no_size_is_not_full() {
-        let room = |blocks, free| room_of(blocks, free, 4096, 64 << 20);
-        let mib = |n: u64| n << 20;
-        let large = Room { free: mib(100), reserve: mib(64) };
-        assert_eq!(room(mib(1), mib(100) / 4096), large);
-        assert_eq!(room(mib(60) / 4096, mib(60) / 4096), Room { free: mib(60), reserve: mib(3) });
-        assert_eq!(room(0, 0), Room { free: u64::MAX, reserve: 0 });
     }
 }

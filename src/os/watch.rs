@@ -1,7 +1,7 @@
 //! Receives the system's notices of changed files. A directory is watched before it is listed. So no new file is
 //! missed: it is in the list, or the system reports it.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::io;
 use std::mem::{MaybeUninit, take};
@@ -10,7 +10,6 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread;
-use std::time::{Duration, SystemTime};
 
 use rustix::fs::inotify::{self, CreateFlags, ReadFlags, WatchFlags};
 use rustix::io::Errno;
@@ -18,16 +17,23 @@ use tokio::sync::Notify;
 
 /// Maximum number of changed paths that are noted. If more have changed, all folders are scanned instead.
 const PATHS_MAX: usize = 65_536;
-/// How long a notice of a finished file is kept. The notice matters only while the file counts as being written to.
-const FINISHED_FOR: Duration = Duration::from_secs(5);
 /// Bytes of notices that are read at once.
 const READ_BYTES: usize = 64 << 10;
 
-/// What has changed since the last call of `Watcher::take`.
+/// What has happened to a path.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Change {
+    /// A program that had the file open for writing has closed it.
+    pub closed: bool,
+    /// The file was created or written to, and not closed since.
+    pub open: bool,
+}
+
+/// What has changed since the last call of [`Watcher::take`].
 #[derive(Debug, Default)]
 pub struct Notices {
     /// Changed files, links and directories.
-    pub paths: BTreeSet<PathBuf>,
+    pub paths: BTreeMap<PathBuf, Change>,
     /// Whether some changes are missing here, so that all folders must be scanned.
     pub lost: bool,
 }
@@ -36,9 +42,9 @@ pub struct Notices {
 struct State {
     /// Watched directories, by the number that the system has given to the watch.
     directories: BTreeMap<i32, PathBuf>,
+    /// The reverse of `directories`.
+    numbers: BTreeMap<PathBuf, i32>,
     notices: Notices,
-    /// Files that a program has just finished writing, or that were just moved here. Each has the time of the notice.
-    finished: VecDeque<(SystemTime, PathBuf)>,
     /// Whether a thread reads notices.
     reads: bool,
     ended: bool,
@@ -55,11 +61,11 @@ struct Shared {
 
 /// Watches directories.
 #[derive(Debug, Default)]
-pub(super) struct Watcher(Arc<Shared>);
+pub struct Watcher(Arc<Shared>);
 
 impl Watcher {
-    /// Watches a directory, but not the directories in it.
-    pub fn watch(&self, directory: &Path) -> io::Result<()> {
+    /// Watches a directory, but not the directories in it. `follow`: whether the path may end in a symbolic link.
+    pub fn watch(&self, directory: &Path, follow: bool) -> io::Result<()> {
         let wanted = WatchFlags::ATTRIB
             | WatchFlags::CLOSE_WRITE
             | WatchFlags::CREATE
@@ -68,11 +74,18 @@ impl Watcher {
             | WatchFlags::MODIFY
             | WatchFlags::MOVE
             | WatchFlags::MOVE_SELF;
-        let how = WatchFlags::DONT_FOLLOW | WatchFlags::EXCL_UNLINK | WatchFlags::ONLYDIR;
+        let mut how = WatchFlags::EXCL_UNLINK | WatchFlags::ONLYDIR;
+        how.set(WatchFlags::DONT_FOLLOW, !follow);
         // The lock makes the reader wait until the new directory is in the map.
         let mut state = self.0.lock();
         let inotify = self.0.inotify()?;
         let number = inotify::add_watch(inotify, directory, wanted | how)?;
+        // A moved directory keeps its watch, and the directory that had this path before loses its own.
+        state.remove(number);
+        if let Some(replaced) = state.numbers.insert(directory.to_owned(), number) {
+            state.directories.remove(&replaced);
+            remove_watch(inotify, replaced);
+        }
         state.directories.insert(number, directory.to_owned());
         if !state.reads {
             let shared = Arc::clone(&self.0);
@@ -86,11 +99,10 @@ impl Watcher {
     pub fn forget(&self, root: &Path) {
         let mut state = self.0.lock();
         let Some(inotify) = self.0.inotify.get() else { return };
-        let below = |(number, path): (&i32, &PathBuf)| path.starts_with(root).then_some(*number);
-        for number in state.directories.iter().filter_map(below).collect::<Vec<_>>() {
-            state.directories.remove(&number);
-            // The watch may be gone already.
-            let _ = inotify::remove_watch(inotify, number);
+        let below = state.numbers.range(root.to_owned()..).take_while(|(path, _)| path.starts_with(root));
+        for number in below.map(|(_, number)| *number).collect::<Vec<i32>>() {
+            state.remove(number);
+            remove_watch(inotify, number);
         }
     }
 
@@ -102,14 +114,7 @@ impl Watcher {
     /// Whether [`Watcher::take`] has notices about a directory, or about anything below it.
     pub fn has_notices(&self, root: &Path) -> bool {
         let Notices { paths, lost } = &self.0.lock().notices;
-        *lost || paths.range(root.to_owned()..).next().is_some_and(|path| path.starts_with(root))
-    }
-
-    /// Whether the program that wrote to this file has closed it. `modified`: the date of the file. Only the notices of
-    /// the last [`FINISHED_FOR`] are known.
-    pub fn is_finished(&self, path: &Path, modified: SystemTime) -> bool {
-        let state = self.0.lock();
-        state.finished.iter().any(|(at, finished)| finished == path && modified <= *at)
+        *lost || paths.range(root.to_owned()..).next().is_some_and(|(path, _)| path.starts_with(root))
     }
 
     /// Waits until there are notices.
@@ -170,16 +175,16 @@ impl Shared {
     }
 }
 
+fn remove_watch(inotify: &OwnedFd, number: i32) {
+    // The watch is gone already if its directory was deleted.
+    let _ = inotify::remove_watch(inotify, number);
+}
+
 impl State {
-    fn finished(&mut self, path: PathBuf) {
-        let now = SystemTime::now();
-        let is_old = |at: SystemTime| now.duration_since(at).is_ok_and(|age| age > FINISHED_FOR);
-        while self.finished.len() >= PATHS_MAX
-            || self.finished.front().is_some_and(|(at, _)| is_old(*at))
-        {
-            self.finished.pop_front();
+    fn remove(&mut self, number: i32) {
+        if let Some(path) = self.directories.remove(&number) {
+            self.numbers.remove(&path);
         }
-        self.finished.push_back((now, path));
     }
 
     fn note(&mut self, number: i32, events: ReadFlags, name: Option<&OsStr>) {
@@ -189,12 +194,15 @@ impl State {
         let Some(directory) = self.directories.get(&number) else { return };
         let path = name.map_or_else(|| directory.clone(), |name| directory.join(name));
         if events.contains(ReadFlags::IGNORED) {
-            self.directories.remove(&number);
+            self.remove(number);
         }
-        if events.intersects(ReadFlags::CLOSE_WRITE | ReadFlags::MOVED_TO) {
-            self.finished(path.clone());
+        let change = self.notices.paths.entry(path).or_default();
+        change.closed |= events.contains(ReadFlags::CLOSE_WRITE);
+        if events.intersects(ReadFlags::CLOSE_WRITE | ReadFlags::MOVE | ReadFlags::DELETE) {
+            change.open = false;
+        } else if events.intersects(ReadFlags::CREATE | ReadFlags::MODIFY) && !events.contains(ReadFlags::ISDIR) {
+            change.open = true;
         }
-        self.notices.paths.insert(path);
         if self.notices.paths.len() > PATHS_MAX {
             self.notices = Notices { lost: true, ..Notices::default() };
         }
@@ -203,6 +211,7 @@ impl State {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
     use std::fs;
     use std::io::Write;
 
@@ -214,20 +223,20 @@ mod tests {
         let (dir, moved) = (home.path().join("a"), home.path().join("b"));
         fs::create_dir(&dir).expect("made");
         let watcher = Watcher::default();
-        watcher.watch(&dir).expect("watched");
+        watcher.watch(&dir, false).expect("watched");
         let mut seen = BTreeSet::new();
         fs::write(dir.join("x"), "one").expect("written");
         while !seen.contains(&dir.join("x")) {
             watcher.changed().await;
-            seen.extend(watcher.take().paths);
+            seen.extend(watcher.take().paths.into_keys());
         }
         // A moved directory keeps its watch. Watching the directory again gives this watch the new path.
         fs::rename(&dir, &moved).expect("moved");
-        watcher.watch(&moved).expect("watched");
+        watcher.watch(&moved, false).expect("watched");
         fs::write(moved.join("y"), "two").expect("written");
         while !seen.contains(&moved.join("y")) {
             watcher.changed().await;
-            seen.extend(watcher.take().paths);
+            seen.extend(watcher.take().paths.into_keys());
         }
         watcher.forget(home.path());
         watcher.take();
@@ -242,7 +251,7 @@ mod tests {
         let watcher = Watcher::default();
         for dir in [&changed, &quiet] {
             fs::create_dir(dir).expect("made");
-            watcher.watch(dir).expect("watched");
+            watcher.watch(dir, false).expect("watched");
         }
         fs::write(changed.join("x"), "one").expect("written");
         while !watcher.has_notices(&changed) {
@@ -256,20 +265,17 @@ mod tests {
         let home = tempfile::tempdir().expect("a directory");
         let path = |name| home.path().join(name);
         let watcher = Watcher::default();
-        watcher.watch(home.path()).expect("watched");
+        watcher.watch(home.path(), false).expect("watched");
         let mut open = fs::File::create(path("open")).expect("made");
         open.write_all(b"one").expect("written");
         fs::write(path("closed"), "two").expect("written");
-        let modified = |name| fs::metadata(path(name)).and_then(|meta| meta.modified());
-        let is_finished = |name| watcher.is_finished(&path(name), modified(name).expect("there"));
-        while !is_finished("closed") {
+        let change = |name| watcher.0.lock().notices.paths.get(&path(name)).copied();
+        while change("closed") != Some(Change { closed: true, open: false }) {
             watcher.changed().await;
         }
-        assert!(!is_finished("open"), "notices come in order");
-        let later = SystemTime::now() + Duration::from_secs(1);
-        assert!(!watcher.is_finished(&path("closed"), later), "it was changed again");
+        assert_eq!(change("open"), Some(Change { closed: false, open: true }), "notices come in order");
         fs::rename(path("open"), path("moved")).expect("moved");
-        while !is_finished("moved") {
+        while change("moved") != Some(Change::default()) {
             watcher.changed().await;
         }
     }

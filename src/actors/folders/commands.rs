@@ -1,0 +1,199 @@
+//! Handles requests from the API that act on a folder or its history.
+
+use std::path::Path;
+
+use actix::{Context, Handler};
+use tokio::sync::oneshot;
+
+use super::super::messages::{ControlFolder, FolderAction, FolderDone, Refused, RestoreFile, VersionsWanted};
+use super::Folders;
+use super::requests::{Later, later, refused};
+use crate::folders::FolderId;
+use crate::folders::event::{Answer, Command, Event};
+use crate::folders::index::FolderPath;
+use crate::folders::restore::{Refusal, RestoreReport, Versions};
+use crate::store::folders::{AddError, Folder, FolderStore};
+
+/// Takes the core's answer to a command.
+pub(super) type Reply = Box<dyn FnOnce(Result<Answer, Refusal>)>;
+
+/// Who waits for the result of a request.
+pub(super) struct Caller<T>(oneshot::Sender<Result<T, Refused>>);
+
+impl<T: 'static> Caller<T> {
+    pub fn new() -> (Caller<T>, Later<T>) {
+        let (tell, told) = oneshot::channel();
+        (Caller(tell), later(told))
+    }
+
+    pub fn answer(self, result: Result<T, Refused>) {
+        // The caller may have stopped waiting.
+        let _ = self.0.send(result);
+    }
+}
+
+impl Folders {
+    /// Finds the folder and the path that a request names, and goes on with them.
+    pub(super) fn with_folder<T: 'static>(&mut self, named: &Path, ctx: &mut Context<Self>, then: impl FnOnce(&mut Self, Folder, FolderPath, Caller<T>, &mut Context<Self>) + 'static) -> Later<T> {
+        let (caller, later) = Caller::new();
+        let named = named.to_owned();
+        self.ports.quick.run(ctx, move |store: &FolderStore| store.find(&named), |actor, found, ctx| match found {
+            Ok((folder, path)) => then(actor, folder, path, caller, ctx),
+            Err(error) => caller.answer(Err(refused(error))),
+        });
+        later
+    }
+
+    /// Hands the core a command. `result` turns its answer into the caller's.
+    fn command<T: 'static>(&mut self, folder: FolderId, command: Command, caller: Caller<T>, result: impl FnOnce(Answer) -> Option<T> + 'static, ctx: &mut Context<Self>) {
+        self.last_job += 1;
+        let job = self.last_job;
+        let reply = move |answer: Result<Answer, Refusal>| {
+            caller.answer(answer.map_err(refused).map(|answer| result(answer).expect("each command has its own kind of answer")));
+        };
+        self.replies.insert(job, Box::new(reply));
+        // What the user has just done comes before the command.
+        self.take_notices(ctx);
+        self.handle_event(Event::Command { folder, job, command }, ctx);
+    }
+
+    pub(super) fn answer(&mut self, job: u64, answer: Result<Answer, Refusal>) {
+        if let Some(reply) = self.replies.remove(&job) {
+            reply(answer);
+        }
+    }
+
+    /// Makes a change in the store, and goes on if that has worked.
+    fn change<T: Send + 'static>(
+        &mut self,
+        caller: Caller<FolderDone>,
+        ctx: &mut Context<Self>,
+        call: impl FnOnce(&FolderStore) -> Result<T, AddError> + Send + 'static,
+        then: impl FnOnce(&mut Self, T, Caller<FolderDone>, &mut Context<Self>) + 'static,
+    ) {
+        self.ports.writer.run(ctx, call, |actor, changed, ctx| match changed {
+            Ok(value) => then(actor, value, caller, ctx),
+            Err(error) => caller.answer(Err(refused(error))),
+        });
+    }
+
+    /// Hands the core a command whose answer is a count.
+    fn count(&mut self, folder: FolderId, command: Command, done: FolderDone, caller: Caller<FolderDone>, ctx: &mut Context<Self>) {
+        let result = |answer: Answer| if let Answer::Done(count) = answer { Some(FolderDone { count, ..done }) } else { None };
+        self.command(folder, command, caller, result, ctx);
+    }
+
+    fn control(&mut self, known: &Folder, path: FolderPath, action: FolderAction, caller: Caller<FolderDone>, ctx: &mut Context<Self>) {
+        let folder = known.key.id();
+        let done = FolderDone { name: known.name.clone(), path: known.root(), count: 0, bytes: 0 };
+        let paused = self.store.options(&folder).paused;
+        match action {
+            FolderAction::Pause | FolderAction::Resume => self.set_paused(folder, action == FolderAction::Pause, done, caller, ctx),
+            FolderAction::Rescan { verify } => self.count(folder, Command::Rescan { verify }, done, caller, ctx),
+            FolderAction::Dismiss => self.count(folder, Command::Dismiss, done, caller, ctx),
+            FolderAction::Confirm | FolderAction::Revert if paused => caller.answer(Err(refused(Refusal::NotRunning))),
+            FolderAction::Confirm if known.receive_only || !known.key.writes() => caller.answer(Err(refused(Refusal::ReceiveOnly))),
+            FolderAction::Confirm | FolderAction::Revert if !path.is_empty() => {
+                caller.answer(Err(refused("this command applies to a whole folder; name the folder itself")));
+            }
+            FolderAction::Confirm => self.decide(folder, Command::Confirm, done, caller, ctx),
+            FolderAction::Revert => self.decide(folder, Command::Revert, done, caller, ctx),
+            FolderAction::Move(_) if !path.is_empty() => caller.answer(Err(refused("only a whole folder is moved with this command"))),
+            FolderAction::Move(to) => self.relocate(folder, to, done, caller, ctx),
+            FolderAction::Exclude | FolderAction::Include => {
+                let call = move |store: &FolderStore| if action == FolderAction::Exclude { store.exclude(&folder, &path) } else { store.include(&folder, &path) };
+                self.change(caller, ctx, call, move |actor, conditions, caller, ctx| {
+                    actor.handle_event(Event::Conditions { folder, conditions }, ctx);
+                    caller.answer(Ok(done));
+                });
+            }
+            FolderAction::Purge => {
+                self.ports.long.run(ctx, move |store: &FolderStore| store.purge(&folder, &path), move |actor, purged, ctx| {
+                    actor.tidy(folder, Default::default(), ctx);
+                    caller.answer(purged.map(|(count, bytes)| FolderDone { count, bytes, ..done }).map_err(refused));
+                });
+            }
+            FolderAction::Set { confirm_deletes, history_max_bytes } => self.set(folder, confirm_deletes, history_max_bytes, done, caller, ctx),
+        }
+    }
+
+    fn set_paused(&mut self, folder: FolderId, paused: bool, done: FolderDone, caller: Caller<FolderDone>, ctx: &mut Context<Self>) {
+        if self.store.options(&folder).paused == paused {
+            return caller.answer(Ok(done));
+        }
+        let call = move |store: &FolderStore| store.set_options(&folder, |options| options.paused = paused);
+        self.change(caller, ctx, call, move |actor, (), caller, ctx| {
+            actor.handle_event(Event::Pause(folder), ctx);
+            // Opening waits for the changes under way, so nothing is written after the answer to a pause.
+            actor.open(folder, ctx, |_, _| caller.answer(Ok(done)));
+        });
+    }
+
+    /// Confirms or reverts held changes.
+    fn decide(&mut self, folder: FolderId, command: Command, done: FolderDone, caller: Caller<FolderDone>, ctx: &mut Context<Self>) {
+        self.change(caller, ctx, move |store| store.give_up_waiting(&folder), move |actor, recreated, caller, ctx| {
+            let decide = move |actor: &mut Folders, ctx: &mut Context<Folders>| actor.count(folder, command, done, caller, ctx);
+            if recreated {
+                actor.handle_event(Event::Pause(folder), ctx);
+                actor.open(folder, ctx, decide);
+            } else {
+                decide(actor, ctx);
+            }
+        });
+    }
+
+    fn relocate(&mut self, folder: FolderId, to: std::path::PathBuf, done: FolderDone, caller: Caller<FolderDone>, ctx: &mut Context<Self>) {
+        self.handle_event(Event::Pause(folder), ctx);
+        self.ports.writer.run(ctx, move |store: &FolderStore| store.relocate(&folder, &to), move |actor, moved, ctx| {
+            let result = moved.map(|moved| FolderDone { path: moved.root(), ..done }).map_err(refused);
+            actor.open(folder, ctx, |_, _| caller.answer(result));
+        });
+    }
+
+    fn set(&mut self, folder: FolderId, confirm_deletes: Option<bool>, history_max_bytes: Option<u64>, done: FolderDone, caller: Caller<FolderDone>, ctx: &mut Context<Self>) {
+        let call = move |store: &FolderStore| {
+            store.set_options(&folder, |options| {
+                options.confirm_deletes = confirm_deletes.unwrap_or(options.confirm_deletes);
+                options.history_max_bytes = history_max_bytes.unwrap_or(options.history_max_bytes);
+            })
+        };
+        self.change(caller, ctx, call, move |actor, (), caller, ctx| {
+            let options = actor.store.options(&folder);
+            actor.handle_event(Event::ConfirmDeletes { folder, on: options.confirm_deletes }, ctx);
+            if history_max_bytes.is_some() && !options.paused {
+                actor.tidy(folder, crate::folders::event::Tidy { full: true, complete: false }, ctx);
+            }
+            caller.answer(Ok(done));
+        });
+    }
+}
+
+impl Handler<ControlFolder> for Folders {
+    type Result = Later<FolderDone>;
+
+    fn handle(&mut self, ControlFolder { folder, action }: ControlFolder, ctx: &mut Context<Self>) -> Self::Result {
+        self.with_folder(Path::new(&folder), ctx, |actor, folder, path, caller, ctx| actor.control(&folder, path, action, caller, ctx))
+    }
+}
+
+impl Handler<RestoreFile> for Folders {
+    type Result = Later<RestoreReport>;
+
+    fn handle(&mut self, RestoreFile { path, options }: RestoreFile, ctx: &mut Context<Self>) -> Self::Result {
+        self.with_folder(&path, ctx, |actor, folder, path, caller, ctx| {
+            let result = |answer: Answer| if let Answer::Restored(report) = answer { Some(report) } else { None };
+            actor.command(folder.key.id(), Command::Restore(path, options), caller, result, ctx);
+        })
+    }
+}
+
+impl Handler<VersionsWanted> for Folders {
+    type Result = Later<Versions>;
+
+    fn handle(&mut self, VersionsWanted { path }: VersionsWanted, ctx: &mut Context<Self>) -> Self::Result {
+        self.with_folder(&path, ctx, |actor, folder, path, caller, ctx| {
+            let result = |answer: Answer| if let Answer::Versions(versions) = answer { Some(versions) } else { None };
+            actor.command(folder.key.id(), Command::Versions(path), caller, result, ctx);
+        })
+    }
+}

@@ -1,0 +1,127 @@
+//! Opens folders, and runs the scans that the core asks for.
+
+use std::thread;
+use std::time::Duration;
+
+use actix::prelude::SendError;
+use actix::{ActorFutureExt, AsyncContext, Context, Recipient, fut};
+
+use super::super::messages::Tell;
+use super::super::send::to;
+use super::Folders;
+use crate::folders::event::{Event, Warning};
+use crate::folders::scan::Scope;
+use crate::folders::status::{HoldReason, Stop};
+use crate::folders::{FolderId, Folders as FoldersCore};
+use crate::store::folders::FolderStore;
+use crate::text::escape;
+
+/// Notices are collected for this long, because most programs write a file in several steps.
+const COLLECT_FOR: Duration = Duration::from_millis(50);
+/// Wait before a folder whose index cannot be read is opened again.
+const OPEN_AGAIN_AFTER: Duration = Duration::from_secs(5);
+
+impl Folders {
+    /// Passes the notices of the operating system to the core, until the actor ends.
+    pub(super) fn watch(&mut self, ctx: &mut Context<Self>) {
+        let noticed = self.store.noticed();
+        let collected = async move {
+            noticed.await;
+            tokio::time::sleep(COLLECT_FOR).await;
+        };
+        ctx.spawn(fut::wrap_future::<_, Self>(collected).map(|(), actor, ctx| {
+            actor.take_notices(ctx);
+            actor.watch(ctx);
+        }));
+    }
+
+    pub(super) fn take_notices(&mut self, ctx: &mut Context<Self>) {
+        for event in self.store.take_notices() {
+            self.handle_event(event, ctx);
+        }
+    }
+
+    /// Reads the index of a folder and hands it to the core. A folder that the core has already must be halted.
+    pub(super) fn open(&mut self, folder: FolderId, ctx: &mut Context<Self>, then: impl FnOnce(&mut Self, &mut Context<Self>) + 'static) {
+        // Changes that have not begun are dropped, and members offer them again. Earlier ones are on the disk before the
+        // index is read, because the same thread does both.
+        let mut batch = self.batches.remove(&folder).unwrap_or_default();
+        let pages = std::mem::take(&mut batch.pages);
+        self.enqueue(folder, ctx, |batch| batch.pages = pages);
+        let call = move |store: &FolderStore| {
+            batch.save(store, folder);
+            store.recall(&folder)
+        };
+        self.ports.writer.run(ctx, call, move |actor, opened, ctx| {
+            let exists = actor.store.folders().iter().any(|known| known.key.id() == folder);
+            match opened {
+                _ if !exists => drop(actor.unreadable.remove(&folder)),
+                Ok(opened) => {
+                    actor.unreadable.remove(&folder);
+                    actor.handle_event(Event::Open(Box::new(opened)), ctx);
+                }
+                Err(error) => {
+                    if actor.unreadable.insert(folder, error.to_string()).is_none() {
+                        log::error!("the index of {} cannot be read: {error}", actor.name_of(folder));
+                    }
+                    ctx.run_later(OPEN_AGAIN_AFTER, move |actor, ctx| {
+                        if actor.unreadable.contains_key(&folder) {
+                            actor.open(folder, ctx, |_, _| {});
+                        }
+                    });
+                }
+            }
+            then(actor, ctx);
+        });
+    }
+
+    /// Runs a scan. Its events go through the mailbox, which keeps them in order and slows a fast scan down.
+    pub(super) fn scan(&mut self, folder: FolderId, scan: u64, scope: Scope, ctx: &mut Context<Self>) {
+        let workers = match scope {
+            Scope::Paths(_) => &self.ports.looks,
+            Scope::Large(_) => &self.ports.large,
+            Scope::Full { .. } | Scope::Mapped | Scope::Probe => &self.ports.long,
+        };
+        let core: Recipient<Tell<FoldersCore>> = to(&ctx.address());
+        let call = move |store: &FolderStore| {
+            let report = store.scan(&folder, scan, scope, |event| tell_slowly(&core, event));
+            tell_slowly(&core, Event::Scanned { folder, scan, report });
+        };
+        workers.run(ctx, call, |_, (), _| {});
+    }
+
+    /// The name of a folder, safe to print.
+    pub(super) fn name_of(&self, id: FolderId) -> String {
+        let folder = self.store.folders().into_iter().find(|folder| folder.key.id() == id);
+        folder.map_or_else(|| "a folder that was left".to_owned(), |folder| format!("folder {}", escape(&folder.name)))
+    }
+
+    pub(super) fn warn(&self, folder: FolderId, warning: &Warning) {
+        let what = match warning {
+            Warning::Stopped(Stop::RootMissing) => "it is not there; nothing in it counts as deleted".to_owned(),
+            Warning::Stopped(Stop::Rules(why)) => format!("stopped, because .kithignore cannot be read: {why}"),
+            Warning::Stopped(Stop::Disk(why)) => format!("stopped: {why}"),
+            Warning::Held(hold) => {
+                let why = match hold.reason {
+                    HoldReason::Replaced => "the directory is not the one that was indexed",
+                    HoldReason::Restored => "it was restored from a backup",
+                    HoldReason::Unmounted => "a file system in it is not mounted",
+                    HoldReason::MassChange => "a mass change needs confirmation",
+                };
+                format!("local changes are held, because {why}")
+            }
+            Warning::MassChange(change) => format!("{} deleted {} files and rewrote {}", change.by, change.deleted, change.rewritten),
+            Warning::LimitReached => "it has too many paths, and new ones are left out".to_owned(),
+        };
+        log::warn!("{}: {}", self.name_of(folder), escape(&what));
+    }
+}
+
+/// Sends an event, and waits while the mailbox is full. A scan may send an event for every file.
+fn tell_slowly(to: &Recipient<Tell<FoldersCore>>, event: Event) {
+    let mut tell = Tell::new(event);
+    while let Err(SendError::Full(full)) = to.try_send(tell) {
+        tell = full;
+        thread::sleep(Duration::from_millis(5));
+    }
+}

@@ -1,0 +1,74 @@
+//! Files that other programs are writing to. Only processes that this user may inspect are seen.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use super::path_from;
+
+/// The directories of other processes in `/proc`. Processes end at any time, so whatever cannot be read is left out.
+fn processes() -> impl Iterator<Item = PathBuf> {
+    let is_other = |entry: &fs::DirEntry| {
+        let id = entry.file_name().to_str().and_then(|name| name.parse::<u32>().ok());
+        id.is_some_and(|id| id != std::process::id())
+    };
+    fs::read_dir("/proc").into_iter().flatten().flatten().filter(is_other).map(|entry| entry.path())
+}
+
+/// The files below a directory that are open for writing, relative to it.
+pub fn open_for_writing(directory: &Path) -> BTreeSet<PathBuf> {
+    let Ok(directory) = directory.canonicalize() else { return BTreeSet::new() };
+    let descriptors = processes().flat_map(|process| fs::read_dir(process.join("fd")).into_iter().flatten().flatten());
+    let below = descriptors.filter_map(|descriptor| {
+        let file = fs::read_link(descriptor.path()).ok()?.strip_prefix(&directory).ok()?.to_owned();
+        // The mode of the link says how the file was opened.
+        (descriptor.metadata().ok()?.mode() & 0o200 != 0).then_some(file)
+    });
+    below.collect()
+}
+
+/// The files below a directory that are mapped into memory for writing, relative to it.
+pub fn mapped_for_writing(directory: &Path) -> BTreeSet<PathBuf> {
+    let Ok(directory) = directory.canonicalize() else { return BTreeSet::new() };
+    let mut files = BTreeSet::new();
+    for maps in processes().filter_map(|process| fs::read(process.join("maps")).ok()) {
+        let mapped = maps.split(|byte| *byte == b'\n').filter_map(shared_writable_file);
+        files.extend(mapped.filter_map(|file| file.strip_prefix(&directory).ok()).map(Path::to_owned));
+    }
+    files
+}
+
+/// The file of a line like `7f00-7f10 rw-s 00000000 fe:00 1234    /data/db`.
+fn shared_writable_file(line: &[u8]) -> Option<&Path> {
+    let mut fields = line.splitn(6, |byte| *byte == b' ');
+    let shared_writable = matches!(fields.nth(1)?, [_, b'w', _, b's']);
+    shared_writable.then(|| fields.nth(3)).flatten().map(|file| path_from(file.trim_ascii_start()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_shared_writable_maps_count() {
+        let file = |line: &'static str| shared_writable_file(line.as_bytes());
+        assert_eq!(file("7f00-7f10 rw-s 00000000 fe:00 12    /a b/db"), Some(Path::new("/a b/db")));
+        for line in ["7f00-7f10 rw-p 00000000 fe:00 12  /lib", "7f00-7f10 r--s 0 fe:00 12  /db", "x rw-s", ""] {
+            assert_eq!(file(line), None);
+        }
+    }
+
+    #[test]
+    fn a_file_that_another_program_writes_to_is_found() {
+        let home = tempfile::tempdir().unwrap();
+        fs::write(home.path().join("read"), "").unwrap();
+        let mut program = std::process::Command::new("sleep");
+        program.arg("60").stdin(fs::File::open(home.path().join("read")).unwrap());
+        let mut child = program.stdout(fs::File::create(home.path().join("log")).unwrap()).spawn().unwrap();
+        let open = open_for_writing(home.path());
+        child.kill().unwrap();
+        child.wait().unwrap();
+        assert_eq!(open, BTreeSet::from([PathBuf::from("log")]));
+    }
+}

@@ -1,0 +1,318 @@
+//! Adds, finds, moves and leaves folders, and changes their options.
+
+use std::io::{self, ErrorKind};
+use std::path::{Component, Path, PathBuf};
+use std::sync::{Arc, PoisonError};
+
+use super::FolderStore;
+use super::guard::{MARKER, marker_text, read_marker, resolved, write_marker};
+use super::root::holds_state;
+use super::site::{Options, Site, locked};
+use super::tables::{Folder, Item};
+use crate::folders::index::{FolderPath, above, is_within};
+use crate::folders::scan::Conditions;
+use crate::folders::state::FolderState;
+use crate::folders::status::Stop;
+use crate::folders::{FOLDERS_MAX, FolderId, FolderKey};
+use crate::os::{Dir, path_bytes, unless_gone};
+use crate::pieces::names::{check_path, portable_path};
+use crate::store::database::{DbError, encode};
+use crate::store::unix_ms;
+
+/// Maximum number of excluded paths of a folder.
+const EXCLUDED_MAX: usize = 4_096;
+
+/// Why a request about a folder is refused. Nothing has changed.
+#[derive(Debug, thiserror::Error)]
+pub enum AddError {
+    /// The directory cannot be used.
+    #[error("{} cannot be used: {source}", path.display())]
+    Unusable {
+        /// The directory.
+        path: PathBuf,
+        /// The error of the system.
+        source: io::Error,
+    },
+    /// The directory does not exist.
+    #[error("the daemon finds no directory {}", .0.display())]
+    Missing(PathBuf),
+    /// The directory is in a folder, or has a folder in it.
+    #[error("{} is in a folder, or has one in it: {}", path.display(), other.display())]
+    Nested {
+        /// The directory.
+        path: PathBuf,
+        /// The folder.
+        other: PathBuf,
+    },
+    /// The directory belongs to kith.
+    #[error("{} holds kith's own state or configuration, which is never synced", .0.display())]
+    Private(PathBuf),
+    /// The directory has the marker of another folder.
+    #[error(
+        "{0} is marked as another folder. To sync with its members again, join it with the ticket that one of them \
+         prints; to start a new folder, first delete {0}/.kith/folder"
+    )]
+    Marked(String),
+    /// This node has the folder already.
+    #[error("this folder is here already, at {}", .0.display())]
+    Here(PathBuf),
+    /// There are too many folders.
+    #[error("there are {FOLDERS_MAX} folders, and more are not possible")]
+    Full,
+    /// No folder has this name or path.
+    #[error("there is no folder {0}")]
+    Unknown(String),
+    /// Several folders have this name.
+    #[error("several folders have this name: say its path")]
+    Ambiguous,
+    /// The path cannot be in a folder.
+    #[error("this path is never synced")]
+    BadPath,
+    /// The target of a move exists.
+    #[error("{} exists, and is not a copy of this folder with its .kith directory", .0.display())]
+    Occupied(PathBuf),
+    /// The target of a move is on another file system.
+    #[error(
+        "it is on another file system. Pause the folder, move its directory there including .kith, repeat this command \
+         and resume the folder"
+    )]
+    OtherDisk,
+    /// The root itself cannot be excluded.
+    #[error("this is the whole folder; pause or leave it instead")]
+    WholeFolder,
+    /// The path is not excluded.
+    #[error("it is not excluded or withheld; ignore rules are changed in .kithignore")]
+    NotExcluded,
+    /// A directory above the path is excluded.
+    #[error("{0} is excluded as a whole; include that first")]
+    ExcludedAbove(String),
+    /// Too many paths are excluded.
+    #[error("{EXCLUDED_MAX} paths are excluded, and more are not possible")]
+    TooManyExcluded,
+    /// The list of folders cannot be written.
+    #[error(transparent)]
+    Database(#[from] DbError),
+}
+
+/// A folder to add.
+#[derive(Clone, Debug)]
+pub struct NewFolder {
+    /// Its key.
+    pub key: FolderKey,
+    /// Its directory.
+    pub path: PathBuf,
+    /// Whether this node publishes no changes.
+    pub receive_only: bool,
+    /// Whether mass changes wait for confirmation.
+    pub confirm_deletes: bool,
+    /// Whether a missing directory is created.
+    pub create: bool,
+}
+
+fn unusable(path: &Path) -> impl Fn(io::Error) -> AddError {
+    move |source| AddError::Unusable { path: path.to_owned(), source }
+}
+
+impl FolderStore {
+    /// Turns a directory into a folder.
+    pub fn add(&self, new: &NewFolder) -> Result<Folder, AddError> {
+        let id = new.key.id();
+        let path = resolved(&new.path);
+        if let Some(site) = self.site(&id) {
+            return Err(AddError::Here(site.root.clone()));
+        }
+        if self.folders().len() >= FOLDERS_MAX {
+            return Err(AddError::Full);
+        }
+        self.check_place(&path, &id)?;
+        if new.create {
+            std::fs::create_dir_all(&path).map_err(unusable(&path))?;
+        }
+        let path = path.canonicalize().map_err(|error| if error.kind() == ErrorKind::NotFound { AddError::Missing(path.clone()) } else { unusable(&path)(error) })?;
+        self.check_place(&path, &id)?;
+        let root = Dir::open(&path, &self.0.shared.faults).map_err(unusable(&path))?;
+        if holds_state(&root).map_err(unusable(&path))? {
+            return Err(AddError::Private(path));
+        }
+        mark(&root, &path, &id)?;
+        let name = path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned();
+        let folder = Folder { key: new.key, name, root: path_bytes(&path).to_vec(), receive_only: new.receive_only, added_ms: unix_ms() };
+        let tables = &self.0.shared.tables;
+        // A folder that was here before keeps its history, and what was kept private stays so.
+        let options = Options { paused: false, confirm_deletes: new.confirm_deletes, ..tables.item(&id, Item::Options)?.unwrap_or_default() };
+        let earlier: FolderState = tables.item(&id, Item::State)?.unwrap_or_default();
+        let state = FolderState { mass_changes: earlier.mass_changes, ..FolderState::joining() };
+        let mut guard: super::guard::Saved = tables.item(&id, Item::Guard)?.unwrap_or_default();
+        guard.anchors = Default::default();
+        let items = [(Item::Options, encode(&options)), (Item::State, encode(&state)), (Item::Guard, encode(&guard)), (Item::Generation, encode(&0u64))];
+        tables.put_folder(&folder, &items)?;
+        self.install(folder)
+    }
+
+    fn install(&self, folder: Folder) -> Result<Folder, AddError> {
+        let site = Site::load(folder.clone(), Arc::clone(&self.0.shared))?;
+        self.0.sites.write().unwrap_or_else(PoisonError::into_inner).insert(site.id, Arc::new(site));
+        Ok(folder)
+    }
+
+    /// Checks that a directory overlaps with no other folder, and is not kith's own.
+    fn check_place(&self, path: &Path, id: &FolderId) -> Result<(), AddError> {
+        if self.0.shared.private.iter().any(|private| path.starts_with(resolved(private))) {
+            return Err(AddError::Private(path.to_owned()));
+        }
+        let others = self.sites().into_iter().filter(|site| site.id != *id).map(|site| resolved(&site.root));
+        match others.into_iter().find(|other| path.starts_with(other) || other.starts_with(path)) {
+            Some(other) => Err(AddError::Nested { path: path.to_owned(), other }),
+            None => Ok(()),
+        }
+    }
+
+    /// Forgets a folder. Its files and their history stay.
+    pub fn remove(&self, id: &FolderId) -> Result<(), DbError> {
+        self.0.shared.tables.leave_folder(id, unix_ms())?;
+        let Some(site) = self.0.sites.write().unwrap_or_else(PoisonError::into_inner).remove(id) else { return Ok(()) };
+        self.0.shared.watcher.forget(&site.root);
+        if site.open_marked().is_ok() && let Err(error) = site.open_own("", false).and_then(|own| own.remove_file(MARKER)) {
+            log::warn!("the marker of a folder that was left is still there: {error}");
+        }
+        Ok(())
+    }
+
+    /// The folder that has this name or contains this absolute path, and the path in it. The path need not exist, and
+    /// links inside the folder are not followed.
+    pub fn find(&self, name_or_path: &Path) -> Result<(Folder, FolderPath), AddError> {
+        let sites = self.sites();
+        let unknown = || AddError::Unknown(name_or_path.display().to_string());
+        if !name_or_path.is_absolute() {
+            let mut named = sites.iter().filter(|site| Path::new(&site.folder.name) == name_or_path);
+            let site = named.next().ok_or_else(unknown)?;
+            return if named.next().is_none() { Ok((site.folder.clone(), "".into())) } else { Err(AddError::Ambiguous) };
+        }
+        let roots: Vec<(PathBuf, &Site)> = sites.iter().flat_map(|site| [(site.root.clone(), &**site), (resolved(&site.root), &**site)]).collect();
+        let containing = |path: &Path| roots.iter().find(|(root, _)| path.starts_with(root));
+        let mut path = PathBuf::new();
+        for component in name_or_path.components() {
+            if component == Component::ParentDir {
+                path.pop();
+            } else {
+                path.push(component);
+            }
+            if containing(&path).is_none() && !roots.iter().any(|(root, _)| root.starts_with(&path)) {
+                path = resolved(&path);
+            }
+        }
+        let (root, site) = containing(&path).ok_or_else(unknown)?;
+        let inside = portable_path(path_bytes(path.strip_prefix(root).map_err(|_| unknown())?)).map_err(|_| AddError::BadPath)?;
+        if !inside.is_empty() && (check_path(&inside).is_err() || locked(&site.guard).conditions().filter.is_private(&inside)) {
+            return Err(AddError::BadPath);
+        }
+        Ok((site.folder.clone(), inside.into()))
+    }
+
+    fn existing(&self, id: &FolderId) -> Result<Arc<Site>, AddError> {
+        self.site(id).ok_or_else(|| AddError::Unknown("any more".to_owned()))
+    }
+
+    /// Moves a folder's directory, or points the folder at a copy. The folder must be opened again afterwards.
+    pub fn relocate(&self, id: &FolderId, to: &Path) -> Result<Folder, AddError> {
+        let site = self.existing(id)?;
+        let to = resolved(to);
+        self.check_place(&to, id)?;
+        let _applying = locked(&site.applying);
+        let from = resolved(&site.root);
+        let target = unless_gone(Dir::open(&to, &self.0.shared.faults)).map_err(unusable(&to))?;
+        let marker = target.as_ref().map(read_marker).transpose().map_err(unusable(&to))?.flatten();
+        let renames = marker != Some(marker_text(id));
+        if renames {
+            if site.open_marked().is_err() {
+                return Err(if target.is_some() { AddError::Occupied(to) } else { AddError::Missing(to) });
+            }
+            // This replaces an empty directory, and fails for anything else.
+            std::fs::rename(&from, &to).map_err(|error| match error.kind() {
+                ErrorKind::CrossesDevices => AddError::OtherDisk,
+                ErrorKind::DirectoryNotEmpty | ErrorKind::AlreadyExists | ErrorKind::NotADirectory => AddError::Occupied(to.clone()),
+                ErrorKind::NotFound => AddError::Missing(to.parent().unwrap_or(&to).to_owned()),
+                _ => unusable(&to)(error),
+            })?;
+        }
+        let folder = Folder { root: path_bytes(&to).to_vec(), ..site.folder.clone() };
+        if let Err(error) = site.tables().put_folder(&folder, &[(Item::Age, encode(&site.age_ms()))]) {
+            if renames {
+                std::fs::rename(&to, &from).map_err(unusable(&from))?;
+            }
+            return Err(error.into());
+        }
+        self.0.shared.watcher.forget(&site.root);
+        self.install(folder)
+    }
+
+    /// Stops waiting for a missing root or file system, before the user's decision is carried out. Returns whether the
+    /// root was created; the folder must then be opened again.
+    pub fn give_up_waiting(&self, id: &FolderId) -> Result<bool, AddError> {
+        let site = self.existing(id)?;
+        let missing = matches!(site.open_marked(), Err(Stop::RootMissing));
+        if missing {
+            std::fs::create_dir_all(&site.root).map_err(unusable(&site.root))?;
+            mark(&site.open_root().map_err(unusable(&site.root))?, &site.root, id)?;
+        }
+        site.change_anchors(|anchors, _| {
+            if missing {
+                anchors.doubt_root();
+            }
+            anchors.give_up_mounts();
+            true
+        });
+        Ok(missing)
+    }
+
+    /// The options of a folder.
+    pub fn options(&self, id: &FolderId) -> Options {
+        self.site(id).map(|site| locked(&site.options).clone()).unwrap_or_default()
+    }
+
+    /// Changes the options of a folder. Nothing changes unless they are saved.
+    pub fn set_options(&self, id: &FolderId, change: impl FnOnce(&mut Options)) -> Result<(), AddError> {
+        let site = self.existing(id)?;
+        let mut options = self.options(id);
+        change(&mut options);
+        site.tables().put_item(id, Item::Options, &options)?;
+        *locked(&site.options) = options;
+        Ok(())
+    }
+
+    /// Stops syncing a path on this machine.
+    pub fn exclude(&self, id: &FolderId, path: &str) -> Result<Arc<Conditions>, AddError> {
+        if path.is_empty() {
+            return Err(AddError::WholeFolder);
+        }
+        if self.options(id).excluded.len() >= EXCLUDED_MAX {
+            return Err(AddError::TooManyExcluded);
+        }
+        self.set_options(id, |options| drop(options.excluded.insert(path.to_owned())))?;
+        Ok(self.existing(id)?.change_filter(|_| {})?)
+    }
+
+    /// Syncs the excluded and withheld paths at and below a path again.
+    pub fn include(&self, id: &FolderId, path: &str) -> Result<Arc<Conditions>, AddError> {
+        let site = self.existing(id)?;
+        let mut left_out = self.options(id).excluded;
+        left_out.extend(locked(&site.guard).saved.withheld.iter().cloned());
+        if let Some(above) = above(path).find(|above| left_out.contains(*above)) {
+            return Err(AddError::ExcludedAbove(above.to_owned()));
+        }
+        if !left_out.iter().any(|other| is_within(other, path)) {
+            return Err(AddError::NotExcluded);
+        }
+        self.set_options(id, |options| options.excluded.retain(|other| !is_within(other, path)))?;
+        Ok(site.change_filter(|saved| saved.withheld.retain(|other| !is_within(other, path)))?)
+    }
+}
+
+/// Gives a directory the marker of a folder, unless it has another's.
+fn mark(root: &Dir, path: &Path, id: &FolderId) -> Result<(), AddError> {
+    match read_marker(root).map_err(unusable(path))? {
+        None => write_marker(root, id).map_err(unusable(path)),
+        Some(marker) if marker == marker_text(id) => Ok(()),
+        Some(_) => Err(AddError::Marked(path.display().to_string())),
+    }
+}

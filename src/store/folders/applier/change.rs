@@ -1,0 +1,214 @@
+//! One change of one path.
+//!
+//! The steps only go forward: stage the new file, displace the old one to a temporary name, put the new one in place, and
+//! retire the old one. If a step fails after the old file is displaced, the journal finishes the change later.
+
+use std::io::{self, ErrorKind};
+
+use super::super::guard::link_to_rules;
+use super::super::history::{History, surface};
+use super::super::root::{CASE_CLASH, Place};
+use super::super::site::locked;
+use super::super::stamp::{DIRECTORY, is_as_it_was, stamp, stamp_of_placed};
+use super::journal::Planned;
+use super::stage::{Role, temporary_name};
+use super::{Applier, Done, Failure};
+use crate::folders::entry::Kind;
+use crate::folders::event::Apply;
+use crate::folders::filter::RULES_FILE;
+use crate::folders::index::is_within;
+use crate::os::{Dir, Meta, is_gone, path_from, processes, unless_gone};
+use crate::pieces::names::{DEPTH_MAX, real, real_path};
+use crate::store::pieces::place::split;
+
+impl Applier<'_> {
+    /// Applies one change.
+    pub(super) fn apply(&mut self, planned: &Planned) -> Result<Done, Failure> {
+        let change = &planned.change;
+        if let Some((directory, path)) = &change.export {
+            return self.export(planned, directory, path).map(|()| Done::default());
+        }
+        self.admit(change)?;
+        let kind = change.row.kind();
+        let (above, name) = split(&change.path);
+        let name = real(name);
+        let Some(place) = self.enter(above, kind.is_live() && change.known.is_none())? else {
+            return if change.known.is_none() && !kind.is_live() { Ok(Done::default()) } else { Err(Failure::Changed) };
+        };
+        let here = self.check(change, &place, &name)?;
+        self.touched.insert(above.to_owned());
+        match (here, kind) {
+            (Some(meta), Kind::Directory) if meta.is_dir() => Ok(Done { stamp: Some(DIRECTORY), ..Done::default() }),
+            // The directory is pruned when nothing is left in it.
+            (Some(meta), Kind::Deleted) if meta.is_dir() => Ok(Done::default()),
+            (Some(meta), _) if meta.is_dir() => {
+                if !remove_empty_tree(&place.dir, &name, DEPTH_MAX)? {
+                    return Err(Failure::Refused("there is a directory with other files in its place"));
+                }
+                self.place(planned, &place, &name, None)
+            }
+            (Some(_), Kind::File { content, executable }) if change.old.content() == Some(*content) => {
+                place.dir.open_file(&name)?.set_executable(*executable)?;
+                place.dir.set_modified(&name, change.row.seen().modified_ns)?;
+                Ok(Done { stamp: Some(stamp(&place.dir.stat(&name)?)), ..Done::default() })
+            }
+            (None, Kind::Deleted) => Ok(Done::default()),
+            (old, _) => self.place(planned, &place, &name, old),
+        }
+    }
+
+    /// Refuses changes that must not be made here, whatever is on the disk.
+    fn admit(&self, change: &Apply) -> Result<(), Failure> {
+        let kind = change.row.kind();
+        if self.root.conditions.filter.ignores(&change.path, *kind == Kind::Directory) {
+            return Err(Failure::Refused("it is ignored here"));
+        }
+        if locked(&self.site.unfinished).concerns(&change.path) {
+            return Err(Failure::Refused("an earlier change of it could not be finished yet"));
+        }
+        // Rules that cannot be read would stop the folder.
+        let readable = match kind {
+            _ if &*change.path != RULES_FILE => !kind.is_live() || !is_within(&change.path, RULES_FILE),
+            Kind::Link { target } => link_to_rules(target.as_bytes()).is_some(),
+            other => *other != Kind::Directory,
+        };
+        if !readable {
+            return Err(Failure::Refused("the ignore rules must be a file in the folder"));
+        }
+        if locked(&self.site.guard).holds_rules(&change.path) {
+            self.site.retain_rules()?;
+        }
+        Ok(())
+    }
+
+    /// Opens the directory of a change. None if it is missing and not to be made.
+    fn enter(&mut self, path: &str, make: bool) -> Result<Option<std::sync::Arc<Place>>, Failure> {
+        if !make {
+            self.root.forget_places();
+            return Ok(unless_gone(self.root.place(path))?);
+        }
+        let site = self.site;
+        let touched = &mut self.touched;
+        let made = self.root.make_place(path, |above, new| {
+            touched.insert(above.to_owned());
+            // Changes in the new directory count from the moment that the first file is in it.
+            if let Err(error) = site.shared.watcher.watch(&site.path(new), false) {
+                log::debug!("the scan of {new} falls back to polling: {error}");
+            }
+        });
+        match made {
+            Err(error) if error.kind() == ErrorKind::NotFound => Err(Failure::Refused("a directory above it cannot be made on this disk")),
+            Err(error) if is_gone(&error) => Err(Failure::Changed),
+            made => Ok(Some(made?)),
+        }
+    }
+
+    /// What is at the path, if that is what the index says.
+    fn check(&self, change: &Apply, place: &Place, name: &[u8]) -> Result<Option<Meta>, Failure> {
+        let mut here = unless_gone(place.dir.stat(name))?;
+        if here.is_some() && !self.root.is_listed(place, name)? {
+            if change.row.kind().is_live() && change.known.is_none() {
+                return Err(Failure::Refused(CASE_CLASH));
+            }
+            here = None;
+        }
+        // A directory with files in it has no row.
+        let unlisted = here.is_some_and(|meta| meta.is_dir()) && change.known.is_none();
+        let beside = change.keep.as_ref().map(|(beside, _)| real(split(beside).1));
+        let taken = beside.map(|beside| unless_gone(place.dir.stat(&beside))).transpose()?.flatten();
+        if here.as_ref().map(stamp) != change.known && !unlisted || taken.is_some() {
+            return Err(Failure::Changed);
+        }
+        Ok(here)
+    }
+
+    /// Puts the new state at its path, in place of the file `old`.
+    fn place(&mut self, planned: &Planned, place: &Place, name: &[u8], old: Option<Meta>) -> Result<Done, Failure> {
+        let change = &planned.change;
+        if old.is_some() && place.submounted && self.is_open_for_writing(&change.path) {
+            // The history is on another file system, and a copy would miss later writes.
+            return Err(Failure::Refused("another program has it open for writing"));
+        }
+        let mut done = Done::default();
+        let staged = self.stage(planned, place, name, old.as_ref(), &mut done)?;
+        let local = staged.as_ref().map_or(place.submounted, |staged| staged.local);
+        let dir = if local { &place.dir } else { &self.staging };
+        let new_name = temporary_name(planned.number, Role::New, local);
+        let mut displaced = None;
+        let placed = (|| {
+            if old.is_some() && staged.is_some() && dir.exchange(&new_name, &place.dir, name)? {
+                displaced = Some(new_name.clone());
+                return Ok(());
+            }
+            if old.is_some() {
+                let old_name = temporary_name(planned.number, Role::Old, local);
+                place.dir.rename(name, dir, &old_name)?;
+                self.root.unlist(place, name);
+                displaced = Some(old_name);
+            }
+            match change.row.kind() {
+                Kind::Deleted => Ok(()),
+                Kind::Directory => place.dir.make_dir(name, false),
+                _ => dir.rename(&new_name, &place.dir, name),
+            }
+        })();
+        if let Err(error) = placed {
+            self.finish_or_keep(planned, displaced.is_some());
+            return Err(match error.kind() {
+                ErrorKind::AlreadyExists => Failure::Changed,
+                ErrorKind::NotFound if old.is_some() => Failure::Changed,
+                // FAT refuses names with colons, for example.
+                ErrorKind::NotFound | ErrorKind::InvalidInput | ErrorKind::InvalidFilename => Failure::Refused("this disk cannot keep such a name"),
+                _ => Failure::Disk(error),
+            });
+        }
+        done.stamp = match &staged {
+            Some(staged) => Some(stamp_of_placed(&staged.meta, place.dir.stat(name).ok())),
+            None => change.row.kind().is_live().then_some(DIRECTORY),
+        };
+        if let Some((temporary, old)) = displaced.zip(old) {
+            let retired = dir.stat(&temporary).and_then(|meta| {
+                let unchanged = meta.inode == old.inode && is_as_it_was(&old, &meta);
+                self.retire(change, place, (dir, &temporary, &meta), unchanged, &mut done)
+            });
+            if let Err(error) = retired {
+                log::warn!("the old version of {} is put away later: {error}", self.site.path(&change.path).display());
+                locked(&self.site.unfinished).add(planned.clone(), false);
+            }
+        }
+        Ok(done)
+    }
+
+    fn is_open_for_writing(&self, path: &str) -> bool {
+        let open = self.open_files.get_or_init(|| processes::open_for_writing(&self.site.root));
+        open.contains(path_from(&real_path(path)))
+    }
+
+    /// Moves a displaced file to where it stays. `unchanged`: whether it is the file that the index knew.
+    pub(super) fn retire(&self, change: &Apply, place: &Place, (dir, name, meta): (&Dir, &[u8], &Meta), unchanged: bool, done: &mut Done) -> io::Result<()> {
+        if unchanged && let Some((beside, _)) = &change.keep {
+            let beside = real(split(beside).1);
+            match dir.rename(name, &place.dir, &beside) {
+                Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
+                renamed => return renamed.map(|()| done.kept = Some(stamp_of_placed(meta, place.dir.stat(&beside).ok()))),
+            }
+        }
+        if !unchanged || change.keep.is_some() {
+            // A program has just written to the file. The next scan finds it under its new name.
+            return surface((dir, name, meta), place, &change.path);
+        }
+        done.stored = Some(History(self.site).put((dir, name, meta), &change.path, self.at_ms)?);
+        Ok(())
+    }
+}
+
+/// Removes a directory if there are only directories in it. Returns whether it is gone.
+fn remove_empty_tree(above: &Dir, name: &[u8], depth: usize) -> io::Result<bool> {
+    let Some(dir) = unless_gone(above.child(name))?.filter(|_| depth > 0) else { return Ok(false) };
+    for name in dir.list()? {
+        if !remove_empty_tree(&dir, &name, depth - 1)? {
+            return Ok(false);
+        }
+    }
+    above.remove_dir(name)
+}

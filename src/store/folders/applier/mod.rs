@@ -1,0 +1,193 @@
+//! The applier brings changes to a folder. A new file is staged, synced and renamed into place. The old file goes to the
+//! history, or stays in the folder as a conflict copy; it is never overwritten or removed.
+
+mod change;
+mod export;
+mod journal;
+mod stage;
+
+use std::cell::OnceCell;
+use std::collections::BTreeSet;
+use std::io;
+use std::path::PathBuf;
+
+pub(super) use self::journal::Unfinished;
+use self::journal::Planned;
+use super::root::Root;
+use super::site::{Site, locked};
+use super::staging::NEW;
+use super::tables::{Change, StoredFile};
+use crate::folders::event::{Apply, Event, Obstacle, RowUpdate};
+use crate::folders::index::{FolderPath, Row, Stamp};
+use crate::folders::status::Stop;
+use crate::os::{Dir, is_gone, unless_gone};
+use crate::pieces::names::real;
+use crate::store::pieces::place::split;
+
+/// With at least this many files or directories, one sync of the whole disk is faster than one sync for each.
+const SYNC_ALL: usize = 8;
+
+/// The result of a change.
+#[derive(Debug, Default)]
+struct Done {
+    stamp: Option<Stamp>,
+    /// The stamp of the old file, if it stays as the planned conflict copy.
+    kept: Option<Stamp>,
+    /// The old file, if it went to the history.
+    stored: Option<StoredFile>,
+    /// The record whose file was taken out of the history.
+    claimed: Option<(String, u64)>,
+}
+
+/// Why a change was not made.
+#[derive(Debug, thiserror::Error)]
+enum Failure {
+    #[error("the file has changed")]
+    Changed,
+    #[error("{0}")]
+    Refused(&'static str),
+    #[error(transparent)]
+    Disk(#[from] io::Error),
+}
+
+impl From<Failure> for Obstacle {
+    fn from(failure: Failure) -> Obstacle {
+        match failure {
+            Failure::Changed => Obstacle::Changed,
+            other => Obstacle::Failed(other.to_string()),
+        }
+    }
+}
+
+/// Applies one batch of changes.
+pub(super) struct Applier<'a> {
+    root: Root<'a>,
+    site: &'a Site,
+    /// The directory [`NEW`].
+    staging: Dir,
+    /// Directories whose entries have changed.
+    touched: BTreeSet<String>,
+    /// The time of the batch, which names its directory in the history.
+    at_ms: u64,
+    /// Files in the folder that other programs have open for writing.
+    open_files: OnceCell<BTreeSet<PathBuf>>,
+}
+
+impl<'a> Applier<'a> {
+    fn new(site: &'a Site, at_ms: u64) -> Result<Applier<'a>, Failure> {
+        let root = Root::open(site).map_err(|stop| match stop {
+            Stop::RootMissing => Failure::Refused("the folder is not there"),
+            Stop::Rules(why) | Stop::Disk(why) => Failure::Disk(io::Error::other(why)),
+        })?;
+        let staging = root.top.dir.child(crate::folders::OWN_DIRECTORY.as_bytes())?.child_or_new(NEW.as_bytes(), true)?;
+        Ok(Applier { root, site, staging, touched: BTreeSet::new(), at_ms, open_files: OnceCell::new() })
+    }
+
+    /// Applies changes, and returns the events for the core. The rows are in the index when this returns.
+    pub fn run(site: &Site, changes: Vec<Apply>) -> Vec<Event> {
+        let _applying = locked(&site.applying);
+        let at_ms = changes.iter().map(|change| change.at_ms).max().unwrap_or_default();
+        let planned: Vec<Planned> = changes.into_iter().map(|change| locked(&site.unfinished).plan(change)).collect();
+        let results = match Applier::new(site, at_ms) {
+            Ok(mut applier) => applier.apply_all(&planned),
+            Err(why) => planned.iter().map(|_| Err(Obstacle::Failed(why.to_string()))).collect(),
+        };
+        // New rules must reach the core before it goes on with the files that they cover.
+        let conditions = site.inspect().ok().map(|(_, conditions)| Event::Conditions { folder: site.id, conditions });
+        let events = planned.into_iter().zip(results).map(|(Planned { change, .. }, result)| {
+            let Apply { folder, path, .. } = change;
+            match result {
+                Ok(Done { stamp, kept, .. }) => Event::Applied { folder, path, stamp, kept },
+                Err(why) => Event::NotApplied { folder, path, why },
+            }
+        });
+        conditions.into_iter().chain(events).collect()
+    }
+
+    fn apply_all(&mut self, planned: &[Planned]) -> Vec<Result<Done, Obstacle>> {
+        self.finish_unfinished();
+        if let Err(error) = self.write_journal(planned) {
+            // The changes are made even without the journal. On a full disk, for example, files can still be deleted.
+            log::debug!("changes are made without a journal: {error}");
+        }
+        let synced = self.sync_staged(planned);
+        let mut results: Vec<Result<Done, Obstacle>> = Vec::with_capacity(planned.len());
+        for (planned, synced) in planned.iter().zip(synced) {
+            results.push(synced.map_err(Failure::Disk).and_then(|()| self.apply(planned)).map_err(Obstacle::from));
+            self.site.partials.release(&planned.change.path);
+        }
+        // The index may name a file only after its directory is synced. Otherwise a loss of power could remove the file,
+        // and the next scan would report it as deleted.
+        if let Err(error) = self.sync_directories() {
+            log::error!("cannot sync {}: {error}", self.site.root.display());
+            // The scans that follow find the files as they are now, and the history finds what was put into it.
+            self.site.history.reconcile_soon();
+            return results.into_iter().map(|result| result.and(Err(Obstacle::Changed))).collect();
+        }
+        let applied = planned.iter().zip(&results).filter(|(planned, _)| planned.change.export.is_none());
+        let rows = applied.filter_map(|(planned, result)| Some(self.rows(&planned.change, result.as_ref().ok()?)));
+        let saved = self.site.save(rows.flatten().collect(), None);
+        // Until the rows are saved, the journal shows which files came from other members.
+        locked(&self.site.unfinished).keep_unsaved(saved.is_err().then_some(planned));
+        if let Err(error) = self.write_journal(&[]) {
+            log::debug!("an outdated journal stays, which does no harm: {error}");
+        }
+        results
+    }
+
+    /// The rows with which the index records a change.
+    fn rows(&self, change: &Apply, done: &Done) -> Vec<Change> {
+        let put = |path: &FolderPath, row: &Row, stamp: Option<Stamp>| {
+            Change::new(path.clone(), RowUpdate::Put(Row { stamp, ..row.clone() }), change.at_ms, self.site.age_ms())
+        };
+        let beside = change.keep.as_ref().filter(|_| done.kept.is_some()).map(|(path, row)| put(path, row, done.kept));
+        let here = put(&change.path, &change.row, done.stamp);
+        beside.into_iter().chain([Change { fate: Some(change.fate), stored: done.stored, claimed: done.claimed.clone(), ..here }]).collect()
+    }
+
+    /// Syncs the staged files before they are renamed to their paths.
+    fn sync_staged(&self, planned: &[Planned]) -> Vec<io::Result<()>> {
+        let partial = |planned: &Planned| {
+            let partial = self.site.partials.get(&planned.change.path, planned.change.row.kind().content()?)?;
+            partial.claim.is_none().then_some(partial)
+        };
+        let partials: Vec<_> = planned.iter().map(partial).collect();
+        let all = if partials.iter().flatten().count() >= SYNC_ALL { self.staging.sync_file_system() } else { Ok(false) };
+        let sync = |name: &[u8]| match &all {
+            Ok(true) => Ok(()),
+            Ok(false) => self.staging.open_file(name)?.sync(),
+            Err(error) => {
+                // The next attempt must check what is really on the disk.
+                self.staging.open_file(name)?.drop_cached();
+                Err(io::Error::new(error.kind(), error.to_string()))
+            }
+        };
+        partials.into_iter().map(|partial| partial.map_or(Ok(()), |partial| sync(&partial.name))).collect()
+    }
+
+    fn sync_directories(&mut self) -> io::Result<()> {
+        let touched = std::mem::take(&mut self.touched);
+        let all = touched.len() >= SYNC_ALL && self.staging.sync_file_system()?;
+        for path in touched {
+            // A directory that is gone has nothing to sync.
+            if let Some(place) = unless_gone(self.root.place(&path))?.filter(|place| place.submounted || !all) {
+                place.dir.sync()?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes these directories if they are empty.
+    pub fn prune(site: &Site, directories: &[FolderPath]) {
+        let _applying = locked(&site.applying);
+        // A folder that cannot be opened is stopped by its next scan.
+        let Ok(root) = Root::open(site) else { return };
+        for path in directories.iter().filter(|path| !root.conditions.filter.ignores(path, true)) {
+            let (above, name) = split(path);
+            match root.place(above).and_then(|place| place.dir.remove_dir(&real(name))) {
+                Err(error) if !is_gone(&error) => log::warn!("the empty directory {} stays: {error}", site.path(path).display()),
+                _ => {}
+            }
+        }
+    }
+}

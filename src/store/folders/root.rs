@@ -1,0 +1,213 @@
+//! The open root of a folder, for one scan or one batch of changes. Every directory is reached from here, so that no link
+//! is followed and every mount point is compared with the anchors on the way.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, ErrorKind};
+use std::sync::{Arc, Mutex};
+
+use super::guard::{MARKER, identity};
+use super::site::{Site, locked};
+use crate::folders::OWN_DIRECTORY;
+use crate::folders::index::is_within;
+use crate::folders::scan::Conditions;
+use crate::folders::status::{HoldReason, Stop};
+use crate::os::{Dir, FileSystem, is_gone, unless_gone};
+use crate::pieces::names::real;
+use crate::store::book_db::BOOK_FILE;
+use crate::store::identity::KEY_FILE;
+
+/// What a file system can do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Abilities {
+    /// Whether it stores which files are executable.
+    pub modes: bool,
+    /// Whether it stores dates as they are set.
+    pub dates: bool,
+    /// Whether it distinguishes names that differ only in case.
+    pub case: bool,
+    /// Whether all changes on it cause notifications.
+    pub notifies: bool,
+}
+
+impl Abilities {
+    /// What can be relied on without a test.
+    fn of(file_system: FileSystem) -> Abilities {
+        let native = file_system == FileSystem::Native;
+        Abilities { modes: native, dates: native, case: native, notifies: file_system != FileSystem::Remote }
+    }
+
+    /// Tests the root's file system on the marker. What a write-protected disk refuses counts as absent, so that its
+    /// dates and modes change nothing elsewhere.
+    fn test(root: &Dir, file_system: FileSystem) -> io::Result<Abilities> {
+        const DATE_NS: i64 = 1_234_567_890_123_456_789;
+        let own = root.child(OWN_DIRECTORY.as_bytes())?;
+        let case = unless_gone(own.stat(&MARKER.to_ascii_uppercase()))?.is_none();
+        let assumed = Abilities { case, ..Abilities::of(file_system) };
+        if file_system == FileSystem::Native {
+            return Ok(assumed);
+        }
+        let marker = own.open_file(MARKER)?;
+        let keeps = |executable: bool| marker.set_executable(executable).and_then(|()| marker.meta()).is_ok_and(|meta| meta.is_executable() == executable);
+        let modes = keeps(true) & keeps(false);
+        let dated = own.set_modified(MARKER, DATE_NS).unwrap_or(false);
+        Ok(Abilities { modes, dates: dated && own.stat(MARKER)?.modified_ns() == DATE_NS, ..assumed })
+    }
+}
+
+/// An open directory of a folder.
+#[derive(Debug)]
+pub(super) struct Place {
+    pub dir: Dir,
+    pub path: String,
+    pub abilities: Abilities,
+    /// Whether it is on another file system than the root. Files cannot be renamed between the two.
+    pub submounted: bool,
+    device: u64,
+}
+
+/// The open root of a folder.
+#[derive(Debug)]
+pub(super) struct Root<'a> {
+    pub site: &'a Site,
+    pub conditions: Arc<Conditions>,
+    pub top: Arc<Place>,
+    /// The directories from the root to the one that was opened last.
+    trail: Mutex<Vec<Arc<Place>>>,
+    /// The names in directories, on disks that ignore case.
+    listings: Mutex<BTreeMap<String, BTreeSet<Vec<u8>>>>,
+}
+
+/// Why a directory is not entered. The error is not one that [`is_gone`] takes for a missing path.
+fn barred(why: &'static str) -> io::Error {
+    io::Error::new(ErrorKind::Unsupported, why)
+}
+
+/// Whether an error means that a directory is left alone on purpose.
+pub(super) fn is_barred(error: &io::Error) -> bool {
+    error.kind() == ErrorKind::Unsupported && error.raw_os_error().is_none()
+}
+
+/// Whether a directory is the state directory of a kith daemon.
+pub(super) fn holds_state(dir: &Dir) -> io::Result<bool> {
+    let has = |name: &str| Ok::<bool, io::Error>(unless_gone(dir.stat(name.as_bytes()))?.is_some());
+    Ok(has(BOOK_FILE)? && (has(KEY_FILE)? || has("control.token")?))
+}
+
+pub(super) const CASE_CLASH: &str = "this disk does not tell its name from another one with other capital letters";
+
+impl<'a> Root<'a> {
+    pub fn open(site: &'a Site) -> Result<Root<'a>, Stop> {
+        let (dir, conditions) = site.inspect()?;
+        let describe = |dir: Dir| {
+            let abilities = Abilities::test(&dir, dir.file_system()?)?;
+            Ok(Place { path: String::new(), abilities, submounted: false, device: dir.meta()?.device, dir })
+        };
+        let top = Arc::new(describe(dir).map_err(|error: io::Error| Stop::Disk(error.to_string()))?);
+        Ok(Root { site, conditions, top, trail: Mutex::default(), listings: Mutex::default() })
+    }
+
+    /// Opens a directory of the folder.
+    pub fn place(&self, path: &str) -> io::Result<Arc<Place>> {
+        self.walk(path, &mut |_, _| Err(ErrorKind::NotFound.into()))
+    }
+
+    /// Opens a directory, and creates missing ones. `made` gets the parent and the path of each new one.
+    pub fn make_place(&self, path: &str, mut made: impl FnMut(&str, &str)) -> io::Result<Arc<Place>> {
+        // A directory that was opened earlier may have been moved or removed since.
+        self.forget_places();
+        self.walk(path, &mut |above, path| {
+            let name = real(crate::store::pieces::place::split(path).1);
+            match above.dir.make_dir(&name, false) {
+                Err(error) if error.kind() == ErrorKind::AlreadyExists && !self.is_listed(above, &name)? => Err(io::Error::other(CASE_CLASH)),
+                Err(error) if error.kind() != ErrorKind::AlreadyExists => Err(error),
+                _ => {
+                    made(&above.path, path);
+                    Ok(())
+                }
+            }
+        })
+    }
+
+    /// Makes the next calls open their directories again.
+    pub fn forget_places(&self) {
+        locked(&self.trail).clear();
+    }
+
+    fn walk(&self, path: &str, missing: &mut dyn FnMut(&Place, &str) -> io::Result<()>) -> io::Result<Arc<Place>> {
+        let mut trail = locked(&self.trail);
+        trail.retain(|place| is_within(path, &place.path));
+        loop {
+            let above = Arc::clone(trail.last().unwrap_or(&self.top));
+            if above.path.len() == path.len() {
+                return Ok(above);
+            }
+            let start = above.path.len() + usize::from(!above.path.is_empty());
+            let next = &path[..path[start..].find('/').map_or(path.len(), |slash| start + slash)];
+            let place = match self.enter(&above, next) {
+                Err(error) if error.kind() == ErrorKind::NotFound => {
+                    missing(&above, next).or_else(|error| self.check_mounted(path).and(Err(error)))?;
+                    self.enter(&above, next)
+                }
+                entered => entered,
+            };
+            trail.push(Arc::new(place.or_else(|error| self.check_mounted(path).and(Err(error)))?));
+        }
+    }
+
+    /// Fails if a path belongs to a file system that is missing.
+    pub fn check_mounted(&self, path: &str) -> io::Result<()> {
+        let guard = locked(&self.site.guard);
+        if guard.saved.anchors.is_unmounted(path) { Err(barred("its file system is not mounted")) } else { Ok(()) }
+    }
+
+    /// Notes that there is no directory at a path, and so no mount point at or below it.
+    pub fn observe_missing(&self, path: &str) {
+        self.site.change_anchors(|anchors, _| {
+            anchors.mounts_within(path).iter().fold(false, |changed, mount| anchors.observe_directory(mount, None) | changed)
+        });
+    }
+
+    /// Opens a directory in another one. `path`: its path in the folder.
+    pub fn enter(&self, above: &Place, path: &str) -> io::Result<Place> {
+        let name = real(crate::store::pieces::place::split(path).1);
+        let opened = above.dir.child(&name).and_then(|dir| if self.is_listed(above, &name)? { Ok(dir) } else { Err(ErrorKind::NotFound.into()) });
+        if opened.as_ref().is_err_and(is_gone) {
+            self.observe_missing(path);
+            self.check_mounted(path)?;
+        }
+        let dir = opened?;
+        let meta = dir.meta()?;
+        let file_system = (meta.mounted || meta.device != above.device).then(|| dir.file_system()).transpose()?;
+        let mount = file_system.map(|file_system| identity(&meta, file_system));
+        let conditions = self.site.change_anchors(|anchors, _| anchors.observe_directory(path, mount));
+        if conditions.doubts.iter().any(|doubt| doubt.reason == HoldReason::Unmounted) {
+            self.check_mounted(path)?;
+        }
+        if holds_state(&dir)? {
+            self.site.keep_private(path);
+            return Err(barred("it holds the state of a kith node"));
+        }
+        let abilities = file_system.map_or(above.abilities, Abilities::of);
+        Ok(Place { dir, path: path.to_owned(), abilities, submounted: above.submounted || mount.is_some(), device: meta.device })
+    }
+
+    /// Whether an existing name is listed in exactly this spelling. A disk that ignores case opens others, too.
+    pub fn is_listed(&self, place: &Place, name: &[u8]) -> io::Result<bool> {
+        if place.abilities.case {
+            return Ok(true);
+        }
+        let mut listings = locked(&self.listings);
+        let names = listings.entry(place.path.clone()).or_default();
+        if !names.contains(name) {
+            *names = place.dir.list()?.into_iter().collect();
+        }
+        Ok(names.contains(name))
+    }
+
+    /// Notes that a name was removed from a directory.
+    pub fn unlist(&self, place: &Place, name: &[u8]) {
+        if let Some(names) = locked(&self.listings).get_mut(&place.path) {
+            names.remove(name);
+        }
+    }
+}

@@ -1,0 +1,277 @@
+//! Finds out what is at paths of a folder. Changed files are hashed, several at the same time.
+
+use std::collections::BTreeMap;
+use std::io::{self, ErrorKind};
+use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
+
+use super::super::hash::{self, Piece, PieceHasher};
+use super::super::root::{Place, Root};
+use super::super::site::locked;
+use super::super::stamp::{CLOCK_STEP, age, is_rounded, stamp, unsettled};
+use crate::folders::entry::{Content, Kind};
+use crate::folders::index::{Row, Seen, Stamp};
+use crate::folders::layout::FILE_BYTES_MAX;
+use crate::folders::scan::{Found, Target};
+use crate::os::{File, FileType, Meta, is_gone, unless_gone};
+use crate::pieces::names::real;
+use crate::pieces::sha256::Method;
+use crate::store::pieces::place::split;
+
+/// A file of at least this size is not hashed while it is being written to.
+const BULKY: u64 = 16 << 20;
+/// A file of at least this size is hashed in a scan of its own.
+const LARGE: u64 = 64 << 20;
+/// A bulky file counts as being written to for this long after its last change, unless the system reports that it was
+/// closed.
+const RESTS_AFTER: Duration = Duration::from_secs(2);
+/// While a program closes a bulky file again and again, at most this many bytes of the file are hashed in a second.
+const HASHED_A_SECOND: u64 = 50 << 20;
+/// An emptied file counts as being written to for this long. Most programs empty a file before they write its new
+/// content.
+const EMPTY_AFTER: Duration = Duration::from_secs(1);
+
+/// The result of inspecting a path.
+pub(super) enum Outcome {
+    /// Something is there. `linked`: it has changed, and has other names.
+    Found { found: Found, linked: bool },
+    /// Nothing is there. `was`: the file that the index has.
+    Missing { found: Found, was: Option<Content> },
+    /// The file is being written to.
+    Moving,
+    /// The file takes long to hash.
+    Large,
+    /// The path is ignored or cannot be synced.
+    Unreported,
+}
+
+/// What the index and the disk say about a path at which something is.
+struct State<'a> {
+    target: &'a Target,
+    row: Option<Row>,
+    place: Arc<Place>,
+    meta: Meta,
+}
+
+impl State<'_> {
+    fn known(&self) -> Option<Stamp> {
+        self.row.as_ref().and_then(|row| row.stamp)
+    }
+
+    /// The content, still without its hash.
+    fn content(&self) -> Content {
+        Content { bytes: self.meta.bytes, hash: [0; 32] }
+    }
+}
+
+/// What is known about a path before any content is read.
+enum Step<'a> {
+    Done(Outcome),
+    Hash(Box<(State<'a>, File)>),
+}
+
+/// Inspects paths.
+pub(super) struct Inspector<'a> {
+    pub root: &'a Root<'a>,
+    /// The contents of missing files by their stamps. Renaming a directory leaves the stamps of its files as they are.
+    pub moved: &'a BTreeMap<Stamp, Content>,
+    pub defers_large: bool,
+}
+
+impl Inspector<'_> {
+    /// The outcome for each target. Many targets are inspected on two threads.
+    pub fn inspect(&self, targets: &[Target]) -> Vec<io::Result<Outcome>> {
+        let numbered: Vec<(usize, &Target)> = targets.iter().enumerate().collect();
+        let outcomes = hash::share_work(&numbered, Method::best().at_once(), |next| {
+            let mut hasher = PieceHasher::new();
+            let mut outcomes = Vec::new();
+            while let Some(group) = next() {
+                self.inspect_group(group, &mut hasher, &mut outcomes);
+            }
+            Ok(outcomes)
+        });
+        let mut outcomes = outcomes.expect("errors are among the outcomes");
+        outcomes.sort_by_key(|(number, _)| *number);
+        outcomes.into_iter().map(|(_, outcome)| outcome.or_else(passing)).collect()
+    }
+
+    /// Inspects a few paths. Files with one piece are hashed at the same time.
+    fn inspect_group(&self, group: &[(usize, &Target)], hasher: &mut PieceHasher, outcomes: &mut Vec<(usize, io::Result<Outcome>)>) {
+        let mut short = Vec::new();
+        for (number, target) in group {
+            let outcome = match self.first_step(target) {
+                Ok(Step::Hash(open)) if open.0.content().pieces() <= 1 => {
+                    short.push((*number, open));
+                    continue;
+                }
+                Ok(Step::Hash(open)) => self.hash_long(open.0, &open.1),
+                Ok(Step::Done(outcome)) => Ok(outcome),
+                Err(error) => Err(error),
+            };
+            outcomes.push((*number, outcome));
+        }
+        let pieces = Vec::from_iter(short.iter().map(|(_, open)| Piece { file: &open.1, content: open.0.content(), number: 0 }));
+        let hashes = hasher.hash(&pieces);
+        for ((number, open), hash) in short.into_iter().zip(hashes) {
+            let (state, file) = *open;
+            let content = hash.map(|hash| Content { hash, ..state.content() });
+            outcomes.push((number, content.and_then(|content| self.hashed(state, &file, content))));
+        }
+    }
+
+    fn first_step<'t>(&self, target: &'t Target) -> io::Result<Step<'t>> {
+        let site = self.root.site;
+        let path = &*target.path;
+        if locked(&site.unfinished).displaces(path) {
+            return Ok(Step::Done(Outcome::Moving));
+        }
+        let row = site.tables().row(&site.id, path).map_err(io::Error::other)?;
+        let filter = &self.root.conditions.filter;
+        if filter.ignores(path, row.as_ref().is_some_and(|row| row.entry.kind == Kind::Directory)) {
+            return Ok(Step::Done(Outcome::Unreported));
+        }
+        let Some((place, meta)) = self.locate(path)?.filter(|(_, meta)| !filter.ignores(path, meta.is_dir())) else {
+            return Ok(Step::Done(missing(target, row)));
+        };
+        let state = State { target, row, place, meta };
+        if let Some(row) = state.row.as_ref().filter(|row| row.stamp == Some(stamp(&meta)) && !(target.notice.verify && meta.kind == FileType::File)) {
+            let found = Found { path: target.path.clone(), known: row.stamp, now: Some((row.seen(), stamp(&meta))), parked: None };
+            return Ok(Step::Done(Outcome::Found { found, linked: false }));
+        }
+        if meta.kind == FileType::File {
+            return self.open_changed(state);
+        }
+        let listed = state.row.as_ref().is_some_and(|row| row.entry.kind == Kind::Directory);
+        if meta.is_dir() && !listed && !self.root.place(path)?.dir.is_empty()? {
+            return Ok(Step::Done(missing(target, state.row)));
+        }
+        let outcome = match hash::kind_of(&state.place.dir, &real(split(path).1), &meta)? {
+            Some(kind) if self.is_unchanged(&state)? => self.found(state, kind)?,
+            Some(_) => Outcome::Moving,
+            None if meta.kind == FileType::Link => self.skip(path, "its target is too long, or is no text"),
+            None => self.skip(path, "it is a socket, a pipe or a device"),
+        };
+        Ok(Step::Done(outcome))
+    }
+
+    /// The directory and the metadata of a path, if anything is there.
+    fn locate(&self, path: &str) -> io::Result<Option<(Arc<Place>, Meta)>> {
+        let (above, name) = split(path);
+        let name = real(name);
+        let located = unless_gone(self.root.place(above).and_then(|place| Ok((place.dir.stat(&name)?, place))))?;
+        match located {
+            Some((meta, place)) if self.root.is_listed(&place, &name)? => Ok(Some((place, meta))),
+            _ => self.root.check_mounted(path).map(|()| None),
+        }
+    }
+
+    fn skip(&self, path: &str, why: &str) -> Outcome {
+        self.root.site.skipped.add(self.root.site.path(path), &why);
+        Outcome::Unreported
+    }
+
+    fn open_changed<'t>(&self, state: State<'t>) -> io::Result<Step<'t>> {
+        let State { target, meta, .. } = &state;
+        if meta.bytes > FILE_BYTES_MAX {
+            return Ok(Step::Done(self.skip(&target.path, "it is larger than 1 TiB")));
+        }
+        if let Some(content) = self.moved.get(&stamp(meta)).filter(|content| content.bytes == meta.bytes && !target.notice.verify) {
+            let kind = file_kind(&state, *content);
+            return self.found(state, kind).map(Step::Done);
+        }
+        let wait = unsettled(meta);
+        if !target.force && (wait > CLOCK_STEP || is_being_written(&state)) {
+            return Ok(Step::Done(Outcome::Moving));
+        }
+        if self.defers_large && meta.bytes >= LARGE {
+            return Ok(Step::Done(Outcome::Large));
+        }
+        // Whatever is written after this wait changes the stamp.
+        thread::sleep(wait.min(CLOCK_STEP));
+        let file = state.place.dir.open_file(&real(split(&target.path).1))?;
+        Ok(Step::Hash(Box::new((state, file))))
+    }
+
+    fn hash_long(&self, state: State, file: &File) -> io::Result<Outcome> {
+        let site = self.root.site;
+        let (content, list) = hash::content(file, state.meta.bytes)?;
+        let known = state.row.as_ref().is_some_and(|row| row.kind().content() == Some(content));
+        let outcome = self.hashed(state, file, content)?;
+        if !known && matches!(outcome, Outcome::Found { .. }) && let Err(error) = site.tables().put_list(&site.id, &content.hash, &list) {
+            log::debug!("a piece list is made again when it is needed: {error}");
+        }
+        Ok(outcome)
+    }
+
+    /// Reports a hashed file, unless it has changed meanwhile.
+    fn hashed(&self, state: State, file: &File, content: Content) -> io::Result<Outcome> {
+        // A busy file that only grows has the same beginning when it is read again. It is reported with its old stamp, so
+        // that the rest follows later.
+        let has_only_grown = || Ok::<bool, io::Error>(file.meta()?.bytes > content.bytes && hash::content(file, content.bytes)?.0 == content);
+        if self.is_unchanged(&state)? || state.target.force && has_only_grown()? {
+            let kind = file_kind(&state, content);
+            return self.found(state, kind);
+        }
+        Ok(Outcome::Moving)
+    }
+
+    fn is_unchanged(&self, state: &State) -> io::Result<bool> {
+        Ok(stamp(&state.place.dir.stat(&real(split(&state.target.path).1))?) == stamp(&state.meta))
+    }
+
+    fn found(&self, state: State, kind: Kind) -> io::Result<Outcome> {
+        let site = self.root.site;
+        let path = state.target.path.clone();
+        let parked = if state.row.is_none() { site.tables().parked(&site.id, &path).map_err(io::Error::other)? } else { None };
+        let mut seen = Seen { kind, modified_ns: state.meta.modified_ns() };
+        // What the disk cannot store is no change.
+        let earlier = state.row.iter().flat_map(|row| [row.seen(), Seen::of(&row.entry)]).chain(parked.iter().map(Seen::of));
+        if let Some(earlier) = earlier.into_iter().find(|earlier| earlier.kind.is_like(&seen.kind)) {
+            if !state.place.abilities.dates || is_rounded(&state.meta, earlier.modified_ns) {
+                seen.modified_ns = earlier.modified_ns;
+            }
+            if !state.place.abilities.modes {
+                seen.kind = earlier.kind;
+            }
+        }
+        let known = state.known();
+        let linked = !state.meta.is_dir() && state.meta.links > 1 && state.row.is_none_or(|row| row.seen() != seen);
+        Ok(Outcome::Found { found: Found { path, known, now: Some((seen, stamp(&state.meta))), parked: parked.map(Box::new) }, linked })
+    }
+}
+
+fn missing(target: &Target, row: Option<Row>) -> Outcome {
+    let found = Found { path: target.path.clone(), known: row.as_ref().and_then(|row| row.stamp), now: None, parked: None };
+    Outcome::Missing { found, was: row.and_then(|row| row.kind().content()) }
+}
+
+/// A file that shrinks or vanishes while it is read, or that another program has a lease on, is inspected again.
+fn passing(error: io::Error) -> io::Result<Outcome> {
+    let passing = is_gone(&error) || matches!(error.kind(), ErrorKind::UnexpectedEof | ErrorKind::WouldBlock);
+    if passing { Ok(Outcome::Moving) } else { Err(error) }
+}
+
+fn file_kind(state: &State, content: Content) -> Kind {
+    let executable = match state.row.as_ref().map(|row| &row.entry.kind) {
+        _ if state.place.abilities.modes => state.meta.is_executable(),
+        Some(Kind::File { executable, .. }) => *executable,
+        _ => false,
+    };
+    Kind::File { content, executable }
+}
+
+/// Whether a changed file is probably still being written to.
+fn is_being_written(state: &State) -> bool {
+    let age = age(state.meta.modified_ns());
+    let had_content = state.row.as_ref().is_some_and(|row| row.kind().bytes() > 0);
+    state.meta.bytes >= BULKY && age < RESTS_AFTER && !is_finished(state) || state.meta.bytes == 0 && had_content && age < EMPTY_AFTER
+}
+
+/// Whether the program that wrote to a bulky file has closed it. This is not enough if the file was changed shortly
+/// before, too: some programs close a file after each line.
+fn is_finished(state: &State) -> bool {
+    let pause = Duration::from_secs(state.meta.bytes / HASHED_A_SECOND);
+    let before = state.row.as_ref().map_or(i64::MIN, |row| row.seen().modified_ns);
+    state.target.notice.finished && u128::from(state.meta.modified_ns().abs_diff(before)) >= pause.as_nanos()
+}

@@ -1,0 +1,309 @@
+//! The scanner compares a folder with its index. It first walks the directories and compares stamps, and then inspects
+//! the paths that differ.
+
+mod inspect;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+
+use self::inspect::{Inspector, Outcome};
+use super::guard::Replaced;
+use super::root::{Place, Root, is_barred};
+use super::site::{Site, locked};
+use super::stamp::{CHANGED, DIRECTORY, stamp};
+use crate::folders::entry::Kind;
+use crate::folders::event::Event;
+use crate::folders::index::{FolderPath, Row, Stamp, above, is_within};
+use crate::folders::scan::{Found, Notice, ScanReport, Scope, Target};
+use crate::folders::status::{Polling, Stop};
+use crate::os::{Meta, is_gone, path_bytes, path_from, processes, unless_gone};
+use crate::pieces::names::{BadName, check_path, portable, portable_path, real};
+use crate::store::database::DbError;
+use crate::store::pieces::place::split;
+
+/// Maximum number of paths that are reported at once.
+const BATCH: usize = 512;
+
+/// One scan of a folder.
+pub(super) struct Scanner<'a> {
+    root: Root<'a>,
+    number: u64,
+    send: &'a mut dyn FnMut(Event),
+    /// The epoch of the conditions that were sent last.
+    epoch: u64,
+    /// The stamps that the index has for paths that the walk has not come across yet.
+    unseen: BTreeMap<FolderPath, Stamp>,
+    /// Paths to inspect, because they exist and differ or were asked for.
+    changed: BTreeMap<FolderPath, (Notice, bool)>,
+    verify_all: bool,
+    /// Rules that another member has replaced, and the paths that only they cover.
+    replaced: Option<(Replaced, Vec<String>)>,
+    report: ScanReport,
+}
+
+fn index_stop(error: DbError) -> Stop {
+    Stop::Disk(error.to_string())
+}
+
+/// The stamp by which the walk knows a row. A directory whose deletion is pending is inspected, because it may be back
+/// with files in it.
+fn walked_stamp(row: &Row) -> Option<Stamp> {
+    row.stamp.or((row.entry.kind == Kind::Directory).then_some(CHANGED))
+}
+
+impl<'a> Scanner<'a> {
+    /// Scans, and sends `Conditions` and `Found` events.
+    pub fn run(site: &'a Site, number: u64, scope: Scope, send: &'a mut dyn FnMut(Event)) -> Result<ScanReport, Stop> {
+        let applying = locked(&site.applying);
+        let root = Root::open(site)?;
+        let replaced = site.replaced_rules().filter(|_| matches!(scope, Scope::Full { .. }));
+        drop(applying);
+        let mut scanner = Scanner {
+            root,
+            number,
+            send,
+            epoch: 0,
+            unseen: BTreeMap::new(),
+            changed: BTreeMap::new(),
+            verify_all: scope == Scope::Full { verify: true },
+            replaced: replaced.map(|replaced| (replaced, Vec::new())),
+            report: ScanReport::default(),
+        };
+        let defers_large = !matches!(scope, Scope::Large(_));
+        let full = matches!(scope, Scope::Full { .. });
+        match scope {
+            Scope::Probe => return Ok(ScanReport::default()),
+            Scope::Full { .. } => scanner.survey_all()?,
+            Scope::Mapped => scanner.add_mapped(),
+            Scope::Paths(targets) => scanner.survey(targets)?,
+            Scope::Large(target) => scanner.survey(vec![target])?,
+        }
+        scanner.inspect_all(defers_large, full)?;
+        if full {
+            site.skipped.end_scan();
+            scanner.withhold()?;
+        }
+        scanner.send(Vec::new())?;
+        scanner.report.rescan |= locked(&site.guard).is_lingering();
+        Ok(scanner.report)
+    }
+
+    fn site(&self) -> &'a Site {
+        self.root.site
+    }
+
+    /// Checks the root and the rules once more, so that nothing is reported from a folder that has gone, or that a rule
+    /// has come to cover during the scan.
+    fn send(&mut self, found: Vec<Found>) -> Result<(), Stop> {
+        let folder = self.site().id;
+        let (_, conditions) = self.site().inspect()?;
+        if std::mem::replace(&mut self.epoch, conditions.epoch) != conditions.epoch {
+            (self.send)(Event::Conditions { folder, conditions });
+        }
+        if !found.is_empty() {
+            (self.send)(Event::Found { folder, scan: self.number, found });
+        }
+        Ok(())
+    }
+
+    fn load_stamps(&mut self, directory: &str) -> Result<(), Stop> {
+        let site = self.site();
+        let loaded = site.tables().visit_rows(&site.id, directory, |path, row| {
+            self.unseen.extend(walked_stamp(&row).map(|stamp| (path.into(), stamp)));
+        });
+        loaded.map_err(index_stop)
+    }
+
+    fn survey_all(&mut self) -> Result<(), Stop> {
+        self.site().skipped.begin_scan();
+        self.load_stamps("")?;
+        self.walk(&self.root.top.clone());
+        // A mount point that has gone with its parent is not come across.
+        let mounts = locked(&self.site().guard).saved.anchors.mounts_within("");
+        for mount in mounts {
+            if self.root.conditions.filter.ignores(&mount, true) {
+                self.site().change_anchors(|anchors, _| anchors.forget_mount(&mount));
+            } else if let Err(error) = self.root.place(&mount) {
+                log::debug!("{mount} cannot be entered: {error}");
+            }
+        }
+        self.add_mapped();
+        Ok(())
+    }
+
+    fn survey(&mut self, targets: Vec<Target>) -> Result<(), Stop> {
+        let mut walked: BTreeSet<FolderPath> = BTreeSet::new();
+        for Target { path, notice, force } in targets {
+            self.site().skipped.forget(&self.site().path(&path));
+            if !above(&path).any(|above| walked.contains(above)) {
+                self.load_stamps(&path)?;
+                match self.root.place(&path) {
+                    Ok(_) if self.root.conditions.filter.ignores(&path, true) => {}
+                    Ok(place) => self.walk(&place),
+                    Err(error) if is_gone(&error) => {
+                        self.site().shared.watcher.forget(&self.site().path(&path));
+                        // Whether or not it has a row, its directory may be empty now.
+                        self.unseen.entry(path.clone()).or_insert(CHANGED);
+                    }
+                    // The inspection reports what is wrong with a file.
+                    Err(error) => self.leave_alone(&path, &error),
+                }
+                walked.insert(path.clone());
+            }
+            self.changed.insert(path, (notice, force));
+        }
+        Ok(())
+    }
+
+    /// Writes through a memory map change neither the stamp nor cause a notice.
+    fn add_mapped(&mut self) {
+        let mapped = processes::mapped_for_writing(&self.site().root);
+        for path in mapped.iter().filter_map(|file| portable_path(path_bytes(file)).ok()).filter(|path| check_path(path).is_ok()) {
+            self.changed.insert(path.into(), (Notice { verify: true, finished: false }, false));
+        }
+    }
+
+    /// Nothing at or below a path that cannot be read counts as missing.
+    fn leave_alone(&mut self, path: &str, error: &io::Error) {
+        let below = self.unseen.range(FolderPath::from(path)..).take_while(|(other, _)| other.starts_with(path));
+        let below: Vec<FolderPath> = below.map(|(other, _)| other.clone()).filter(|other| is_within(other, path)).collect();
+        for other in &below {
+            self.unseen.remove(other);
+        }
+        if !is_barred(error) {
+            self.report.incomplete = true;
+            self.site().skipped.add(self.site().path(path), error);
+        }
+    }
+
+    /// Compares everything below a directory with the index. The depth is bounded by the rules for paths.
+    fn walk(&mut self, place: &Place) {
+        let site = self.site();
+        // The watch comes first, so a new file is either listed or reported.
+        if site.shared.watcher.watch(&site.path(&place.path), place.path.is_empty()).is_err_and(|error| !is_gone(&error)) {
+            self.polls(Polling::WatchLimit);
+        }
+        if !place.abilities.notifies {
+            self.polls(Polling::FileSystem);
+        }
+        let names = match place.dir.list() {
+            Ok(names) => names,
+            Err(error) if is_gone(&error) => return,
+            Err(error) => return self.leave_alone(&place.path, &error),
+        };
+        if !place.path.is_empty() {
+            match self.unseen.get(&*place.path) {
+                Some(&DIRECTORY) => drop(self.unseen.remove(&*place.path)),
+                None if names.is_empty() => self.add_changed(&place.path),
+                _ => {}
+            }
+        }
+        for name in names {
+            let Some(path) = self.path_of(&place.path, &name) else { continue };
+            let entered = unless_gone(place.dir.stat(&name)).and_then(|meta| match meta {
+                Some(meta) if self.compare(&path, &meta) => unless_gone(self.root.enter(place, &path)),
+                _ => Ok(None),
+            });
+            match entered {
+                Ok(Some(child)) => self.walk(&child),
+                Ok(None) => {}
+                Err(error) => self.leave_alone(&path, &error),
+            }
+        }
+    }
+
+    /// Compares a directory entry with the index. Returns whether it is a directory to walk.
+    fn compare(&mut self, path: &str, meta: &Meta) -> bool {
+        if self.root.conditions.filter.ignores(path, meta.is_dir()) {
+            if let Some((replaced, paths)) = &mut self.replaced
+                && replaced.rules.iter().any(|rules| rules.ignores(path, meta.is_dir()))
+                && !replaced.current.ignores(path, meta.is_dir())
+            {
+                paths.push(path.to_owned());
+            }
+            return false;
+        }
+        if !meta.is_dir() {
+            if meta.links > 1 {
+                self.polls(Polling::HardLinks);
+            }
+            if self.unseen.remove(path) != Some(stamp(meta)) || self.verify_all {
+                self.add_changed(path);
+            }
+        }
+        meta.is_dir()
+    }
+
+    fn add_changed(&mut self, path: &str) {
+        self.changed.entry(path.into()).or_insert((Notice { verify: self.verify_all, finished: false }, false));
+    }
+
+    fn polls(&mut self, why: Polling) {
+        self.report.polling = self.report.polling.max(Some(why));
+    }
+
+    /// The path of a name in a directory. None if the name cannot be synced; the file is then listed as skipped.
+    fn path_of(&self, above: &str, name: &[u8]) -> Option<String> {
+        let join = |name: &str| if above.is_empty() { name.to_owned() } else { format!("{above}/{name}") };
+        let path = portable(name).map(|name| join(&name)).and_then(|path| check_path(&path).map(|()| path));
+        let skip = |why: &BadName| {
+            if !self.root.conditions.filter.ignores(&join(&String::from_utf8_lossy(name)), false) {
+                self.site().skipped.add(self.site().path(above).join(path_from(name)), &format!("its name cannot be shared: {why}"));
+            }
+        };
+        path.inspect_err(skip).ok()
+    }
+
+    /// Inspects missing paths first, so that the core can recognise moves.
+    fn inspect_all(&mut self, defers_large: bool, full: bool) -> Result<(), Stop> {
+        let mut missing = Vec::new();
+        for (path, _) in std::mem::take(&mut self.unseen) {
+            let (above, name) = split(&path);
+            let exists = self.changed.contains_key(&path) && self.root.place(above).is_ok_and(|place| place.dir.stat(&real(name)).is_ok());
+            if exists {
+                continue;
+            }
+            if !full && !above.is_empty() && !self.changed.contains_key(above) {
+                self.add_changed(above);
+            }
+            let (notice, force) = self.changed.remove(&path).unwrap_or_default();
+            missing.push(Target { path, notice, force });
+        }
+        let changed = std::mem::take(&mut self.changed).into_iter();
+        let changed: Vec<Target> = changed.map(|(path, (notice, force))| Target { path, notice, force }).collect();
+        let mut moved = BTreeMap::new();
+        for targets in missing.chunks(BATCH).chain(changed.chunks(BATCH)) {
+            self.root.forget_places();
+            let outcomes = Inspector { root: &self.root, moved: &moved, defers_large }.inspect(targets);
+            let mut found = Vec::new();
+            for (target, outcome) in targets.iter().zip(outcomes) {
+                match outcome {
+                    Ok(Outcome::Found { found: one, linked }) => {
+                        // The other names of the file have changed, too.
+                        self.report.rescan |= linked && !full;
+                        found.push(one);
+                    }
+                    Ok(Outcome::Missing { found: one, was }) => {
+                        moved.extend(one.known.zip(was).filter(|_| !changed.is_empty()));
+                        found.push(one);
+                    }
+                    Ok(Outcome::Moving) => self.report.moving.push(target.clone()),
+                    Ok(Outcome::Large) => self.report.large.push(target.clone()),
+                    Ok(Outcome::Unreported) => {}
+                    Err(error) => self.leave_alone(&target.path, &error),
+                }
+            }
+            self.send(found)?;
+        }
+        Ok(())
+    }
+
+    /// Turns replaced rules into withheld paths, if the scan has seen everything that they cover.
+    fn withhold(&mut self) -> Result<(), Stop> {
+        let complete = !self.report.incomplete && !locked(&self.site().guard).saved.anchors.waits_for_mounts();
+        match self.replaced.take().filter(|_| complete) {
+            Some((replaced, paths)) => self.site().withhold(&replaced, paths).map(drop).map_err(index_stop),
+            None => Ok(()),
+        }
+    }
+}

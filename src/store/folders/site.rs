@@ -1,0 +1,151 @@
+//! One folder on this machine: what its scanner, applier and history share.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use serde::{Deserialize, Serialize};
+
+use super::applier::Unfinished;
+use super::guard::Guard;
+use super::history::HistoryState;
+use super::skipped::Skipped;
+use super::staging::Partials;
+use super::tables::{Change, Folder, Item, Tables};
+use crate::folders::state::FolderState;
+use crate::folders::{FolderId, OWN_DIRECTORY};
+use crate::os::watch::Watcher;
+use crate::os::{Dir, Faults, path_from};
+use crate::pieces::names::{real, real_path};
+use crate::store::boot_ms;
+use crate::store::database::{DbError, encode};
+
+/// The user's choices for a folder on this machine.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Options {
+    /// Whether the folder is paused.
+    pub paused: bool,
+    /// Whether mass changes wait for confirmation.
+    pub confirm_deletes: bool,
+    /// The size cap of the history; 0 for the default.
+    pub history_max_bytes: u64,
+    /// Paths that are not synced here.
+    pub excluded: BTreeSet<String>,
+}
+
+/// What all folders of a node share.
+#[derive(Debug)]
+pub(super) struct Shared {
+    pub tables: Tables,
+    pub watcher: Watcher,
+    pub faults: Faults,
+    /// kith's own state and configuration, which no folder may sync.
+    pub private: Vec<PathBuf>,
+}
+
+/// A folder on this machine. It holds no file open, so that its disk can be unmounted.
+#[derive(Debug)]
+pub(super) struct Site {
+    pub id: FolderId,
+    pub folder: Folder,
+    pub root: PathBuf,
+    pub shared: Arc<Shared>,
+    pub options: Mutex<Options>,
+    pub guard: Mutex<Guard>,
+    /// Held while changes are applied, until their rows are saved. A scan waits for it first, so that it never compares
+    /// the disk with an index that lags behind.
+    pub applying: Mutex<()>,
+    pub unfinished: Mutex<Unfinished>,
+    pub partials: Partials,
+    pub history: HistoryState,
+    pub skipped: Skipped,
+    /// The first withheld paths. Reading this never waits for the disk, as the guard may.
+    pub withheld: Mutex<Vec<String>>,
+    /// The folder's running time when this was made, and the machine's.
+    age_at_start: (u64, u64),
+}
+
+/// Locks a mutex. No holder leaves its value half changed.
+pub(super) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Opens a directory below another. `make`: whether missing directories are created, and if so, whether they are private.
+pub(super) fn descend(mut dir: Dir, path: &str, make: Option<bool>) -> io::Result<Dir> {
+    for name in path.split('/').filter(|name| !name.is_empty()).map(real) {
+        dir = match make {
+            Some(private) => dir.child_or_new(&name, private)?,
+            None => dir.child(&name)?,
+        };
+    }
+    Ok(dir)
+}
+
+impl Site {
+    pub fn load(folder: Folder, shared: Arc<Shared>) -> Result<Site, DbError> {
+        let id = folder.key.id();
+        let tables = &shared.tables;
+        let state: FolderState = tables.item(&id, Item::State)?.unwrap_or_default();
+        let site = Site {
+            id,
+            root: folder.root(),
+            folder,
+            options: Mutex::new(tables.item(&id, Item::Options)?.unwrap_or_default()),
+            guard: Mutex::new(Guard::load(tables, &id)?),
+            applying: Mutex::default(),
+            unfinished: Mutex::default(),
+            partials: Partials::default(),
+            history: HistoryState::default(),
+            skipped: Skipped::default(),
+            withheld: Mutex::default(),
+            age_at_start: (tables.item(&id, Item::Age)?.unwrap_or(0), boot_ms()),
+            shared,
+        };
+        site.history.protect(&state.mass_changes);
+        Ok(site)
+    }
+
+    pub fn tables(&self) -> &Tables {
+        &self.shared.tables
+    }
+
+    /// For how many milliseconds daemons have run with this folder. Setting the clock does not change this.
+    pub fn age_ms(&self) -> u64 {
+        self.age_at_start.0 + boot_ms().saturating_sub(self.age_at_start.1)
+    }
+
+    /// The absolute path of a path in the folder.
+    pub fn path(&self, path: &str) -> PathBuf {
+        if path.is_empty() { self.root.clone() } else { self.root.join(path_from(&real_path(path))) }
+    }
+
+    /// Opens the root, without checking that it is this folder.
+    pub fn open_root(&self) -> io::Result<Dir> {
+        Dir::open(&self.root, &self.shared.faults)
+    }
+
+    /// Opens a directory in [`OWN_DIRECTORY`], which must exist itself.
+    pub fn open_own(&self, path: &str, make: bool) -> io::Result<Dir> {
+        descend(self.open_root()?.child(OWN_DIRECTORY.as_bytes())?, path, make.then_some(true))
+    }
+
+    /// Saves changes of the index and the state of the core. If this fails, the next call writes them, too.
+    pub fn save(&self, changes: Vec<Change>, state: Option<&FolderState>) -> Result<(), DbError> {
+        let mut items = Vec::new();
+        if let Some(state) = state {
+            self.history.protect(&state.mass_changes);
+            items.push((Item::State, encode(state)));
+        }
+        if !changes.is_empty() {
+            items.push((Item::Age, encode(&self.age_ms())));
+            match self.advance_generation() {
+                Ok(generation) => items.push((Item::Generation, encode(&generation))),
+                // A backup of this moment is then not recognised by its generation, but nothing else is lost.
+                Err(error) => log::debug!("the generation of {} stays: {error}", self.root.display()),
+            }
+        }
+        self.history.recording(&changes);
+        self.tables().save(&self.id, changes, items)
+    }
+}

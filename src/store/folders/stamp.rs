@@ -1,0 +1,52 @@
+//! Tells from metadata whether a file has changed.
+
+use std::time::Duration;
+
+use crate::folders::index::{Stamp, fnv1a};
+use crate::os::Meta;
+
+/// The stamp of every directory.
+pub(super) const DIRECTORY: Stamp = Stamp(1);
+/// A stamp that no file has. A row with this stamp differs from the disk, so the next scan looks at the file.
+pub(super) const CHANGED: Stamp = Stamp(0);
+/// Two changes within this time can get the same timestamp.
+pub(super) const CLOCK_STEP: Duration = Duration::from_millis(20);
+/// The same on disks that store whole seconds. FAT has steps of two seconds.
+const COARSE_STEP: Duration = Duration::from_secs(2);
+
+/// The stamp of a file. It differs after the file has changed.
+pub(super) fn stamp(meta: &Meta) -> Stamp {
+    if meta.is_dir() {
+        return DIRECTORY;
+    }
+    let times = [meta.modified.0, meta.modified.1, meta.changed.0, meta.changed.1].map(i64::cast_unsigned);
+    Stamp(fnv1a([meta.inode, meta.bytes].into_iter().chain(times).flat_map(u64::to_be_bytes)))
+}
+
+/// Whether a renamed file is otherwise unchanged. The ctime is not compared, because a rename changes it.
+pub(super) fn is_as_it_was(before: &Meta, now: &Meta) -> bool {
+    (before.kind, before.bytes, before.modified, before.mode) == (now.kind, now.bytes, now.modified, now.mode)
+}
+
+/// The stamp of a file that was just moved to its path. If a program has written to the file meanwhile, or its metadata
+/// cannot be read, the result is [`CHANGED`].
+pub(super) fn stamp_of_placed(before: &Meta, now: Option<Meta>) -> Stamp {
+    now.filter(|now| is_as_it_was(before, now)).map_or(CHANGED, |now| stamp(&now))
+}
+
+/// Whether a date on the disk may be `exact_ns`, rounded to whole seconds.
+pub(super) fn is_rounded(meta: &Meta, exact_ns: i64) -> bool {
+    meta.modified.1 == 0 && meta.changed.1 == 0 && u128::from(meta.modified_ns().abs_diff(exact_ns)) < COARSE_STEP.as_nanos()
+}
+
+/// How long ago a time was. A time in the future comes from another clock and counts as long ago.
+pub(super) fn age(time_ns: i64) -> Duration {
+    let now_ns = crate::store::unix_ms().cast_signed().saturating_add(1).saturating_mul(1_000_000);
+    u64::try_from(now_ns.saturating_sub(time_ns)).map_or(Duration::MAX, Duration::from_nanos)
+}
+
+/// How long it takes until any further change of a file changes its stamp.
+pub(super) fn unsettled(meta: &Meta) -> Duration {
+    let step = if meta.changed.1 == 0 { COARSE_STEP } else { CLOCK_STEP };
+    step.saturating_sub(age(meta.changed_ns()))
+}

@@ -1,0 +1,302 @@
+//! The folders, their indexes and the records of their histories, in one redb file. Every key begins with the id of a
+//! folder.
+
+mod records;
+mod rows;
+
+use std::collections::BTreeMap;
+use std::ops::ControlFlow;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use redb::{Database, ReadableDatabase, TableDefinition, TableError};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+pub(super) use self::records::{HistoryRow, Source, StoredFile};
+pub(super) use self::rows::Change;
+use self::rows::Unsaved;
+use crate::folders::{FolderId, FolderKey};
+use crate::mesh::NodeId;
+use crate::store::database::{CheckLevel, DatabaseSpec, DbError, RowChange, Table, commit, decode, encode, load};
+
+/// Name of the database file in the state directory.
+pub const FOLDERS_FILE: &str = "folders.redb";
+const FOLDERS: Table = TableDefinition::new("folders.list.1");
+/// Key: a path. Value: its row, followed since format 3 by the time at which the disk came into that state.
+const ROWS: Table = TableDefinition::new("folders.rows.1");
+/// Format 2 only, replaced by [`SOURCES`]. Key: the hash of a content. Value: the path of one file that has it.
+const CONTENTS: Table = TableDefinition::new("folders.contents.1");
+/// Key: the hash of a content with several pieces. Value: the hashes of these pieces. This is a cache.
+const LISTS: Table = TableDefinition::new("folders.lists.1");
+/// Key: the id of another node that may change the folder. The value is empty.
+const MEMBERS: Table = TableDefinition::new("folders.members.1");
+/// Key: an [`Item`]. Version 0.2.0 does not know this table and sets the file aside. That is intended: it would publish
+/// held deletions, and delete excluded paths everywhere.
+const ITEMS: Table = TableDefinition::new("folders.items.1");
+/// Key: a path that is ignored, or whose folder was left. Value: its last entry.
+const PARKED: Table = TableDefinition::new("folders.parked.1");
+/// Key: a path, a zero byte and a time. Value: a [`HistoryRow`].
+const HISTORY: Table = TableDefinition::new("folders.history.1");
+/// Key: the hash of a content and a [`Source`] that has it. The value is empty.
+const SOURCES: Table = TableDefinition::new("folders.sources.1");
+/// Key: a sequence number. Value: a line of the change log.
+const LOG: Table = TableDefinition::new("folders.log.1");
+const SPEC: DatabaseSpec<Folders> = DatabaseSpec {
+    name: "the list of folders",
+    loss: "folders must be joined again with their tickets; their files are untouched",
+    tables: &[FOLDERS, ROWS, CONTENTS, LISTS, MEMBERS, ITEMS, PARKED, HISTORY, SOURCES, LOG],
+    load: |read| load(read, FOLDERS),
+};
+
+type Folders = BTreeMap<FolderId, Folder>;
+
+/// A folder in which this node takes part.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Folder {
+    /// The key of the folder.
+    pub key: FolderKey,
+    /// The name of the folder on this node.
+    pub name: String,
+    /// The path of the folder's directory; not always UTF-8.
+    pub(in crate::store::folders) root: Vec<u8>,
+    /// Whether this node sends no changes of its own to other members.
+    pub receive_only: bool,
+    /// When this node began to take part, in Unix milliseconds.
+    pub added_ms: u64,
+}
+
+/// A single value that is saved for each folder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Item {
+    /// The user's options. A folder without them is in format 2.
+    Options = 0,
+    /// The state of the core.
+    State = 1,
+    /// The evidence for deletions, and withheld paths.
+    Guard = 2,
+    /// The lowest generation that the folder on the disk may have.
+    Generation = 3,
+    /// For how many milliseconds the daemon has run with this folder.
+    Age = 4,
+    /// When the folder was left, Unix milliseconds.
+    Left = 5,
+}
+
+/// Number of left folders whose entries are kept, in case they are joined again.
+const LEFT_MAX: usize = 16;
+
+/// The message about a damaged list of folders, as long as that file is in the state directory.
+pub fn loss(dir: &Path) -> Option<String> {
+    SPEC.loss(&dir.join(FOLDERS_FILE))
+}
+
+/// The database.
+#[derive(Debug)]
+pub(super) struct Tables {
+    unsaved: Mutex<Unsaved>,
+    /// Held while rows are written, so that an old version of a row cannot overwrite a newer one.
+    saving: Mutex<()>,
+    /// None if the database is only in memory.
+    path: Option<PathBuf>,
+    /// None before the first folder and after a failure. The next use then opens the database.
+    database: Mutex<Option<Arc<Database>>>,
+}
+
+fn key(folder: &FolderId, rest: &[u8]) -> Vec<u8> {
+    [&folder.0[..], rest].concat()
+}
+
+impl Tables {
+    /// Reads the folders, if there is a file. Also returns a line for the log if a damaged file was set aside.
+    pub fn open(dir: Option<&Path>) -> Result<(Tables, Folders, Option<String>), DbError> {
+        let path = dir.map(|dir| dir.join(FOLDERS_FILE));
+        let (database, folders, aside) = match &path {
+            Some(path) if !matches!(path.try_exists(), Ok(false)) => {
+                let (database, folders, aside) = SPEC.open_or_set_aside(path, CheckLevel::Quick)?;
+                // Without folders the database is closed again, because it takes memory.
+                let used = (!folders.is_empty()).then(|| Arc::new(database));
+                (used, folders, aside)
+            }
+            _ => (None, Folders::new(), None),
+        };
+        let database = Mutex::new(database);
+        let (unsaved, saving) = Default::default();
+        Ok((Tables { unsaved, saving, path, database }, folders, aside))
+    }
+
+    /// Closes the file properly, so that it opens fast the next time.
+    pub fn close(&self) {
+        if self.path.is_some() {
+            *self.database.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        }
+    }
+
+    /// Saves a folder together with some of its items.
+    pub fn put_folder(&self, folder: &Folder, items: &[(Item, Vec<u8>)]) -> Result<(), DbError> {
+        let id = folder.key.id();
+        let mut changes = vec![RowChange { table: FOLDERS, key: encode(&id), value: Some(encode(folder)) }, item_change(&id, Item::Left, None)];
+        changes.extend(items.iter().map(|(item, value)| item_change(&id, *item, Some(value.clone()))));
+        self.guarded(|database| commit(database, &changes))
+    }
+
+    /// An item of a folder. Fails if it is damaged.
+    pub fn item<T: DeserializeOwned>(&self, id: &FolderId, item: Item) -> Result<Option<T>, DbError> {
+        let unsaved = self.unsaved().items.get(&(*id, item)).cloned();
+        let saved = || self.get(ITEMS, &key(id, &[item as u8]));
+        let Some(bytes) = unsaved.map_or_else(saved, |bytes| Ok(Some(bytes)))? else { return Ok(None) };
+        decode(&bytes).map(Some).ok_or_else(|| DbError::Broken(self.path.clone().unwrap_or_default()))
+    }
+
+    /// Saves an item at once. If that fails, nothing has changed.
+    pub fn put_item<T: Serialize>(&self, id: &FolderId, item: Item, value: &T) -> Result<(), DbError> {
+        self.guarded(|database| commit(database, &[item_change(id, item, Some(encode(value)))]))
+    }
+
+    /// Other nodes that take part in a folder.
+    pub fn members(&self, id: &FolderId) -> Result<Vec<NodeId>, DbError> {
+        self.all(MEMBERS, &id.0, |key, _| Some(NodeId(key.get(id.0.len()..)?.try_into().ok()?)))
+    }
+
+    /// Remembers nodes that take part in a folder.
+    pub fn put_members(&self, id: &FolderId, members: &[NodeId]) -> Result<(), DbError> {
+        let change = |member: &NodeId| RowChange {
+            table: MEMBERS,
+            key: key(id, &member.0),
+            value: Some(Vec::new()),
+        };
+        let changes: Vec<RowChange> = members.iter().map(change).collect();
+        self.guarded(|database| commit(database, &changes))
+    }
+
+    /// Forgets a folder. Its entries are parked and its history stays, for the next time that it is joined.
+    pub fn leave_folder(&self, id: &FolderId, now_ms: u64) -> Result<(), DbError> {
+        self.park_all(id)?;
+        let mut changes = vec![RowChange { table: FOLDERS, key: encode(id), value: None }, item_change(id, Item::Left, Some(encode(&now_ms)))];
+        for table in [LISTS, MEMBERS] {
+            changes.extend(self.removal_of(table, id)?);
+        }
+        let is_left = |key: &[u8], value: &[u8]| {
+            let (folder, [item]) = key.split_first_chunk()? else { return None };
+            (*item == Item::Left as u8).then(|| (decode::<u64>(value), FolderId(*folder)))
+        };
+        let mut left = self.all(ITEMS, &[], is_left)?;
+        left.sort_unstable();
+        for (_, forgotten) in left.iter().rev().skip(LEFT_MAX - 1) {
+            for table in [ITEMS, PARKED, HISTORY, SOURCES, LOG] {
+                changes.extend(self.removal_of(table, forgotten)?);
+            }
+        }
+        self.guarded(|database| commit(database, &changes))
+    }
+
+    fn removal_of(&self, table: Table, id: &FolderId) -> Result<Vec<RowChange>, DbError> {
+        self.all(table, &id.0, |key, _| Some(RowChange { table, key: key.to_vec(), value: None }))
+    }
+
+    /// The hashes of the pieces of a content.
+    pub fn list(&self, id: &FolderId, hash: &[u8; 32]) -> Result<Option<Vec<u8>>, DbError> {
+        self.get(LISTS, &key(id, hash))
+    }
+
+    pub fn put_list(&self, id: &FolderId, hash: &[u8; 32], list: &[u8]) -> Result<(), DbError> {
+        let key = key(id, hash);
+        self.guarded(|database| {
+            let change = RowChange { table: LISTS, key: key.clone(), value: Some(list.to_vec()) };
+            commit(database, &[change])
+        })
+    }
+
+    /// Removes the piece lists that no file in the folder has, except those in `wanted`.
+    pub fn collect_lists(&self, id: &FolderId, wanted: &[[u8; 32]]) -> Result<(), DbError> {
+        let mut unused = Vec::new();
+        for hash in self.all(LISTS, &id.0, |key, _| key.last_chunk::<32>().copied())? {
+            if !wanted.contains(&hash) && !matches!(self.sources(id, &hash)?.first(), Some(Source::Live(_))) {
+                unused.push(RowChange { table: LISTS, key: key(id, &hash), value: None });
+            }
+        }
+        if unused.is_empty() { Ok(()) } else { self.guarded(|database| commit(database, &unused)) }
+    }
+
+    fn get(&self, table: Table, key: &[u8]) -> Result<Option<Vec<u8>>, DbError> {
+        self.guarded(|database| {
+            let table = match database.begin_read()?.open_table(table) {
+                Err(TableError::TableDoesNotExist(_)) => return Ok(None),
+                opened => opened?,
+            };
+            Ok(table.get(key)?.map(|value| value.value().to_vec()))
+        })
+    }
+
+    /// What `take` makes of each row whose key has this beginning, in the order of the keys.
+    fn all<T>(
+        &self,
+        table: Table,
+        begin: &[u8],
+        take: impl Fn(&[u8], &[u8]) -> Option<T>,
+    ) -> Result<Vec<T>, DbError> {
+        let mut found = Vec::new();
+        self.visit(table, begin, begin, |key, value| {
+            found.extend(take(key, value));
+            ControlFlow::Continue(())
+        })?;
+        Ok(found)
+    }
+
+    /// Visits the rows whose keys begin with `prefix`, from the key `from` on.
+    fn visit(&self, table: Table, prefix: &[u8], from: &[u8], mut visit: impl FnMut(&[u8], &[u8]) -> ControlFlow<()>) -> Result<(), DbError> {
+        self.guarded(|database| {
+            let table = match database.begin_read()?.open_table(table) {
+                Err(TableError::TableDoesNotExist(_)) => return Ok(()),
+                opened => opened?,
+            };
+            for row in table.range::<&[u8]>(from.max(prefix)..)? {
+                let (key, value) = row?;
+                if !key.value().starts_with(prefix) || visit(key.value(), value.value()).is_break() {
+                    break;
+                }
+            }
+            Ok(())
+        })
+    }
+
+    /// Runs something on the database. After an error redb must be opened again, which the next call does.
+    fn guarded<T>(&self, run: impl FnOnce(&Database) -> Result<T, redb::Error>) -> Result<T, DbError> {
+        let nowhere = PathBuf::from("in memory");
+        let path = self.path.as_ref().unwrap_or(&nowhere);
+        let database = {
+            let mut held = self.database.lock().unwrap_or_else(PoisonError::into_inner);
+            match &*held {
+                Some(database) => Arc::clone(database),
+                None => {
+                    let database = match &self.path {
+                        Some(path) => {
+                            let opened = SPEC.open(path, CheckLevel::Whole);
+                            opened.map_err(|why| SPEC.failed(path, why))?.0
+                        }
+                        None => SPEC.in_memory()?,
+                    };
+                    Arc::clone(held.insert(Arc::new(database)))
+                }
+            }
+        };
+        // If the file is damaged while the daemon runs, redb may panic instead of returning an error.
+        let done = catch_unwind(AssertUnwindSafe(|| run(&database)));
+        if self.path.is_some() && !matches!(done, Ok(Ok(_))) {
+            let mut held = self.database.lock().unwrap_or_else(PoisonError::into_inner);
+            held.take_if(|current| Arc::ptr_eq(current, &database));
+        }
+        let done = done.map_err(|_| DbError::Broken(path.clone()))?;
+        done.map_err(|source| DbError::at(SPEC.name, path, source))
+    }
+}
+
+fn item_change(id: &FolderId, item: Item, value: Option<Vec<u8>>) -> RowChange {
+    RowChange { table: ITEMS, key: key(id, &[item as u8]), value }
+}
+
+/// The text in a key after the id of the folder.
+fn path_in(key: &[u8]) -> Option<&str> {
+    std::str::from_utf8(key.get(size_of::<FolderId>()..)?).ok()
+}
