@@ -28,6 +28,8 @@ pub enum Topic {
     MailLost,
     /// The list of files could not be read and was set aside.
     FilesLost,
+    /// The database of synced folders could not be read and was set aside.
+    FoldersLost,
     /// Another daemon runs with this node's key.
     Identity,
 }

@@ -118,6 +118,32 @@ groups:
           summary: "Letters from {{ $labels.instance }} were not delivered"
           description: "node letters says which and why: mostly a reader that was away for longer than mail.ttl."
 
+      - alert: KithFolderProblem
+        expr: kith_folder_problems > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The folder {{ $labels.folder }} on {{ $labels.instance }} needs attention"
+          description: "It has stopped, holds changes, cannot apply changes or is out of space. node folders prints the remedies."
+
+      - alert: KithFolderMassChange
+        expr: kith_folder_mass_changes > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Many files in {{ $labels.folder }} on {{ $labels.instance }} were deleted or rewritten"
+          description: "node folders prints the commands that undo the change or dismiss this alert."
+
+      - alert: KithFolderMemberBehind
+        expr: kith_folder_member_backlog > 0
+        for: 24h
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.label }} has lacked changes of {{ $labels.folder }} for a day"
+          description: "The member is offline, paused or cannot apply them. Run node folders there."
+
       - alert: KithAlmostFull
         expr: >
           kith_kept_bytes / kith_kept_max_bytes > 0.9

@@ -42,7 +42,7 @@ impl Disk {
             self.alarms.clear_all(&text);
         }
         self.set_alarm(Topic::StateDirectory, why);
-        let lost = [Topic::AddressBookLost, Topic::MailLost, Topic::FilesLost];
+        let lost = [Topic::AddressBookLost, Topic::MailLost, Topic::FilesLost, Topic::FoldersLost];
         for (topic, loss) in lost.into_iter().zip(losses(dir)) {
             self.set_alarm(topic, loss);
         }

@@ -6,6 +6,7 @@ use actix::{Message, Recipient};
 use actix_web::web;
 use serde::Serialize;
 
+use super::context::ApiContext;
 use super::failure::Failure;
 use super::shapes::Shaped;
 
@@ -39,4 +40,21 @@ where
 {
     let asked = to.send(message).timeout(ASK_TIMEOUT).await;
     asked.map_err(|error| Failure::mailbox(service, error))
+}
+
+/// Like [`ask`], but waits until the answer comes or the daemon shuts down. For routes without a timeout.
+pub(super) async fn ask_patiently<M>(
+    context: &ApiContext,
+    service: &'static str,
+    to: &Recipient<M>,
+    message: M,
+) -> Result<M::Result, Failure>
+where
+    M: Message + Send + 'static,
+    M::Result: Send,
+{
+    tokio::select! {
+        asked = to.send(message) => asked.map_err(|error| Failure::mailbox(service, error)),
+        () = context.drain.wait() => Err(Failure::stopping()),
+    }
 }

@@ -9,6 +9,7 @@
 //! lost. The stream also sends the last lines of the log, and then each new line (`log`).
 
 mod files;
+mod folders;
 mod graph;
 mod news;
 mod pace;
@@ -30,12 +31,13 @@ use tokio::time::Instant;
 use super::access::Credentials;
 use super::context::ApiContext;
 use super::failure::{Code, Failure};
-use super::read::status_now;
+use super::read::{folders_now, status_now};
 use super::route_group::routes;
-use super::shapes::{Shaped, Whole};
+use super::shapes::{FolderEvent, Shaped, Whole};
 use crate::actors::messages::{MailView, PiecesView};
 use crate::logs::{self, Lines};
 use crate::mesh::view::View;
+use folders::write_folder_events;
 use news::{write_letter_events, write_log_lines};
 use pace::Pace;
 use slots::STREAMS_MAX;
@@ -60,6 +62,8 @@ routes![events];
 ///
 /// The stream reports what happens to letters, even before `whole`: `letter` (CameEvent), `outbox` (OutboxEvent) and
 /// `deleted` (DeletedEvent). `missed` (Missed) says that some of these events were lost.
+///
+/// `folder` (FolderEvent) comes once for each synced folder, and again within 2 s when its state or problems change.
 ///
 /// All data are JSON objects with `schema` 1. `status` comes every 2 s.
 #[utoipa::path(get, path = "/api/v1/events", tag = "see", responses(
@@ -101,6 +105,7 @@ pub(super) fn stream(
         news,
         lines,
         line: 0,
+        folders: Vec::new(),
         whole: false,
         status_at: Instant::now(),
         letters_pace: Pace::new(LETTERS_EVERY),
@@ -128,6 +133,8 @@ struct EventWriter {
     lines: watch::Receiver<Lines>,
     /// Number of the last reported log line.
     line: u64,
+    /// The folders as they were last reported.
+    folders: Vec<FolderEvent>,
     /// Whether all initial rows are sent.
     whole: bool,
     /// When the next status is due.
@@ -151,9 +158,13 @@ impl EventWriter {
                     return None;
                 }
                 self.status_at = Instant::now() + STATUS_PERIOD;
+                let folders = folders_now(&self.context).await;
                 // If the registry is too busy to answer, the next status is sent two seconds later.
-                if let Ok(status) = status_now(&self.context).await {
+                if let Ok(status) = status_now(&self.context, folders.as_deref()).await {
                     event("status", status, &mut text);
+                }
+                if let Some(folders) = folders {
+                    write_folder_events(&folders, &mut self.folders, &mut text);
                 }
             }
             // The graph, the files, the letters and the log take turns, so that many changes of one cannot delay the

@@ -16,11 +16,11 @@ use super::bodies::{BODY_BYTES_MAX, LETTER_BODY_BYTES_MAX};
 use super::context::ApiContext;
 use super::failure::{Code, Failure, set_security_headers};
 use super::sessions::SESSION;
-use super::{page, save};
+use super::{folders, page, save};
 
 /// The path of the route that accepts letters.
 const LETTERS: &str = "/api/v1/letters";
-/// Maximum time from the header of a request to its answer.
+/// Maximum time from the header of a request to its answer, unless the request waits for a folder.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The API paths that need no token. `POST` to [`SESSION`], which begins a browser session, needs none either.
 const OPEN: [&str; 2] = ["/healthz", "/readyz"];
@@ -42,8 +42,12 @@ pub async fn guard(
     };
     let stranger = !shown.token && shown.session.is_none();
     req.extensions_mut().insert(shown);
-    let answer = actix_web::rt::time::timeout(REQUEST_TIMEOUT, next.call(req)).await;
-    let mut response = answer.map_err(|_| Failure::slow())??;
+    let mut response = if folders::may_take_long(req.method(), req.path()) {
+        next.call(req).await?
+    } else {
+        let answer = actix_web::rt::time::timeout(REQUEST_TIMEOUT, next.call(req)).await;
+        answer.map_err(|_| Failure::slow())??
+    };
     set_security_headers(response.headers_mut());
     // Unauthenticated clients must not occupy connections.
     if stranger {

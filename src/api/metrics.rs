@@ -1,10 +1,11 @@
 //! `GET /metrics`: metrics for Prometheus in the OpenMetrics format.
 //!
 //! Each scrape collects all values again; nothing is kept in between. The number of label values is bounded: labels are
-//! constants, or name one of at most [`mesh::LINKS_MAX`] linked peers.
+//! constants, or name a synced folder, one of its members, or one of at most [`mesh::LINKS_MAX`] linked peers.
 
 mod api;
 mod files;
+mod folders;
 mod limits;
 mod mail;
 mod mesh;
@@ -20,6 +21,8 @@ use actix_web::{HttpResponse, web};
 use self::sheet::MetricSheet;
 use super::answers::ask;
 use super::context::ApiContext;
+use super::folders::Folder;
+use super::read::folders_now;
 use super::route_group::routes;
 use crate::actors::messages::{
     ConfigWanted, FiguresWanted, MailFigures, MailView, PeerRow, PeersWanted, PiecesView,
@@ -37,6 +40,7 @@ struct Scrape {
     peers: Option<Vec<PeerRow>>,
     figures: Option<MailFigures>,
     settings: Option<Vec<SettingRow>>,
+    folders: Option<Vec<Folder>>,
     view: Arc<View>,
     pieces: Arc<PiecesView>,
     mail: Arc<MailView>,
@@ -45,17 +49,19 @@ struct Scrape {
 impl Scrape {
     async fn of(context: &ApiContext) -> Scrape {
         let services = &context.services;
-        let (status, peers, figures, settings) = tokio::join!(
+        let (status, peers, figures, settings, folders) = tokio::join!(
             ask("registry", &services.status, StatusWanted),
             ask("registry", &services.peers, PeersWanted),
             ask("courier", &services.figures, FiguresWanted),
             ask("supervisor", &services.config, ConfigWanted),
+            folders_now(context),
         );
         Scrape {
             status: status.ok(),
             peers: peers.ok(),
             figures: figures.ok(),
             settings: settings.ok(),
+            folders,
             view: context.view(),
             pieces: context.pieces(),
             mail: context.mail.borrow().clone(),
@@ -69,6 +75,7 @@ fn text(context: &ApiContext, seen: &Scrape) -> Result<String, std::fmt::Error> 
     node::add_to(&mut sheet, context, seen);
     mesh::add_to(&mut sheet, context, seen);
     files::add_to(&mut sheet, seen);
+    folders::add_to(&mut sheet, seen);
     mail::add_to(&mut sheet, seen);
     api::add_to(&mut sheet, context);
     limits::add_to(&mut sheet, seen);

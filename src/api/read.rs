@@ -10,6 +10,7 @@ use super::answers::{Answer, answer, ask};
 use super::context::ApiContext;
 use super::export::ExportFormat;
 use super::failure::{Code, Failure, Refusal};
+use super::folders::{self, Folder};
 use super::requests::{Config, Ready};
 use super::resolve_node;
 use super::route_group::routes;
@@ -17,6 +18,9 @@ use super::shapes::{Graph, Health, HexId, Path, Peers, Router, Shaped, Status, W
 use crate::actors::messages::{ConfigWanted, PeersWanted, StatusWanted, Trace, WhyWanted};
 use crate::alarms::Topic;
 use crate::mesh::NodeId;
+
+/// How long the status waits for the folders.
+const FOLDERS_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
 
 routes![healthz, readyz, status, peers, graph, path, why, config];
 
@@ -58,15 +62,28 @@ async fn readyz(context: web::Data<ApiContext>) -> Answer<Ready> {
     (status = 200, description = "the status", body = Shaped<Status>),
 ))]
 async fn status(context: web::Data<ApiContext>) -> Answer<Status> {
-    answer(status_now(&context).await?)
+    let folders = folders_now(&context).await;
+    answer(status_now(&context, folders.as_deref()).await?)
 }
 
-/// The current status.
-pub(super) async fn status_now(context: &ApiContext) -> Result<Status, Failure> {
+/// The folders for the status; none if their actor does not answer quickly. A busy actor must not hide the rest.
+pub(super) async fn folders_now(context: &ApiContext) -> Option<Vec<Folder>> {
+    tokio::time::timeout(FOLDERS_TIMEOUT, folders::current(context)).await.ok()?.ok()
+}
+
+/// The current status, with the problems of these folders.
+pub(super) async fn status_now(
+    context: &ApiContext,
+    folders: Option<&[Folder]>,
+) -> Result<Status, Failure> {
     let registry = ask("registry", &context.services.status, StatusWanted).await?;
     let facts = &context.facts;
     let mut problems = facts.alarms.all();
     problems.extend(registry.problems);
+    match folders {
+        Some(folders) => problems.extend(folders.iter().flat_map(Folder::problem_summaries)),
+        None => problems.push("the status of synced folders is unavailable; try again".into()),
+    }
     if !registry.joined {
         problems.push("no link to any of the configured peers yet".into());
     }

@@ -16,7 +16,7 @@ macro_rules! routes {
         struct Documented;
 
         /// The handlers of this file with their documentation.
-        pub(super) fn routes() -> $crate::api::route_group::Group {
+        pub(in crate::api) fn routes() -> $crate::api::route_group::Group {
             $crate::api::route_group::Group {
                 served: vec![$(pastey::paste! {
                     $crate::api::route_group::ServedRoute::new::<[<__path_ $handler>]>(

@@ -18,12 +18,11 @@ const TAILS: [&str; 1] = ["who"];
 
 /// All routes.
 pub(super) fn all() -> Vec<Group> {
-    vec![
+    let mut groups = vec![
         read::routes(),
         invitation::routes(),
         commands::routes(),
         forwards::routes(),
-        folders::routes(),
         leftovers::routes(),
         browse::routes(),
         save::routes(),
@@ -36,7 +35,9 @@ pub(super) fn all() -> Vec<Group> {
         metrics::routes(),
         openapi::routes(),
         session::routes(),
-    ]
+    ];
+    groups.extend(folders::routes());
+    groups
 }
 
 /// Registers all routes. The answer to a wrong method lists the allowed methods.

@@ -7,7 +7,10 @@ use crate::actors::messages::{
     Amounts, File, ForwardRow, LinkPhase, MailFigures, PeerRow, PiecesView, Receiver, RelayRow,
     Relays, ShownFolder, TraceReport, Transfer,
 };
+use crate::folders::entry::{Content, Kind};
 use crate::folders::index::Totals;
+use crate::folders::restore::FileVersion;
+use crate::folders::status::{MemberStatus, Presence};
 use crate::folders::ticket::FolderTicket;
 use crate::folders::{FolderKey, FolderRow};
 use crate::mail::LetterId;
@@ -358,26 +361,60 @@ pub fn relays() -> Relays {
     }
 }
 
-/// A folder that has a conflict.
+/// A folder that is in sync with bob, and has a conflict.
 pub fn folder() -> ShownFolder {
     let ticket = folder_ticket();
+    let bob = MemberStatus {
+        id: id(2),
+        presence: Presence::Online,
+        writer: true,
+        last_contact_ms: Some(1_800_000_000_000),
+        backlog: Some(0),
+        failing: 0,
+        differing: 0,
+        legacy: false,
+    };
     let row = FolderRow {
         scanned: true,
+        scanning: false,
         totals: Totals { files: 1_204, bytes: 310 << 20, conflicts: 1 },
-        wanted: 2,
         with: vec![id(2)],
-        troubles: vec![("a/b.txt".into(), "the disk is full".into())],
+        members: vec![bob],
         ..FolderRow::unread(ticket.key.id(), false)
     };
     ShownFolder {
         name: "notes".into(),
         path: "/srv/notes".into(),
         row,
-        reading: false,
         changed_ms: Some(1_800_000_000_000),
-        problem: String::new(),
         ticket,
         skipped: vec![("a\tb".into(), "its name cannot be shared".into())],
+        confirm_deletes: false,
+        excluded: Vec::new(),
+        withheld: Vec::new(),
+        unsaved: None,
+    }
+}
+
+/// The JSON shape of [`folder`] after a change.
+pub fn described_folder(change: impl FnOnce(&mut ShownFolder)) -> super::folders::Folder {
+    let mut shown = folder();
+    change(&mut shown);
+    super::folders::described(shown, &view(), &[])
+}
+
+/// A replaced version of a file in [`folder`].
+pub fn file_version() -> FileVersion {
+    FileVersion {
+        path: "todo.txt".into(),
+        number: 1,
+        kind: Kind::File { content: Content { bytes: 9, hash: [3; 32] }, executable: false },
+        modified_ns: 1_700_000_000_000_000_000,
+        by: "bob".into(),
+        replaced_ms: Some(1_800_000_000_000),
+        deleted: false,
+        here: true,
+        holders: vec![id(2)],
     }
 }
 

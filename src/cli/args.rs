@@ -1,5 +1,6 @@
 //! The definition of the command line.
 
+mod folders;
 mod help;
 mod letters;
 
@@ -10,10 +11,10 @@ use clap::builder::{OsStringValueParser, TypedValueParser, ValueParser};
 use clap::{Args, Command, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
+pub use folders::{FolderMode, FolderVerb, OneFolder, OnePath, RestoreArgs, WaitArgs};
 pub use letters::{DeleteArgs, LettersArgs, OneLetter, PullArgs, PushArgs, ReadArgs, SendArgs};
 
 use super::error::CliError;
-use super::folders::FolderVerb;
 use super::program_name::{called, renamed};
 use crate::settings::{Sources, process_environment};
 use crate::text::in_shell;
@@ -445,16 +446,16 @@ pub enum Verb {
     /// Check this node and its machine, and say how to fix what is wrong
     #[command(after_help = help::DOCTOR)]
     Doctor(DoctorArgs),
-    /// Keep a directory the same on all machines
+    /// Sync a directory between machines, and restore earlier versions
     #[command(after_help = help::FOLDER)]
     Folder {
         /// What to do
         #[command(subcommand)]
         verb: FolderVerb,
     },
-    /// List the folders that stay the same on all machines
+    /// List the synced folders
     Folders {
-        /// Only this one, with all files that wait or are left out
+        /// Only this folder, by name or path, with its members and all details
         #[arg(value_name = "NAME")]
         name: Option<String>,
         /// Output options.

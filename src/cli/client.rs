@@ -73,6 +73,20 @@ impl Client {
         parse(&self.post_text(path, body)?)
     }
 
+    /// Like [`text`](Self::text), but waits as long as the daemon works.
+    pub fn text_patiently(&self, path: &str) -> Result<String, CliError> {
+        let request = self.agent.get(self.url(path)).header("authorization", self.bearer());
+        let request = request.config().timeout_global(None).timeout_connect(Some(ASK_TIMEOUT));
+        self.finish(request.build().call())
+    }
+
+    /// Like [`post_text`](Self::post_text), but waits as long as the daemon works.
+    pub fn post_patiently(&self, path: &str, body: &impl Serialize) -> Result<String, CliError> {
+        let request = self.agent.post(self.url(path)).header("authorization", self.bearer());
+        let request = request.config().timeout_global(None).timeout_connect(Some(ASK_TIMEOUT));
+        self.finish(request.build().send_json(body))
+    }
+
     /// Opens a connection to a port of another node, such as `nas:22`.
     pub fn tunnel(&self, to: &str) -> Result<TcpStream, CliError> {
         let addr = self.daemon.addr;

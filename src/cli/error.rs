@@ -134,6 +134,11 @@ impl CliError {
         self.exit
     }
 
+    /// Replaces the reason with several, each on its own line.
+    pub fn because(self, why: Vec<String>) -> CliError {
+        CliError { why, ..self }
+    }
+
     /// Replaces the exit status.
     pub fn ending(self, exit: Exit) -> CliError {
         CliError { exit, ..self }

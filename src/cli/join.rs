@@ -105,7 +105,7 @@ fn read_invitation(line: Option<&str>) -> Result<Invitation, CliError> {
     };
     let invitation = read.map_err(|why| {
         let remedy = match why {
-            BadInvitation::Ticket => "",
+            BadInvitation::Ticket | BadInvitation::Folder => "",
             BadInvitation::Newer => "install that version here, too",
             _ => {
                 "copy all of the line that node invite prints on a machine of the network; without a secret the \

@@ -85,7 +85,7 @@ fn perform(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Result<(), Cl
         Verb::Letters(LettersArgs { one: Some(OneLetter::Delete(args)), .. }) => {
             conversations::delete(flags, args)
         }
-        Verb::Folder { verb } => folders::folder(flags, verb),
+        Verb::Folder { verb } => folders::folder(flags, verb, style),
         Verb::Forward { local, to, stop } => forward::forward(flags, local, to.as_deref(), *stop),
         verb => {
             let client = client::Client::to(daemon::find(flags)?);

@@ -8,7 +8,7 @@ use super::client::{Client, parse, segment};
 use super::error::CliError;
 use super::terminal_style::{TerminalStyle, print};
 use super::watch::{PERIOD, Snapshot, repeat, watch};
-use super::{offline, table};
+use super::{folders, offline, table};
 use crate::api::folders::Folders;
 use crate::api::requests::{AskWho, Config, Forwards, Link, Ping};
 use crate::api::shapes::{
@@ -58,7 +58,12 @@ pub fn show(client: &Client, verb: &Verb, style: TerminalStyle) -> Option<Result
             once(client.text("forwards"), *json, |all: Forwards| Ok(table::forwards(&all, style)))
         }
         Verb::Folders { name, show } => {
-            let draw = |all: Folders, _, style| table::folders(&all, name.as_deref(), style);
+            let draw = |all: Folders, now, style| match name {
+                Some(name) if !all.folders.is_empty() => {
+                    Ok(table::folder_details(folders::lookup(&all.folders, name)?, now, style))
+                }
+                _ => Ok(table::folders(&all, style)),
+            };
             live(client, "folders", *show, style, draw)
         }
         Verb::Letters(args) => letters(client, args, style),

@@ -11,7 +11,8 @@ pub const PERIOD: Duration = Duration::from_secs(1);
 /// Moves the cursor to the upper left corner and clears the screen.
 const CLEAR: &str = "\x1b[H\x1b[2J";
 /// Fields that change constantly and do not count as a change.
-const RESTLESS: [&str; 5] = ["uptime_s", "rtt_us", "counters", "handshakes", "seconds"];
+const RESTLESS: [&str; 6] =
+    ["uptime_s", "rtt_us", "counters", "handshakes", "seconds", "last_contact_ms"];
 
 /// An answer with its formatted text.
 pub struct Snapshot {

@@ -35,10 +35,10 @@ pub fn boot_ms() -> u64 {
     seconds.unwrap_or(0) * 1000 + nanos.unwrap_or(0) / 1_000_000
 }
 
-/// Messages about a lost address book, lost letters and a lost list of files. Each message is returned as long as the
+/// Messages about a lost address book, lost letters, a lost list of files and lost folders. Each message is returned as long as the
 /// file that was set aside is still in the state directory.
-pub fn losses(dir: &Path) -> [Option<String>; 3] {
-    [book_db::loss(dir), letters::loss(dir), pieces::loss(dir)]
+pub fn losses(dir: &Path) -> [Option<String>; 4] {
+    [book_db::loss(dir), letters::loss(dir), pieces::loss(dir), folders::loss(dir)]
 }
 
 /// 32 secure random bytes.

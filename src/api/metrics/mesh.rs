@@ -14,7 +14,7 @@ use crate::wire::Lane;
 pub(super) const LINKS_MAX: usize = 256;
 /// Number of digits of a peer's id in a metric label. The usual 8 digits could be forged, so that two peers would look
 /// like one.
-const PEER_DIGITS: usize = 16;
+pub(super) const PEER_DIGITS: usize = 16;
 
 const STATES: [NodeState; 5] = [
     NodeState::Alive,

@@ -3,6 +3,8 @@
 use super::sheet::{MetricSheet, plain, seconds};
 use super::{ApiContext, Scrape};
 use crate::actors::lost;
+use crate::alarms::Topic;
+use crate::api::folders::Folder;
 use crate::text::escape;
 
 pub(super) fn add_to(sheet: &mut MetricSheet, context: &ApiContext, seen: &Scrape) {
@@ -21,6 +23,7 @@ pub(super) fn add_to(sheet: &mut MetricSheet, context: &ApiContext, seen: &Scrap
         ("registry", seen.status.is_some() && seen.peers.is_some()),
         ("courier", seen.figures.is_some()),
         ("supervisor", seen.settings.is_some()),
+        ("folders", seen.folders.is_some()),
     ];
     sheet.gauges(
         plain("service_up", "Whether this part of the daemon answered this scrape"),
@@ -31,11 +34,19 @@ pub(super) fn add_to(sheet: &mut MetricSheet, context: &ApiContext, seen: &Scrap
         let about = "Whether a link is up, or nobody is configured to be joined";
         sheet.flag(plain("joined", about), status.joined);
         let about = "Things that a person should look at; node status says which";
-        sheet.gauge(plain("problems", about), status.problems.len() as f64);
+        let of_folders = seen.folders.iter().flatten().flat_map(Folder::problems).count();
+        let lost_folders = usize::from(facts.alarms.text(Topic::FoldersLost).is_some());
+        let problems = status.problems.len() + of_folders + lost_folders;
+        sheet.gauge(plain("problems", about), problems as f64);
         let about =
             "How badly this machine runs the daemon: 0 is well, 8 is worst and stretches all waits";
         sheet.gauge(plain("slowness_level", about), f64::from(status.health));
     }
+    let about = "Whether a damaged folders.redb was set aside, so that its folders are not synced";
+    sheet.flag(
+        plain("folders_database_lost", about),
+        facts.alarms.text(Topic::FoldersLost).is_some(),
+    );
     let about = "How often all actors were built again after one had failed";
     sheet.counter(plain("actor_rebuilds", about), tally.rebuilds.now());
     let about = "Messages between actors that were lost because a mailbox was full";

@@ -7,6 +7,7 @@ use actix_web::test::{init_service, try_call_service};
 use super::*;
 use crate::actors::policy::setting_rows;
 use crate::api::Drain;
+use crate::api::folders::described;
 use crate::api::samples;
 use crate::api::server::app;
 use crate::api::tests::{Fake, call, context_of, request, rows, services};
@@ -64,6 +65,7 @@ fn seen() -> Scrape {
         peers: Some(rows()),
         figures: Some(samples::figures()),
         settings: Some(setting_rows(&load(&Sources::default()).unwrap())),
+        folders: Some(vec![described(samples::folder(), &samples::view(), &[])]),
         view: Arc::new(samples::view()),
         pieces: Arc::new(samples::pieces()),
         mail: Arc::default(),
@@ -129,6 +131,9 @@ async fn what_is_seen_is_what_is_told() {
     assert_eq!(values(&all, "kith_letters_under_way")["state=\"sent\""], 2.0);
     assert_eq!(values(&all, "kith_packets_dropped")["reason=\"replay\""], 3.0);
     assert_eq!(values(&all, "kith_kept_bytes")[""], 78_900.0);
+    let notes = "folder=\"notes\",path=\"/srv/notes\"";
+    assert_eq!(values(&all, "kith_folder_files")[notes], 1204.0);
+    assert_eq!(values(&all, "kith_folder_member_backlog")[&format!("{notes},{peer}")], 0.0);
     assert_eq!(values(&all, "kith_nodes_max")[""], 4096.0);
     if cfg!(target_os = "linux") {
         let cpu = &all["process_cpu_seconds"];

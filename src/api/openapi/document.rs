@@ -14,7 +14,9 @@ use utoipa::openapi::{
 use super::super::failure::Refusal;
 use super::super::routes::all;
 use super::super::sessions::PAGE_HEADER;
-use super::super::shapes::{CameEvent, DeletedEvent, Gone, LogLine, Missed, OutboxEvent, Whole};
+use super::super::shapes::{
+    CameEvent, DeletedEvent, FolderEvent, Gone, LogLine, Missed, OutboxEvent, Whole,
+};
 
 const ABOUT: &str = "The control API of one kith daemon, on a loopback address only. Address and token are in the \
 state directory, in `control.addr` and `control.token`. Every answer that is JSON has `\"schema\": 1`; fields may be \
@@ -60,6 +62,7 @@ const REFUSALS: [(&str, &str, &str); 8] = [
     Refusal,
     CameEvent,
     DeletedEvent,
+    FolderEvent,
     Gone,
     LogLine,
     Missed,

@@ -1,9 +1,10 @@
-//! Shapes that only the event stream sends: `whole`, `gone` and `log`.
+//! Shapes that only the event stream sends: `whole`, `gone`, `folder` and `log`.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::{HexFile, HexId};
+use crate::api::folders::{Folder, FolderNotice, FolderState};
 use crate::logs;
 use crate::pieces::event::TransferId;
 
@@ -11,7 +12,7 @@ use crate::pieces::event::TransferId;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Whole {}
 
-/// The event `gone`: a transfer, a file, a node or a link was removed. Exactly one field is set.
+/// The event `gone`: a transfer, a file, a node, a link or a folder was removed. Exactly one field is set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Gone {
     /// The removed transfer.
@@ -26,6 +27,33 @@ pub struct Gone {
     /// The removed link.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub link: Option<Ends>,
+    /// The path of the folder that was left or moved.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub folder: Option<String>,
+}
+
+/// The event `folder`: the state or the problems of a synced folder have changed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FolderEvent {
+    /// The folder's name.
+    pub name: String,
+    /// Its path.
+    pub path: String,
+    /// Its state.
+    pub state: FolderState,
+    /// Its problems, with their remedies.
+    pub problems: Vec<FolderNotice>,
+}
+
+impl From<&Folder> for FolderEvent {
+    fn from(folder: &Folder) -> FolderEvent {
+        FolderEvent {
+            name: folder.name.clone(),
+            path: folder.path.clone(),
+            state: folder.state,
+            problems: folder.problems().cloned().collect(),
+        }
+    }
 }
 
 /// The two ends of a link.

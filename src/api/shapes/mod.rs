@@ -16,7 +16,7 @@ use crate::actors::messages;
 use crate::mesh::view::{self, LinkView, NodeView, View};
 use crate::mesh::{NodeId, ParseIdError};
 
-pub use events::{Ends, Gone, Level, LogLine, Whole};
+pub use events::{Ends, FolderEvent, Gone, Level, LogLine, Whole};
 pub use letters::{
     CameEvent, Conversation, Correspondence, DeletedEvent, Exchanged, HexLetter, Inbox, Kept,
     Letter, LetterState, Letters, Mailbox, Missed, OutboxEvent, Pushed, Received, Relay, Relays,

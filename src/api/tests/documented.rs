@@ -97,6 +97,7 @@ fn example(path: &str) -> String {
     match path.as_str() {
         "/api/v1/uploads/{upload}" => "/api/v1/uploads/1?at=0".into(),
         "/api/v1/folders/leftovers" => format!("{path}?folder=/srv/notes"),
+        "/api/v1/folders/versions" => format!("{path}?path=/srv/notes"),
         _ => path.replace("{upload}", "1").replace("{key}", "a"),
     }
 }
@@ -191,6 +192,18 @@ fn bodies() -> BTreeMap<&'static str, Value> {
         ("/api/v1/folders", json!({"path": "/srv/notes"})),
         ("/api/v1/folders/leave", json!({"folder": "notes"})),
         ("/api/v1/folders/restore", json!({"path": "/srv/notes/todo.txt"})),
+        ("/api/v1/folders/pause", json!({"folder": "notes"})),
+        ("/api/v1/folders/resume", json!({"folder": "notes"})),
+        ("/api/v1/folders/rescan", json!({"folder": "notes"})),
+        ("/api/v1/folders/confirm", json!({"folder": "notes"})),
+        ("/api/v1/folders/dismiss", json!({"folder": "notes"})),
+        ("/api/v1/folders/revert", json!({"folder": "notes"})),
+        ("/api/v1/folders/purge", json!({"folder": "notes"})),
+        ("/api/v1/folders/set", json!({"folder": "notes"})),
+        ("/api/v1/folders/wait", json!({"folder": "notes"})),
+        ("/api/v1/folders/exclude", json!({"path": "/srv/notes/videos"})),
+        ("/api/v1/folders/include", json!({"path": "/srv/notes/videos"})),
+        ("/api/v1/folders/move", json!({"folder": "notes", "to": "/mnt/notes"})),
         ("/api/v1/save", json!({"path": "/srv/notes/todo.txt"})),
         ("/api/v1/uploads", json!({"name": "film.mkv", "bytes": 1})),
         ("/api/v1/settings", json!({"key": "log.levels", "value": "debug"})),

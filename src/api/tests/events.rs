@@ -345,3 +345,15 @@ async fn who_reads_slowly_is_told_how_many_letters_were_missed() {
     fake.mail.arrive(courier::bob_says(1, "hello"));
     assert_eq!(names(&news(&mut body).await), ["letter"]);
 }
+
+#[actix::test]
+async fn a_folder_is_reported_when_its_state_or_problems_change() {
+    let fake = Fake::default();
+    let app = init_service(app(context_of(&fake, services(&fake), &Drain::default()))).await;
+    let mut body = open(&app, asks().to_request()).await.into_body();
+    assert_eq!(only("folder", &all(&mut body).await)[0]["state"], "up_to_date");
+    fake.change_folder(|shown| shown.row.limit_reached = true);
+    assert_eq!(only("folder", &news(&mut body).await)[0]["problems"][0]["kind"], "limit_reached");
+    fake.folders.lock().unwrap().clear();
+    assert_eq!(only("gone", &news(&mut body).await)[0]["folder"], "/srv/notes");
+}

@@ -5,6 +5,7 @@ mod courier;
 mod documented;
 mod events;
 mod files;
+mod folders;
 mod letters;
 mod letters_came;
 mod local_files;
@@ -34,6 +35,8 @@ use super::{DaemonInfo, Drain, Services, Token};
 use crate::actors::messages::*;
 use crate::alarms::Alarms;
 use crate::api::join_info::JoinInfo;
+use crate::folders::restore::{RestoreOptions, RestoreReport, Versions};
+use crate::folders::status::{Action, LogEntry};
 use crate::mesh::view::View;
 
 pub use courier::{Mail, bob_says};
@@ -52,6 +55,8 @@ pub struct Fake {
     pub pieces: Arc<watch::Sender<Arc<PiecesView>>>,
     /// The letters.
     pub mail: Arc<Mail>,
+    /// The synced folders.
+    pub folders: Arc<Mutex<Vec<ShownFolder>>>,
 }
 
 impl Default for Fake {
@@ -63,6 +68,7 @@ impl Default for Fake {
             view: Arc::new(watch::Sender::new(Arc::new(view()))),
             pieces: Arc::new(watch::Sender::new(Arc::new(samples::pieces()))),
             mail: Arc::default(),
+            folders: Arc::new(Mutex::new(vec![samples::folder()])),
         }
     }
 }
@@ -79,6 +85,11 @@ impl Fake {
     /// Changes the files and transfers.
     pub fn show(&self, change: impl FnOnce(&mut PiecesView)) {
         self.pieces.send_modify(|view| change(Arc::make_mut(view)));
+    }
+
+    /// Changes the first folder.
+    pub fn change_folder(&self, change: impl FnOnce(&mut ShownFolder)) {
+        change(&mut self.folders.lock().unwrap()[0]);
     }
 
     fn begin(&self, transfer: Transfer) -> Result<u64, Refused> {
@@ -219,7 +230,7 @@ answers!(CloseForward, |fake, m| format!("close forward {}", m.0), fake.result((
 answers!(ForwardsWanted, |_fake, _m| "forwards".into(), vec![samples::forward()]);
 answers!(
     AddFolder,
-    |fake, m| format!("add folder {} {}", m.path.display(), m.receive_only),
+    |fake, m| format!("add folder {} {} create={}", m.path.display(), m.receive_only, m.create),
     fake.result(samples::folder_ticket())
 );
 answers!(
@@ -229,15 +240,42 @@ answers!(
 );
 answers!(
     RestoreFile,
-    |fake, m| format!("restore {}", m.path.display()),
-    fake.result(1_800_000_000_000)
+    |fake, m| {
+        let RestoreOptions { select, to, dry_run } = &m.options;
+        format!("restore {} {select:?} {to:?} {dry_run}", m.path.display())
+    },
+    fake.result(RestoreReport {
+        restored: 1,
+        files: vec![samples::file_version()],
+        ..RestoreReport::default()
+    })
+);
+answers!(
+    VersionsWanted,
+    |fake, m| format!("versions {}", m.path.display()),
+    fake.result(Versions { versions: vec![samples::file_version()], ..Versions::default() })
+);
+answers!(FolderLogWanted, |fake, m| format!("log {} {}", m.folder, m.limit), {
+    let entry = LogEntry {
+        at_ms: 5,
+        path: "todo.txt".into(),
+        action: Action::Added,
+        by: "bob".into(),
+        bytes: 9,
+    };
+    fake.result(vec![entry])
+});
+answers!(
+    ControlFolder,
+    |fake, m| format!("control {} {:?}", m.folder, m.action),
+    fake.result(FolderDone { name: "notes".into(), path: "/srv/notes".into(), count: 0, bytes: 0 })
 );
 answers!(
     LeftoversWanted,
     |fake, m| format!("leftovers {}", m.root.display()),
     fake.result(samples::leftovers())
 );
-answers!(FoldersWanted, |_fake, _m| "folders".into(), vec![samples::folder()]);
+answers!(FoldersWanted, |fake, _m| "folders".into(), fake.folders.lock().unwrap().clone());
 answers!(RelaysWanted, |_fake, _m| "relays".into(), samples::relays());
 answers!(FiguresWanted, |_fake, _m| "figures".into(), samples::figures());
 answers!(Shutdown, |_fake, m| format!("shutdown {} {}", m.why, m.leave), ());
@@ -296,6 +334,9 @@ pub fn services(fake: &Fake) -> Services {
         leave_folder: addr.clone().recipient(),
         restore_file: addr.clone().recipient(),
         folders: addr.clone().recipient(),
+        control_folder: addr.clone().recipient(),
+        folder_versions: addr.clone().recipient(),
+        folder_log: addr.clone().recipient(),
         leftovers: addr.clone().recipient(),
         config: addr.clone().recipient(),
         reload: addr.clone().recipient(),

@@ -145,11 +145,13 @@ Examples:
   node forward --stop 2222";
 
 pub const FOLDER: &str = "\
-What is saved on one machine is on the others at once, or when they are back. If a file was changed on two machines, the later
-one stays, and the other lies beside it as NAME.conflict-WHO-WHEN. What others replace or delete stays in .kith/trash for 30
-days. Files that .kithignore names are not shared; it has the syntax of .gitignore. Whoever has the ticket takes part.
+Changes reach the other members at once, or when they reconnect. If a file was changed on two machines, one version stays and
+the other is kept beside it as NAME.conflict-WHO-WHEN. Replaced and deleted files go to the history in .kith/trash. Files that
+.kithignore names are not synced; it has the syntax of .gitignore. Anyone with the ticket can join.
 
 Examples:
   node folder add ~/notes
   node folder join TICKET ~/notes
-  node folder restore ~/notes/todo.txt";
+  node folder wait notes --for nas
+  node folder versions ~/notes/todo.txt
+  node folder restore ~/notes --at '2h ago' --dry-run";

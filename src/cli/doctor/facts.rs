@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
+use crate::api::folders::Folder;
 use crate::api::shapes::{Peers, Status};
 
 use super::super::error::Exit;
@@ -164,6 +165,8 @@ pub struct DaemonFacts {
     pub status: Status,
     /// The peers of the daemon.
     pub peers: Peers,
+    /// The synced folders of the daemon.
+    pub folders: Vec<Folder>,
 }
 
 /// A listening TCP socket.

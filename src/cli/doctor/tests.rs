@@ -55,6 +55,7 @@ fn well() -> Facts {
             pid: Some(77),
             status: from_value(status).expect("a status"),
             peers: from_value(peers).expect("peers"),
+            folders: Vec::new(),
         })),
         listeners: Some(vec![listener("127.0.0.1:4000"), listener("[::]:8100")]),
         mdns: Vec::new(),
@@ -615,4 +616,20 @@ fn nothing_a_peer_wrote_acts_on_the_terminal_or_fills_it() {
         "{text}"
     );
     assert!(text.contains("42 more problems"), "{text}");
+}
+
+#[test]
+fn a_folder_problem_is_reported_once_and_the_watch_limit_comes_with_advice() {
+    let mut facts = well();
+    let folder = crate::api::samples::described_folder(|shown| {
+        shown.row.history.fills_disk = true;
+        shown.row.polling = Some(crate::folders::status::Polling::WatchLimit);
+    });
+    answers(&mut facts).status.problems.extend(folder.problem_summaries());
+    answers(&mut facts).folders.push(folder);
+    let mut warnings = checks::all(&facts);
+    warnings.retain(|check| check.result != Outcome::Ok);
+    assert_eq!(warnings.len(), 2, "{warnings:?}");
+    assert!(warnings[0].remedy.ends_with("node folder purge /srv/notes"), "{warnings:?}");
+    assert!(warnings[1].remedy.contains("fs.inotify.max_user_watches"), "{warnings:?}");
 }

@@ -1,11 +1,12 @@
-//! Formats the folders that stay the same on all machines.
+//! Formats the status of synced folders.
 
-use super::{Column, Table, sentence};
-use crate::api::folders::{Folder, FolderState, Folders};
-use crate::cli::error::CliError;
+use super::{Cell, Column, SENTENCE_COLUMNS_MAX, Table, ago, sentence};
+use crate::api::folders::{
+    Folder, FolderNotice, FolderState, FolderStop, Folders, MemberPresence, NoticeKind, quantity,
+};
 use crate::cli::program_name::hint;
 use crate::cli::terminal_style::TerminalStyle;
-use crate::text::{escape, size};
+use crate::text::{escape, size, tame};
 
 /// Maximum number of files that are listed for each folder, if all folders are shown.
 const FILES_SHOWN: usize = 3;
@@ -20,26 +21,65 @@ const FOLDERS: [Column; 7] = [
     Column::new("").cut(20).spare(0),
 ];
 
-/// `node folders`. `name` is the name or path of a folder. If it is set, only this folder is shown, with all its files
-/// that wait or are left out.
-pub fn folders(
-    all: &Folders,
-    name: Option<&str>,
-    style: TerminalStyle,
-) -> Result<String, CliError> {
+const MEMBERS: [Column; 6] = [
+    Column::new("MEMBER").cut(8),
+    Column::new("ID").spare(1),
+    Column::new("STATE"),
+    Column::new("ACCESS").spare(0),
+    Column::new("BACKLOG"),
+    Column::new("LAST CONTACT"),
+];
+
+/// `node folders`
+pub fn folders(all: &Folders, style: TerminalStyle) -> String {
     if all.folders.is_empty() {
-        return Ok(hint("no folders; node folder add DIR begins one\n"));
+        return hint("no folders; node folder add DIR begins one\n");
     }
-    let is_shown =
-        |folder: &&Folder| name.is_none_or(|name| folder.name == name || folder.path == name);
-    let shown: Vec<&Folder> = all.folders.iter().filter(is_shown).collect();
-    if shown.is_empty() {
-        let (what, why) = ("cannot show this folder", "no folder here has this name or path");
-        return Err(CliError::usage(what, why, &hint("node folders lists them")));
+    overview(&all.folders.iter().collect::<Vec<_>>(), FILES_SHOWN, style)
+}
+
+/// `node folders NAME`
+pub fn folder_details(folder: &Folder, now_ms: u64, style: TerminalStyle) -> String {
+    let mut text = overview(&[folder], usize::MAX, style);
+    if !folder.members.is_empty() {
+        text += &format!("\n{}", members(folder, now_ms, style));
     }
+    let mut table = Table::pairs(style);
+    let history = &folder.history;
+    let versions = quantity(history.versions, "version");
+    table.pair("history", format!("{versions}, {}", size(history.bytes)));
+    table.pair("options", folder_options(folder));
+    for change in &folder.local_paths {
+        table.pair(&format!("{} here", change.action.as_str()), sentence(&change.path));
+    }
+    let unlisted = folder.local_changes.saturating_sub(folder.local_paths.len() as u64);
+    if unlisted > 0 {
+        table.pair("changed here", format!("{unlisted} more"));
+    }
+    let lists =
+        [("busy", &folder.busy), ("excluded", &folder.excluded), ("withheld", &folder.withheld)];
+    for (word, paths) in lists {
+        for path in paths {
+            table.pair(word, sentence(path));
+        }
+    }
+    format!("{text}\n{}", table.lines())
+}
+
+/// The options of a folder, with the names of their flags.
+pub fn folder_options(folder: &Folder) -> String {
+    let mode = if folder.receive_only { "receive-only, " } else { "" };
+    let cap = size(folder.history.max_bytes);
+    format!("{mode}confirm-deletes {}, history-max {cap}", folder.confirm_deletes)
+}
+
+/// A row for each folder, followed by their notices and at most `most` files of each.
+fn overview(shown: &[&Folder], most: usize, style: TerminalStyle) -> String {
     let mut table = Table::new(&FOLDERS, style);
-    for folder in &shown {
+    for folder in shown {
         let with: Vec<String> = folder.with.iter().map(|member| escape(&member.label)).collect();
+        // The reason of a stop is in a notice, with its remedies.
+        let problem = folder.problem.as_deref().filter(|_| folder.stopped.is_none());
         table.row([
             escape(&folder.name).into(),
             escape(&folder.path).into(),
@@ -47,11 +87,54 @@ pub fn folders(
             folder.files.to_string().into(),
             size(folder.bytes).into(),
             with.join(", ").into(),
-            notes(folder).into(),
+            notes(folder, problem).into(),
         ]);
     }
-    let most = if name.is_some() { usize::MAX } else { FILES_SHOWN };
-    Ok(table.lines() + &shown.into_iter().map(|folder| files(folder, most)).collect::<String>())
+    let mut text = table.lines();
+    for folder in shown {
+        // Failing files are listed one by one.
+        for notice in folder.notices.iter().filter(|notice| notice.kind != NoticeKind::Failing) {
+            text += &notice_lines(folder, notice);
+        }
+        text += &files(folder, most);
+    }
+    text
+}
+
+fn notice_lines(folder: &Folder, notice: &FolderNotice) -> String {
+    let mark = if notice.problem { '!' } else { '-' };
+    let mut text = format!("  {mark} {}: {}\n", escape(&folder.name), sentence(&notice.text));
+    for fix in &notice.fixes {
+        text += &format!("      to {}: {}\n", sentence(&fix.effect), command(&fix.command));
+    }
+    text
+}
+
+/// A suggested `node folder` command, safe to print. Its arguments keep their shell quoting and are not adapted.
+pub(super) fn command(text: &str) -> String {
+    let second_space = text.match_indices(' ').nth(1).map_or(text.len(), |(at, _)| at);
+    let (program, arguments) = text.split_at(second_space);
+    tame(&(hint(program) + arguments), SENTENCE_COLUMNS_MAX)
+}
+
+fn members(folder: &Folder, now_ms: u64, style: TerminalStyle) -> String {
+    let mut table = Table::new(&MEMBERS, style);
+    for member in &folder.members {
+        let contact = match member.last_contact_ms {
+            _ if member.presence != MemberPresence::Offline => "now".into(),
+            Some(ms) => format!("{} ago", ago(ms, now_ms)),
+            None => "never".into(),
+        };
+        table.row([
+            escape(&member.label).into(),
+            member.id.0.short().into(),
+            member.presence.as_str().into(),
+            if member.writer { "read-write" } else { "read-only" }.into(),
+            Cell::number(member.backlog.map_or("unknown".into(), |count| count.to_string())),
+            contact.into(),
+        ]);
+    }
+    table.lines()
 }
 
 /// The files of a folder that wait or are left out, one per line.
@@ -72,7 +155,9 @@ fn files(folder: &Folder, most: usize) -> String {
 pub fn folder(folder: &Folder) -> String {
     let with: Vec<String> = folder.with.iter().map(|member| escape(&member.label)).collect();
     let with = if with.is_empty() { String::new() } else { format!(", with {}", with.join(", ")) };
-    let notes = match notes(folder) {
+    let notices: Vec<&str> = folder.notices.iter().map(|notice| notice.text.as_str()).collect();
+    let notices = (!notices.is_empty()).then(|| notices.join("; "));
+    let notes = match notes(folder, notices.as_deref().or(folder.problem.as_deref())) {
         notes if notes.is_empty() => notes,
         notes => format!(": {notes}"),
     };
@@ -82,6 +167,13 @@ pub fn folder(folder: &Folder) -> String {
 fn state(folder: &Folder) -> String {
     match folder.state {
         FolderState::Scanning => "being read".into(),
+        FolderState::Paused => "paused".into(),
+        FolderState::Held => "held".into(),
+        FolderState::Missing
+            if matches!(folder.stopped, Some(FolderStop::Rules | FolderStop::Disk)) =>
+        {
+            "stopped".into()
+        }
         FolderState::Missing => "not there".into(),
         FolderState::Syncing => format!("{} to come", folder.wanted),
         FolderState::UpToDate => "up to date".into(),
@@ -89,19 +181,21 @@ fn state(folder: &Folder) -> String {
     }
 }
 
-fn notes(folder: &Folder) -> String {
+fn notes(folder: &Folder, problem: Option<&str>) -> String {
     let conflicts = match folder.conflicts {
         0 => None,
         1 => Some("1 file lost a conflict and lies beside the other".to_owned()),
         some => Some(format!("{some} files lost a conflict and lie beside the others")),
     };
-    let problem = folder.problem.as_deref().map(sentence);
+    let problem = problem.map(sentence);
     problem.into_iter().chain(conflicts).collect::<Vec<_>>().join("; ")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::samples::described_folder;
+    use crate::folders::status::{Action, Hold, HoldReason, Polling, Presence, Stop};
 
     fn folder(name: &str) -> Folder {
         Folder {
@@ -120,14 +214,15 @@ mod tests {
             read_ticket: String::new(),
             waiting: vec!["a: the disk is full".into(), "b: the disk is full".into()],
             left_out: (1..=4).map(|n| format!("x\n{n}: its name cannot be shared")).collect(),
+            ..Folder::default()
         }
     }
 
     #[test]
     fn files_that_wait_or_are_left_out_are_named() {
         let all = Folders { folders: vec![folder("notes"), folder("photos")] };
-        let shown = |name| folders(&all, name, TerminalStyle::default());
-        insta::assert_snapshot!(shown(None).unwrap(), @r#"
+        let style = TerminalStyle::default();
+        insta::assert_snapshot!(folders(&all, style), @r#"
         NAME    HERE         STATE      FILES  SIZE     WITH
         notes   /srv/notes   2 to come  12     3.0 MiB        a: the disk is full
         photos  /srv/photos  2 to come  12     3.0 MiB        a: the disk is full
@@ -140,7 +235,7 @@ mod tests {
           ! photos: not shared: x\n2: its name cannot be shared
           ! photos: 2 more: node folders NAME
         "#);
-        insta::assert_snapshot!(shown(Some("/srv/photos")).unwrap(), @r#"
+        insta::assert_snapshot!(overview(&[&all.folders[1]], usize::MAX, style), @r#"
         NAME    HERE         STATE      FILES  SIZE     WITH
         photos  /srv/photos  2 to come  12     3.0 MiB        a: the disk is full
           ! photos: waits: b: the disk is full
@@ -149,6 +244,71 @@ mod tests {
           ! photos: not shared: x\n3: its name cannot be shared
           ! photos: not shared: x\n4: its name cannot be shared
         "#);
-        assert!(shown(Some("music")).is_err());
+        assert!(crate::cli::folders::lookup(&all.folders, "music").is_err());
+    }
+
+    #[test]
+    fn a_healthy_folder_takes_one_row() {
+        let healthy = described_folder(|shown| shown.skipped.clear());
+        let text = folders(&Folders { folders: vec![healthy] }, TerminalStyle::default());
+        assert_eq!(text.lines().count(), 2, "{text}");
+        assert!(text.contains("up to date") && text.contains(" bob"), "{text}");
+    }
+
+    #[test]
+    fn a_missing_directory_comes_with_quoted_commands() {
+        let missing = described_folder(|shown| {
+            shown.path = "/srv/bob's node status".into();
+            shown.row.stopped = Some(Stop::RootMissing);
+            shown.skipped.clear();
+        });
+        let all = Folders { folders: vec![missing] };
+        insta::assert_snapshot!(folders(&all, TerminalStyle::default()), @r#"
+        NAME   HERE                    STATE      FILES  SIZE     WITH
+        notes  /srv/bob's node status  not there  1204   310 MiB  bob   1 file lost a conflict and lies beside the other
+          ! notes: stopped, because its directory is not there: it was moved, removed or unmounted
+              to use its new location: node folder move '/srv/bob'\''s node status' DIR
+              to download it again: node folder revert '/srv/bob'\''s node status'
+              to delete its files on all members: node folder confirm '/srv/bob'\''s node status'
+        "#);
+    }
+
+    #[test]
+    fn the_details_show_members_holds_and_options() {
+        let held = described_folder(|shown| {
+            shown.row.holds.push(Hold { path: String::new(), reason: HoldReason::Restored });
+            shown.row.local.count = 2;
+            shown.row.local.paths.push(("a\u{1b}".into(), Action::Deleted));
+            shown.row.members[0].presence = Presence::Offline;
+            shown.row.members[0].backlog = Some(4);
+            shown.row.with.clear();
+            shown.row.busy.push("app.log".into());
+            shown.row.polling = Some(Polling::FileSystem);
+            shown.excluded.push("videos".into());
+        });
+        let text = folder_details(&held, 1_800_000_600_000, TerminalStyle::default());
+        insta::assert_snapshot!(text, @r#"
+        NAME   HERE        STATE  FILES  SIZE     WITH
+        notes  /srv/notes  held   1204   310 MiB        1 file lost a conflict and lies beside the other
+          ! notes: 2 local changes held, because the folder was restored from a backup or snapshot
+              to fetch the files back: node folder revert /srv/notes
+              to apply the changes on all members: node folder confirm /srv/notes
+          - notes: bob (offline) lacks up to 4 changes
+          - notes: changing too often to be synced now: app.log
+          - notes: it is scanned about every 30 seconds, because its file system does not report all changes
+          - notes: excluded on this machine: videos
+              to sync videos: node folder include /srv/notes/videos
+          ! notes: not shared: a\tb: its name cannot be shared
+
+        MEMBER  ID        STATE    ACCESS      BACKLOG  LAST CONTACT
+        bob     22222222  offline  read-write        4  10 min ago
+
+        history       0 versions, 0 B
+        options       confirm-deletes false, history-max 0 B
+        deleted here  a\u{1b}
+        changed here  1 more
+        busy          app.log
+        excluded      videos
+        "#);
     }
 }

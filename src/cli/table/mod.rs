@@ -6,6 +6,7 @@ mod conversations;
 mod files;
 mod folders;
 mod forwards;
+mod history;
 mod layout;
 mod letters;
 mod route;
@@ -14,8 +15,11 @@ pub use conversations::{conversation, deleted};
 pub use files::{
     counted, eta, getting_names, moving_rate, percent, pieces, progress, rate, standing, transfers,
 };
-pub use folders::{folder, folders};
+pub use folders::{folder, folder_details, folder_options, folders};
 pub use forwards::forwards;
+#[cfg(test)]
+pub use history::local_time;
+pub use history::{folder_log, restored, versions};
 pub use layout::{Cell, Color, Column, Table, fit, fold, painted};
 pub use letters::{empty, inbox, letter, letters, plain_inbox, pushed, relays, sent, turned};
 pub use route::{path, ping};
@@ -288,7 +292,8 @@ fn known(graph: &Graph, id: HexId) -> Cell {
     node(found.map_or("", |node| &node.label), id)
 }
 
-fn sentence(text: &str) -> String {
+/// Escapes a path or a sentence, which may be longer than a label.
+pub fn sentence(text: &str) -> String {
     escape_to(text, SENTENCE_COLUMNS_MAX)
 }
 

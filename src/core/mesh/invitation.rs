@@ -83,6 +83,9 @@ pub enum BadInvitation {
     /// The text is the ticket of a file.
     #[error("this is the ticket of a file: node get TICKET takes it")]
     Ticket,
+    /// The text is the ticket of a synced folder.
+    #[error("this is a folder ticket: node folder join TICKET DIR takes it")]
+    Folder,
     /// The text is neither an invitation nor a ticket.
     #[error("an invitation begins with {KIND}{VERSION}")]
     Other,
@@ -155,6 +158,9 @@ impl FromStr for Invitation {
             return Err(BadInvitation::Empty);
         }
         let Some(rest) = after_prefix(KIND, &text) else {
+            if after_prefix("kithfolder", &text).is_some() {
+                return Err(BadInvitation::Folder);
+            }
             let is_ticket = after_prefix("kith1", &text).is_some();
             return Err(if is_ticket { BadInvitation::Ticket } else { BadInvitation::Other });
         };
@@ -310,6 +316,7 @@ mod tests {
             ("hello", BadInvitation::Other),
             ("kithjoin", BadInvitation::Other),
             ("kith1abc", BadInvitation::Ticket),
+            ("kithfolder1abc", BadInvitation::Folder),
             ("KITH1ABC", BadInvitation::Ticket),
             ("kithjoin2abc", BadInvitation::Newer),
             ("kithjoin1", BadInvitation::Checksum),

@@ -114,6 +114,9 @@ pub enum BadTicket {
     /// The text is an invitation to a network.
     #[error("this is an invitation to a network, and no ticket of a file: node join takes it")]
     Invitation,
+    /// The text is the ticket of a synced folder.
+    #[error("this is a folder ticket, not a file ticket: node folder join TICKET DIR takes it")]
+    Folder,
     /// The text is far longer than any ticket.
     #[error("this is too long for a ticket: {chars} characters, and {CHARS_MAX} are the most")]
     TooLong {
@@ -242,6 +245,7 @@ impl Ticket {
         }
         match (found.len(), found.pop()) {
             (1, Some(ticket)) => Ok(ticket),
+            (0, _) if wrong.is_none() && small.contains("kithfolder") => Err(BadTicket::Folder),
             (0, _) => Err(wrong.unwrap_or(BadTicket::NotATicket)),
             (count, _) => Err(BadTicket::Several { count }),
         }

@@ -4,6 +4,7 @@ use super::super::super::error::Exit;
 use super::super::Check;
 use super::super::facts::{DaemonAnswer, DaemonFacts, Facts, PathState};
 use super::{failed, few, ok, warning};
+use crate::api::folders::Folder;
 use crate::api::shapes::Peer;
 
 pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
@@ -67,8 +68,12 @@ fn health(answers: &DaemonFacts, out: &mut Vec<Check>) {
     let status = &answers.status;
     // The check of the clock already reports the problem with the clock.
     let problems = status.problems.iter().filter(|problem| Some(*problem) != status.clock.as_ref());
+    // So does the check of the folders.
+    let of_folders: Vec<String> =
+        answers.folders.iter().flat_map(Folder::problem_summaries).collect();
+    let problems = problems.filter(|problem| !of_folders.contains(problem));
     let problems: &Vec<&String> = &problems.collect();
-    if problems.is_empty() {
+    if problems.is_empty() && of_folders.is_empty() {
         out.push(ok("health", "no problems"));
     }
     few(

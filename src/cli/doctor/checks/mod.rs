@@ -3,6 +3,7 @@
 //! PURE: depends on the facts only, so every problem can be tested without causing it.
 
 mod daemon;
+mod folders;
 mod machine;
 mod network;
 mod state;
@@ -17,6 +18,7 @@ pub fn all(facts: &Facts) -> Vec<Check> {
     settings(facts, &mut out);
     state::checks(facts, &mut out);
     daemon::checks(facts, &mut out);
+    folders::checks(facts, &mut out);
     network::checks(facts, &mut out);
     machine::checks(facts, &mut out);
     out

@@ -18,6 +18,7 @@ use super::super::daemon;
 use super::facts::CheckedValues;
 use super::facts::{DaemonAnswer, DaemonFacts, Facts, SettingsFacts};
 use super::values::read;
+use crate::api::folders::Folders;
 use crate::api::requests::{Config, Setting};
 use crate::api::shapes::{Peers, Shaped, Status};
 use crate::cli::args::Flags;
@@ -125,7 +126,9 @@ fn ask(flags: &Flags) -> (DaemonAnswer, Option<Asked>) {
     let client = Client::to(found);
     let asked = client.get::<Shaped<Status>>("status").and_then(|status| {
         let peers: Shaped<Peers> = client.get("peers")?;
-        Ok(DaemonFacts { addr, pid: None, status: status.body, peers: peers.body })
+        // Older daemons have no folders.
+        let folders = client.get::<Folders>("folders").map(|all| all.folders).unwrap_or_default();
+        Ok(DaemonFacts { addr, pid: None, status: status.body, peers: peers.body, folders })
     });
     match asked {
         Ok(answers) => {

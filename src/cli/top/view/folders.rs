@@ -1,4 +1,4 @@
-//! A line for each folder that stays the same on all machines.
+//! A line for each synced folder.
 
 use ratatui::text::Line;
 
@@ -28,9 +28,10 @@ pub fn lines(folders: &[Folder], room: usize, columns: usize, theme: Theme) -> V
 
 fn rank(folder: &Folder) -> u8 {
     match folder.state {
-        _ if folder.problem.is_some() => 0,
-        FolderState::Missing => 0,
-        FolderState::Syncing | FolderState::Scanning => 1,
+        _ if folder.problem.is_some() || folder.problems().next().is_some() => 0,
+        FolderState::Missing | FolderState::Held => 0,
+        FolderState::Syncing | FolderState::Scanning | FolderState::Paused => 1,
+        _ if !folder.notices.is_empty() => 1,
         FolderState::Alone | FolderState::UpToDate => 2,
     }
 }

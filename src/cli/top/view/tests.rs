@@ -103,7 +103,7 @@ fn folders_have_a_line_each_and_those_in_trouble_come_first() {
         ticket: String::new(),
         waiting: vec![],
         left_out: vec![],
-        read_ticket: String::new(),
+        ..Folder::default()
     };
     model.folders = vec![
         folder("music", FolderState::UpToDate, None),

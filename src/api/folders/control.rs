@@ -1,0 +1,249 @@
+//! Routes that act on a synced folder.
+
+use actix_web::web;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::actors::messages::{ControlFolder, FolderAction, FolderDone};
+use crate::api::answers::{Answer, answer, ask_patiently};
+use crate::api::context::ApiContext;
+use crate::api::failure::{Failure, Refusal};
+use crate::api::pieces::absolute;
+use crate::api::route_group::routes;
+use crate::api::shapes::Shaped;
+
+routes![
+    pause_folder,
+    resume_folder,
+    rescan_folder,
+    confirm_folder,
+    dismiss_folder,
+    revert_folder,
+    move_folder,
+    exclude_folder,
+    include_folder,
+    purge_folder,
+    set_folder
+];
+
+/// Body of the routes that need only a folder.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AskAboutFolder {
+    /// The folder's name, its absolute path, or the absolute path of anything in it.
+    pub folder: String,
+}
+
+/// Body of `POST folders/rescan`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AskRescan {
+    /// The folder's name, its absolute path, or the absolute path of anything in it.
+    pub folder: String,
+    /// Whether to hash every file, even if its size and times are unchanged.
+    #[serde(default)]
+    pub verify: bool,
+}
+
+/// Body of `POST folders/move`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AskMoveFolder {
+    /// The folder's name, its absolute path, or the absolute path of anything in it.
+    pub folder: String,
+    /// The new absolute path of its directory.
+    pub to: String,
+}
+
+/// Body of `POST folders/exclude` and `POST folders/include`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AskFolderPath {
+    /// The absolute path of a file or directory in a folder.
+    pub path: String,
+}
+
+/// Body of `POST folders/set`. A missing option stays as it is.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AskFolderOptions {
+    /// The folder's name, its absolute path, or the absolute path of anything in it.
+    pub folder: String,
+    /// Whether mass deletions and rewrites wait for confirmation.
+    #[serde(default)]
+    pub confirm_deletes: Option<bool>,
+    /// The size cap of the history in bytes; 0 selects the default, a tenth of the disk.
+    #[serde(default)]
+    pub history_max_bytes: Option<u64>,
+}
+
+/// Answer of the routes that act on a folder.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FolderResult {
+    /// The folder's name.
+    pub name: String,
+    /// The folder's directory.
+    pub path: String,
+    /// Number of confirmed or reverted changes, or of purged versions.
+    pub count: u64,
+    /// Size of the purged versions in bytes.
+    pub bytes: u64,
+}
+
+/// Pauses a folder, also across restarts
+#[utoipa::path(post, path = "/api/v1/folders/pause", tag = "files", request_body = AskAboutFolder, responses(
+    (status = 200, description = "done", body = Shaped<FolderResult>),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn pause_folder(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskAboutFolder>,
+) -> Answer<FolderResult> {
+    control(&context, "pause", &body.folder, FolderAction::Pause).await
+}
+
+/// Resumes a paused folder
+#[utoipa::path(post, path = "/api/v1/folders/resume", tag = "files", request_body = AskAboutFolder, responses(
+    (status = 200, description = "done", body = Shaped<FolderResult>),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn resume_folder(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskAboutFolder>,
+) -> Answer<FolderResult> {
+    control(&context, "resume", &body.folder, FolderAction::Resume).await
+}
+
+/// Scans a folder, and answers after the scan
+#[utoipa::path(post, path = "/api/v1/folders/rescan", tag = "files", request_body = AskRescan, responses(
+    (status = 200, description = "done", body = Shaped<FolderResult>),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn rescan_folder(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskRescan>,
+) -> Answer<FolderResult> {
+    control(&context, "scan", &body.folder, FolderAction::Rescan { verify: body.verify }).await
+}
+
+/// Publishes the held changes of a folder, and dismisses its alerts
+#[utoipa::path(post, path = "/api/v1/folders/confirm", tag = "files", request_body = AskAboutFolder, responses(
+    (status = 200, description = "done", body = Shaped<FolderResult>),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn confirm_folder(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskAboutFolder>,
+) -> Answer<FolderResult> {
+    control(&context, "confirm the changes in", &body.folder, FolderAction::Confirm).await
+}
+
+/// Dismisses the alerts about mass changes in a folder
+#[utoipa::path(post, path = "/api/v1/folders/dismiss", tag = "files", request_body = AskAboutFolder, responses(
+    (status = 200, description = "done", body = Shaped<FolderResult>),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn dismiss_folder(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskAboutFolder>,
+) -> Answer<FolderResult> {
+    control(&context, "dismiss the alerts of", &body.folder, FolderAction::Dismiss).await
+}
+
+/// Discards held changes, or the local changes of a receive-only folder
+///
+/// The members' files are downloaded again. Local files go to the history.
+#[utoipa::path(post, path = "/api/v1/folders/revert", tag = "files", request_body = AskAboutFolder, responses(
+    (status = 200, description = "done", body = Shaped<FolderResult>),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn revert_folder(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskAboutFolder>,
+) -> Answer<FolderResult> {
+    control(&context, "revert", &body.folder, FolderAction::Revert).await
+}
+
+/// Moves a folder's directory, or uses the copy that is already at the new path
+#[utoipa::path(post, path = "/api/v1/folders/move", tag = "files", request_body = AskMoveFolder, responses(
+    (status = 200, description = "done", body = Shaped<FolderResult>),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn move_folder(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskMoveFolder>,
+) -> Answer<FolderResult> {
+    control(&context, "move", &body.folder, FolderAction::Move(absolute(&body.to)?)).await
+}
+
+/// Stops syncing a path on this machine
+///
+/// Its local files stay, and deleting them no longer affects other members.
+#[utoipa::path(post, path = "/api/v1/folders/exclude", tag = "files", request_body = AskFolderPath, responses(
+    (status = 200, description = "done", body = Shaped<FolderResult>),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn exclude_folder(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskFolderPath>,
+) -> Answer<FolderResult> {
+    absolute(&body.path)?;
+    control(&context, "exclude", &body.path, FolderAction::Exclude).await
+}
+
+/// Syncs an excluded or withheld path again
+#[utoipa::path(post, path = "/api/v1/folders/include", tag = "files", request_body = AskFolderPath, responses(
+    (status = 200, description = "done", body = Shaped<FolderResult>),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn include_folder(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskFolderPath>,
+) -> Answer<FolderResult> {
+    absolute(&body.path)?;
+    control(&context, "include", &body.path, FolderAction::Include).await
+}
+
+/// Deletes stored versions from this machine's history, irreversibly
+///
+/// If `folder` is a path in a folder, only versions at or below that path are deleted.
+#[utoipa::path(post, path = "/api/v1/folders/purge", tag = "files", request_body = AskAboutFolder, responses(
+    (status = 200, description = "done", body = Shaped<FolderResult>),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn purge_folder(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskAboutFolder>,
+) -> Answer<FolderResult> {
+    control(&context, "purge the history of", &body.folder, FolderAction::Purge).await
+}
+
+/// Changes the options of a folder
+#[utoipa::path(post, path = "/api/v1/folders/set", tag = "files", request_body = AskFolderOptions, responses(
+    (status = 200, description = "done", body = Shaped<FolderResult>),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn set_folder(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskFolderOptions>,
+) -> Answer<FolderResult> {
+    let action = FolderAction::Set {
+        confirm_deletes: body.confirm_deletes,
+        history_max_bytes: body.history_max_bytes,
+    };
+    control(&context, "change", &body.folder, action).await
+}
+
+/// Sends an action to the folder. `verb` names the action in errors.
+pub(super) async fn control(
+    context: &ApiContext,
+    verb: &str,
+    folder: &str,
+    action: FolderAction,
+) -> Answer<FolderResult> {
+    let message = ControlFolder { folder: folder.to_owned(), action };
+    let done = ask_patiently(context, "folders", &context.services.control_folder, message).await?;
+    let FolderDone { name, path, count, bytes } =
+        done.map_err(|why| Failure::refused(&format!("cannot {verb} {folder}"), why))?;
+    answer(FolderResult { name, path: path.display().to_string(), count, bytes })
+}

@@ -1,0 +1,353 @@
+//! Routes for the history of synced folders: versions, restore, and the change log.
+
+use std::cmp::Reverse;
+
+use actix_web::web;
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use super::list::{labelled, peers_for};
+use super::{FolderMember, PathAction, current};
+use crate::actors::messages::{FolderLogWanted, PeerRow, Refused, RestoreFile, VersionsWanted};
+use crate::api::answers::{Answer, answer, ask_patiently};
+use crate::api::context::ApiContext;
+use crate::api::failure::{Failure, Refusal};
+use crate::api::pieces::{absolute, portable};
+use crate::api::route_group::routes;
+use crate::api::shapes::Shaped;
+use crate::folders::entry::Kind;
+use crate::folders::restore::{FileVersion, RestoreOptions, Select};
+use crate::mesh::NodeId;
+use crate::mesh::view::View;
+use crate::store::unix_ms;
+
+/// How far in the future a time may be, in milliseconds. The daemon's clock and the wall clock differ a little.
+pub const CLOCK_SLACK_MS: u64 = 2000;
+/// Maximum number of changes in one answer.
+pub const LOG_LIMIT_MAX: usize = 10_000;
+/// Default number of changes in one answer.
+const LOG_LIMIT: usize = 50;
+
+routes![restore_file, folder_versions, folder_log];
+
+/// Body of `POST folders/restore`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AskRestore {
+    /// The absolute path of a file, a directory or a whole folder. It need not exist.
+    pub path: String,
+    /// Restore the version of a file with this number, as `GET folders/versions` lists it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<u32>,
+    /// Restore the state at this time, Unix milliseconds.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at_ms: Option<u64>,
+    /// An absolute directory that receives the files. The folder then stays as it is, and nothing is overwritten.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub to: Option<String>,
+    /// Whether to report the plan without changing anything.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub dry_run: bool,
+}
+
+/// Answer to `POST folders/restore`: the result, or the plan in a dry run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Restored {
+    /// When the restored version was replaced or deleted, Unix milliseconds; the latest time if there are several, 0
+    /// if there is none.
+    pub replaced_ms: u64,
+    /// Number of restored paths.
+    #[serde(default = "one")]
+    pub restored: u64,
+    /// Their size in bytes.
+    #[serde(default)]
+    pub bytes: u64,
+    /// The first 1,000 of them.
+    #[serde(default)]
+    pub files: Vec<PathVersion>,
+    /// Number of existing files that were replaced. They are in the history now.
+    #[serde(default)]
+    pub replaced: u64,
+    /// Number of paths that were already in the requested state.
+    #[serde(default)]
+    pub unchanged: u64,
+    /// Number of files for which an older version was used, because no history has the exact one.
+    #[serde(default)]
+    pub approximate: u64,
+    /// Number of paths that could not be restored.
+    #[serde(default)]
+    pub failed: u64,
+    /// The first 100 of them.
+    #[serde(default)]
+    pub failures: Vec<RestoreFailure>,
+    /// Restoring at this time brings the replaced files back, Unix milliseconds; none if no file was replaced.
+    #[serde(default)]
+    pub undo_ms: Option<u64>,
+    /// Members whose history is missing, because they are offline, too old or did not answer.
+    #[serde(default)]
+    pub unasked: Vec<FolderMember>,
+}
+
+/// A daemon that does not report the number has restored exactly one file.
+fn one() -> u64 {
+    1
+}
+
+/// A path that could not be restored.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct RestoreFailure {
+    /// The path in the folder.
+    pub path: String,
+    /// The reason.
+    pub why: String,
+}
+
+/// What a version is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum VersionKind {
+    /// A file.
+    File,
+    /// A symbolic link.
+    Link,
+    /// An empty directory.
+    Directory,
+}
+
+/// A version of a path.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct PathVersion {
+    /// The path in the folder.
+    pub path: String,
+    /// 0 for the current version, 1 for the one before it, and so on.
+    pub number: u32,
+    /// What it is.
+    pub kind: VersionKind,
+    /// Its size in bytes; 0 unless it is a file.
+    pub bytes: u64,
+    /// Its modification time, Unix milliseconds.
+    pub modified_ms: i64,
+    /// The name of the node that wrote it; empty if unknown.
+    pub by: String,
+    /// When it was replaced or deleted, Unix milliseconds; none for the current version.
+    pub replaced_ms: Option<u64>,
+    /// Whether it was deleted, as opposed to replaced.
+    pub deleted: bool,
+    /// Whether its content is on this machine.
+    pub here: bool,
+    /// Connected members that have its content.
+    pub holders: Vec<FolderMember>,
+}
+
+/// Answer to `GET folders/versions`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FolderVersions {
+    /// The versions that can be restored now, by path and then newest first; at most 1,000.
+    pub versions: Vec<PathVersion>,
+    /// Whether there are more.
+    pub more: bool,
+    /// Members whose history is missing, because they are offline, too old or did not answer.
+    pub unasked: Vec<FolderMember>,
+}
+
+/// Answer to `GET folders/log`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FolderLog {
+    /// The changes, newest first.
+    pub changes: Vec<FolderChange>,
+}
+
+/// One line of a folder's change log.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FolderChange {
+    /// When the change reached this node, Unix milliseconds.
+    pub at_ms: u64,
+    /// The folder's name; none if the request named a folder.
+    pub folder: Option<String>,
+    /// The path in the folder.
+    pub path: String,
+    /// What happened.
+    pub action: PathAction,
+    /// The name of the node that made the change.
+    pub by: String,
+    /// The size of the file afterwards, in bytes.
+    pub bytes: u64,
+}
+
+/// Restores a file, a directory or a whole folder from the history of this node and its members
+///
+/// Without `version` and `at_ms`, a file gets its previous version, and a directory gets its deleted files back.
+/// Nothing is removed: replaced files go to the history. The answer comes when the files are on the disk.
+#[utoipa::path(post, path = "/api/v1/folders/restore", tag = "files", request_body = AskRestore, responses(
+    (status = 200, description = "what was restored, and what failed", body = Shaped<Restored>),
+    (status = 409, description = "nothing could be restored", body = Refusal),
+))]
+async fn restore_file(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskRestore>,
+) -> Answer<Restored> {
+    let to = body.to.as_deref().map(absolute).transpose()?;
+    let options = RestoreOptions {
+        select: selection(&body)?,
+        to: to.as_deref().map(portable),
+        dry_run: body.dry_run,
+    };
+    let message = RestoreFile { path: absolute(&body.path)?, options };
+    let what = format!("cannot restore {}", body.path);
+    let report =
+        ask_patiently(&context, "folders", &context.services.restore_file, message).await?;
+    let report = report.map_err(|why| Failure::refused(&what, why))?;
+    // Clients that restore a single file take the status 200 to mean that it is back.
+    if let ([(path, why)], 0, 0) = (report.failures.as_slice(), report.restored, report.unchanged) {
+        return Err(Failure::refused(&what, Refused { why: format!("{path}: {why}") }));
+    }
+    let names = Names::of(&context, &report.unasked).await;
+    let failures = report.failures.into_iter().map(|(path, why)| RestoreFailure { path, why });
+    answer(Restored {
+        replaced_ms: report.files.iter().filter_map(|file| file.replaced_ms).max().unwrap_or(0),
+        restored: report.restored,
+        bytes: report.bytes,
+        files: report.files.into_iter().map(|file| names.version(file)).collect(),
+        replaced: report.replaced,
+        unchanged: report.unchanged,
+        approximate: report.approximate,
+        failed: report.failed,
+        failures: failures.collect(),
+        undo_ms: (report.replaced > 0 && !body.dry_run).then_some(report.undo_ms),
+        unasked: names.members(&report.unasked),
+    })
+}
+
+fn selection(ask: &AskRestore) -> Result<Select, Failure> {
+    match (ask.version, ask.at_ms) {
+        (Some(_), Some(_)) => Err(Failure::usage("version and at_ms conflict", "send only one")),
+        (Some(number), None) => Ok(Select::Number(number)),
+        (None, Some(at_ms)) if at_ms > unix_ms() + CLOCK_SLACK_MS => {
+            Err(Failure::usage("that time is in the future", "choose an earlier time"))
+        }
+        (None, Some(at_ms)) => Ok(Select::At(at_ms)),
+        (None, None) => Ok(Select::Previous),
+    }
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct VersionsQuery {
+    /// The absolute path of a file or directory in a folder. It need not exist.
+    path: String,
+}
+
+/// Lists the versions of a file, or of the files below a directory
+#[utoipa::path(get, path = "/api/v1/folders/versions", tag = "files", params(VersionsQuery), responses(
+    (status = 200, description = "the versions", body = Shaped<FolderVersions>),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn folder_versions(
+    context: web::Data<ApiContext>,
+    query: web::Query<VersionsQuery>,
+) -> Answer<FolderVersions> {
+    let message = VersionsWanted { path: absolute(&query.path)? };
+    let what = format!("cannot list the versions of {}", query.path);
+    let found =
+        ask_patiently(&context, "folders", &context.services.folder_versions, message).await?;
+    let found = found.map_err(|why| Failure::refused(&what, why))?;
+    let names = Names::of(&context, &found.unasked).await;
+    answer(FolderVersions {
+        versions: found.versions.into_iter().map(|version| names.version(version)).collect(),
+        more: found.more,
+        unasked: names.members(&found.unasked),
+    })
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct LogQuery {
+    /// A folder's name, or an absolute path: only changes at or below it are listed. All folders by default.
+    folder: Option<String>,
+    /// Maximum number of changes: 50 by default, 10,000 at most.
+    limit: Option<usize>,
+}
+
+/// Lists who changed what, newest first
+#[utoipa::path(get, path = "/api/v1/folders/log", tag = "files", params(LogQuery), responses(
+    (status = 200, description = "the changes", body = Shaped<FolderLog>),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn folder_log(
+    context: web::Data<ApiContext>,
+    query: web::Query<LogQuery>,
+) -> Answer<FolderLog> {
+    let limit = query.limit.unwrap_or(LOG_LIMIT);
+    if !(1..=LOG_LIMIT_MAX).contains(&limit) {
+        return Err(Failure::usage("limit is out of range", "use a number from 1 to 10000"));
+    }
+    if let Some(folder) = &query.folder {
+        return answer(FolderLog { changes: changes_in(&context, folder, None, limit).await? });
+    }
+    let mut changes = Vec::new();
+    for folder in current(&context).await? {
+        changes.extend(changes_in(&context, folder.key(), Some(&folder.name), limit).await?);
+        changes.sort_by_key(|change| Reverse(change.at_ms));
+        changes.truncate(limit);
+    }
+    answer(FolderLog { changes })
+}
+
+async fn changes_in(
+    context: &ApiContext,
+    folder: &str,
+    name: Option<&str>,
+    limit: usize,
+) -> Result<Vec<FolderChange>, Failure> {
+    let message = FolderLogWanted { folder: folder.to_owned(), limit };
+    let log = ask_patiently(context, "folders", &context.services.folder_log, message).await?;
+    let log =
+        log.map_err(|why| Failure::refused(&format!("cannot read the log of {folder}"), why))?;
+    let changes = log.into_iter().map(|entry| FolderChange {
+        at_ms: entry.at_ms,
+        folder: name.map(str::to_owned),
+        path: entry.path,
+        action: entry.action.into(),
+        by: entry.by,
+        bytes: entry.bytes,
+    });
+    Ok(changes.collect())
+}
+
+/// Looks up the labels of members.
+struct Names {
+    view: std::sync::Arc<View>,
+    peers: Vec<PeerRow>,
+}
+
+impl Names {
+    /// `absent` are the members that may have left the graph.
+    async fn of(context: &ApiContext, absent: &[NodeId]) -> Names {
+        Names { peers: peers_for(context, absent.iter()).await, view: context.view() }
+    }
+
+    fn members(&self, ids: &[NodeId]) -> Vec<FolderMember> {
+        ids.iter().map(|id| labelled(*id, &self.view, &self.peers)).collect()
+    }
+
+    fn version(&self, version: FileVersion) -> PathVersion {
+        PathVersion {
+            holders: self.members(&version.holders),
+            path: version.path,
+            number: version.number,
+            kind: match version.kind {
+                Kind::Link { .. } => VersionKind::Link,
+                Kind::Directory => VersionKind::Directory,
+                Kind::File { .. } | Kind::Deleted => VersionKind::File,
+            },
+            bytes: version.kind.content().map_or(0, |content| content.bytes),
+            modified_ms: version.modified_ns.div_euclid(1_000_000),
+            by: version.by,
+            replaced_ms: version.replaced_ms,
+            deleted: version.deleted,
+            here: version.here,
+        }
+    }
+}

@@ -1,0 +1,214 @@
+//! Lists the synced folders: converts the actor's rows to JSON shapes.
+
+use actix_web::web;
+
+use super::notices::notices;
+use super::shapes::{
+    Folder, FolderHistory, FolderHold, FolderMember, FolderState, FolderStop, Folders, HoldCause,
+    LocalChange, MassChangeAlert, MemberPresence, MemberProgress, PathAction, PollingReason,
+};
+use crate::actors::messages::{FoldersWanted, PeerRow, PeersWanted, ShownFolder};
+use crate::api::answers::{Answer, answer, ask};
+use crate::api::context::ApiContext;
+use crate::api::failure::Failure;
+use crate::api::route_group::routes;
+use crate::api::shapes::{HexId, Shaped};
+use crate::folders::FolderRow;
+use crate::folders::status::{
+    Action, HistoryUsage, Hold, HoldReason, MassChange, MemberStatus, Polling, Presence, Stop,
+};
+use crate::mesh::NodeId;
+use crate::mesh::view::View;
+
+routes![folders];
+
+/// Lists the synced folders
+#[utoipa::path(get, path = "/api/v1/folders", tag = "files", responses(
+    (status = 200, description = "the folders", body = Shaped<Folders>),
+))]
+async fn folders(context: web::Data<ApiContext>) -> Answer<Folders> {
+    answer(Folders { folders: current(&context).await? })
+}
+
+/// The current status of all folders.
+pub(in crate::api) async fn current(context: &ApiContext) -> Result<Vec<Folder>, Failure> {
+    let rows = ask("folders", &context.services.folders, FoldersWanted).await?;
+    let members = rows.iter().flat_map(|shown| &shown.row.members).map(|member| &member.id);
+    let peers = peers_for(context, members).await;
+    let view = context.view();
+    Ok(rows.into_iter().map(|shown| described(shown, &view, &peers)).collect())
+}
+
+/// The registry's rows, if one of these nodes has left the graph and its label can only be found there.
+pub(super) async fn peers_for(
+    context: &ApiContext,
+    mut nodes: impl Iterator<Item = &NodeId>,
+) -> Vec<PeerRow> {
+    let view = context.view();
+    if nodes.all(|id| view.node(id).is_some()) {
+        return Vec::new();
+    }
+    ask("registry", &context.services.peers, PeersWanted).await.unwrap_or_default()
+}
+
+/// A node with its label; the label is its short id if no other is known.
+pub(super) fn labelled(id: NodeId, view: &View, peers: &[PeerRow]) -> FolderMember {
+    let known = peers.iter().find(|peer| peer.id == Some(id) && !peer.label.is_empty());
+    let label = match known {
+        Some(peer) if view.node(&id).is_none() => peer.label.clone(),
+        _ => view.name(&id),
+    };
+    FolderMember { id: HexId(id), label }
+}
+
+/// The JSON shape of a folder.
+pub(in crate::api) fn described(shown: ShownFolder, view: &View, peers: &[PeerRow]) -> Folder {
+    let row = shown.row;
+    let waiting: Vec<String> = row.troubles.iter().map(with_reason).collect();
+    let mut folder = Folder {
+        name: shown.name,
+        path: shown.path.display().to_string(),
+        state: state(&row),
+        receive_only: row.receive_only,
+        files: row.totals.files,
+        bytes: row.totals.bytes,
+        wanted: row.wanted as u64,
+        conflicts: row.totals.conflicts,
+        with: row.with.iter().map(|id| labelled(*id, view, peers)).collect(),
+        changed_ms: shown.changed_ms,
+        problem: row.stopped.as_ref().map(stop_reason).or_else(|| waiting.first().cloned()),
+        read_ticket: shown.ticket.reader().to_string(),
+        ticket: shown.ticket.to_string(),
+        waiting,
+        left_out: shown.skipped.iter().map(with_reason).collect(),
+        paused: row.paused,
+        scanning: row.scanning || !row.scanned,
+        stopped: row.stopped.as_ref().map(FolderStop::from),
+        members: row.members.iter().map(|member| progress(member, view, peers)).collect(),
+        local_changes: row.local.count as u64,
+        local_paths: (row.local.paths.into_iter())
+            .map(|(path, action)| LocalChange { path, action: action.into() })
+            .collect(),
+        holds: row.holds.into_iter().map(FolderHold::from).collect(),
+        alerts: row.alerts.into_iter().filter(|alert| !alert.dismissed).map(Into::into).collect(),
+        busy: row.busy,
+        polling: row.polling.map(PollingReason::from),
+        limit_reached: row.limit_reached,
+        history: row.history.into(),
+        confirm_deletes: shown.confirm_deletes,
+        excluded: shown.excluded,
+        withheld: shown.withheld,
+        unsaved: shown.unsaved,
+        notices: Vec::new(),
+    };
+    folder.notices = notices(&folder);
+    folder
+}
+
+fn with_reason((path, why): &(String, String)) -> String {
+    format!("{path}: {why}")
+}
+
+fn state(row: &FolderRow) -> FolderState {
+    if row.paused {
+        FolderState::Paused
+    } else if row.stopped.is_some() {
+        FolderState::Missing
+    } else if !row.holds.is_empty() {
+        FolderState::Held
+    } else if row.scanned && row.wanted > 0 {
+        FolderState::Syncing
+    } else if !row.scanned || row.scanning {
+        FolderState::Scanning
+    } else if row.with.is_empty() {
+        FolderState::Alone
+    } else {
+        FolderState::UpToDate
+    }
+}
+
+fn stop_reason(stop: &Stop) -> String {
+    match stop {
+        Stop::RootMissing => {
+            "its directory is not there: it was moved, removed or unmounted".into()
+        }
+        Stop::Rules(why) => format!("its ignore rules (.kithignore) cannot be read: {why}"),
+        Stop::Disk(why) => format!("it cannot be read: {why}"),
+    }
+}
+
+fn progress(member: &MemberStatus, view: &View, peers: &[PeerRow]) -> MemberProgress {
+    let FolderMember { id, label } = labelled(member.id, view, peers);
+    MemberProgress {
+        id,
+        label,
+        presence: match member.presence {
+            Presence::Offline => MemberPresence::Offline,
+            Presence::Online => MemberPresence::Online,
+            Presence::Paused => MemberPresence::Paused,
+            Presence::Stopped => MemberPresence::Stopped,
+        },
+        writer: member.writer,
+        last_contact_ms: member.last_contact_ms,
+        backlog: member.backlog,
+        failing: member.failing,
+        differing: member.differing,
+        legacy: member.legacy,
+    }
+}
+
+impl From<&Stop> for FolderStop {
+    fn from(stop: &Stop) -> FolderStop {
+        match stop {
+            Stop::RootMissing => FolderStop::RootMissing,
+            Stop::Rules(_) => FolderStop::Rules,
+            Stop::Disk(_) => FolderStop::Disk,
+        }
+    }
+}
+
+impl From<Action> for PathAction {
+    fn from(action: Action) -> PathAction {
+        match action {
+            Action::Added => PathAction::Added,
+            Action::Modified => PathAction::Modified,
+            Action::Deleted => PathAction::Deleted,
+        }
+    }
+}
+
+impl From<Hold> for FolderHold {
+    fn from(hold: Hold) -> FolderHold {
+        let reason = match hold.reason {
+            HoldReason::Replaced => HoldCause::Replaced,
+            HoldReason::Restored => HoldCause::Restored,
+            HoldReason::Unmounted => HoldCause::Unmounted,
+            HoldReason::MassChange => HoldCause::MassChange,
+        };
+        FolderHold { path: hold.path, reason }
+    }
+}
+
+impl From<MassChange> for MassChangeAlert {
+    fn from(change: MassChange) -> MassChangeAlert {
+        let MassChange { before_ms, until_ms, deleted, rewritten, by, .. } = change;
+        MassChangeAlert { before_ms, until_ms, deleted, rewritten, by }
+    }
+}
+
+impl From<Polling> for PollingReason {
+    fn from(polling: Polling) -> PollingReason {
+        match polling {
+            Polling::HardLinks => PollingReason::HardLinks,
+            Polling::FileSystem => PollingReason::FileSystem,
+            Polling::WatchLimit => PollingReason::WatchLimit,
+        }
+    }
+}
+
+impl From<HistoryUsage> for FolderHistory {
+    fn from(usage: HistoryUsage) -> FolderHistory {
+        let HistoryUsage { versions, bytes, max_bytes, fills_disk } = usage;
+        FolderHistory { versions, bytes, max_bytes, fills_disk }
+    }
+}

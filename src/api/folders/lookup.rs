@@ -1,0 +1,57 @@
+//! Finds the folder that a text names. PURE.
+
+use std::path::Path;
+
+use super::Folder;
+
+/// Why a text does not name exactly one folder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum FolderLookupError {
+    /// No folder matches.
+    #[error("no folder here has this name or path")]
+    Unknown,
+    /// Several folders have the name.
+    #[error("several folders have this name; use the path")]
+    Ambiguous,
+}
+
+/// Finds a folder by its name, its absolute path, or the absolute path of anything in it.
+pub fn find<'a>(folders: &'a [Folder], text: &str) -> Result<&'a Folder, FolderLookupError> {
+    let path = Path::new(text);
+    if path.is_absolute() {
+        let around = folders.iter().filter(|folder| path.starts_with(&folder.path));
+        return around.max_by_key(|folder| folder.path.len()).ok_or(FolderLookupError::Unknown);
+    }
+    let mut named = folders.iter().filter(|folder| folder.name == text);
+    let first = named.next().ok_or(FolderLookupError::Unknown)?;
+    if named.next().is_some() { Err(FolderLookupError::Ambiguous) } else { Ok(first) }
+}
+
+impl Folder {
+    /// The text that names this folder in a request: its path, unless that is not valid UTF-8.
+    pub fn key(&self) -> &str {
+        if self.path.contains(char::REPLACEMENT_CHARACTER) { &self.name } else { &self.path }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_folder_is_found_by_its_name_or_by_a_path_in_it() {
+        let folders = [("notes", "/srv/notes"), ("twin", "/a/twin"), ("twin", "/b/twin")].map(
+            |(name, path)| Folder { name: name.into(), path: path.into(), ..Folder::default() },
+        );
+        for (text, expected) in [
+            ("notes", Ok("/srv/notes")),
+            ("/srv/notes/", Ok("/srv/notes")),
+            ("/b/twin/deep/file", Ok("/b/twin")),
+            ("/srv/notes2", Err(FolderLookupError::Unknown)),
+            ("", Err(FolderLookupError::Unknown)),
+            ("twin", Err(FolderLookupError::Ambiguous)),
+        ] {
+            assert_eq!(find(&folders, text).map(Folder::key), expected, "{text}");
+        }
+    }
+}

@@ -1,0 +1,120 @@
+//! Routes to add, join and leave synced folders.
+
+use actix_web::web;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::actors::messages::{AddFolder, LeaveFolder};
+use crate::api::answers::{Answer, answer, ask_patiently};
+use crate::api::context::ApiContext;
+use crate::api::failure::{Failure, Refusal};
+use crate::api::pieces::absolute;
+use crate::api::route_group::routes;
+use crate::api::shapes::Shaped;
+use crate::folders::ticket::FolderTicket;
+use crate::mesh::invitation::is_invitation;
+use crate::pieces::ticket::Ticket;
+
+routes![add_folder, leave_folder];
+
+/// Body of `POST folders`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AskFolder {
+    /// The absolute path of the directory.
+    pub path: String,
+    /// The ticket of the folder to join; none for a new folder.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ticket: Option<String>,
+    /// Whether this node only receives changes: changes made here are not sent to other nodes.
+    #[serde(default)]
+    pub receive_only: bool,
+    /// Whether mass deletions and rewrites wait for confirmation.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub confirm_deletes: bool,
+    /// Whether a missing directory is created; true by default. If false, a missing directory is an error.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub create: Option<bool>,
+}
+
+/// Answer to `POST folders`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct AddedFolder {
+    /// The ticket with which other nodes join the folder.
+    pub ticket: String,
+    /// The ticket for nodes that may read the folder but not change it.
+    #[serde(default)]
+    pub read_ticket: String,
+}
+
+/// Body of `POST folders/leave`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AskLeaveFolder {
+    /// The name of the folder, or its path.
+    pub folder: String,
+}
+
+/// Answer to `POST folders/leave`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct LeftFolder {
+    /// The path of the folder. Its files are still there.
+    pub path: String,
+}
+
+/// Adds a synced folder, or joins a folder of other nodes
+#[utoipa::path(post, path = "/api/v1/folders", tag = "files", request_body = AskFolder, responses(
+    (status = 200, description = "its ticket", body = Shaped<AddedFolder>),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn add_folder(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskFolder>,
+) -> Answer<AddedFolder> {
+    let AskFolder { path, ticket, receive_only, confirm_deletes, create } = body.into_inner();
+    let message = AddFolder {
+        ticket: ticket.as_deref().map(parse_ticket).transpose()?,
+        path: absolute(&path)?,
+        receive_only,
+        confirm_deletes,
+        create: create.unwrap_or(true),
+    };
+    let added = ask_patiently(&context, "folders", &context.services.add_folder, message).await?;
+    let ticket = added.map_err(|why| Failure::refused(&format!("cannot use {path}"), why))?;
+    let read_ticket = ticket.reader().to_string();
+    answer(AddedFolder { ticket: ticket.to_string(), read_ticket })
+}
+
+/// Parses a folder ticket. The error for another kind of ticket says what it is.
+fn parse_ticket(text: &str) -> Result<FolderTicket, Failure> {
+    text.parse::<FolderTicket>().map_err(|error| {
+        if is_invitation(text.trim()) {
+            let why = "this is an invitation to a network, not a folder ticket";
+            Failure::usage(why, "node join INVITATION joins the network")
+        } else if Ticket::pasted(text).is_ok() {
+            let why = "this is a file ticket, not a folder ticket";
+            Failure::usage(why, "node get TICKET downloads the file")
+        } else {
+            let remedy = "copy the whole ticket again, as node folder add DIR printed it";
+            Failure::usage(error.to_string(), remedy)
+        }
+    })
+}
+
+/// Leaves a folder, so that this node gets and sends no more changes
+///
+/// The files stay on this machine.
+#[utoipa::path(post, path = "/api/v1/folders/leave", tag = "files", request_body = AskLeaveFolder, responses(
+    (status = 200, description = "done", body = Shaped<LeftFolder>),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn leave_folder(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskLeaveFolder>,
+) -> Answer<LeftFolder> {
+    let folder = body.into_inner().folder;
+    let message = LeaveFolder { folder: folder.clone() };
+    let left = ask_patiently(&context, "folders", &context.services.leave_folder, message).await?;
+    let path = left.map_err(|why| Failure::refused(&format!("cannot leave {folder}"), why))?;
+    answer(LeftFolder { path: path.display().to_string() })
+}

@@ -1,0 +1,48 @@
+//! The routes and shapes of synced folders.
+
+mod control;
+mod history;
+mod list;
+mod lookup;
+mod membership;
+mod notices;
+mod progress;
+mod shapes;
+mod wait;
+
+pub use control::{
+    AskAboutFolder, AskFolderOptions, AskFolderPath, AskMoveFolder, AskRescan, FolderResult,
+};
+pub use history::{
+    AskRestore, CLOCK_SLACK_MS, FolderChange, FolderLog, FolderVersions, LOG_LIMIT_MAX,
+    PathVersion, RestoreFailure, Restored, VersionKind,
+};
+pub(super) use list::current;
+#[cfg(test)]
+pub(super) use list::described;
+pub use lookup::{FolderLookupError, find};
+pub use membership::{AddedFolder, AskFolder, AskLeaveFolder, LeftFolder};
+pub use notices::{FixAction, FolderFix, FolderNotice, NoticeKind, quantity, restore_command};
+pub use shapes::{
+    Folder, FolderHistory, FolderHold, FolderMember, FolderState, FolderStop, Folders, HoldCause,
+    LocalChange, MassChangeAlert, MemberPresence, MemberProgress, PathAction, PollingReason,
+};
+pub use wait::{AskFolderWait, FolderWait, FolderWaited, WAIT_TIMEOUT_MS_MAX};
+
+use actix_web::http::Method;
+
+use super::route_group::Group;
+
+/// All routes of synced folders.
+pub(super) fn routes() -> [Group; 5] {
+    [list::routes(), membership::routes(), control::routes(), history::routes(), wait::routes()]
+}
+
+/// Whether a request may take longer than the usual timeout, because it waits for a scan, a transfer or other members.
+pub(super) fn may_take_long(method: &Method, path: &str) -> bool {
+    match path.strip_prefix("/api/v1/folders") {
+        Some("/versions" | "/log") => true,
+        Some(_) => method == Method::POST,
+        None => false,
+    }
+}

@@ -1,0 +1,357 @@
+//! What a user should know about a folder, with the remedies.
+//!
+//! PURE. [`notices`] is the only place that decides what counts as a problem of a folder. The status, the doctor, the
+//! event stream, the metrics and all user interfaces show its result.
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::shapes::{
+    Folder, FolderHold, FolderStop, HoldCause, MassChangeAlert, MemberPresence, MemberProgress,
+    PollingReason,
+};
+use crate::text::{in_shell, size};
+
+/// Maximum number of paths that one notice names.
+const PATHS_NAMED: usize = 3;
+
+/// What a notice is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum NoticeKind {
+    /// The folder has stopped.
+    Stopped,
+    /// Local changes are held.
+    Held,
+    /// Many files were deleted or rewritten.
+    MassChange,
+    /// The history fills the disk.
+    HistoryFillsDisk,
+    /// The index cannot be saved.
+    Unsaved,
+    /// The index is full.
+    LimitReached,
+    /// Changes of other members cannot be applied.
+    Failing,
+    /// The user has paused the folder.
+    Paused,
+    /// A receive-only copy has local changes.
+    LocalChanges,
+    /// A member is behind, or its copy differs.
+    Member,
+    /// Files change too often to be published.
+    Busy,
+    /// The folder is polled.
+    Polling,
+    /// Paths stay private after a change of `.kithignore`.
+    Withheld,
+    /// Paths are excluded on this machine.
+    Excluded,
+    /// Clients use this kind for kinds that they do not know.
+    #[serde(other)]
+    Other,
+}
+
+/// Something that a user should know about a folder.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FolderNotice {
+    /// What it is about.
+    pub kind: NoticeKind,
+    /// Whether it needs attention. Problems also appear in `GET status`.
+    pub problem: bool,
+    /// The message. Untrusted text until it is escaped.
+    pub text: String,
+    /// What the user can do, the safest first.
+    pub fixes: Vec<FolderFix>,
+}
+
+/// A remedy for a notice.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FolderFix {
+    /// The route below `folders/` that applies it.
+    pub action: FixAction,
+    /// What it achieves, such as `undo it`.
+    pub effect: String,
+    /// The command that applies it, quoted for a shell.
+    pub command: String,
+    /// For `include`, the absolute path.
+    pub path: Option<String>,
+    /// For `restore`, the time in Unix milliseconds.
+    pub at_ms: Option<u64>,
+}
+
+/// The action of a remedy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum FixAction {
+    /// `POST folders/confirm`
+    Confirm,
+    /// `POST folders/revert`
+    Revert,
+    /// `POST folders/move`
+    Move,
+    /// `POST folders/restore`
+    Restore,
+    /// `POST folders/dismiss`
+    Dismiss,
+    /// `POST folders/purge`
+    Purge,
+    /// `POST folders/resume`
+    Resume,
+    /// `POST folders/include`
+    Include,
+    /// Clients use this action for actions that they do not know.
+    #[serde(other)]
+    Other,
+}
+
+impl FolderNotice {
+    fn problem(kind: NoticeKind, text: String, fixes: Vec<FolderFix>) -> FolderNotice {
+        FolderNotice { kind, problem: true, text, fixes }
+    }
+
+    fn info(kind: NoticeKind, text: String, fixes: Vec<FolderFix>) -> FolderNotice {
+        FolderNotice { kind, problem: false, text, fixes }
+    }
+
+    /// The remedies in one line; empty if there are none.
+    pub fn remedy(&self) -> String {
+        let fixes = self.fixes.iter().map(|fix| format!("to {}: {}", fix.effect, fix.command));
+        fixes.collect::<Vec<_>>().join("; ")
+    }
+}
+
+impl Folder {
+    /// The notices that need attention.
+    pub fn problems(&self) -> impl Iterator<Item = &FolderNotice> {
+        self.notices.iter().filter(|notice| notice.problem)
+    }
+
+    /// Each problem in one line, with the name of the folder and the remedies.
+    pub fn problem_summaries(&self) -> impl Iterator<Item = String> {
+        self.problems().map(|notice| {
+            let separator = if notice.fixes.is_empty() { "" } else { "; " };
+            format!("folder {}: {}{separator}{}", self.name, notice.text, notice.remedy())
+        })
+    }
+}
+
+/// All notices about a folder, problems first.
+pub(super) fn notices(folder: &Folder) -> Vec<FolderNotice> {
+    let mut all = Vec::new();
+    all.extend(stopped(folder));
+    all.extend(held(folder));
+    all.extend(folder.alerts.iter().map(|alert| mass_change(folder, alert)));
+    storage_problems(folder, &mut all);
+    if folder.paused {
+        let resume =
+            fix(FixAction::Resume, "resume it", format!("node folder resume {}", root(folder)));
+        all.push(FolderNotice::info(NoticeKind::Paused, "it is paused".into(), vec![resume]));
+    }
+    if folder.receive_only && folder.local_changes > 0 {
+        let text = format!(
+            "this receive-only copy differs: it has {}",
+            quantity(folder.local_changes, "local change")
+        );
+        let fixes = vec![revert(folder, "discard local changes")];
+        all.push(FolderNotice::info(NoticeKind::LocalChanges, text, fixes));
+    }
+    let lags = folder.members.iter().filter_map(lag);
+    all.extend(lags.map(|text| FolderNotice::info(NoticeKind::Member, text, Vec::new())));
+    coverage(folder, &mut all);
+    all
+}
+
+fn stopped(folder: &Folder) -> Option<FolderNotice> {
+    let mut fixes = Vec::new();
+    if folder.stopped? == FolderStop::RootMissing {
+        let command = format!("node folder move {} DIR", root(folder));
+        fixes.push(fix(FixAction::Move, "use its new location", command));
+        fixes.push(revert(folder, "download it again"));
+        fixes.extend(confirm(folder, "delete its files on all members"));
+    }
+    let text = format!("stopped, because {}", folder.problem.as_deref().unwrap_or_default());
+    Some(FolderNotice::problem(NoticeKind::Stopped, text, fixes))
+}
+
+fn held(folder: &Folder) -> Option<FolderNotice> {
+    if folder.holds.is_empty() {
+        return None;
+    }
+    let reasons: Vec<String> = folder.holds.iter().map(hold_reason).collect();
+    let text = match folder.local_changes {
+        0 => format!("local changes are held, because {}", first_few(&reasons)),
+        count => {
+            format!("{} held, because {}", quantity(count, "local change"), first_few(&reasons))
+        }
+    };
+    let mut fixes = vec![revert(folder, "fetch the files back")];
+    fixes.extend(confirm(folder, "apply the changes on all members"));
+    Some(FolderNotice::problem(NoticeKind::Held, text, fixes))
+}
+
+fn hold_reason(hold: &FolderHold) -> String {
+    let place = if hold.path.is_empty() { "the folder" } else { &hold.path };
+    match hold.reason {
+        HoldCause::Replaced => format!("{place} was replaced by a copy or another disk"),
+        HoldCause::Restored => format!("{place} was restored from a backup or snapshot"),
+        HoldCause::Unmounted => format!("the file system at {place} is not mounted"),
+        HoldCause::MassChange => format!("a mass change in {place} needs confirmation"),
+    }
+}
+
+fn mass_change(folder: &Folder, alert: &MassChangeAlert) -> FolderNotice {
+    let counts = [("deleted", alert.deleted), ("rewrote", alert.rewritten)];
+    let done = counts.iter().filter(|(_, count)| *count > 0);
+    let done: Vec<String> =
+        done.map(|(verb, count)| format!("{verb} {}", quantity(*count, "file"))).collect();
+    let who = if alert.by.is_empty() { "a member" } else { &alert.by };
+    let text = format!("mass change: {who} {}", done.join(" and "));
+    let command = restore_command(&folder.path, alert.before_ms);
+    // A receive-only copy cannot publish the restored files.
+    let undo = if folder.receive_only {
+        fix(FixAction::Restore, "recover the earlier files", format!("{command} --to DIR"))
+    } else {
+        fix(FixAction::Restore, "undo it", command)
+    };
+    let dismiss = format!("node folder dismiss {}", root(folder));
+    let fixes = vec![
+        FolderFix { at_ms: Some(alert.before_ms), ..undo },
+        fix(FixAction::Dismiss, "accept it", dismiss),
+    ];
+    FolderNotice::problem(NoticeKind::MassChange, text, fixes)
+}
+
+fn storage_problems(folder: &Folder, all: &mut Vec<FolderNotice>) {
+    if folder.history.fills_disk {
+        let text =
+            format!("its history in .kith/trash ({}) fills the disk", size(folder.history.bytes));
+        let command = format!("node folder purge {}", root(folder));
+        let fixes = vec![fix(FixAction::Purge, "delete the old versions", command)];
+        all.push(FolderNotice::problem(NoticeKind::HistoryFillsDisk, text, fixes));
+    }
+    if let Some(why) = &folder.unsaved {
+        let text = format!("its index cannot be saved: {why}");
+        all.push(FolderNotice::problem(NoticeKind::Unsaved, text, Vec::new()));
+    }
+    if folder.limit_reached {
+        let text = "the limit of paths is reached, so new files are not synced; ignore some in \
+                    .kithignore, or split the folder";
+        all.push(FolderNotice::problem(NoticeKind::LimitReached, text.into(), Vec::new()));
+    }
+    if let Some(first) = folder.waiting.first() {
+        let count = quantity(folder.waiting.len() as u64, "change");
+        let text = format!("{count} cannot be applied here: {first}");
+        all.push(FolderNotice::problem(NoticeKind::Failing, text, Vec::new()));
+    }
+}
+
+/// Notices about files that are synced late or not at all.
+fn coverage(folder: &Folder, all: &mut Vec<FolderNotice>) {
+    if !folder.busy.is_empty() {
+        let text = format!("changing too often to be synced now: {}", first_few(&folder.busy));
+        all.push(FolderNotice::info(NoticeKind::Busy, text, Vec::new()));
+    }
+    if let Some(reason) = folder.polling {
+        let reason = match reason {
+            PollingReason::HardLinks => "some files have hard links",
+            PollingReason::FileSystem => "its file system does not report all changes",
+            PollingReason::WatchLimit => "the inotify watch limit is reached",
+        };
+        let text = format!("it is scanned about every 30 seconds, because {reason}");
+        all.push(FolderNotice::info(NoticeKind::Polling, text, Vec::new()));
+    }
+    if !folder.withheld.is_empty() {
+        let text = format!(
+            "kept private, although another member's .kithignore no longer ignores them: {}",
+            first_few(&folder.withheld)
+        );
+        let fixes = includes(folder, &folder.withheld, "publish");
+        all.push(FolderNotice::info(NoticeKind::Withheld, text, fixes));
+    }
+    if !folder.excluded.is_empty() {
+        let text = format!("excluded on this machine: {}", first_few(&folder.excluded));
+        let fixes = includes(folder, &folder.excluded, "sync");
+        all.push(FolderNotice::info(NoticeKind::Excluded, text, fixes));
+    }
+}
+
+/// How a member's copy differs from this one; none if the member has confirmed that it is the same.
+pub(super) fn lag(member: &MemberProgress) -> Option<String> {
+    let offline = member.presence == MemberPresence::Offline;
+    let mut parts = Vec::new();
+    match member.backlog {
+        Some(0) => {}
+        Some(count) if offline => parts.push(format!("lacks up to {}", quantity(count, "change"))),
+        Some(count) => parts.push(format!("lacks {}", quantity(count, "change"))),
+        None if member.legacy => {
+            parts.push("runs an older version that does not report its backlog".into());
+        }
+        None => parts.push("has not reported its backlog yet".into()),
+    }
+    if member.failing > 0 {
+        parts.push(format!("cannot apply {}", quantity(member.failing, "change")));
+    }
+    if member.differing > 0 {
+        parts.push(format!("has {}", quantity(member.differing, "unpublished local change")));
+    }
+    if parts.is_empty() {
+        return None;
+    }
+    let presence = match member.presence {
+        MemberPresence::Online => String::new(),
+        other => format!(" ({})", other.as_str()),
+    };
+    Some(format!("{}{presence} {}", member.label, parts.join(" and ")))
+}
+
+fn fix(action: FixAction, effect: &str, command: String) -> FolderFix {
+    FolderFix { action, effect: effect.into(), command, path: None, at_ms: None }
+}
+
+/// The folder as an argument of a command. Names may be ambiguous or look like flags; paths cannot.
+fn root(folder: &Folder) -> String {
+    in_shell(folder.key())
+}
+
+fn revert(folder: &Folder, effect: &str) -> FolderFix {
+    fix(FixAction::Revert, effect, format!("node folder revert {}", root(folder)))
+}
+
+/// None for a receive-only folder, which publishes nothing.
+fn confirm(folder: &Folder, effect: &str) -> Option<FolderFix> {
+    let command = format!("node folder confirm {}", root(folder));
+    (!folder.receive_only).then(|| fix(FixAction::Confirm, effect, command))
+}
+
+fn includes(folder: &Folder, paths: &[String], verb: &str) -> Vec<FolderFix> {
+    let fixes = paths.iter().take(PATHS_NAMED).map(|path| {
+        let absolute = format!("{}/{path}", folder.path);
+        let command = format!("node folder include {}", in_shell(&absolute));
+        let include = fix(FixAction::Include, &format!("{verb} {path}"), command);
+        FolderFix { path: Some(absolute), ..include }
+    });
+    fixes.collect()
+}
+
+/// The command that restores a path as it was at a time. The time is exact, and means the same in every time zone.
+pub fn restore_command(path: &str, at_ms: u64) -> String {
+    let time = i64::try_from(at_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
+    let time = time.unwrap_or(Timestamp::MAX);
+    format!("node folder restore {} --at {time:.3}", in_shell(path))
+}
+
+/// A number with its noun: `1 file`, `2 files`.
+pub fn quantity(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+/// The first items of a list, and the number of the others.
+pub(super) fn first_few(items: &[String]) -> String {
+    let named = items[..items.len().min(PATHS_NAMED)].join(", ");
+    match items.len().saturating_sub(PATHS_NAMED) {
+        0 => named,
+        more => format!("{named} and {more} more"),
+    }
+}

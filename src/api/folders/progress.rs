@@ -1,0 +1,112 @@
+//! Decides whether a wait for a folder is over. PURE.
+
+use super::notices::{first_few, lag, quantity};
+use super::{Folder, FolderNotice, MemberPresence, MemberProgress, NoticeKind};
+use crate::api::shapes::HexId;
+
+/// Why a wait cannot succeed without the user.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Obstacle {
+    /// The folder is paused or stopped, or holds changes.
+    #[error("{}", .0.text)]
+    Notice(FolderNotice),
+    /// Nobody has joined the folder.
+    #[error("it has no other member")]
+    NoMembers,
+    /// The user has named a node that is not a member.
+    #[error("{0} is not a member")]
+    NotMember(String),
+    /// A member cannot confirm anything.
+    #[error("{0} runs an older version that cannot confirm what it has")]
+    Legacy(String),
+}
+
+impl Obstacle {
+    /// Whether a member that has just joined would remove the obstacle.
+    pub fn is_about_membership(&self) -> bool {
+        matches!(self, Obstacle::NoMembers | Obstacle::NotMember(_))
+    }
+
+    /// What the user can do.
+    pub fn remedy(&self) -> String {
+        match self {
+            Obstacle::Notice(notice) => notice.remedy(),
+            Obstacle::NoMembers => "node folder ticket NAME prints the ticket to join it".into(),
+            Obstacle::NotMember(_) => "node folders NAME lists the members".into(),
+            Obstacle::Legacy(_) => "upgrade it, or choose other members with --for".into(),
+        }
+    }
+}
+
+/// Fails if the folder does not sync until the user acts.
+pub(super) fn check_running(folder: &Folder) -> Result<(), Obstacle> {
+    let blocking = [NoticeKind::Paused, NoticeKind::Stopped, NoticeKind::Held];
+    match folder.notices.iter().find(|notice| blocking.contains(&notice.kind)) {
+        Some(notice) => Err(Obstacle::Notice(notice.clone())),
+        None => Ok(()),
+    }
+}
+
+/// What is still missing; empty if the wait is over. An empty `chosen` stands for all members.
+pub(super) fn pending(folder: &Folder, chosen: &[HexId]) -> Result<Vec<String>, Obstacle> {
+    check_running(folder)?;
+    let members = members(folder, chosen);
+    if members.is_empty() {
+        return Err(Obstacle::NoMembers);
+    }
+    let mut pending = Vec::new();
+    if folder.scanning {
+        pending.push("local changes are still being scanned".into());
+    }
+    if folder.wanted > 0 {
+        let failing = folder.waiting.first().map(|why| format!(" ({why})")).unwrap_or_default();
+        pending.push(format!("this machine lacks {}{failing}", quantity(folder.wanted, "change")));
+    }
+    if folder.receive_only {
+        // This node only knows that it has everything while it hears from the members.
+        if chosen.is_empty() && !members.iter().any(|member| member.writer && is_heard(member)) {
+            pending.push("no member that can change the folder is connected".into());
+        }
+        let silent = members.iter().filter(|member| !chosen.is_empty() && !is_heard(member));
+        pending.extend(silent.map(|member| format!("{} is not syncing", member.label)));
+        return Ok(pending);
+    }
+    for member in members {
+        if member.legacy && member.backlog.is_none() {
+            return Err(Obstacle::Legacy(member.label.clone()));
+        }
+        if member.backlog != Some(0) {
+            pending.extend(lag(member));
+        }
+    }
+    Ok(pending)
+}
+
+/// The differences that remain after a successful wait.
+pub(super) fn warnings(folder: &Folder, chosen: &[HexId]) -> Vec<String> {
+    let relevant = [
+        NoticeKind::LocalChanges,
+        NoticeKind::LimitReached,
+        NoticeKind::Unsaved,
+        NoticeKind::Busy,
+        NoticeKind::Withheld,
+    ];
+    let notices = folder.notices.iter().filter(|notice| relevant.contains(&notice.kind));
+    let mut warnings: Vec<String> = notices.map(|notice| notice.text.clone()).collect();
+    if !folder.left_out.is_empty() {
+        warnings.push(format!("not synced: {}", first_few(&folder.left_out)));
+    }
+    let confirmed = members(folder, chosen).into_iter().filter(|member| member.backlog == Some(0));
+    warnings.extend(confirmed.filter_map(lag));
+    warnings
+}
+
+fn members<'a>(folder: &'a Folder, chosen: &[HexId]) -> Vec<&'a MemberProgress> {
+    let all = folder.members.iter();
+    all.filter(|member| chosen.is_empty() || chosen.contains(&member.id)).collect()
+}
+
+/// Whether a member is connected and has reported its state, if its version can.
+fn is_heard(member: &MemberProgress) -> bool {
+    member.presence == MemberPresence::Online && (member.backlog.is_some() || member.legacy)
+}

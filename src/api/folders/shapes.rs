@@ -1,0 +1,292 @@
+//! The status of synced folders as JSON. Paths, labels and reasons are untrusted text until they are escaped.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::notices::FolderNotice;
+use crate::api::shapes::HexId;
+
+/// Answer to `GET folders`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Folders {
+    /// The folders, sorted by id.
+    pub folders: Vec<Folder>,
+}
+
+/// The state of a folder on this node. Whether other members are behind is in `members`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum FolderState {
+    /// The daemon is scanning the directory, or files that have just changed.
+    #[default]
+    Scanning,
+    /// The folder has stopped: `problem` says why.
+    Missing,
+    /// Some changes from other nodes are not here yet.
+    Syncing,
+    /// This node has all changes of the connected members.
+    UpToDate,
+    /// No member is connected.
+    Alone,
+    /// The user has paused the folder.
+    Paused,
+    /// Local changes wait to be confirmed or reverted: see `holds`.
+    Held,
+}
+
+/// A synced folder.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Folder {
+    /// Its name on this node.
+    pub name: String,
+    /// Its path.
+    pub path: String,
+    /// Its state.
+    pub state: FolderState,
+    /// Whether this node only receives changes: changes made here are not sent to other nodes.
+    pub receive_only: bool,
+    /// Number of files and symbolic links in it.
+    pub files: u64,
+    /// Bytes of all files.
+    pub bytes: u64,
+    /// Number of changes from other nodes that are not here yet.
+    pub wanted: u64,
+    /// Number of versions that lost a conflict and are kept beside the files.
+    pub conflicts: u64,
+    /// The linked nodes that have the folder, too.
+    pub with: Vec<FolderMember>,
+    /// When something in the folder last changed, Unix milliseconds; none if nothing has changed since the daemon
+    /// started.
+    pub changed_ms: Option<u64>,
+    /// What is wrong with the folder; none if nothing is.
+    pub problem: Option<String>,
+    /// The ticket with which other nodes join the folder.
+    pub ticket: String,
+    /// Changes from other nodes that cannot be made here yet: each path with the reason; at most 100. Hostile text
+    /// until escaped.
+    #[serde(default)]
+    pub waiting: Vec<String>,
+    /// Files of this node that other nodes do not get: each path with the reason; at most 100. Hostile text until
+    /// escaped.
+    #[serde(default)]
+    pub left_out: Vec<String>,
+    /// The ticket for nodes that may read the folder but not change it.
+    #[serde(default)]
+    pub read_ticket: String,
+    /// Whether the user has paused it.
+    #[serde(default)]
+    pub paused: bool,
+    /// Whether local changes may exist that are not published yet: a scan is due or changes are settling.
+    #[serde(default)]
+    pub scanning: bool,
+    /// Why it has stopped, if it has.
+    #[serde(default)]
+    pub stopped: Option<FolderStop>,
+    /// All known members, connected or not.
+    #[serde(default)]
+    pub members: Vec<MemberProgress>,
+    /// Number of local changes that are not published: all of them if it is receive-only, otherwise the held ones.
+    #[serde(default)]
+    pub local_changes: u64,
+    /// The first 100 of those changes.
+    #[serde(default)]
+    pub local_paths: Vec<LocalChange>,
+    /// Why local changes are held.
+    #[serde(default)]
+    pub holds: Vec<FolderHold>,
+    /// Mass changes of the last day that have not been dismissed, newest first.
+    #[serde(default)]
+    pub alerts: Vec<MassChangeAlert>,
+    /// Files that change too often to be published; at most 100.
+    #[serde(default)]
+    pub busy: Vec<String>,
+    /// Why it is scanned about every 30 seconds, if change notifications do not cover it.
+    #[serde(default)]
+    pub polling: Option<PollingReason>,
+    /// Whether paths were left out because the index is full.
+    #[serde(default)]
+    pub limit_reached: bool,
+    /// Disk use of its history.
+    #[serde(default)]
+    pub history: FolderHistory,
+    /// Whether mass deletions and rewrites wait for confirmation.
+    #[serde(default)]
+    pub confirm_deletes: bool,
+    /// Paths that are excluded on this machine.
+    #[serde(default)]
+    pub excluded: Vec<String>,
+    /// Paths that stay private because they were ignored here until another member changed `.kithignore`; at most 100.
+    #[serde(default)]
+    pub withheld: Vec<String>,
+    /// Why the index cannot be saved, if it cannot.
+    #[serde(default)]
+    pub unsaved: Option<String>,
+    /// Everything that a user should know about it, problems first, each with its remedies.
+    #[serde(default)]
+    pub notices: Vec<FolderNotice>,
+}
+
+/// Another node that has the folder.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FolderMember {
+    /// Its id.
+    pub id: HexId,
+    /// Its label.
+    pub label: String,
+}
+
+/// Why a folder has stopped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum FolderStop {
+    /// Its directory or the marker in it is missing: it was moved, removed or unmounted.
+    RootMissing,
+    /// `.kithignore` cannot be read.
+    Rules,
+    /// Its directory or its index cannot be read.
+    Disk,
+}
+
+/// Another member of a folder, and how far it is behind.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct MemberProgress {
+    /// Its id.
+    pub id: HexId,
+    /// Its label.
+    pub label: String,
+    /// Whether it is syncing.
+    pub presence: MemberPresence,
+    /// Whether it may change the folder.
+    pub writer: bool,
+    /// When it was last connected, Unix milliseconds; none if it never was.
+    pub last_contact_ms: Option<u64>,
+    /// Number of changes that are here and not on its disk; an upper estimate while it is offline, none if unknown.
+    pub backlog: Option<u64>,
+    /// Number of changes that it has failed to apply.
+    pub failing: u64,
+    /// Number of paths at which its disk differs on purpose: local changes on a receive-only copy, and held changes.
+    pub differing: u64,
+    /// Whether it runs a version that does not report its backlog.
+    pub legacy: bool,
+}
+
+/// Whether a member is syncing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum MemberPresence {
+    /// There is no link to it.
+    Offline,
+    /// It is connected.
+    Online,
+    /// Its user has paused the folder.
+    Paused,
+    /// The folder has stopped there.
+    Stopped,
+}
+
+impl MemberPresence {
+    /// The word used in tables and JSON.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            MemberPresence::Offline => "offline",
+            MemberPresence::Online => "online",
+            MemberPresence::Paused => "paused",
+            MemberPresence::Stopped => "stopped",
+        }
+    }
+}
+
+/// What happened at a path.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum PathAction {
+    /// It was created.
+    Added,
+    /// Its content, date or executable bit changed.
+    Modified,
+    /// It was deleted.
+    Deleted,
+}
+
+impl PathAction {
+    /// The word used in tables and JSON.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            PathAction::Added => "added",
+            PathAction::Modified => "modified",
+            PathAction::Deleted => "deleted",
+        }
+    }
+}
+
+/// A local change that is not published.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct LocalChange {
+    /// The path in the folder.
+    pub path: String,
+    /// What happened.
+    pub action: PathAction,
+}
+
+/// Local changes below a directory are held.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FolderHold {
+    /// The directory in the folder; empty for the whole folder.
+    pub path: String,
+    /// The reason.
+    pub reason: HoldCause,
+}
+
+/// Why local changes are held.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum HoldCause {
+    /// The directory is not the one that was indexed: it is a copy, possibly unfinished, or another disk.
+    Replaced,
+    /// The folder was restored from a backup or a snapshot.
+    Restored,
+    /// The file system that was mounted there is gone.
+    Unmounted,
+    /// A mass change waits for confirmation, because of `confirm_deletes`.
+    MassChange,
+}
+
+/// Many files were deleted or rewritten in a short time. Restoring the folder at `before_ms` undoes that.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct MassChangeAlert {
+    /// The last moment before the change, Unix milliseconds.
+    pub before_ms: u64,
+    /// The end of the change, Unix milliseconds.
+    pub until_ms: u64,
+    /// Number of deleted files.
+    pub deleted: u64,
+    /// Number of rewritten files.
+    pub rewritten: u64,
+    /// The name of the node that made the change.
+    pub by: String,
+}
+
+/// Why a folder is polled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum PollingReason {
+    /// Files have hard links.
+    HardLinks,
+    /// It is on a FUSE or network file system.
+    FileSystem,
+    /// The system refused a watch, usually because of `fs.inotify.max_user_watches`.
+    WatchLimit,
+}
+
+/// Disk use of a folder's history.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FolderHistory {
+    /// Number of stored versions.
+    pub versions: u64,
+    /// Their size in bytes.
+    pub bytes: u64,
+    /// The size cap in bytes.
+    pub max_bytes: u64,
+    /// Whether protected versions fill the disk. `POST folders/purge` removes them.
+    pub fills_disk: bool,
+}

@@ -1,0 +1,229 @@
+//! The route that waits until the changes of folders are on the disks of their members.
+
+use std::time::Duration;
+
+use actix_web::http::StatusCode;
+use actix_web::web;
+use serde::{Deserialize, Serialize};
+use tokio::time::{Instant, sleep, timeout_at};
+use utoipa::ToSchema;
+
+use super::control::control;
+use super::progress::{Obstacle, check_running, pending, warnings};
+use super::{Folder, FolderLookupError, FolderMember, current, find};
+use crate::actors::messages::FolderAction;
+use crate::api::answers::{Answer, answer};
+use crate::api::commands::named;
+use crate::api::context::ApiContext;
+use crate::api::failure::{Code, Failure, Refusal};
+use crate::api::route_group::routes;
+use crate::api::shapes::{HexId, Shaped};
+
+/// Default timeout of a wait.
+const TIMEOUT_MS: u64 = 5 * 60 * 1000;
+/// Maximum timeout of a wait: a week.
+pub const WAIT_TIMEOUT_MS_MAX: u64 = 7 * 24 * 60 * 60 * 1000;
+/// Interval between two checks.
+const POLL: Duration = Duration::from_millis(50);
+/// How long a node that has just joined may take to appear as a member.
+const JOIN_GRACE: Duration = Duration::from_secs(3);
+
+routes![wait_for_folders];
+
+/// Body of `POST folders/wait`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AskFolderWait {
+    /// The folder's name, or its path as `GET folders` lists it; all folders by default.
+    #[serde(default)]
+    pub folder: Option<String>,
+    /// The members to wait for, by label or id; all by default. Without `folder`, only their folders count.
+    #[serde(default)]
+    pub members: Vec<String>,
+    /// How long to wait, in milliseconds: five minutes by default, a week at most.
+    #[serde(default)]
+    pub timeout_ms: Option<u64>,
+}
+
+/// Answer to `POST folders/wait`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FolderWaited {
+    /// Whether everything is synced. False after the timeout.
+    pub synced: bool,
+    /// The result for each folder.
+    pub folders: Vec<FolderWait>,
+}
+
+/// The result of a wait for one folder. Its texts are untrusted until they are escaped.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FolderWait {
+    /// The folder's name.
+    pub name: String,
+    /// Its path.
+    pub path: String,
+    /// Who still lacks how much; empty if the folder is synced.
+    pub pending: Vec<String>,
+    /// Differences that waiting does not remove, such as unreadable files.
+    pub warnings: Vec<String>,
+}
+
+/// Scans folders, and waits until their changes are on the disks of their members
+///
+/// On a receive-only copy, it waits until this node has received everything.
+#[utoipa::path(post, path = "/api/v1/folders/wait", tag = "files", request_body = AskFolderWait, responses(
+    (status = 200, description = "everything is synced, or the time is up", body = Shaped<FolderWaited>),
+    (status = 404, description = "there is no such folder or node", body = Refusal),
+    (status = 409, description = "the wait cannot succeed without the user", body = Refusal),
+))]
+async fn wait_for_folders(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskFolderWait>,
+) -> Answer<FolderWaited> {
+    let timeout_ms = body.timeout_ms.unwrap_or(TIMEOUT_MS);
+    if timeout_ms > WAIT_TIMEOUT_MS_MAX {
+        return Err(Failure::usage("timeout_ms is more than a week", "use a shorter timeout"));
+    }
+    let deadline = Instant::now() + Duration::from_millis(timeout_ms);
+    let mut members = Vec::new();
+    for who in &body.members {
+        members.push(FolderMember { id: HexId(named(&context, who).await?), label: who.clone() });
+    }
+    let mut wait = Wait {
+        folder: body.folder.as_deref(),
+        members,
+        grace_end: deadline.min(Instant::now() + JOIN_GRACE),
+        scanned: Vec::new(),
+    };
+    loop {
+        let all = current(&context).await?;
+        let folders = wait.select(&all)?;
+        let waited = wait.assess(&folders)?;
+        let expired = Instant::now() >= deadline;
+        if let Some(waited) = waited.filter(|waited| waited.synced || expired) {
+            return answer(waited);
+        }
+        match folders.iter().find(|folder| !wait.scanned.contains(&folder.path)) {
+            Some(folder) => wait.scan(&context, folder, deadline).await?,
+            None => sleep(POLL).await,
+        }
+        if context.drain.has_begun() {
+            return Err(Failure::stopping());
+        }
+    }
+}
+
+/// A wait in progress.
+struct Wait<'a> {
+    folder: Option<&'a str>,
+    /// The chosen members, labelled as the user named them; empty for all.
+    members: Vec<FolderMember>,
+    /// Until then, a missing member is not an error.
+    grace_end: Instant,
+    /// Paths of the folders that were scanned for this wait.
+    scanned: Vec<String>,
+}
+
+impl Wait<'_> {
+    /// The folders to wait for.
+    fn select<'f>(&self, all: &'f [Folder]) -> Result<Vec<&'f Folder>, Failure> {
+        if let Some(text) = self.folder {
+            return Ok(vec![find(all, text).map_err(|error| unknown(text, error))?]);
+        }
+        if all.is_empty() {
+            let remedy = "node folder add DIR creates one";
+            let why = "there are no synced folders";
+            return Err(Failure::new(
+                StatusCode::NOT_FOUND,
+                Code::NotFound,
+                "cannot wait",
+                why,
+                remedy,
+            ));
+        }
+        let shared = all.iter().filter(|folder| {
+            self.members.is_empty() || self.members.iter().any(|who| has_member(folder, who))
+        });
+        Ok(shared.collect())
+    }
+
+    /// The progress so far; none while a member may still be joining.
+    fn assess(&self, folders: &[&Folder]) -> Result<Option<FolderWaited>, Failure> {
+        match self.progress(folders) {
+            Ok(waited) => Ok(Some(waited)),
+            Err((_, obstacle))
+                if obstacle.is_about_membership() && Instant::now() < self.grace_end =>
+            {
+                Ok(None)
+            }
+            Err((name, obstacle)) => {
+                let what = format!("cannot wait for {name}");
+                let why = obstacle.to_string();
+                Err(Failure::new(StatusCode::CONFLICT, Code::Refused, what, why, obstacle.remedy()))
+            }
+        }
+    }
+
+    /// The progress, or an obstacle with the name of its folder.
+    fn progress(&self, folders: &[&Folder]) -> Result<FolderWaited, (String, Obstacle)> {
+        for folder in folders {
+            check_running(folder).map_err(|obstacle| (folder.name.clone(), obstacle))?;
+        }
+        for who in &self.members {
+            if !folders.iter().any(|folder| has_member(folder, who)) {
+                let name = self.folder.unwrap_or("any folder").to_owned();
+                return Err((name, Obstacle::NotMember(who.label.clone())));
+            }
+        }
+        let chosen: Vec<HexId> = self.members.iter().map(|who| who.id).collect();
+        let mut results = Vec::new();
+        for folder in folders {
+            let mut pending =
+                pending(folder, &chosen).map_err(|obstacle| (folder.name.clone(), obstacle))?;
+            if !self.scanned.contains(&folder.path) {
+                pending.push("the rescan has not finished".into());
+            }
+            results.push(FolderWait {
+                name: folder.name.clone(),
+                path: folder.path.clone(),
+                pending,
+                warnings: warnings(folder, &chosen),
+            });
+        }
+        let synced = results.iter().all(|result| result.pending.is_empty());
+        Ok(FolderWaited { synced, folders: results })
+    }
+
+    /// Scans a folder, unless the deadline comes first.
+    async fn scan(
+        &mut self,
+        context: &ApiContext,
+        folder: &Folder,
+        deadline: Instant,
+    ) -> Result<(), Failure> {
+        let scan = control(context, "scan", folder.key(), FolderAction::Rescan { verify: false });
+        match timeout_at(deadline, scan).await {
+            Ok(Ok(_)) => self.scanned.push(folder.path.clone()),
+            Ok(Err(failure)) => {
+                // If the scan has stopped the folder, its status has the reason and the remedies.
+                let all = current(context).await?;
+                self.assess(&self.select(&all)?)?;
+                return Err(failure);
+            }
+            Err(_elapsed) => {}
+        }
+        Ok(())
+    }
+}
+
+fn has_member(folder: &Folder, who: &FolderMember) -> bool {
+    folder.members.iter().any(|member| member.id == who.id)
+}
+
+fn unknown(text: &str, error: FolderLookupError) -> Failure {
+    let (status, code) = match error {
+        FolderLookupError::Unknown => (StatusCode::NOT_FOUND, Code::NotFound),
+        FolderLookupError::Ambiguous => (StatusCode::CONFLICT, Code::Ambiguous),
+    };
+    let what = format!("cannot wait for {text}");
+    Failure::new(status, code, what, error.to_string(), "node folders lists them")
+}

@@ -1,0 +1,79 @@
+//! Metrics of synced folders.
+
+use super::Scrape;
+use super::mesh::PEER_DIGITS;
+use super::sheet::{FamilyInfo, Labels, MetricSheet, bytes, plain, seconds};
+use crate::api::folders::{Folder, MemberProgress};
+use crate::text::{escape, escape_to};
+
+/// Maximum number of members with their own series, over all folders.
+const MEMBERS_MAX: usize = 1024;
+
+/// A family with one gauge for each folder.
+type Gauge = (FamilyInfo, fn(&Folder) -> u64);
+
+const GAUGES: [Gauge; 12] = [
+    (plain("folder_files", "Files and links in a synced folder"), |folder| folder.files),
+    (bytes("folder", "Size of the files in a synced folder"), |folder| folder.bytes),
+    (plain("folder_wanted", "Changes of other members that are not here yet"), |folder| {
+        folder.wanted
+    }),
+    (plain("folder_failing", "Changes that cannot be applied here, at most 100"), |folder| {
+        folder.waiting.len() as u64
+    }),
+    (plain("folder_conflicts", "Conflict copies in a synced folder"), |folder| folder.conflicts),
+    (plain("folder_local_changes", "Held or receive-only changes, not published"), |folder| {
+        folder.local_changes
+    }),
+    (plain("folder_held", "Whether local changes wait to be confirmed or reverted"), |folder| {
+        u64::from(!folder.holds.is_empty())
+    }),
+    (plain("folder_stopped", "Whether a synced folder has stopped"), |folder| {
+        folder.stopped.is_some().into()
+    }),
+    (plain("folder_paused", "Whether a synced folder is paused"), |folder| folder.paused.into()),
+    (plain("folder_mass_changes", "Mass-change alerts that are not dismissed"), |folder| {
+        folder.alerts.len() as u64
+    }),
+    (plain("folder_problems", "Problems of a synced folder; node folders says which"), |folder| {
+        folder.problems().count() as u64
+    }),
+    (bytes("folder_history", "Size of the stored versions"), |folder| folder.history.bytes),
+];
+
+pub(super) fn add_to(sheet: &mut MetricSheet, seen: &Scrape) {
+    let Some(folders) = &seen.folders else { return };
+    for (about, value) in GAUGES {
+        sheet.gauges_of(about, folders.iter().map(|folder| (labels(folder), value(folder) as f64)));
+    }
+    let members: Vec<(Labels, &MemberProgress)> = (folders.iter())
+        .flat_map(|folder| {
+            folder.members.iter().map(|member| (member_labels(folder, member), member))
+        })
+        .take(MEMBERS_MAX)
+        .collect();
+    sheet.gauges_of(
+        plain("folder_member_backlog", "Changes that a member lacks; absent if unknown"),
+        members
+            .iter()
+            .filter_map(|(labels, member)| Some((labels.clone(), member.backlog? as f64))),
+    );
+    sheet.gauges_of(
+        seconds("folder_member_last_contact", "When a member was last connected, Unix time"),
+        members.iter().filter_map(|(labels, member)| {
+            Some((labels.clone(), member.last_contact_ms? as f64 / 1000.0))
+        }),
+    );
+}
+
+/// Names are not unique, so the path is a label, too.
+fn labels(folder: &Folder) -> Labels {
+    vec![("folder", escape(&folder.name)), ("path", escape_to(&folder.path, 256))]
+}
+
+fn member_labels(folder: &Folder, member: &MemberProgress) -> Labels {
+    let mut labels = labels(folder);
+    labels.push(("peer", member.id.0.to_string()[..PEER_DIGITS].to_owned()));
+    labels.push(("label", escape(&member.label)));
+    labels
+}

@@ -1,0 +1,242 @@
+//! Tests of the routes of synced folders.
+
+use serde_json::json;
+
+use super::*;
+use crate::folders::status::{Hold, HoldReason, MassChange, Presence, Stop};
+
+type Change = fn(&mut ShownFolder);
+
+fn last_asked(fake: &Fake) -> String {
+    fake.asked.lock().unwrap().last().cloned().unwrap_or_default()
+}
+
+fn fake_with(change: impl FnOnce(&mut ShownFolder)) -> Fake {
+    let fake = Fake::default();
+    fake.change_folder(change);
+    fake
+}
+
+fn hold(shown: &mut ShownFolder) {
+    shown.row.holds.push(Hold { path: "photos".into(), reason: HoldReason::Unmounted });
+    shown.row.local.count = 7;
+}
+
+fn alert(shown: &mut ShownFolder) {
+    shown.row.alerts.push(MassChange {
+        before_ms: 1_700_000_000_120,
+        until_ms: 1_700_000_001_000,
+        deleted: 40,
+        rewritten: 1,
+        by: "bob".into(),
+        dismissed: false,
+    });
+}
+
+async fn wait(fake: &Fake, mut body: Value) -> (u16, Value) {
+    body["timeout_ms"] = body.get("timeout_ms").cloned().unwrap_or(1.into());
+    let (status, answer) = post(fake, "/api/v1/folders/wait", body).await;
+    (status.as_u16(), answer)
+}
+
+#[actix::test]
+async fn the_state_keeps_its_released_meaning() {
+    let cases: [(Change, &str); 9] = [
+        (|_| {}, "up_to_date"),
+        (|shown| shown.row.members[0].backlog = Some(5), "up_to_date"),
+        (|shown| shown.row.with.clear(), "alone"),
+        (|shown| shown.row.scanning = true, "scanning"),
+        (|shown| (shown.row.scanned, shown.row.wanted) = (false, 1), "scanning"),
+        (|shown| (shown.row.scanning, shown.row.wanted) = (true, 1), "syncing"),
+        (|shown| shown.row.stopped = Some(Stop::Rules("denied".into())), "missing"),
+        (|shown| shown.row.paused = true, "paused"),
+        (hold, "held"),
+    ];
+    for (change, state) in cases {
+        let (_, body) = get(&fake_with(change), "/api/v1/folders").await;
+        assert_eq!(body["folders"][0]["state"], state);
+    }
+}
+
+#[actix::test]
+async fn problems_degrade_the_status_but_not_the_readiness() {
+    let cases: [(Change, &str); 7] = [
+        (|shown| shown.row.stopped = Some(Stop::RootMissing), "node folder move /srv/notes DIR"),
+        (hold, "7 local changes held, because the file system at photos is not mounted"),
+        (alert, "node folder restore /srv/notes --at 2023-11-14T22:13:20.120Z"),
+        (|shown| shown.row.history.fills_disk = true, ".kith/trash"),
+        (|shown| shown.row.limit_reached = true, "limit"),
+        (|shown| shown.unsaved = Some("the disk is full".into()), "index cannot be saved"),
+        (|shown| shown.row.troubles.push(("a".into(), "denied".into())), "a: denied"),
+    ];
+    for (change, expected) in cases {
+        let fake = fake_with(change);
+        let (_, status) = get(&fake, "/api/v1/status").await;
+        assert_eq!(status["health"], "degraded");
+        let problem = status["problems"][0].as_str().unwrap();
+        assert!(problem.starts_with("folder notes: ") && problem.contains(expected), "{problem}");
+        assert_eq!(get(&fake, "/readyz").await.0, 200);
+    }
+}
+
+#[actix::test]
+async fn a_pause_an_offline_member_and_a_dismissed_alert_are_not_problems() {
+    let fake = fake_with(|shown| {
+        alert(shown);
+        shown.row.alerts[0].dismissed = true;
+        shown.row.paused = true;
+        shown.row.members[0].presence = Presence::Offline;
+        shown.row.members[0].backlog = Some(2);
+    });
+    assert_eq!(get(&fake, "/api/v1/status").await.1["health"], "ok");
+    let (_, body) = get(&fake, "/api/v1/folders").await;
+    assert_eq!(body["folders"][0]["notices"][1]["text"], "bob (offline) lacks up to 2 changes");
+}
+
+#[actix::test]
+async fn each_control_route_sends_its_action() {
+    let notes = json!({"folder": "notes"});
+    let path = json!({"path": "/srv/notes/a"});
+    for (route, body, expected) in [
+        ("pause", &notes, "notes Pause"),
+        ("resume", &notes, "notes Resume"),
+        ("confirm", &notes, "notes Confirm"),
+        ("dismiss", &notes, "notes Dismiss"),
+        ("revert", &notes, "notes Revert"),
+        ("purge", &notes, "notes Purge"),
+        ("rescan", &json!({"folder": "notes", "verify": true}), "notes Rescan { verify: true }"),
+        ("move", &json!({"folder": "notes", "to": "/mnt/n"}), "notes Move(\"/mnt/n\")"),
+        ("exclude", &path, "/srv/notes/a Exclude"),
+        ("include", &path, "/srv/notes/a Include"),
+        (
+            "set",
+            &json!({"folder": "notes", "history_max_bytes": 9}),
+            "notes Set { confirm_deletes: None, history_max_bytes: Some(9) }",
+        ),
+    ] {
+        let fake = Fake::default();
+        let route = format!("/api/v1/folders/{route}");
+        assert_eq!(post(&fake, &route, body.clone()).await.0, 200);
+        assert_eq!(last_asked(&fake), format!("control {expected}"));
+        *fake.refuse.lock().unwrap() = true;
+        assert_eq!(post(&fake, &route, body.clone()).await.0, 409);
+    }
+}
+
+#[actix::test]
+async fn released_requests_keep_their_defaults_and_answers() {
+    let fake = Fake::default();
+    post(&fake, "/api/v1/folders", json!({"path": "/srv/notes"})).await;
+    assert_eq!(last_asked(&fake), "add folder /srv/notes false create=true");
+    let (_, body) = post(&fake, "/api/v1/folders/restore", json!({"path": "/srv/notes/a"})).await;
+    assert_eq!(last_asked(&fake), "restore /srv/notes/a Previous None false");
+    assert_eq!(body["replaced_ms"], 1_800_000_000_000u64);
+}
+
+#[actix::test]
+async fn invalid_requests_reach_no_folder() {
+    let file_ticket = samples::file(10).to_string();
+    for (route, body, expected) in [
+        ("/restore", json!({"path": "/a", "version": 1, "at_ms": 1}), "conflict"),
+        ("/restore", json!({"path": "/a", "at_ms": u64::MAX}), "future"),
+        ("/restore", json!({"path": "/a", "to": "out"}), "not absolute"),
+        ("/move", json!({"folder": "notes", "to": "out"}), "not absolute"),
+        ("/exclude", json!({"path": "notes"}), "not absolute"),
+        ("/wait", json!({"timeout_ms": u64::MAX}), "a week"),
+        ("", json!({"path": "/a", "ticket": file_ticket}), "a file ticket"),
+        ("", json!({"path": "/a", "ticket": "kithjoin1abc"}), "an invitation"),
+    ] {
+        let fake = Fake::default();
+        let (status, answer) = post(&fake, &format!("/api/v1/folders{route}"), body).await;
+        assert_eq!(status, 400, "{answer}");
+        assert!(answer["error"]["why"].as_str().unwrap().contains(expected), "{answer}");
+        assert_eq!(last_asked(&fake), "");
+    }
+    let ticket = samples::folder_ticket().to_string();
+    let (_, answer) = post(&Fake::default(), "/api/v1/get", json!({"ticket": ticket})).await;
+    assert!(answer["error"]["why"].as_str().unwrap().contains("folder ticket"), "{answer}");
+}
+
+#[actix::test]
+async fn a_wait_scans_first_and_ends_when_the_member_confirms() {
+    let fake = fake_with(|shown| shown.row.members[0].backlog = Some(1));
+    let confirm = async {
+        while !fake.asked.lock().unwrap().iter().any(|what| what.contains("Rescan")) {
+            tokio::task::yield_now().await;
+        }
+        fake.change_folder(|shown| shown.row.members[0].backlog = Some(0));
+    };
+    let ask = json!({"folder": "notes", "members": ["bob"], "timeout_ms": 60_000});
+    let ((status, answer), ()) = tokio::join!(wait(&fake, ask), confirm);
+    assert_eq!((status, &answer["synced"]), (200, &json!(true)));
+    assert_eq!(answer["folders"][0]["warnings"][0], "not synced: a\tb: its name cannot be shared");
+}
+
+#[actix::test]
+async fn a_wait_does_not_succeed_while_anything_is_unconfirmed() {
+    let cases: [(Change, &str); 5] = [
+        (|shown| shown.row.scanning = true, "local changes are still being scanned"),
+        (|shown| shown.row.wanted = 2, "this machine lacks 2 changes"),
+        (|shown| shown.row.members[0].backlog = Some(1), "bob lacks 1 change"),
+        (|shown| shown.row.members[0].backlog = None, "bob has not reported its backlog yet"),
+        (
+            |shown| {
+                (shown.row.receive_only, shown.row.members[0].presence) = (true, Presence::Offline)
+            },
+            "no member that can change the folder is connected",
+        ),
+    ];
+    for (change, expected) in cases {
+        let (status, answer) = wait(&fake_with(change), json!({})).await;
+        assert_eq!((status, &answer["synced"]), (200, &json!(false)));
+        assert_eq!(answer["folders"][0]["pending"][0], expected);
+    }
+}
+
+#[actix::test]
+async fn a_wait_that_needs_the_user_fails_with_the_reason() {
+    let cases: [(Change, &str); 5] = [
+        (|shown| shown.row.paused = true, "paused"),
+        (|shown| shown.row.stopped = Some(Stop::RootMissing), "not there"),
+        (hold, "held"),
+        (|shown| shown.row.members.clear(), "no other member"),
+        (
+            |shown| (shown.row.members[0].legacy, shown.row.members[0].backlog) = (true, None),
+            "older",
+        ),
+    ];
+    for (change, expected) in cases {
+        let (status, answer) = wait(&fake_with(change), json!({})).await;
+        assert_eq!(status, 409);
+        assert!(answer["error"]["why"].as_str().unwrap().contains(expected), "{answer}");
+    }
+    let fake = Fake::default();
+    let (status, answer) = wait(&fake, json!({"members": ["mallory"]})).await;
+    assert_eq!((status, &answer["error"]["why"]), (409, &json!("mallory is not a member")));
+    assert_eq!(wait(&fake, json!({"members": ["nobody"]})).await.0, 404);
+    assert_eq!(wait(&fake, json!({"folder": "music"})).await.0, 404);
+}
+
+#[actix::test]
+async fn a_receive_only_copy_waits_for_its_downloads_and_warns_about_local_changes() {
+    let fake = fake_with(|shown| {
+        shown.row.receive_only = true;
+        shown.row.local.count = 2;
+        shown.row.members[0].backlog = Some(2);
+    });
+    let (_, answer) = wait(&fake, json!({"timeout_ms": 60_000})).await;
+    assert_eq!(answer["synced"], true);
+    assert!(answer["folders"][0]["warnings"][0].as_str().unwrap().contains("2 local changes"));
+}
+
+#[test]
+fn only_requests_that_wait_for_folders_have_no_timeout() {
+    for (method, path, long) in [
+        (Method::POST, "/api/v1/folders/restore", true),
+        (Method::GET, "/api/v1/folders/versions", true),
+        (Method::GET, "/api/v1/folders", false),
+        (Method::POST, "/api/v1/share", false),
+    ] {
+        assert_eq!(super::super::folders::may_take_long(&method, path), long, "{path}");
+    }
+}

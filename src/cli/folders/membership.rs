@@ -1,0 +1,83 @@
+//! `folder add`, `join`, `ticket` and `leave`.
+
+use std::path::Path;
+
+use super::naming::{SANDBOXED, absolute, is_missing, whole};
+use crate::api::folders::{AddedFolder, AskFolder, AskLeaveFolder, LeftFolder};
+use crate::cli::args::FolderMode;
+use crate::cli::client::{Client, parse};
+use crate::cli::error::{CliError, Exit};
+use crate::cli::program_name::hint;
+use crate::cli::table::sentence;
+use crate::cli::terminal_style::print;
+
+/// The directory that the daemon creates in every folder.
+pub const MARKER: &str = ".kith";
+
+pub fn add(client: &Client, dir: &Path, mode: FolderMode) -> Result<(), CliError> {
+    let ask = AskFolder { create: Some(false), ..request(dir, mode)? };
+    if is_missing(dir) {
+        let what = format!("cannot use {}", ask.path);
+        let remedy = "check the spelling, or create the directory first";
+        return Err(CliError::new(Exit::Failed, what, "it does not exist".into(), remedy));
+    }
+    let added = match register(client, dir, &ask) {
+        // Older daemons do not know this option. The directory exists, so they create nothing.
+        Err(error) if error.in_short().contains("unknown field `create`") => {
+            register(client, dir, &AskFolder { create: None, ..ask })
+        }
+        result => result,
+    }?;
+    print(&format!("{}\n", added.ticket))
+}
+
+pub fn join(client: &Client, ticket: &str, dir: &Path, mode: FolderMode) -> Result<(), CliError> {
+    let ask = AskFolder { ticket: Some(ticket.to_owned()), ..request(dir, mode)? };
+    register(client, dir, &ask)?;
+    let next = hint("node folders shows it");
+    print(&format!("{} joins the folder: {next}\n", sentence(&ask.path)))
+}
+
+fn request(dir: &Path, mode: FolderMode) -> Result<AskFolder, CliError> {
+    let FolderMode { receive_only, confirm_deletes } = mode;
+    Ok(AskFolder {
+        path: absolute(dir)?,
+        ticket: None,
+        receive_only,
+        confirm_deletes,
+        create: None,
+    })
+}
+
+/// Adds or joins the folder. Leaves it again if the daemon has used another directory than the one that the user sees.
+fn register(client: &Client, dir: &Path, ask: &AskFolder) -> Result<AddedFolder, CliError> {
+    let added = parse(&client.post_patiently("folders", ask)?)?;
+    if !is_missing(&dir.join(MARKER)) {
+        return Ok(added);
+    }
+    let left = client.post_patiently("folders/leave", &AskLeaveFolder { folder: ask.path.clone() });
+    let remedy = match left {
+        Ok(_) => "choose a directory that the daemon can see",
+        Err(_) => {
+            "remove it with node folder leave NAME, and choose a directory that the daemon can see"
+        }
+    };
+    Err(CliError::new(Exit::Failed, format!("cannot use {}", ask.path), SANDBOXED.into(), remedy))
+}
+
+pub fn ticket(client: &Client, folder: &str, read_only: bool) -> Result<(), CliError> {
+    // The ticket gives access to the whole folder.
+    let folder = whole(client, folder)?;
+    print(&format!("{}\n", if read_only { folder.read_ticket } else { folder.ticket }))
+}
+
+pub fn leave(client: &Client, folder: &str) -> Result<(), CliError> {
+    let found = whole(client, folder).map_err(|error| match error.exit() {
+        // Scripts rely on the exit status 1 for a folder that does not exist.
+        Exit::Usage => error.ending(Exit::Failed),
+        _ => error,
+    })?;
+    let ask = AskLeaveFolder { folder: found.key().to_owned() };
+    let left: LeftFolder = parse(&client.post_patiently("folders/leave", &ask)?)?;
+    print(&format!("left it; its files stay in {}\n", sentence(&left.path)))
+}

@@ -1,0 +1,79 @@
+//! `node folder`: the commands for synced folders.
+
+mod control;
+mod history;
+mod membership;
+mod naming;
+mod time;
+mod wait;
+
+pub use naming::lookup;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+use super::args::{Flags, FolderVerb};
+use super::client::{Client, parse};
+use super::daemon;
+use super::error::CliError;
+use super::queries::pretty;
+use super::terminal_style::{TerminalStyle, print};
+
+/// Performs the command and prints the result.
+pub fn folder(flags: &Flags, verb: &FolderVerb, style: TerminalStyle) -> Result<(), CliError> {
+    let client = &Client::to(daemon::find(flags)?);
+    match verb {
+        FolderVerb::Add { dir, mode } => membership::add(client, dir, *mode),
+        FolderVerb::Join { ticket, dir, mode } => membership::join(client, ticket, dir, *mode),
+        FolderVerb::Ticket { folder, read_only } => membership::ticket(client, folder, *read_only),
+        FolderVerb::Leave { folder } => membership::leave(client, folder),
+        FolderVerb::Versions { path, json } => history::versions(client, path, *json, style),
+        FolderVerb::Restore(args) => history::restore(client, args),
+        FolderVerb::Log { folder, limit, json } => {
+            history::log(client, folder.as_deref(), *limit, *json, style)
+        }
+        FolderVerb::Wait(args) => wait::wait(client, args),
+        FolderVerb::Pause(one) => control::pause(client, one),
+        FolderVerb::Resume(one) => control::resume(client, one),
+        FolderVerb::Rescan { one, verify } => control::rescan(client, one, *verify),
+        FolderVerb::Confirm(one) => control::confirm(client, one),
+        FolderVerb::Revert(one) => control::revert(client, one),
+        FolderVerb::Dismiss(one) => control::dismiss(client, one),
+        FolderVerb::Move { one, dir } => control::relocate(client, one, dir),
+        FolderVerb::Exclude(one) => control::exclude(client, one),
+        FolderVerb::Include(one) => control::include(client, one),
+        FolderVerb::Purge { folder, yes, json } => control::purge(client, folder, *yes, *json),
+        FolderVerb::Set { one, confirm_deletes, history_max } => {
+            control::set(client, one, *confirm_deletes, *history_max)
+        }
+    }
+}
+
+/// Sends a POST to a route below `folders/`, prints the answer as JSON or as text, and returns it.
+fn post_and_print<T: DeserializeOwned>(
+    client: &Client,
+    route: &str,
+    body: &impl Serialize,
+    json: bool,
+    describe: impl FnOnce(&T) -> String,
+) -> Result<T, CliError> {
+    print_answer(&client.post_patiently(&format!("folders/{route}"), body)?, json, describe)
+}
+
+/// Prints an answer as JSON or as text, and returns it.
+fn print_answer<T: DeserializeOwned>(
+    text: &str,
+    json: bool,
+    describe: impl FnOnce(&T) -> String,
+) -> Result<T, CliError> {
+    let answer = parse(text)?;
+    let shown = if json { pretty(&parse(text)?) } else { describe(&answer) };
+    match print(&shown) {
+        // A closed pipe must not hide a failure that the caller finds in the answer.
+        Err(error) if error.exit() != super::Exit::Done => Err(error),
+        _ => Ok(answer),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,151 @@
+//! Converts the folder names and paths that users type to those of the API.
+
+use std::io::ErrorKind;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Component, Path, PathBuf};
+
+use crate::api::folders::{Folder, FolderLookupError, Folders, find};
+use crate::cli::client::Client;
+use crate::cli::error::CliError;
+use crate::pieces::names::portable_path;
+
+/// The reason to give when the daemon has changed a directory and this process does not see the change.
+pub const SANDBOXED: &str = "the daemon sees a different directory at this path, probably because it is \
+                             sandboxed (PrivateTmp gives a service its own /tmp and /var/tmp)";
+
+/// All folders of the daemon.
+pub fn list(client: &Client) -> Result<Vec<Folder>, CliError> {
+    Ok(client.get::<Folders>("folders")?.folders)
+}
+
+/// Finds the folder with this name, or at or around this path. A name takes precedence over a relative path.
+pub fn lookup<'a>(folders: &'a [Folder], text: &str) -> Result<&'a Folder, CliError> {
+    locate(folders, text).map(|(folder, _)| folder)
+}
+
+/// Asks the daemon for the folder that [`lookup`] finds.
+pub fn around(client: &Client, text: &str) -> Result<Folder, CliError> {
+    lookup(&list(client)?, text).cloned()
+}
+
+/// Like [`around`], but refuses a path inside a folder: the user may think that only this path is affected.
+pub fn whole(client: &Client, text: &str) -> Result<Folder, CliError> {
+    let folders = list(client)?;
+    let (folder, is_root) = locate(&folders, text)?;
+    if is_root {
+        return Ok(folder.clone());
+    }
+    let what = format!("{text} is only a part of the folder {}", folder.name);
+    let remedy = format!("name the folder or its directory, {}", folder.path);
+    Err(CliError::usage(&what, "this command affects the whole folder", &remedy))
+}
+
+/// The API's text for a folder's name, or else for a path, which need not exist.
+pub fn name_or_path(client: &Client, text: &str) -> Result<String, CliError> {
+    let is_name = list(client)?.iter().any(|folder| folder.name == text);
+    if is_name { Ok(text.to_owned()) } else { absolute(Path::new(text)) }
+}
+
+/// The API's text for a path, which need not exist. A folder's name stands for its root, unless the path is in a folder.
+pub fn path_or_name(client: &Client, path: &Path) -> Result<String, CliError> {
+    let Some(name) = path.to_str().filter(|text| !text.contains('/')) else {
+        return absolute(path);
+    };
+    let folders = list(client)?;
+    let is_inside = spellings(path).iter().any(|at| find(&folders, &at.to_string_lossy()).is_ok());
+    match find(&folders, name) {
+        Ok(folder) if !is_inside => Ok(folder.path.clone()),
+        _ => absolute(path),
+    }
+}
+
+/// The folder, and whether the text names its root.
+fn locate<'a>(folders: &'a [Folder], text: &str) -> Result<(&'a Folder, bool), CliError> {
+    let path = Path::new(text);
+    if !path.is_absolute() {
+        match find(folders, text) {
+            Ok(folder) => return Ok((folder, true)),
+            Err(FolderLookupError::Unknown) => {}
+            Err(error) => return Err(unknown(text, error)),
+        }
+    }
+    // A mistyped name must not select the folder around the working directory. Only a folder's root may be missing.
+    let exists = !is_missing(path);
+    for candidate in spellings(path) {
+        let Ok(folder) = find(folders, &candidate.to_string_lossy()) else { continue };
+        let is_root = Path::new(&*candidate.to_string_lossy()) == Path::new(&folder.path);
+        if is_root || exists {
+            return Ok((folder, is_root));
+        }
+    }
+    Err(unknown(text, FolderLookupError::Unknown))
+}
+
+/// The absolute paths under which the daemon may know a path: with symbolic links resolved, and as it was typed.
+fn spellings(path: &Path) -> Vec<PathBuf> {
+    let Ok(typed) = std::path::absolute(path) else { return Vec::new() };
+    let resolved = typed
+        .ancestors()
+        .find_map(|above| Some(above.canonicalize().ok()?.join(typed.strip_prefix(above).ok()?)));
+    let mut all: Vec<PathBuf> = resolved.into_iter().chain([typed.clone()]).collect();
+    all.retain(|path| path.components().all(|part| part != Component::ParentDir));
+    all
+}
+
+fn unknown(text: &str, error: FolderLookupError) -> CliError {
+    let what = format!("cannot find the folder {text}");
+    CliError::usage(&what, &error.to_string(), "node folders lists them")
+}
+
+/// Whether a path certainly does not exist. A path that this user cannot read may exist.
+pub fn is_missing(path: &Path) -> bool {
+    path.symlink_metadata().is_err_and(|error| error.kind() == ErrorKind::NotFound)
+}
+
+/// The absolute path as text, as the API expects it. The daemon resolves `..` and symbolic links.
+pub fn absolute(path: &Path) -> Result<String, CliError> {
+    let what = "cannot use this path";
+    let whole = std::path::absolute(path)
+        .map_err(|error| CliError::usage(what, &error.to_string(), "name a directory"))?;
+    match whole.to_str() {
+        Some(text) => Ok(text.to_owned()),
+        None => portable_path(whole.as_os_str().as_bytes())
+            .map_err(|error| CliError::usage(what, &error.to_string(), "rename it")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_folder_is_named_by_any_existing_path_in_it_or_by_its_missing_root() {
+        let temporary = tempfile::tempdir().unwrap();
+        let home = temporary.path().canonicalize().unwrap();
+        std::fs::create_dir_all(home.join("notes/sub")).unwrap();
+        std::os::unix::fs::symlink("notes", home.join("link")).unwrap();
+        let folders = ["notes", "gone"].map(|name| Folder {
+            name: name.into(),
+            path: home.join(name).display().to_string(),
+            ..Folder::default()
+        });
+        for (path, expected) in [
+            ("notes/", Some(("notes", true))),
+            ("notes/sub/..", Some(("notes", true))),
+            ("link", Some(("notes", true))),
+            ("notes/sub", Some(("notes", false))),
+            ("notes/../gone", Some(("gone", true))),
+            ("notes/typo", None),
+            ("notes/..", None),
+        ] {
+            let found = locate(&folders, home.join(path).to_str().unwrap()).ok();
+            assert_eq!(
+                found.map(|(folder, root)| (folder.name.as_str(), root)),
+                expected,
+                "{path}"
+            );
+        }
+        assert_eq!(lookup(&folders, "gone").unwrap().name, "gone");
+        assert!(lookup(&folders, "").is_err());
+    }
+}

@@ -1,0 +1,41 @@
+//! `folder wait`.
+
+use std::io::Write;
+
+use super::naming::around;
+use super::post_and_print;
+use crate::api::folders::{AskFolderWait, FolderWaited};
+use crate::cli::args::WaitArgs;
+use crate::cli::client::Client;
+use crate::cli::error::{CliError, Exit};
+use crate::cli::table::sentence;
+
+pub fn wait(client: &Client, args: &WaitArgs) -> Result<(), CliError> {
+    let folder = args.folder.as_deref().map(|text| around(client, text)).transpose()?;
+    let ask = AskFolderWait {
+        folder: folder.map(|folder| folder.key().to_owned()),
+        members: args.members.clone(),
+        timeout_ms: Some(args.timeout_ms),
+    };
+    let waited: FolderWaited = post_and_print(client, "wait", &ask, args.json, synced_lines)?;
+    let mut pending = Vec::new();
+    for folder in &waited.folders {
+        for warning in folder.warnings.iter().filter(|_| !args.json) {
+            let line = sentence(&format!("warning: {}: {warning}", folder.name));
+            // stderr may be closed.
+            let _ = writeln!(std::io::stderr(), "{line}");
+        }
+        pending.extend(folder.pending.iter().map(|what| format!("{}: {what}", folder.name)));
+    }
+    if waited.synced {
+        return Ok(());
+    }
+    let remedy = "syncing continues; node folders shows the progress";
+    let error = CliError::new(Exit::TimedOut, "not synced in time", String::new(), remedy);
+    Err(error.because(pending).in_json(args.json))
+}
+
+fn synced_lines(waited: &FolderWaited) -> String {
+    let synced = waited.folders.iter().filter(|folder| folder.pending.is_empty());
+    synced.map(|folder| format!("{} is synced\n", sentence(&folder.name))).collect()
+}

@@ -1,0 +1,267 @@
+//! Formats the history of synced folders: versions, the result of a restore, and the change log.
+
+use jiff::Timestamp;
+use jiff::tz::{AmbiguousOffset, TimeZone};
+
+use super::folders::command;
+use super::{Cell, Column, Table, sentence};
+use crate::api::folders::{
+    AskRestore, FolderLog, FolderMember, FolderVersions, PathAction, PathVersion, Restored,
+    VersionKind, quantity, restore_command,
+};
+use crate::cli::terminal_style::TerminalStyle;
+use crate::text::{escape, size};
+
+/// Maximum number of restored files that are named, except in a dry run.
+const RESTORED_SHOWN: usize = 20;
+
+const VERSIONS: [Column; 7] = [
+    Column::new("PATH").cut_front(16),
+    Column::new("VERSION"),
+    Column::new("MODIFIED"),
+    Column::new("SIZE"),
+    Column::new("BY").cut(6).spare(0),
+    Column::new("STATE"),
+    Column::new("STORED").cut(6).spare(1),
+];
+const LOG: [Column; 5] = [
+    Column::new("TIME"),
+    Column::new("BY").cut(6),
+    Column::new("ACTION"),
+    Column::new("SIZE").spare(0),
+    Column::new("PATH").cut_front(16),
+];
+
+/// `node folder versions`
+pub fn versions(all: &FolderVersions, zone: &TimeZone, style: TerminalStyle) -> String {
+    let mut table = Table::new(&VERSIONS, style);
+    for version in &all.versions {
+        let state = match version.replaced_ms {
+            None => "current".into(),
+            Some(ms) if version.deleted => format!("deleted {}", local_time(signed(ms), zone)),
+            Some(ms) => format!("replaced {}", local_time(signed(ms), zone)),
+        };
+        let here = version.here.then(|| "here".to_owned());
+        let stored: Vec<String> = here.into_iter().chain(labels(&version.holders)).collect();
+        table.row([
+            sentence(&version.path).into(),
+            Cell::number(version.number.to_string()),
+            local_time(version.modified_ms, zone).into(),
+            Cell::number(extent(version)),
+            super::label(&version.by).into(),
+            state.into(),
+            stored.join(", ").into(),
+        ]);
+    }
+    let mut text = if all.versions.is_empty() { "no versions\n".into() } else { table.lines() };
+    if all.more {
+        text += "there are more versions; name a file or a smaller directory\n";
+    }
+    text + &unasked(&all.unasked)
+}
+
+/// `node folder log`
+pub fn folder_log(log: &FolderLog, zone: &TimeZone, style: TerminalStyle) -> String {
+    if log.changes.is_empty() {
+        return "no changes\n".into();
+    }
+    let mut table = Table::new(&LOG, style);
+    for change in &log.changes {
+        let folder = change.folder.as_ref().map(|name| format!("{name}/")).unwrap_or_default();
+        let deleted = change.action == PathAction::Deleted;
+        table.row([
+            local_time(signed(change.at_ms), zone).into(),
+            super::label(&change.by).into(),
+            change.action.as_str().into(),
+            Cell::number(if deleted { "-".into() } else { size(change.bytes) }),
+            sentence(&format!("{folder}{}", change.path)).into(),
+        ]);
+    }
+    table.lines()
+}
+
+/// `node folder restore`
+pub fn restored(ask: &AskRestore, report: &Restored) -> String {
+    let mut text = headline(ask, report);
+    let most = if ask.dry_run { usize::MAX } else { RESTORED_SHOWN };
+    let shown = report.files.len().min(most);
+    for file in &report.files[..shown] {
+        text +=
+            &format!("  {} (version {}, {})\n", sentence(&file.path), file.number, extent(file));
+    }
+    if shown > 0 && report.restored > shown as u64 {
+        text += &format!("  and {} more\n", report.restored - shown as u64);
+    }
+    for failure in &report.failures {
+        text += &format!("  ! {}: {}\n", sentence(&failure.path), sentence(&failure.why));
+    }
+    if report.approximate > 0 {
+        let files = quantity(report.approximate, "file");
+        text += &format!("no history has the exact version of {files}; an older one is used\n");
+    }
+    text += &unasked(&report.unasked);
+    if report.replaced > 0 {
+        let files = quantity(report.replaced, "existing file");
+        text += &match report.undo_ms {
+            Some(ms) => {
+                format!(
+                    "replaced {files}; to undo that: {}\n",
+                    command(&restore_command(&ask.path, ms))
+                )
+            }
+            None => format!("{files} would be replaced and kept in the history\n"),
+        };
+    }
+    text
+}
+
+fn headline(ask: &AskRestore, report: &Restored) -> String {
+    let unchanged = match report.unchanged {
+        0 => String::new(),
+        count => format!("; {} already in that state", quantity(count, "path")),
+    };
+    if report.restored == 0 {
+        return format!(
+            "nothing {}restored{unchanged}\n",
+            if ask.dry_run { "would be " } else { "" }
+        );
+    }
+    let verb = if ask.dry_run { "would restore" } else { "restored" };
+    let target = ask.to.as_ref().map(|dir| format!(" to {}", sentence(dir))).unwrap_or_default();
+    let files = quantity(report.restored, "file");
+    format!("{verb} {files} ({}){target}{unchanged}\n", size(report.bytes))
+}
+
+fn unasked(members: &[FolderMember]) -> String {
+    if members.is_empty() {
+        return String::new();
+    }
+    let names: Vec<String> = labels(members).collect();
+    format!(
+        "could not ask {} (offline or too old); more versions may exist there\n",
+        names.join(", ")
+    )
+}
+
+fn labels(members: &[FolderMember]) -> impl Iterator<Item = String> {
+    members.iter().map(|member| escape(&member.label))
+}
+
+/// The size of a file, or the kind of anything else.
+fn extent(version: &PathVersion) -> String {
+    match version.kind {
+        VersionKind::File => size(version.bytes),
+        VersionKind::Link => "link".into(),
+        VersionKind::Directory => "directory".into(),
+    }
+}
+
+fn signed(ms: u64) -> i64 {
+    i64::try_from(ms).unwrap_or(i64::MAX)
+}
+
+/// A local time that `--at` parses back exactly. It has an offset only in the hour that a clock change repeats.
+pub fn local_time(ms: i64, zone: &TimeZone) -> String {
+    let Ok(time) = Timestamp::from_millisecond(ms) else { return "-".into() };
+    let zoned = time.to_zoned_datetime(zone.clone());
+    let format = match zone.to_ambiguous_timestamp(zoned.datetime()).offset() {
+        AmbiguousOffset::Unambiguous { .. } => "%Y-%m-%d %H:%M:%S%.3f",
+        _ => "%Y-%m-%d %H:%M:%S%.3f%:z",
+    };
+    zoned.strftime(format).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::folders::{FolderChange, RestoreFailure};
+    use crate::api::samples::id;
+    use crate::api::shapes::HexId;
+
+    const AT_MS: u64 = 1_800_000_000_120;
+
+    fn bob() -> FolderMember {
+        FolderMember { id: HexId(id(2)), label: "bob".into() }
+    }
+
+    fn version(number: u32) -> PathVersion {
+        PathVersion {
+            path: "to\ndo".into(),
+            number,
+            kind: VersionKind::File,
+            bytes: 9,
+            modified_ms: 1_700_000_000_000,
+            by: "bob".into(),
+            replaced_ms: (number > 0).then_some(AT_MS),
+            deleted: false,
+            here: number == 0,
+            holders: vec![bob()],
+        }
+    }
+
+    #[test]
+    fn versions_say_when_they_were_replaced_and_who_has_them() {
+        let all = FolderVersions {
+            versions: vec![version(0), version(1)],
+            more: true,
+            unasked: vec![bob()],
+        };
+        insta::assert_snapshot!(versions(&all, &TimeZone::UTC, TerminalStyle::default()), @r#"
+        PATH    VERSION  MODIFIED                 SIZE  BY   STATE                             STORED
+        to\ndo        0  2023-11-14 22:13:20.000   9 B  bob  current                           here, bob
+        to\ndo        1  2023-11-14 22:13:20.000   9 B  bob  replaced 2027-01-15 08:00:00.120  bob
+        there are more versions; name a file or a smaller directory
+        could not ask bob (offline or too old); more versions may exist there
+        "#);
+    }
+
+    #[test]
+    fn the_log_says_who_changed_what() {
+        let change = FolderChange {
+            at_ms: AT_MS,
+            folder: Some("notes".into()),
+            path: "a\u{1b}b".into(),
+            action: PathAction::Deleted,
+            by: "bob".into(),
+            bytes: 0,
+        };
+        let log = FolderLog { changes: vec![change] };
+        insta::assert_snapshot!(folder_log(&log, &TimeZone::UTC, TerminalStyle::default()), @r#"
+        TIME                     BY   ACTION   SIZE  PATH
+        2027-01-15 08:00:00.120  bob  deleted     -  notes/a\u{1b}b
+        "#);
+    }
+
+    #[test]
+    fn a_restore_names_failures_and_the_command_that_undoes_it() {
+        let ask = AskRestore {
+            path: "/srv/bob's notes".into(),
+            version: None,
+            at_ms: None,
+            to: None,
+            dry_run: false,
+        };
+        let report = Restored {
+            restored: 3,
+            bytes: 27,
+            files: vec![version(1)],
+            replaced: 2,
+            unchanged: 5,
+            approximate: 1,
+            failed: 1,
+            failures: vec![RestoreFailure { path: "big".into(), why: "the disk is full".into() }],
+            undo_ms: Some(AT_MS),
+            unasked: vec![bob()],
+            ..Restored::default()
+        };
+        insta::assert_snapshot!(restored(&ask, &report), @r#"
+        restored 3 files (27 B); 5 paths already in that state
+          to\ndo (version 1, 9 B)
+          and 2 more
+          ! big: the disk is full
+        no history has the exact version of 1 file; an older one is used
+        could not ask bob (offline or too old); more versions may exist there
+        replaced 2 existing files; to undo that: node folder restore '/srv/bob'\''s notes' --at 2027-01-15T08:00:00.120Z
+        "#);
+    }
+}
