@@ -53,6 +53,8 @@ export async function answer(world, method, path, asked, query) {
     if (head === "relays") return [200, relays(world)];
     if (head === "invitation") return [200, { line: `kithjoin1${"bkq4z2ypa7m".repeat(12)}`, network: "home", has_secret: true, addrs: ["192.0.2.1:8010"], reachable: true, known_only: false }];
     if (path === "folders/leftovers") return [200, leftovers(world, query.get("folder"))];
+    if (path === "folders/versions") return [200, { versions: [0, 1].map(version), more: false, unasked: [] }];
+    if (path === "folders/log") return [200, { changes: [{ at_ms: Date.now() - 60_000, path: "chapter 1.tex", action: "deleted", by: "alice", bytes: 0 }] }];
     if (head === "folders") return [200, { folders: world.folders }];
     if (head === "browse") return browse(query.get("path") ?? "/home/alice");
     if (head === "settings") return [200, { settings: SETTINGS }];
@@ -84,7 +86,16 @@ export async function answer(world, method, path, asked, query) {
     }
     if (path === "folders/restore") {
       world.trash = world.trash.filter((file) => file.path !== asked.path);
-      return [200, { replaced_ms: 0 }];
+      return [200, { replaced_ms: 0, restored: 1, bytes: 2400, files: [version(1)], replaced: 1, undo_ms: asked.dry_run ? null : Date.now() }];
+    }
+    if (path === "folders/wait") return [200, { synced: false, folders: [{ name: "", path: asked.folder, pending: ["bob (offline) lacks up to 41 changes"], warnings: [] }] }];
+    if (/^folders\/(pause|resume|rescan|confirm|dismiss|revert|move|exclude|include|purge|set)$/.test(path)) {
+      const folder = world.folders.find((one) => `${asked.folder ?? asked.path}/`.startsWith(`${one.path}/`));
+      if (!folder) return [409, failure("refused", "not done", "there is no such folder", "")];
+      if (arg === "pause" || arg === "resume") Object.assign(folder, { paused: arg === "pause", state: arg === "pause" ? "paused" : "up_to_date" });
+      if (arg === "dismiss") folder.notices = [];
+      if (arg === "include") folder.excluded = [];
+      return [200, { name: folder.name, path: folder.path, count: 0, bytes: 0 }];
     }
     if (path === "folders/leave") {
       world.folders = world.folders.filter((folder) => folder.path !== asked.folder);
@@ -151,6 +162,11 @@ export async function answer(world, method, path, asked, query) {
     }
   }
   return [404, failure("not_found", "no such route", "nothing is here", "everything is under /api/v1")];
+}
+
+function version(number) {
+  const replaced = number ? Date.now() - 60_000 : null;
+  return { path: "chapter 1.tex", number, kind: "file", bytes: 2400, modified_ms: Date.now() - 600_000, by: "alice", replaced_ms: replaced, deleted: false, here: true, holders: [] };
 }
 
 function leftovers(world, folder) {

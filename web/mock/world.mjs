@@ -134,6 +134,15 @@ export class World {
       shared("notes", { conflicts: 1, left_out: ["old\nlist.txt: its name cannot be shared: it has a control character in it (U+000A)"] }),
       shared("photos", { state: "syncing", wanted: 38, files: 61_204, bytes: 214_748_364_800, problem: "2026/a:b.jpg: this disk does not take the name", waiting: ["2026/a:b.jpg: this disk does not take the name", "2026/c:d.jpg: this disk does not take the name"] }),
       shared("old disk", { path: "/media/disk/old", state: "missing", with: [], changed_ms: null, problem: "/media/disk/old is not there: nothing in it counts as deleted" }),
+      shared("thesis", {
+        members: [{ id: bob, label: "bob", presence: "offline", writer: true, last_contact_ms: Date.now() - 7_200_000, backlog: 41, failing: 0, differing: 0, legacy: false }].filter((member) => member.id),
+        history: { versions: 41, bytes: 9_437_184, max_bytes: 10_737_418_240, fills_disk: false },
+        excluded: ["scans"],
+        notices: [{ kind: "mass_change", problem: true, text: "mass change: alice deleted 41 files", fixes: [
+          { action: "restore", effect: "undo it", command: "", at_ms: Date.now() - 60_123 },
+          { action: "dismiss", effect: "accept it", command: "" },
+        ] }],
+      }),
     ];
     this.trash = ["todo.txt", "recipes/old soup.md"].map((name, n) => ({ path: `/home/alice/notes/${name}`, bytes: 1800 * (n + 1), replaced_ms: Date.now() - 86_400_000 * (n + 1) }));
     const letter = (from, text, minutes, read) => from && this.inbox.push({ id: idOf(text).slice(0, 32), from, text, created_ms: Date.now() - minutes * 60_000 - 800, received_ms: Date.now() - minutes * 60_000, seq: this.inbox.length + 1, read, request: false });

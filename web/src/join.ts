@@ -15,10 +15,11 @@ export function joinFolder({ ticket, name }: { ticket?: string; name?: string },
     ...(ticket ? [] : [{ name: "ticket", label: "Ticket", hint: "kithfolder1…", required: true, max: 2048 }]),
     { name: "path", label: "Where it goes; the folder is made if it is missing", hint: "/home/me/notes", required: true, max: 4096, beside: browseButton({ title: "Choose a folder", folders: true }) },
     { name: "receive_only", label: "Only receive: give no changes made here to others", kind: "check" } as const,
+    { name: "confirm_deletes", label: "Hold mass deletions and rewrites until they are confirmed", kind: "check" } as const,
   ];
   const dialog = formDialog(`Take part in ${called}`, words, fields, "Take part", async (data) => {
     const path = String(data.get("path")).trim();
-    await post<AddedFolder>("folders", { path, ticket: ticket ?? String(data.get("ticket")).trim(), receive_only: data.get("receive_only") !== null });
+    await post<AddedFolder>("folders", { path, ticket: ticket ?? String(data.get("ticket")).trim(), receive_only: data.get("receive_only") !== null, confirm_deletes: data.get("confirm_deletes") !== null });
     said(`This machine takes part: the files come to ${visible(path, 200)}`);
     joined();
   }, "take part");

@@ -503,6 +503,36 @@ const tests = {
     assert.deepEqual(odd, []);
   },
 
+  async "a mass change is previewed and undone, and a folder is checked, paused and changed"() {
+    const { page, odd } = await enter(["--still"]);
+    await page.click("#tab-folders");
+    const folder = page.locator('[data-folder="/home/alice/thesis"]');
+    const restored = async (button) => (await Promise.all([page.waitForRequest("**/folders/restore"), button.click()]))[0].postDataJSON();
+    assert.match(await folder.locator(".members").textContent(), /bob: offline · lacks up to 41 changes · last contact 2 h ago/);
+    const preview = await restored(folder.locator("[data-fix=restore]"));
+    assert.ok(preview.dry_run && preview.at_ms > 0);
+    await page.waitForSelector('dialog :text("Would restore 1 file")');
+    assert.deepEqual(await restored(page.locator("dialog [name=restore]")), { ...preview, dry_run: false });
+    await page.waitForSelector("dialog [name=undo]");
+    await page.keyboard.press("Escape");
+    await folder.locator(".changes").click();
+    await page.click("dialog .versions");
+    assert.deepEqual(await restored(page.locator("dialog .restore")), { path: "/home/alice/thesis/chapter 1.tex", version: 1 });
+    await page.waitForSelector("dialog [name=undo]");
+    await page.keyboard.press("Escape");
+    await folder.locator(".wait").click();
+    await page.waitForSelector('dialog :text("lacks up to 41 changes")');
+    await page.keyboard.press("Escape");
+    await folder.locator("[data-fix=dismiss]").click();
+    await folder.locator("[data-notice]").waitFor({ state: "detached" });
+    await folder.locator("summary").click();
+    await folder.locator(".include").click();
+    await folder.locator(".include").waitFor({ state: "detached" });
+    await folder.locator(".pause").click();
+    await page.waitForSelector('[data-folder="/home/alice/thesis"][data-state="paused"] .pause:text-is("Resume")');
+    assert.deepEqual(odd, []);
+  },
+
   async "a folder whose ticket came with a letter is joined at a proposed place"() {
     const { page, act, odd } = await enter(["--still"]);
     const ticket = await (await act("folder-ticket", { name: "recipes" })).json();

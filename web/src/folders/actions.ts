@@ -1,0 +1,113 @@
+// What a user can do with a synced folder. Each action calls `changed` when the daemon has answered.
+
+import { post } from "../api";
+import { browseButton } from "../browse";
+import { confirmed, formDialog, sheet } from "../dialog";
+import { h } from "../dom";
+import { failureOf } from "../failure";
+import type { Folder, FolderFix, FolderResult, FolderWaited } from "../shapes";
+import { attempt, said } from "../toast";
+import { count, size, visible } from "../words";
+import { openHistory } from "./history";
+import { pathIn } from "./words";
+
+export type Action = (folder: Folder, changed: () => void) => unknown;
+
+const WAIT_MS = 60_000;
+const MIB = 1 << 20;
+
+const nameOf = (folder: Folder): string => visible(folder.name, 80);
+
+async function control(route: string, body: object, changed: () => void, words: (done: FolderResult) => string): Promise<void> {
+  await attempt(post<FolderResult>(`folders/${route}`, body), words);
+  changed();
+}
+
+/** An action that needs no input. */
+const simple = (route: string, done: string): Action => (folder, changed) =>
+  control(route, { folder: folder.path }, changed, () => `${nameOf(folder)}: ${done}`);
+
+export const pause = simple("pause", "paused");
+export const resume = simple("resume", "resumed");
+export const rescan = simple("rescan", "scanned");
+const dismiss = simple("dismiss", "alerts dismissed");
+
+const confirm: Action = async (folder, changed) => {
+  const words = folder.stopped === "root_missing"
+    ? "The folder's directory is missing here. All its files will be deleted on all members."
+    : `${count(folder.local_changes ?? 0, "held change")}, including deletions, will be applied on all members.`;
+  if (!(await confirmed(`Confirm the changes in ${nameOf(folder)}?`, words, "Confirm"))) return;
+  await control("confirm", { folder: folder.path }, changed, (done) => `Confirmed ${count(done.count, "change")}`);
+};
+
+const revert: Action = async (folder, changed) => {
+  const words = "Unpublished local changes are discarded, and the members' files are downloaded. Local files go to the history.";
+  if (!(await confirmed(`Revert ${nameOf(folder)}?`, words, "Revert"))) return;
+  await control("revert", { folder: folder.path }, changed, (done) => `Reverting ${count(done.count, "change")}`);
+};
+
+export const purge: Action = async (folder, changed) => {
+  const words = `All stored versions on this machine (${size(folder.history?.bytes ?? 0)}) are deleted, including deleted files. This cannot be undone.`;
+  if (!(await confirmed(`Purge the history of ${nameOf(folder)}?`, words, "Purge"))) return;
+  await control("purge", { folder: folder.path }, changed, (done) => `Purged ${count(done.count, "version")} (${size(done.bytes)})`);
+};
+
+export const include = (path: string, changed: () => void): Promise<void> =>
+  control("include", { path }, changed, () => `${visible(path, 200)} is synced again`);
+
+export const move: Action = (folder, changed) => {
+  const words = "The directory is moved there. If you have already moved or copied it, the folder uses that copy.";
+  const fields = [{ name: "to", label: "New directory", required: true, max: 4096, beside: browseButton({ title: "Choose a directory", folders: true }) }];
+  formDialog(`Move ${nameOf(folder)}`, words, fields, "Move", async (data) => {
+    const done = await post<FolderResult>("folders/move", { folder: folder.path, to: String(data.get("to")).trim() });
+    said(`${nameOf(folder)} is now in ${visible(done.path, 200)}`);
+    changed();
+  }, "move folder");
+};
+
+export const exclude: Action = (folder, changed) => {
+  const words = "The path is no longer synced on this machine. Its local files stay, and you can then delete them safely.";
+  const fields = [{ name: "path", label: "File or directory in the folder", hint: "videos", required: true, max: 4096 }];
+  formDialog(`Exclude from ${nameOf(folder)}`, words, fields, "Exclude", async (data) => {
+    await post<FolderResult>("folders/exclude", { path: pathIn(folder.path, String(data.get("path"))) });
+    changed();
+  }, "exclude path");
+};
+
+export const options: Action = (folder, changed) => {
+  const fields = [
+    { name: "confirm_deletes", label: "Hold mass deletions and rewrites until they are confirmed", kind: "check" } as const,
+    { name: "history_max", label: "History limit in MiB; 0 for a tenth of the disk", hint: `unchanged: ${size(folder.history?.max_bytes ?? 0)}`, max: 9 },
+  ];
+  const dialog = formDialog(`Settings of ${nameOf(folder)}`, "These settings apply to this machine only.", fields, "Save", async (data) => {
+    const limit = String(data.get("history_max"));
+    const cap = limit ? { history_max_bytes: Number(limit) * MIB } : {};
+    await post<FolderResult>("folders/set", { folder: folder.path, confirm_deletes: data.get("confirm_deletes") !== null, ...cap });
+    changed();
+  }, "folder settings");
+  (dialog.querySelector("[name=confirm_deletes]") as HTMLInputElement).checked = folder.confirm_deletes ?? false;
+  (dialog.querySelector("[name=history_max]") as HTMLInputElement).pattern = "[0-9]*";
+};
+
+export const wait: Action = async (folder, changed) => {
+  const result = h("div", { class: "result", role: "status" }, "Scanning, then waiting for the other members…");
+  sheet(`Check the sync of ${nameOf(folder)}`, result);
+  try {
+    const { synced, folders } = await post<FolderWaited>("folders/wait", { folder: folder.path, timeout_ms: WAIT_MS });
+    const success = folder.receive_only ? "This machine has received every change." : "Every change is on the other members' disks.";
+    const lines = folders.flatMap((one) => [...one.pending, ...one.warnings.map((warning) => `Warning: ${warning}`)]);
+    result.replaceChildren(
+      h("p", {}, synced ? success : "Not synced after a minute. Syncing continues."),
+      h("ul", { class: "sources" }, ...lines.map((line) => h("li", {}, visible(line, 600)))));
+  } catch (error) {
+    result.replaceChildren(failureOf(error));
+  }
+  changed();
+};
+
+/** The action of a remedy that the daemon proposes; none if this page does not know it. */
+export function actionOf({ action, path, at_ms: atMs }: FolderFix): Action | undefined {
+  if (action === "include") return path ? (_, changed) => include(path, changed) : undefined;
+  if (action === "restore") return (folder, changed) => openHistory(folder, changed, typeof atMs === "number" ? { atMs } : {});
+  return { confirm, revert, move, dismiss, purge, resume, other: undefined }[action];
+}

@@ -1,0 +1,117 @@
+// The history of a synced folder: versions of a path, restore, and the change log.
+
+import { get, post } from "../api";
+import { browseButton } from "../browse";
+import { field, sheet } from "../dialog";
+import { h } from "../dom";
+import { failureOf } from "../failure";
+import type { AskRestore, Folder, FolderChange, FolderLog, FolderVersions, PathVersion, Restored } from "../shapes";
+import { size, time, visible } from "../words";
+import { localInput, pathIn, restoreLine, unaskedLine, versionLine } from "./words";
+
+const LOG_LIMIT = 200;
+const PATH_MAX = 300;
+
+const note = (words: string): HTMLElement | "" => words && h("p", { class: "muted" }, words);
+const rows = (items: HTMLElement[]): HTMLElement => h("ul", { class: "history" }, ...items);
+const row = (path: string, about: string, ...more: (HTMLElement | false)[]): HTMLElement =>
+  h("li", {}, h("span", { class: "peer" }, visible(path, PATH_MAX)), h("span", { class: "muted" }, about), ...more);
+
+/** Shows the result of `work` in `box`. The controls are disabled meanwhile, because a restore can take minutes. */
+async function show(box: HTMLElement, controls: HTMLFieldSetElement | null, work: () => Promise<(Node | string)[]>): Promise<void> {
+  const focused = document.activeElement;
+  if (controls) controls.disabled = true;
+  box.replaceChildren(note("Working…"));
+  try {
+    box.replaceChildren(...(await work()));
+  } catch (error) {
+    box.replaceChildren(failureOf(error));
+  }
+  if (controls) controls.disabled = false;
+  if (focused instanceof HTMLElement) focused.focus();
+}
+
+/** Opens the dialog for versions and restores. With `atMs`, it starts with a preview of the folder at that time. */
+export function openHistory(folder: Folder, changed: () => void, { path = "", atMs }: { path?: string; atMs?: number } = {}): void {
+  const at = h("input", { type: "datetime-local", name: "at", step: "0.001" });
+  const result = h("div", { class: "result", role: "status" });
+  const controls = h("fieldset", {},
+    field({ name: "path", label: "File or directory; empty for the whole folder", hint: "photos/2026", max: 4096 }),
+    h("label", { class: "field" }, h("span", {}, "State at; empty for the previous version, or the deleted files of a directory"), at),
+    field({ name: "to", label: "Restore into another directory (optional)", max: 4096, beside: browseButton({ title: "Choose a directory", folders: true }) }),
+    h("div", { class: "buttons" },
+      h("button", { type: "submit", name: "versions" }, "List versions"),
+      h("button", { type: "button", name: "preview", onclick: () => restoreChosen(true) }, "Preview"),
+      h("button", { type: "button", class: "primary", name: "restore", onclick: () => restoreChosen(false) }, "Restore")));
+  const form = h("form", { name: "history" }, controls);
+  const input = (name: string): HTMLInputElement => form.querySelector(`input[name=${name}]`) as HTMLInputElement;
+  const chosenPath = (): string => pathIn(folder.path, input("path").value);
+  const target = (): Pick<AskRestore, "to"> => (input("to").value.trim() ? { to: input("to").value.trim() } : {});
+
+  function restore(ask: AskRestore): void {
+    void show(result, controls, async () => {
+      const report = await post<Restored>("folders/restore", ask);
+      const undoMs = report.undo_ms;
+      changed();
+      return [
+        h("p", {}, restoreLine(report, ask.dry_run ?? false)),
+        undoMs ? h("button", { type: "button", class: "small", name: "undo", onclick: () => restore({ path: ask.path, at_ms: undoMs }) }, "Undo") : "",
+        rows([
+          ...(report.failures ?? []).map((failure) => row(failure.path, `failed: ${visible(failure.why, PATH_MAX)}`)),
+          ...(report.files ?? []).map((file) => row(file.path, versionLine(file))),
+        ]),
+      ];
+    });
+  }
+
+  function restoreChosen(preview: boolean): void {
+    // An incomplete date has an empty value, which would select the previous version.
+    if (!form.reportValidity()) return;
+    // A local time is ambiguous when the clocks go back, so an unchanged preset keeps its exact time.
+    const chosenMs = at.value === preset ? atMs : new Date(at.value).getTime();
+    restore({ path: chosenPath(), ...(at.value && chosenMs !== undefined ? { at_ms: chosenMs } : {}), ...target(), dry_run: preview });
+  }
+
+  function versionRow(version: PathVersion): HTMLElement {
+    const onclick = (): void => restore({ path: `${folder.path}/${version.path}`, version: version.number, ...target() });
+    return row(version.path, versionLine(version), version.number > 0 && h("button", { type: "button", class: "small restore", onclick }, "Restore"));
+  }
+
+  function listVersions(): void {
+    void show(result, controls, async () => {
+      const { versions, more, unasked } = await get<FolderVersions>(`folders/versions?path=${encodeURIComponent(chosenPath())}`);
+      const cut = more ? "There are more versions; name a file or a smaller directory." : "";
+      return [note(versions.length ? cut : "No versions."), note(unaskedLine(unasked)), rows(versions.map(versionRow))];
+    });
+  }
+
+  form.addEventListener("submit", (event) => {
+    event.preventDefault();
+    listVersions();
+  });
+  input("path").value = path;
+  if (atMs !== undefined) at.value = localInput(atMs);
+  const preset = at.value;
+  sheet(`Restore in ${visible(folder.name, 80)}`, h("p", { class: "muted" }, "A restore removes nothing: replaced files go to the history."), form, result).classList.add("wide");
+  if (atMs !== undefined) restoreChosen(true);
+  else if (path) listVersions();
+}
+
+/** Opens the list of who changed what. */
+export function openLog(folder: Folder, changed: () => void): void {
+  const result = h("div", { class: "result" });
+  const dialog = sheet(`Changes in ${visible(folder.name, 80)}`, result);
+  dialog.classList.add("wide");
+  function changeRow(change: FolderChange): HTMLElement {
+    const onclick = (): void => {
+      dialog.close();
+      openHistory(folder, changed, { path: change.path });
+    };
+    const about = `${time(change.at_ms)} · ${change.action} by ${visible(change.by)}${change.action === "deleted" ? "" : ` · ${size(change.bytes)}`}`;
+    return row(change.path, about, h("button", { type: "button", class: "small versions", onclick }, "Versions…"));
+  }
+  void show(result, null, async () => {
+    const { changes } = await get<FolderLog>(`folders/log?limit=${LOG_LIMIT}&folder=${encodeURIComponent(folder.path)}`);
+    return [changes.length ? rows(changes.map(changeRow)) : note("No changes yet.")];
+  });
+}

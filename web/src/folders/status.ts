@@ -1,0 +1,51 @@
+// The parts of a folder's card that show its notices, members and local differences.
+
+import { h, keyed, setText } from "../dom";
+import type { Folder, FolderFix, FolderNotice } from "../shapes";
+import { count, size, visible } from "../words";
+import { type Action, actionOf, include } from "./actions";
+import { memberLine } from "./words";
+
+/** Runs an action on the folder as it is now. */
+export type Run = (action: Action) => void;
+
+/** The lists of members and files already show these. */
+const SHOWN_ELSEWHERE: readonly FolderNotice["kind"][] = ["member", "failing"];
+
+const capitalized = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
+
+function fixButton(fix: FolderFix, run: Run): HTMLElement | null {
+  const action = actionOf(fix);
+  if (!action) return null;
+  return h("button", { type: "button", class: "small", "data-fix": fix.action, onclick: () => run(action) }, capitalized(visible(fix.effect, 80)));
+}
+
+export function fillNotices(list: HTMLElement, folder: Folder, run: Run): void {
+  const notices = (folder.notices ?? []).filter((notice) => !SHOWN_ELSEWHERE.includes(notice.kind));
+  const make = (notice: FolderNotice): HTMLElement =>
+    h("li", { "data-notice": notice.kind, class: notice.problem ? "problem" : "muted" },
+      h("p"), h("div", { class: "buttons" }, ...notice.fixes.map((fix) => fixButton(fix, run))));
+  const key = (notice: FolderNotice): string => JSON.stringify([notice.kind, notice.fixes]);
+  keyed(list, notices, key, make, (item, notice) => setText(item.firstElementChild as HTMLElement, capitalized(visible(notice.text, 600))));
+}
+
+export function fillMembers(list: HTMLElement, folder: Folder): void {
+  keyed(list, folder.members ?? [], (member) => member.id, () => h("li"), (item, member) => setText(item, memberLine(member)));
+}
+
+/** Lists the history usage, the unpublished changes, and the paths that are not synced. */
+export function fillDetails(list: HTMLElement, folder: Folder, run: Run): void {
+  const { history, local_paths: local = [], busy = [], excluded = [], withheld = [] } = folder;
+  const lines: { text: string; path?: string }[] = [
+    ...(history ? [{ text: `History: ${count(history.versions, "version")}, ${size(history.bytes)} of ${size(history.max_bytes)}` }] : []),
+    ...local.map(({ action, path }) => ({ text: `${capitalized(action)} here, not published: ${path}` })),
+    ...busy.map((path) => ({ text: `Busy: ${path}` })),
+    ...excluded.map((path) => ({ text: `Excluded: ${path}`, path })),
+    ...withheld.map((path) => ({ text: `Kept private: ${path}`, path })),
+  ];
+  const make = ({ text, path }: (typeof lines)[number]): HTMLElement => {
+    const onclick = (): void => run((now, changed) => include(`${now.path}/${path}`, changed));
+    return h("li", {}, h("span", { class: "peer" }, visible(text, 400)), path !== undefined && h("button", { type: "button", class: "small include", onclick }, "Include"));
+  };
+  keyed(list, lines, (line) => line.text, make, () => undefined);
+}

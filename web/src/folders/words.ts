@@ -1,0 +1,60 @@
+// Texts about synced folders. All text of peers goes through `visible`.
+
+import type { FolderMember, MemberProgress, PathVersion, Restored } from "../shapes";
+import { ago, count, nameOf, size, time, visible } from "../words";
+
+/** The absolute path of a path that the user typed relative to a folder. */
+export function pathIn(root: string, typed: string): string {
+  if (typed.startsWith("/")) return typed;
+  return typed === "" || typed === "." ? root : `${root}/${typed}`;
+}
+
+/** A member with its presence, backlog and last contact. */
+export function memberLine(member: MemberProgress, now = Date.now()): string {
+  const { backlog, last_contact_ms: contact } = member;
+  const offline = member.presence === "offline";
+  const unknown = member.legacy ? "older version, backlog unknown" : "backlog unknown";
+  const parts = [
+    member.presence,
+    typeof backlog !== "number" ? unknown : backlog === 0 ? "has every change" : `lacks ${offline ? "up to " : ""}${count(backlog, "change")}`,
+    member.failing > 0 && `cannot apply ${count(member.failing, "change")}`,
+    member.differing > 0 && count(member.differing, "unpublished local change"),
+    offline && (contact ? `last contact ${ago(contact, now)} ago` : "never connected"),
+    !member.writer && "read-only",
+  ];
+  return `${nameOf(member)}: ${parts.filter(Boolean).join(" · ")}`;
+}
+
+/** What is known about a version, without its path. */
+export function versionLine(version: PathVersion): string {
+  const ended = version.replaced_ms;
+  const stored = [version.here && "here", ...version.holders.map((holder) => nameOf(holder))].filter(Boolean);
+  const parts = [
+    `version ${version.number}`,
+    version.kind === "file" ? size(version.bytes) : version.kind,
+    `modified ${time(version.modified_ms)}${version.by ? ` by ${visible(version.by)}` : ""}`,
+    typeof ended !== "number" ? "current" : `${version.deleted ? "deleted" : "replaced"} ${time(ended)}`,
+    stored.length > 0 && `stored: ${stored.join(", ")}`,
+  ];
+  return parts.filter(Boolean).join(" · ");
+}
+
+export const unaskedLine = (members: FolderMember[] = []): string =>
+  members.length ? `Could not ask ${members.map((member) => nameOf(member)).join(", ")}; more versions may exist there.` : "";
+
+/** The result of a restore, or its plan. */
+export function restoreLine(report: Restored, preview: boolean): string {
+  const { restored = 1, bytes = 0, replaced = 0, unchanged = 0, approximate = 0, failed = 0 } = report;
+  const parts = [
+    `${preview ? "Would restore" : "Restored"} ${count(restored, "file")} (${size(bytes)}).`,
+    replaced > 0 && `${count(replaced, "existing file")} ${preview ? "would go" : "went"} to the history.`,
+    unchanged > 0 && `${count(unchanged, "path")} already in that state.`,
+    approximate > 0 && `No history has the exact version of ${count(approximate, "file")}; an older one is used.`,
+    failed > 0 && `${count(failed, "path")} cannot be restored.`,
+    unaskedLine(report.unasked),
+  ];
+  return parts.filter(Boolean).join(" ");
+}
+
+/** A time as the value of a `datetime-local` input, with milliseconds. */
+export const localInput = (ms: number): string => new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, -1);

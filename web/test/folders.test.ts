@@ -1,0 +1,25 @@
+import { expect, test } from "vitest";
+import { localInput, memberLine, pathIn, restoreLine } from "../src/folders/words";
+import type { MemberProgress } from "../src/shapes";
+
+const bob: MemberProgress = { id: "2".repeat(64), label: "bob", presence: "online", writer: true, backlog: 0, failing: 0, differing: 0, legacy: false };
+
+test("a typed path is relative to the folder", () => {
+  expect(["", ".", "a/b", "/srv/n/c"].map((typed) => pathIn("/srv/n", typed))).toEqual(["/srv/n", "/srv/n", "/srv/n/a/b", "/srv/n/c"]);
+});
+
+test("a member has every change only if it has confirmed that", () => {
+  expect(memberLine(bob)).toBe("bob: online · has every change");
+  expect(memberLine({ ...bob, backlog: null, legacy: true })).toBe("bob: online · older version, backlog unknown");
+  expect(memberLine({ ...bob, presence: "offline", backlog: 3, last_contact_ms: 1000 }, 7_201_000)).toBe("bob: offline · lacks up to 3 changes · last contact 2 h ago");
+});
+
+test("a restore names its failures and the members that were not asked", () => {
+  const line = restoreLine({ replaced_ms: 0, restored: 2, bytes: 9, replaced: 1, failed: 1, unasked: [{ id: bob.id, label: "b\u202eob" }] }, true);
+  expect(line).toMatch(/^Would restore 2 files .*1 existing file would go to the history.*1 path cannot be restored.*Could not ask b/);
+  expect(line).not.toContain("\u202e");
+});
+
+test("a preset time keeps its milliseconds", () => {
+  expect(new Date(localInput(1_800_000_000_123)).getTime()).toBe(1_800_000_000_123);
+});
