@@ -1,15 +1,22 @@
-//! Folders on several machines in virtual time. The seeded network loses messages and breaks links. Machines crash,
-//! disks are not mounted, clocks disagree, and people change files meanwhile.
+//! Folders on several machines in virtual time. The seeded network loses messages and breaks links. Machines crash and
+//! are rolled back, disks fail and are unmounted, clocks jump, and people change files and ignore rules meanwhile.
+//!
+//! `world` drives the cores, `store` models the disk, `people` and `accidents` act, and `laws` judges by the `ledger`.
 //!
 //! `KITH_SIM_SEEDS` sets the number of seeds (default 100), `KITH_SIM_SEED` replays one, `KITH_SIM_TRACE=1` prints
 //! every event.
 
-mod disk;
+mod accidents;
 mod laws;
+mod ledger;
 mod people;
+mod store;
+mod storm;
+mod tree;
 mod world;
 
-use world::{Plan, World};
+use storm::Storm;
+use world::Setup;
 
 fn seeds() -> Vec<u64> {
     let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
@@ -20,66 +27,92 @@ fn seeds() -> Vec<u64> {
 }
 
 /// Runs each seed on its own thread, and tells which ones failed.
-fn run(test: &str, plan: impl Fn(u64) -> Plan + Send + Copy + 'static) {
+fn for_each_seed(test: impl Fn(u64) + Send + Copy + 'static) {
     let fails = |seed: &u64| {
         let seed = *seed;
         let run = std::thread::Builder::new().name(format!("seed {seed}"));
-        let run = run.spawn(move || World::new(seed, plan(seed)).run()).expect("a thread");
+        let run = run.spawn(move || test(seed)).expect("a thread");
         run.join().is_err()
     };
     let failed: Vec<u64> = seeds().into_iter().filter(fails).take(10).collect();
     assert!(
         failed.is_empty(),
         "seeds {failed:?} failed; replay one with\n\
-         KITH_SIM_SEED={} cargo test -p kith-core --test folders_sim {test}",
-        failed[0]
+         KITH_SIM_SEED={} cargo test -p kith-core --test folders_sim {}",
+        failed[0],
+        std::thread::current().name().unwrap_or_default()
     );
+}
+
+/// Two to four members.
+fn some_members(seed: u64) -> Setup {
+    Setup { members: 2 + (seed % 3) as usize, ..Setup::default() }
 }
 
 #[test]
 fn two_members_that_are_always_linked_have_the_same_folder() {
-    run("two_members", |_| Plan { members: 2, changes: 40, ..Plan::default() });
+    let storm = Storm { changes: 40, ..Storm::default() };
+    for_each_seed(move |seed| storm.run(seed, Setup { members: 2, ..Setup::default() }));
 }
 
 #[test]
 fn after_any_faults_all_folders_are_equal_and_nothing_that_was_saved_is_gone() {
-    run("after_any_faults", |seed| Plan {
-        members: 2 + (seed % 3) as usize,
-        changes: 60,
-        faults: 12,
-        ..Plan::default()
-    });
+    let storm = Storm { changes: 60, faults: 20, ..Storm::default() };
+    for_each_seed(move |seed| storm.run(seed, Setup { submounts: true, ..some_members(seed) }));
 }
 
 #[test]
 fn a_copy_that_only_receives_changes_nobody_else() {
-    run("a_copy", |seed| Plan {
-        members: 2 + (seed % 2) as usize,
-        changes: 40,
-        faults: 6,
-        receive_only: true,
-        ..Plan::default()
-    });
+    let storm = Storm { changes: 40, faults: 10, disasters: 2, commands: 3, ..Storm::default() };
+    for_each_seed(move |seed| storm.run(seed, Setup { receive_only: true, ..some_members(seed) }));
 }
 
 #[test]
 fn who_can_only_read_has_the_same_and_changes_nothing() {
-    run("who_can_only_read", |seed| Plan {
-        members: 2 + (seed % 2) as usize,
-        changes: 40,
-        faults: 6,
-        reads_only: true,
-        ..Plan::default()
-    });
+    let storm = Storm { changes: 40, faults: 10, disasters: 2, commands: 3, ..Storm::default() };
+    for_each_seed(move |seed| storm.run(seed, Setup { reads_only: true, ..some_members(seed) }));
 }
 
 #[test]
 fn members_that_are_not_linked_find_each_other() {
-    run("members_that_are_not_linked", |seed| Plan {
-        members: 3 + (seed % 3) as usize,
-        changes: 20,
-        faults: 4,
-        in_a_row: true,
-        ..Plan::default()
+    let storm = Storm { changes: 20, faults: 6, ..Storm::default() };
+    for_each_seed(move |seed| {
+        storm.run(
+            seed,
+            Setup { members: 3 + (seed % 3) as usize, in_a_row: true, ..Setup::default() },
+        )
+    });
+}
+
+#[test]
+fn rollbacks_and_restored_backups_destroy_nothing_on_other_machines() {
+    let storm = Storm { changes: 60, disasters: 5, commands: 4, ..Storm::default() };
+    for_each_seed(move |seed| storm.run(seed, some_members(seed)));
+}
+
+#[test]
+fn ignored_files_stay_private_and_are_never_deleted_elsewhere() {
+    let storm = Storm { changes: 60, filter_changes: 10, faults: 4, ..Storm::default() };
+    for_each_seed(move |seed| storm.run(seed, some_members(seed)));
+}
+
+#[test]
+fn the_laws_hold_when_everything_happens_at_once() {
+    let storm = Storm {
+        changes: 60,
+        mass_changes: 3,
+        filter_changes: 4,
+        faults: 12,
+        disasters: 3,
+        commands: 8,
+    };
+    for_each_seed(move |seed| {
+        let setup = Setup {
+            submounts: seed & 1 == 0,
+            confirm_deletes: seed & 2 == 0,
+            legacy: seed & 12 == 0,
+            ..some_members(seed)
+        };
+        storm.run(seed, setup);
     });
 }
