@@ -215,6 +215,10 @@ impl Folder {
     }
 
     fn withhold(&mut self, path: &FolderPath, row: Row, turn: &mut Turn) {
+        // A revert discards the changes that were there when the user asked for it, and no later ones.
+        if row.kind().has_content() && self.is_reverting(path) {
+            self.drop_want(path, turn);
+        }
         if !self.receive_only {
             let deleted = !row.kind().is_live();
             if deleted && row.entry.kind.has_content() {
