@@ -181,11 +181,8 @@ impl Folder {
         }
         let old = self.conditions.replace(Arc::clone(&new));
         self.trusting = false;
-        for doubt in new
-            .doubts
-            .iter()
-            .filter(|doubt| old.as_ref().is_none_or(|old| !old.doubts.contains(doubt)))
-        {
+        // A directory that is in doubt already may have been replaced or restored once more.
+        for doubt in &new.doubts {
             let under_way = doubt.reason == HoldReason::Restored && old.is_some();
             let until = if under_way { turn.now + RESTORE_TAKES } else { turn.now };
             self.suspect_until = self.suspect_until.max(Some(until));
