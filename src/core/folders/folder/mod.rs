@@ -87,6 +87,11 @@ impl Turn<'_> {
         Entry { kind: seen.kind, modified_ns: seen.modified_ns, by: self.label.clone(), version }
     }
 
+    /// The entry for a file that need not descend from any version, not even from those of this run.
+    fn entry_of_unknown_origin(&self, seen: Seen) -> Entry {
+        Entry { version: Version::of_unknown_origin(&seen.kind), ..self.successor(None, seen) }
+    }
+
     /// The entry that follows a row's entry.
     fn successor(&self, row: Option<&Row>, seen: Seen) -> Entry {
         match row.map(|row| &row.entry) {

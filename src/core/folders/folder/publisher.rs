@@ -15,7 +15,7 @@ use crate::folders::event::{RowUpdate, Warning};
 use crate::folders::index::{FolderPath, Row, Seen, Stamp};
 use crate::folders::scan::Found;
 use crate::folders::status::{Hold, HoldReason};
-use crate::folders::version::Version;
+
 use crate::mesh::Time;
 
 /// Changes settle until no further one has come for the first time, and at most for the second.
@@ -176,8 +176,7 @@ impl Folder {
             }
             _ if self.receive_only => Decision::Withhold,
             _ if returning || self.state.adopting => {
-                let version = Version::of_unknown_origin(&seen.kind);
-                Decision::Publish(Entry { version, ..turn.successor(None, seen.clone()) })
+                Decision::Publish(turn.entry_of_unknown_origin(seen.clone()))
             }
             _ => Decision::Publish(turn.successor(None, seen.clone())),
         }
@@ -204,7 +203,7 @@ impl Folder {
             return if looks_old {
                 Decision::Withhold
             } else {
-                Decision::Publish(turn.successor(None, seen.clone()))
+                Decision::Publish(turn.entry_of_unknown_origin(seen.clone()))
             };
         }
         let rewritten = old.kind.has_content() && !old.kind.is_like(&seen.kind);
