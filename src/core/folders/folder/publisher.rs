@@ -193,11 +193,13 @@ impl Folder {
         if self.receive_only || !seen.kind.is_live() || row.stray.is_some() && self.is_held(path) {
             return Decision::Withhold;
         }
-        if doubted && self.suspect_until.is_some() {
+        // A slow copy may overwrite files long after the doubt arose.
+        let backdated = seen.modified_ns < old.modified_ns;
+        if doubted && (self.suspect_until.is_some() || backdated) {
             // The file may come from a backup or an unfinished copy, so it need not descend from the entry. What looks
             // like that is held. Anything else is concurrent with the entry, so that both are kept.
             let looks_old = match old.kind {
-                Kind::Deleted => old.version.supersedes(&seen.kind),
+                Kind::Deleted => backdated || old.version.supersedes(&seen.kind),
                 _ => seen.modified_ns <= old.modified_ns || seen.kind.bytes() < old.kind.bytes(),
             };
             return if looks_old {
