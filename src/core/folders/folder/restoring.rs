@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::wants::Origin;
 use super::{Folder, Turn};
-use crate::folders::entry::Entry;
+use crate::folders::entry::{Entry, Kind};
 use crate::folders::event::{Answer, Effect, Reader};
 use crate::folders::frame::FolderFrame;
 use crate::folders::history::{Cursor, Page};
@@ -212,11 +212,9 @@ impl Folder {
             trusted: self.may_write(&id),
             ahead_ms,
         });
-        let wanted = page
-            .records
-            .into_vec()
-            .into_iter()
-            .filter(|listed| !self.is_ignored(&listed.path, false));
+        let wanted = page.records.into_vec().into_iter().filter(|listed| {
+            !self.is_ignored(&listed.path, listed.record.seen.kind == Kind::Directory)
+        });
         catalog.add(&job.path, source, wanted)?;
         if let Some(next) = page.next {
             queries.extend([self.ask(&job.path, peer, next, turn)]);
@@ -263,6 +261,11 @@ impl Folder {
             return Ok(Some(Answer::Restored(report)));
         }
         plan.items.retain(|path, version| {
+            // The rules may have changed while the histories were read.
+            if self.is_ignored(path, version.kind == Kind::Directory) {
+                report.failed(path, "it is ignored");
+                return false;
+            }
             if self.wants.is_fixed(path) {
                 report.failed(path, "it is being changed; try again");
                 return false;
