@@ -203,6 +203,11 @@ impl Index {
         &self.digests
     }
 
+    /// One hash of all shared entries.
+    pub fn digest(&self) -> u64 {
+        self.digests.iter().fold(0, |sum, digest| sum.wrapping_add(*digest))
+    }
+
     /// The shared rows in the buckets for which `wanted` is true.
     pub fn in_buckets(&self, wanted: Vec<bool>) -> impl Iterator<Item = (&FolderPath, &Row)> {
         // If no bucket is wanted, all rows are skipped, because hashing their paths takes time.

@@ -21,6 +21,8 @@ pub struct FolderState {
     pub awaiting_confirmation: bool,
     /// Number of entries that have changed so far.
     pub changes: u64,
+    /// [`Index::digest`](super::index::Index::digest) when the state was saved.
+    pub digest: u64,
     /// Deletions up to this time, in Unix nanoseconds, have been forgotten and are not stored again.
     pub horizon_ns: Option<i64>,
     /// The members that this node has met.

@@ -169,6 +169,8 @@ impl Folder {
         if first_start {
             state.tracked_since_ms = unix_ms;
         }
+        // After a crash, the index may have changes that the state has not counted.
+        state.changes += u64::from(state.digest != index.digest());
         Folder {
             id: key.id(),
             key,
@@ -346,6 +348,7 @@ impl Folder {
 
     fn save_state_now(&mut self, turn: &mut Turn) {
         self.record_members(turn);
+        self.state.digest = self.index.digest();
         self.save_at = None;
         self.saved_at = Some(turn.now);
         turn.out.push(Effect::SaveState { folder: self.id, state: Box::new(self.state.clone()) });
