@@ -67,6 +67,9 @@ pub(super) struct Member {
     pub modern: bool,
     /// Paths whose entries must still be sent to the member.
     news: BTreeSet<(Priority, FolderPath)>,
+    /// Paths at which the member's entry wins a conflict that this node has yet to settle. Until then, the member lacks
+    /// this node's side of it.
+    pub contested: BTreeSet<FolderPath>,
     sent: VecDeque<(u32, Time, Vec<(Priority, FolderPath)>)>,
     number: u32,
     compare_at: Time,
@@ -101,6 +104,7 @@ impl Member {
         Member {
             modern,
             news: BTreeSet::new(),
+            contested: BTreeSet::new(),
             sent: VecDeque::new(),
             number: 0,
             compare_at: now,
@@ -201,7 +205,7 @@ impl Member {
     /// Number of changes that are not on the member's disk. Zero only if the member has confirmed that.
     pub fn backlog(&self) -> Option<u64> {
         let theirs = self.progress?;
-        let known = self.unsent() as u64 + u64::from(theirs.wanted);
+        let known = (self.unsent() + self.contested.len()) as u64 + u64::from(theirs.wanted);
         Some(if self.has_answered() && theirs.unsent == 0 { known } else { known.max(1) })
     }
 

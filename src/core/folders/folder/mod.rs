@@ -328,8 +328,11 @@ impl Folder {
     /// Puts a row into the index. If its entry is new, all members except those in `but` are told.
     fn set(&mut self, path: &FolderPath, row: Row, but: &[NodeId], now: Time) {
         if row.is_shared() && self.index.get(path).is_none_or(|old| old.entry != row.entry) {
-            for (_, member) in self.members.iter_mut().filter(|(id, _)| !but.contains(id)) {
-                member.tell(path.clone(), &row.entry.kind);
+            for (id, member) in &mut self.members {
+                member.contested.remove(path);
+                if !but.contains(id) {
+                    member.tell(path.clone(), &row.entry.kind);
+                }
             }
             self.state.changes += 1;
             self.state_changed(now);

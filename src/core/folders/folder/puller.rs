@@ -33,6 +33,7 @@ impl Folder {
             return;
         }
         let path: FolderPath = path.into();
+        self.note_contest(peer, &path, &entry);
         if self.wants.get(&path).is_some() && !self.gives_way(&path, peer, &entry, turn) {
             return;
         }
@@ -54,6 +55,19 @@ impl Folder {
                     self.wants.insert(path, entry, vec![*peer], Origin::Remote);
                 }
             }
+        }
+    }
+
+    /// Notes whether a member's entry wins against the index without descending from it.
+    fn note_contest(&mut self, peer: &NodeId, path: &FolderPath, entry: &Entry) {
+        let Some((member, row)) = self.members.get_mut(peer).zip(self.index.get(path)) else {
+            return;
+        };
+        let descends = entry.version > row.entry.version;
+        if !descends && matches!(row.entry.judge(entry), Verdict::Take { .. }) {
+            member.contested.insert(path.clone());
+        } else {
+            member.contested.remove(path);
         }
     }
 
