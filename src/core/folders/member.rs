@@ -65,6 +65,9 @@ pub(super) struct Outlook<'a> {
 pub(super) struct Member {
     /// Whether the member understands the frames from [`FolderFrame::Status`] on.
     pub modern: bool,
+    /// Whether the member says that it may change the folder, and nobody has vouched for it yet. Its entries are
+    /// ignored meanwhile.
+    pub unverified: bool,
     /// Paths whose entries must still be sent to the member.
     news: BTreeSet<(Priority, FolderPath)>,
     /// Paths at which the member's entry wins a conflict that this node has yet to settle. Until then, the member lacks
@@ -103,6 +106,7 @@ impl Member {
     pub fn new(modern: bool, joining: bool, now: Time) -> Member {
         Member {
             modern,
+            unverified: false,
             news: BTreeSet::new(),
             contested: BTreeSet::new(),
             sent: VecDeque::new(),
@@ -283,6 +287,7 @@ impl Member {
             compared: self.compared,
             rechecks: self.rechecks,
             unsent: u32::try_from(unsent).unwrap_or(u32::MAX),
+            wanted: outlook.progress.wanted.max(self.unverified.into()),
             ..outlook.progress
         };
         self.report_at = None;

@@ -66,6 +66,7 @@ impl Folder {
         turn.out.push(Effect::Remember { folder, member });
         if let Some(linked) = self.members.get_mut(&member) {
             // The entries of this member were ignored before.
+            linked.unverified = false;
             linked.recheck(turn.now);
         }
         for peer in self.members.keys().filter(|peer| **peer != member) {
@@ -117,7 +118,9 @@ impl Folder {
         }
         // A peer that does not know this node has started afresh, so this side does, too.
         let modern = turn.peers.get(&peer) == Some(&true);
-        self.members.insert(peer, Member::new(modern, self.joining, turn.now));
+        let mut member = Member::new(modern, self.joining, turn.now);
+        member.unverified = writer.is_some() && !self.may_write(&peer);
+        self.members.insert(peer, member);
         self.state_changed(turn.now);
         for (_, want) in self.wants.iter_mut().filter(|(_, want)| want.origin == Origin::Revert) {
             want.add_holder(peer);
