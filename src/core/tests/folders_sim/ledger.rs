@@ -62,7 +62,10 @@ impl World {
     /// because it is ignored, that concerns only this disk.
     pub fn record_removed(&mut self, i: usize, path: &str, kind: &Kind) {
         let store = &self.machines[i].store;
-        if self.machines[i].receive_only || store.db.parked.contains_key(path) {
+        let untracked = store.db.parked.contains_key(path)
+            && store.filter().ignores(path, false)
+            && self.ignores(i, path, kind);
+        if self.machines[i].receive_only || untracked {
             self.record_destroyed(i, path, kind);
         } else {
             self.ledger.given_up.insert(content(kind));
