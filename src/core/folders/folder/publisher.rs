@@ -199,7 +199,8 @@ impl Folder {
             // The file may come from a backup or an unfinished copy, so it need not descend from the entry. What looks
             // like that is held. Anything else is concurrent with the entry, so that both are kept.
             let looks_old = match old.kind {
-                Kind::Deleted => backdated || old.version.supersedes(&seen.kind),
+                _ if old.version.supersedes(&seen.kind) => true,
+                Kind::Deleted => backdated,
                 _ => seen.modified_ns <= old.modified_ns || seen.kind.bytes() < old.kind.bytes(),
             };
             return if looks_old {
