@@ -99,7 +99,8 @@ impl Folder {
         let better = writes && matches!(want.entry.judge(entry), Verdict::Take { .. });
         if want.remove_holder(peer) && want.holders.is_empty() && want.origin == Origin::Remote {
             self.drop_want(path, turn);
-            if !better {
+            // Entries that gave way to the want must come again, unless a new want takes its place.
+            if !better || !matches!(self.judge(path, entry), Verdict::Take { .. }) {
                 self.recheck(turn);
             }
             return true;
