@@ -274,6 +274,11 @@ impl Schedule {
         self.large.contains_key(path) || self.is_hashing(path)
     }
 
+    /// Whether a scan has put a file off, because it is large or being written.
+    pub fn is_put_off(&self, path: &str) -> bool {
+        self.is_unread(path) || self.moving.contains_key(path)
+    }
+
     /// Whether files are being read, or are about to be. Files that are being written do not count.
     pub fn is_reading(&self) -> bool {
         self.full_needed

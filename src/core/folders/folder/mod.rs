@@ -138,6 +138,10 @@ pub(super) struct Folder {
     /// Directories that have just come into doubt. Changed files in them may be older copies. None once they are
     /// scanned; the time is the earliest end.
     suspect_until: Option<Time>,
+    /// Files that were put off while they were suspect. They stay suspect until they are read.
+    suspects: BTreeSet<FolderPath>,
+    /// Whether paths could not be read while they were suspect. The doubts then stay until a full scan reads them.
+    suspects_unreadable: bool,
     /// Whether the doubts were asked to be dropped under the current conditions.
     trusting: bool,
     settling: Settling,
@@ -186,6 +190,8 @@ impl Folder {
             schedule: Schedule::new(now),
             after_scan: Vec::new(),
             suspect_until: None,
+            suspects: BTreeSet::new(),
+            suspects_unreadable: false,
             trusting: false,
             settling: Settling::default(),
             local_burst: None,

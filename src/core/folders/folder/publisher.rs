@@ -195,7 +195,8 @@ impl Folder {
         }
         // A slow copy may overwrite files long after the doubt arose.
         let backdated = seen.modified_ns < old.modified_ns;
-        if doubted && (self.suspect_until.is_some() || backdated) {
+        let suspect = self.suspect_until.is_some() || self.suspects.contains(path);
+        if doubted && (suspect || backdated) {
             // The file may come from a backup or an unfinished copy, so it need not descend from the entry. What looks
             // like that is held. Anything else is concurrent with the entry, so that both are kept.
             let looks_old = match old.kind {
@@ -367,6 +368,8 @@ impl Folder {
         self.settling = Settling::default();
         self.local_burst = None;
         self.suspect_until = self.suspect_until.map(|_| turn.now);
+        self.suspects.clear();
+        self.suspects_unreadable = false;
     }
 
     /// Records the mass changes among the bursts that are due, or among all of them.

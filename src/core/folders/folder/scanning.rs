@@ -92,7 +92,17 @@ impl Folder {
             *probe_at = Some(turn.now + PROBE_EVERY * 10);
             return turn.out.push(Effect::Reopen(self.id));
         }
+        let incomplete = report.incomplete;
+        if self.suspect_until.is_some() {
+            let put_off = report.moving.iter().chain(&report.large);
+            self.suspects.extend(put_off.map(|target| target.path.clone()));
+            self.suspects_unreadable |= incomplete;
+        }
         let scope = self.schedule.end(scan, report, turn.now);
+        self.suspects.retain(|path| self.schedule.is_put_off(path));
+        if matches!(scope, Some(Scope::Full { .. })) {
+            self.suspects_unreadable &= incomplete;
+        }
         if matches!(scope, Some(Scope::Full { .. })) && self.phase == Phase::Starting {
             self.phase = Phase::Running;
             self.resume_settling(turn);
@@ -139,6 +149,8 @@ impl Folder {
         if droppable
             && !self.trusting
             && self.suspect_until.is_none()
+            && self.suspects.is_empty()
+            && !self.suspects_unreadable
             && !self.has_doubted_changes()
             && let Some(conditions) = &self.conditions
         {
