@@ -193,6 +193,7 @@ impl Folders {
             }
             Event::Sent { peer, request, bytes } => self.uploads.sent(&peer, request, bytes),
             Event::ReadFailed { peer, request, why } => {
+                let why = if why == Reject::Absent { Reject::Changed } else { why };
                 let file = self.uploads.fail(peer, request, why, out);
                 if let Some(file) =
                     file.filter(|file| why == Reject::Changed && file.stamp.is_some())
@@ -369,6 +370,11 @@ impl Folders {
                     &peer,
                     if why == Reject::Busy { Miss::Busy } else { Miss::Lacks },
                 );
+                if why == Reject::Absent {
+                    self.tell(request.folder, out, |folder, turn| {
+                        folder.withdrawn(&request, &peer, turn)
+                    });
+                }
             }
             FolderFrame::AskHistory { folder, query, path, cursor } => {
                 let Some(writes) =
@@ -420,7 +426,9 @@ impl Folders {
             && folder.may_write(peer)
             && self.peers.get(peer) == Some(&true);
         if current.is_none() && !earlier {
-            return Err(Reject::Absent);
+            // `Absent` withdraws the entry, so it is not the answer to a mere local change.
+            let listed = row.is_some_and(|row| row.entry.kind.content() == Some(content));
+            return Err(if listed { Reject::Changed } else { Reject::Absent });
         }
         if content.part_bytes(part) == 0 || !content.is_valid() {
             return Err(Reject::OutOfRange);

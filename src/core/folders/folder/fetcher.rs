@@ -1,6 +1,6 @@
 //! Fetches the content of wanted files from the members that have it.
 
-use super::wants::{Stage, Want};
+use super::wants::{Origin, Stage, Want};
 use super::{Folder, Turn};
 use crate::folders::entry::Content;
 use crate::folders::event::Effect;
@@ -119,6 +119,21 @@ impl Folder {
         *open = open.saturating_sub(1);
         if *open == 0 && missing.is_empty() {
             self.apply(&request.path, turn);
+        }
+    }
+
+    /// A member has no entry with the requested content any more, for example because it now ignores the path. It offers
+    /// the entry again if that changes. Older versions give the same answer for a file that is only being changed.
+    pub fn withdrawn(&mut self, request: &Request, peer: &NodeId, turn: &mut Turn) {
+        let modern = self.members.get(peer).is_some_and(|member| member.modern);
+        if let Some(want) = self.fetching(&request.path, request.content)
+            && modern
+            && want.origin == Origin::Remote
+            && want.remove_holder(peer)
+            && want.holders.is_empty()
+        {
+            self.drop_want(&request.path, turn);
+            self.recheck(turn);
         }
     }
 
