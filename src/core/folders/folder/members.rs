@@ -135,9 +135,11 @@ impl Folder {
     }
 
     /// Compares a member's digest with the index.
-    pub fn digest(&mut self, peer: &NodeId, buckets: &[u64], turn: &Turn) {
+    pub fn digest(&mut self, peer: &NodeId, buckets: &[u64], turn: &mut Turn) {
         if let Some(member) = self.members.get_mut(peer) {
             member.digest(&self.index, buckets, turn.now);
+        } else {
+            self.repeat_gone(*peer, turn);
         }
     }
 
@@ -155,8 +157,8 @@ impl Folder {
     }
 
     /// Takes a member's report.
-    pub fn reported(&mut self, peer: &NodeId, progress: Progress, turn: &Turn) {
-        let Some(member) = self.members.get_mut(peer) else { return };
+    pub fn reported(&mut self, peer: &NodeId, progress: Progress, turn: &mut Turn) {
+        let Some(member) = self.members.get_mut(peer) else { return self.repeat_gone(*peer, turn) };
         member.reported(progress, turn.now);
         let caught_up = member.backlog() == Some(0);
         let record = self.state.members.get(peer);
@@ -265,6 +267,16 @@ impl Folder {
         self.record_members(turn);
         for peer in std::mem::take(&mut self.members).into_keys() {
             self.say_gone(peer, why, turn);
+        }
+    }
+
+    /// A member that still talks to a halted folder may have missed that it has halted.
+    fn repeat_gone(&self, peer: NodeId, turn: &mut Turn) {
+        match self.phase {
+            _ if !self.state.members.contains_key(&peer) => {}
+            Phase::Paused => self.say_gone(peer, Absence::Paused, turn),
+            Phase::Stopped { .. } => self.say_gone(peer, Absence::Stopped, turn),
+            Phase::Starting | Phase::Running => {}
         }
     }
 
