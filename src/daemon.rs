@@ -31,7 +31,9 @@ use crate::net::interfaces::dialable;
 use crate::net::session::{Clock, LinkContext};
 use crate::net::tls::Tls;
 use crate::os::Faults;
-use crate::settings::{Sources, config_home, data_dir, Loaded, Problems, Settings, Trust, known_by, load};
+use crate::settings::{
+    Loaded, Problems, Settings, Sources, Trust, config_home, data_dir, known_by, load,
+};
 use crate::store::book_db::BookDb;
 use crate::store::database::DbError;
 use crate::store::folders::FolderStore;
@@ -158,7 +160,8 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
     let secret = random_secret()
         .map_err(|e| failed("cannot read random bytes from the operating system", &e, ""))?;
     let store = open_pieces(settings, state.as_deref())?;
-    let folders = open_folders(state.as_deref(), private_paths(&sources, &loaded, state.as_deref()))?;
+    let folders =
+        open_folders(state.as_deref(), private_paths(&sources, &loaded, state.as_deref()))?;
     let downloads = downloads(settings, state.as_deref())?;
     let voice = StdoutPrinter::new().map_err(|e| failed("cannot start a thread", &e, ""))?;
     let alarms = Alarms::default();
@@ -266,19 +269,27 @@ fn open_pieces(settings: &Settings, state: Option<&StateDir>) -> Result<PieceSto
 /// What no folder may sync or overwrite: the state, configuration and keys of this node, and of the user's other profiles.
 fn private_paths(sources: &Sources, loaded: &Loaded, state: Option<&StateDir>) -> Vec<PathBuf> {
     let network = &loaded.settings.network;
-    let own = [state.map(|state| state.path().to_owned()), sources.config_dir.as_ref().map(|dir| dir.join("network"))];
+    let own = [
+        state.map(|state| state.path().to_owned()),
+        sources.config_dir.as_ref().map(|dir| dir.join("network")),
+    ];
     let usual = [config_home(&sources.env), data_dir(&sources.env)];
-    let files = [network.key.clone(), network.cert.clone()].into_iter().chain(loaded.files.iter().cloned());
-    let all = own.into_iter().chain(usual).flatten().chain(files).chain(crate::store::runtime::roots());
+    let files =
+        [network.key.clone(), network.cert.clone()].into_iter().chain(loaded.files.iter().cloned());
+    let all =
+        own.into_iter().chain(usual).flatten().chain(files).chain(crate::store::runtime::roots());
     // An empty path is a setting that is not used, and has no absolute form.
     all.filter_map(|path| std::path::absolute(path).ok()).collect()
 }
 
 fn open_folders(state: Option<&StateDir>, private: Vec<PathBuf>) -> Result<FolderStore, CliError> {
-    let (store, aside) = FolderStore::open(state.map(StateDir::path), private, Faults::from_environment()).map_err(|error| {
-        let remedy = "see that the state directory can be written to";
-        failed("cannot read the list of folders", &chain(&error), remedy)
-    })?;
+    let (store, aside) =
+        FolderStore::open(state.map(StateDir::path), private, Faults::from_environment()).map_err(
+            |error| {
+                let remedy = "see that the state directory can be written to";
+                failed("cannot read the list of folders", &chain(&error), remedy)
+            },
+        )?;
     if let Some(aside) = aside {
         log::warn!("{aside}");
     }

@@ -157,7 +157,7 @@ impl Driver for FoldersDriver {
     fn started(actor: &mut Folders, ctx: &mut Context<Folders>) {
         actor.watch(ctx);
         for folder in actor.store.folders() {
-            actor.open(folder.key.id(), ctx, |_, _| {});
+            actor.open(folder.key.id(), ctx);
         }
     }
 
@@ -199,14 +199,26 @@ impl Driver for FoldersDriver {
                 });
             }
             Effect::Scan { folder, scan, scope } => actor.scan(folder, scan, scope, ctx),
-            Effect::Reopen(folder) => actor.open(folder, ctx, |_, _| {}),
+            Effect::Reopen(folder) => actor.open(folder, ctx),
             Effect::Tidy { folder, tidy } => actor.tidy(folder, tidy, ctx),
-            Effect::Save { folder, path, update, at_ms } => actor.enqueue(folder, ctx, |batch| batch.rows.push((path, update, at_ms))),
-            Effect::SaveState { folder, state } => actor.enqueue(folder, ctx, |batch| batch.state = Some(state)),
-            Effect::Apply(change) => actor.enqueue(change.folder, ctx, |batch| batch.changes.push(*change)),
-            Effect::Prune { folder, directories } => actor.enqueue(folder, ctx, |batch| batch.prune = directories),
-            Effect::Trust { folder, epoch } => actor.enqueue(folder, ctx, |batch| batch.trust = Some(epoch)),
-            Effect::ReadHistory { folder, reader, path, cursor } => actor.enqueue(folder, ctx, |batch| batch.pages.push((reader, path, cursor))),
+            Effect::Save { folder, path, update, at_ms } => {
+                actor.enqueue(folder, ctx, |batch| batch.rows.push((path, update, at_ms)))
+            }
+            Effect::SaveState { folder, state } => {
+                actor.enqueue(folder, ctx, |batch| batch.state = Some(state))
+            }
+            Effect::Apply(change) => {
+                actor.enqueue(change.folder, ctx, |batch| batch.changes.push(*change))
+            }
+            Effect::Prune { folder, directories } => {
+                actor.enqueue(folder, ctx, |batch| batch.prune = directories)
+            }
+            Effect::Trust { folder, epoch } => {
+                actor.enqueue(folder, ctx, |batch| batch.trust = Some(epoch))
+            }
+            Effect::ReadHistory { folder, reader, path, cursor } => {
+                actor.enqueue(folder, ctx, |batch| batch.pages.push((reader, path, cursor)))
+            }
             Effect::Release { folder, path } => actor.store.release(&folder, &path),
             Effect::Answer { job, answer } => actor.answer(job, answer),
             Effect::Warn { folder, warning } => actor.warn(folder, &warning),

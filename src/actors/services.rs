@@ -3,12 +3,12 @@
 use actix::Recipient;
 
 use super::messages::{
-    ControlFolder, FolderLogWanted, VersionsWanted, Acknowledge, AddFolder, ChangeSetting, ClearTransfers, CloseForward, ConfigWanted, Connect,
-    ConversationWanted, Decide, DeleteLetters, FiguresWanted, FindLetters, FoldersWanted, Forget,
-    ForwardsWanted, GetFile, LeaveFolder, LeftoversWanted, LetterWanted, LettersWanted,
-    OpenForward, OpenPort, PeersWanted, PinsWanted, Probe, Pull, Push, RelaysWanted, Reload,
-    RestoreFile, SettingsWanted, Share, Shout, Shutdown, StatusWanted, StopTransfer, Trace,
-    UnpinLabel, WhyWanted,
+    Acknowledge, AddFolder, ChangeSetting, ClearTransfers, CloseForward, ConfigWanted, Connect,
+    ControlFolder, ConversationWanted, Decide, DeleteLetters, FiguresWanted, FindLetters,
+    FolderLogWanted, FoldersWanted, Forget, ForwardsWanted, GetFile, LeaveFolder, LeftoversWanted,
+    LetterWanted, LettersWanted, OpenForward, OpenPort, PeersWanted, PinsWanted, Probe, Pull, Push,
+    RelaysWanted, Reload, RestoreFile, SettingsWanted, Share, Shout, Shutdown, StatusWanted,
+    StopTransfer, Trace, UnpinLabel, VersionsWanted, WhyWanted,
 };
 
 /// The recipients. Each field is named after its request.

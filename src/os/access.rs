@@ -10,7 +10,10 @@ use std::os::fd::AsFd;
 use std::os::unix::fs::fchown;
 use std::path::Path;
 
-use rustix::fs::{Mode, RawMode, XattrFlags, fchmod, fgetxattr, fgetxattr_query, fremovexattr, fsetxattr, fstat, getxattr_query, stat};
+use rustix::fs::{
+    Mode, RawMode, XattrFlags, fchmod, fgetxattr, fgetxattr_query, fremovexattr, fsetxattr, fstat,
+    getxattr_query, stat,
+};
 use rustix::io::Errno;
 
 use super::{Meta, is_refused};
@@ -60,13 +63,23 @@ impl Access {
         let meta = Meta::at(dir, b"")?;
         let shared = Mode::from_raw_mode(meta.mode).contains(Mode::SGID);
         let group = if shared { meta.group } else { rustix::process::getegid().as_raw() };
-        Ok(Access { mode: new_mode(0o666, meta.mode, false).bits(), acl: acl(dir, DEFAULT_ACL)?, user: None, group })
+        Ok(Access {
+            mode: new_mode(0o666, meta.mode, false).bits(),
+            acl: acl(dir, DEFAULT_ACL)?,
+            user: None,
+            group,
+        })
     }
 
     /// What this file has.
     pub(super) fn of(file: &File) -> io::Result<Access> {
         let meta = Meta::at(file, b"")?;
-        Ok(Access { mode: meta.mode & 0o777, acl: acl(file, ACCESS_ACL)?, user: Some(meta.user), group: meta.group })
+        Ok(Access {
+            mode: meta.mode & 0o777,
+            acl: acl(file, ACCESS_ACL)?,
+            user: Some(meta.user),
+            group: meta.group,
+        })
     }
 
     /// Whether both name the same group.
@@ -76,7 +89,9 @@ impl Access {
 
     pub(super) fn give_group(&self, file: &File) -> io::Result<bool> {
         let meta = Meta::at(file, b"")?;
-        if let Some(user) = self.user.filter(|user| *user != meta.user && rustix::process::geteuid().is_root()) {
+        if let Some(user) =
+            self.user.filter(|user| *user != meta.user && rustix::process::geteuid().is_root())
+        {
             allowed(fchown(file, Some(user), None))?;
         }
         Ok(meta.group == self.group || allowed(fchown(file, None, Some(self.group)))?)
@@ -86,7 +101,11 @@ impl Access {
         let grouped = self.give_group(file)?;
         let mut mode = self.mode;
         match &self.acl {
-            Some(acl) if allowed(fsetxattr(file, ACCESS_ACL, acl, XattrFlags::empty()).map_err(Into::into))? => {
+            Some(acl)
+                if allowed(
+                    fsetxattr(file, ACCESS_ACL, acl, XattrFlags::empty()).map_err(Into::into),
+                )? =>
+            {
                 mode = Meta::at(file, b"")?.mode & 0o777;
             }
             Some(_) => mode &= 0o700,
@@ -101,7 +120,11 @@ impl Access {
 
 pub(super) fn set_executable(file: &File, executable: bool) -> io::Result<()> {
     let meta = Meta::at(file, b"")?;
-    if meta.is_executable() == executable { Ok(()) } else { set_mode(file, meta.mode & 0o777, executable) }
+    if meta.is_executable() == executable {
+        Ok(())
+    } else {
+        set_mode(file, meta.mode & 0o777, executable)
+    }
 }
 
 fn set_mode(file: &File, mode: u32, executable: bool) -> io::Result<()> {

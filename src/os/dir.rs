@@ -14,11 +14,31 @@ use super::{Faults, File, FileType, Meta, Op};
 
 /// Local file systems with stable inode numbers, permissions and case-sensitive names: ext2 to ext4, XFS, Btrfs, F2FS,
 /// tmpfs, ZFS, bcachefs, overlay.
-const NATIVE: [u32; 8] = [0xef53, 0x5846_5342, 0x9123_683e, 0xf2f5_2010, 0x0102_1994, 0x2fc1_2fc1, 0xca45_1a4e, 0x794c_7630];
+const NATIVE: [u32; 8] = [
+    0xef53,
+    0x5846_5342,
+    0x9123_683e,
+    0xf2f5_2010,
+    0x0102_1994,
+    0x2fc1_2fc1,
+    0xca45_1a4e,
+    0x794c_7630,
+];
 /// File systems that others can change without a notification here: FUSE, NFS, SMB in three versions, 9P, Ceph, AFS,
 /// VirtualBox, GFS2, OCFS2, Lustre.
 const REMOTE: [u32; 12] = [
-    0x6573_5546, 0x6969, 0x517b, 0xff53_4d42, 0xfe53_4d42, 0x0102_1997, 0x00c3_6400, 0x6b41_4653, 0x786f_4256, 0x0116_1970, 0x7461_636f, 0x0bd0_0bd0,
+    0x6573_5546,
+    0x6969,
+    0x517b,
+    0xff53_4d42,
+    0xfe53_4d42,
+    0x0102_1997,
+    0x00c3_6400,
+    0x6b41_4653,
+    0x786f_4256,
+    0x0116_1970,
+    0x7461_636f,
+    0x0bd0_0bd0,
 ];
 
 /// What can be expected of a file system.
@@ -47,7 +67,10 @@ impl Dir {
     /// Opens a directory that the user has named. This is the only operation that follows symbolic links.
     pub fn open(path: &Path, faults: &Faults) -> io::Result<Dir> {
         faults.check(Op::Open)?;
-        Ok(Dir { fd: rustix::fs::openat(CWD, path, DIRECTORY, Mode::empty())?.into(), faults: faults.clone() })
+        Ok(Dir {
+            fd: rustix::fs::openat(CWD, path, DIRECTORY, Mode::empty())?.into(),
+            faults: faults.clone(),
+        })
     }
 
     /// Checks that `name` is a single name, and that the operation is not to fail.
@@ -96,8 +119,12 @@ impl Dir {
 
     fn list_at_most(&self, most: usize) -> io::Result<Vec<Vec<u8>>> {
         self.faults.check(Op::List)?;
-        let names = rustix::fs::Dir::read_from(&self.fd)?.map(|entry| Ok(entry?.file_name().to_bytes().to_vec()));
-        names.filter(|name: &io::Result<Vec<u8>>| !matches!(name.as_deref(), Ok(b"." | b".."))).take(most).collect()
+        let names = rustix::fs::Dir::read_from(&self.fd)?
+            .map(|entry| Ok(entry?.file_name().to_bytes().to_vec()));
+        names
+            .filter(|name: &io::Result<Vec<u8>>| !matches!(name.as_deref(), Ok(b"." | b"..")))
+            .take(most)
+            .collect()
     }
 
     /// The metadata of this directory.
@@ -194,7 +221,13 @@ impl Dir {
     pub fn exchange(&self, name: &[u8], other: &Dir, other_name: &[u8]) -> io::Result<bool> {
         self.check(Op::Rename, name)?;
         other.check(Op::Rename, other_name)?;
-        match rustix::fs::renameat_with(&self.fd, name, &other.fd, other_name, RenameFlags::EXCHANGE) {
+        match rustix::fs::renameat_with(
+            &self.fd,
+            name,
+            &other.fd,
+            other_name,
+            RenameFlags::EXCHANGE,
+        ) {
             Err(error) if is_unknown(error) => Ok(false),
             exchanged => Ok(exchanged.map(|()| true)?),
         }
@@ -203,10 +236,15 @@ impl Dir {
     /// Sets the date of a file or link. Returns false if the disk does not allow that.
     pub fn set_modified(&self, name: &[u8], modified_ns: i64) -> io::Result<bool> {
         self.check(Op::Attributes, name)?;
-        let time = Timespec { tv_sec: modified_ns.div_euclid(1_000_000_000), tv_nsec: modified_ns.rem_euclid(1_000_000_000) };
+        let time = Timespec {
+            tv_sec: modified_ns.div_euclid(1_000_000_000),
+            tv_nsec: modified_ns.rem_euclid(1_000_000_000),
+        };
         // Some FUSE file systems ignore the call unless it sets both times.
         let times = Timestamps { last_access: time, last_modification: time };
-        match rustix::fs::utimensat(&self.fd, name, &times, AtFlags::SYMLINK_NOFOLLOW).map_err(io::Error::from) {
+        match rustix::fs::utimensat(&self.fd, name, &times, AtFlags::SYMLINK_NOFOLLOW)
+            .map_err(io::Error::from)
+        {
             Err(error) if super::is_refused(&error) => Ok(false),
             set => set.map(|()| true),
         }

@@ -51,7 +51,8 @@ impl Faults {
     /// optionally followed by the kinds, as in `20 rename sync`. A release build has none.
     pub fn from_environment() -> Faults {
         use std::hash::{BuildHasher, RandomState};
-        let Some(file) = std::env::var_os("KITH_TEST_FAULTS").filter(|_| cfg!(debug_assertions)) else {
+        let Some(file) = std::env::var_os("KITH_TEST_FAULTS").filter(|_| cfg!(debug_assertions))
+        else {
             return Faults::default();
         };
         Faults::when(move |op| {
@@ -59,7 +60,8 @@ impl Faults {
             let mut words = text.split_whitespace();
             let rate: u64 = words.next().and_then(|rate| rate.parse().ok()).unwrap_or(0);
             let name = format!("{op:?}");
-            let chosen = words.clone().next().is_none() || words.any(|word| word.eq_ignore_ascii_case(&name));
+            let chosen = words.clone().next().is_none()
+                || words.any(|word| word.eq_ignore_ascii_case(&name));
             chosen && RandomState::new().hash_one(0) % 1_000 < rate
         })
     }

@@ -72,7 +72,8 @@ impl File {
         let bytes = self.meta()?.bytes;
         let mut buffer = vec![0; COPY_BYTES];
         for offset in (0..bytes).step_by(COPY_BYTES) {
-            let block = &mut buffer[..usize::try_from(bytes - offset).map_or(COPY_BYTES, |rest| rest.min(COPY_BYTES))];
+            let block = &mut buffer
+                [..usize::try_from(bytes - offset).map_or(COPY_BYTES, |rest| rest.min(COPY_BYTES))];
             if self.is_hole(offset, offset + block.len() as u64) {
                 continue;
             }

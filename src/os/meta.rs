@@ -59,7 +59,8 @@ impl Meta {
             Err(Errno::NOSYS) => return Meta::without_statx(fd.as_fd(), name),
             about => about?,
         };
-        let has_created = about.stx_mask & StatxFlags::BTIME.bits() != 0 && about.stx_btime.tv_sec != 0;
+        let has_created =
+            about.stx_mask & StatxFlags::BTIME.bits() != 0 && about.stx_btime.tv_sec != 0;
         Ok(Meta {
             kind: file_type(about.stx_mode.into()),
             bytes: about.stx_size,
@@ -72,7 +73,8 @@ impl Meta {
             inode: about.stx_ino,
             modified: (about.stx_mtime.tv_sec, about.stx_mtime.tv_nsec.into()),
             changed: (about.stx_ctime.tv_sec, about.stx_ctime.tv_nsec.into()),
-            created_ns: has_created.then(|| nanoseconds((about.stx_btime.tv_sec, about.stx_btime.tv_nsec.into()))),
+            created_ns: has_created
+                .then(|| nanoseconds((about.stx_btime.tv_sec, about.stx_btime.tv_nsec.into()))),
             mounted: about.stx_attributes.contains(StatxAttributes::MOUNT_ROOT),
         })
     }

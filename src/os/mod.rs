@@ -28,7 +28,8 @@ use rustix::io::Errno;
 
 /// Whether an error means that nothing is at a path: it is missing, or a file or link is where a directory should be.
 pub fn is_gone(error: &io::Error) -> bool {
-    Errno::from_io_error(error) == Some(Errno::LOOP) || matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory)
+    Errno::from_io_error(error) == Some(Errno::LOOP)
+        || matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory)
 }
 
 /// Turns "nothing is there" into `None`.
@@ -41,7 +42,10 @@ pub fn unless_gone<T>(result: io::Result<T>) -> io::Result<Option<T>> {
 
 /// Whether an error means that the file system does not support an operation, or does not allow it to this user.
 pub fn is_refused(error: &io::Error) -> bool {
-    matches!(Errno::from_io_error(error), Some(Errno::PERM | Errno::ACCESS | Errno::NOSYS | Errno::NOTSUP | Errno::INVAL))
+    matches!(
+        Errno::from_io_error(error),
+        Some(Errno::PERM | Errno::ACCESS | Errno::NOSYS | Errno::NOTSUP | Errno::INVAL)
+    )
 }
 
 /// The bytes of a path.

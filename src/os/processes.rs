@@ -19,7 +19,8 @@ fn processes() -> impl Iterator<Item = PathBuf> {
 /// The files below a directory that are open for writing, relative to it.
 pub fn open_for_writing(directory: &Path) -> BTreeSet<PathBuf> {
     let Ok(directory) = directory.canonicalize() else { return BTreeSet::new() };
-    let descriptors = processes().flat_map(|process| fs::read_dir(process.join("fd")).into_iter().flatten().flatten());
+    let descriptors = processes()
+        .flat_map(|process| fs::read_dir(process.join("fd")).into_iter().flatten().flatten());
     let below = descriptors.filter_map(|descriptor| {
         let file = fs::read_link(descriptor.path()).ok()?.strip_prefix(&directory).ok()?.to_owned();
         // The mode of the link says how the file was opened.
@@ -34,7 +35,9 @@ pub fn mapped_for_writing(directory: &Path) -> BTreeSet<PathBuf> {
     let mut files = BTreeSet::new();
     for maps in processes().filter_map(|process| fs::read(process.join("maps")).ok()) {
         let mapped = maps.split(|byte| *byte == b'\n').filter_map(shared_writable_file);
-        files.extend(mapped.filter_map(|file| file.strip_prefix(&directory).ok()).map(Path::to_owned));
+        files.extend(
+            mapped.filter_map(|file| file.strip_prefix(&directory).ok()).map(Path::to_owned),
+        );
     }
     files
 }
@@ -54,7 +57,12 @@ mod tests {
     fn only_shared_writable_maps_count() {
         let file = |line: &'static str| shared_writable_file(line.as_bytes());
         assert_eq!(file("7f00-7f10 rw-s 00000000 fe:00 12    /a b/db"), Some(Path::new("/a b/db")));
-        for line in ["7f00-7f10 rw-p 00000000 fe:00 12  /lib", "7f00-7f10 r--s 0 fe:00 12  /db", "x rw-s", ""] {
+        for line in [
+            "7f00-7f10 rw-p 00000000 fe:00 12  /lib",
+            "7f00-7f10 r--s 0 fe:00 12  /db",
+            "x rw-s",
+            "",
+        ] {
             assert_eq!(file(line), None);
         }
     }
@@ -65,7 +73,8 @@ mod tests {
         fs::write(home.path().join("read"), "").unwrap();
         let mut program = std::process::Command::new("sleep");
         program.arg("60").stdin(fs::File::open(home.path().join("read")).unwrap());
-        let mut child = program.stdout(fs::File::create(home.path().join("log")).unwrap()).spawn().unwrap();
+        let mut child =
+            program.stdout(fs::File::create(home.path().join("log")).unwrap()).spawn().unwrap();
         let open = open_for_writing(home.path());
         child.kill().unwrap();
         child.wait().unwrap();

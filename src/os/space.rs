@@ -45,7 +45,11 @@ impl Space {
 }
 
 pub(super) fn space_of(disk: &StatVfs) -> Space {
-    Space::new(disk.f_blocks, disk.f_bavail, if disk.f_frsize == 0 { disk.f_bsize } else { disk.f_frsize })
+    Space::new(
+        disk.f_blocks,
+        disk.f_bavail,
+        if disk.f_frsize == 0 { disk.f_bsize } else { disk.f_frsize },
+    )
 }
 
 #[cfg(test)]

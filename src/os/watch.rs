@@ -99,7 +99,8 @@ impl Watcher {
     pub fn forget(&self, root: &Path) {
         let mut state = self.0.lock();
         let Some(inotify) = self.0.inotify.get() else { return };
-        let below = state.numbers.range(root.to_owned()..).take_while(|(path, _)| path.starts_with(root));
+        let below =
+            state.numbers.range(root.to_owned()..).take_while(|(path, _)| path.starts_with(root));
         for number in below.map(|(_, number)| *number).collect::<Vec<i32>>() {
             state.remove(number);
             remove_watch(inotify, number);
@@ -114,7 +115,8 @@ impl Watcher {
     /// Whether [`Watcher::take`] has notices about a directory, or about anything below it.
     pub fn has_notices(&self, root: &Path) -> bool {
         let Notices { paths, lost } = &self.0.lock().notices;
-        *lost || paths.range(root.to_owned()..).next().is_some_and(|(path, _)| path.starts_with(root))
+        *lost
+            || paths.range(root.to_owned()..).next().is_some_and(|(path, _)| path.starts_with(root))
     }
 
     /// Waits until there are notices.
@@ -198,9 +200,16 @@ impl State {
         }
         let change = self.notices.paths.entry(path).or_default();
         change.closed |= events.contains(ReadFlags::CLOSE_WRITE);
-        if events.intersects(ReadFlags::CLOSE_WRITE | ReadFlags::MOVE | ReadFlags::DELETE) {
+        if events.intersects(
+            ReadFlags::CLOSE_WRITE
+                | ReadFlags::MOVED_FROM
+                | ReadFlags::MOVED_TO
+                | ReadFlags::DELETE,
+        ) {
             change.open = false;
-        } else if events.intersects(ReadFlags::CREATE | ReadFlags::MODIFY) && !events.contains(ReadFlags::ISDIR) {
+        } else if events.intersects(ReadFlags::CREATE | ReadFlags::MODIFY)
+            && !events.contains(ReadFlags::ISDIR)
+        {
             change.open = true;
         }
         if self.notices.paths.len() > PATHS_MAX {
@@ -273,7 +282,11 @@ mod tests {
         while change("closed") != Some(Change { closed: true, open: false }) {
             watcher.changed().await;
         }
-        assert_eq!(change("open"), Some(Change { closed: false, open: true }), "notices come in order");
+        assert_eq!(
+            change("open"),
+            Some(Change { closed: false, open: true }),
+            "notices come in order"
+        );
         fs::rename(path("open"), path("moved")).expect("moved");
         while change("moved") != Some(Change::default()) {
             watcher.changed().await;

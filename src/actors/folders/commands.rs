@@ -5,7 +5,9 @@ use std::path::Path;
 use actix::{Context, Handler};
 use tokio::sync::oneshot;
 
-use super::super::messages::{ControlFolder, FolderAction, FolderDone, Refused, RestoreFile, VersionsWanted};
+use super::super::messages::{
+    ControlFolder, FolderAction, FolderDone, Refused, RestoreFile, VersionsWanted,
+};
 use super::Folders;
 use super::requests::{Later, later, refused};
 use crate::folders::FolderId;
@@ -34,23 +36,42 @@ impl<T: 'static> Caller<T> {
 
 impl Folders {
     /// Finds the folder and the path that a request names, and goes on with them.
-    pub(super) fn with_folder<T: 'static>(&mut self, named: &Path, ctx: &mut Context<Self>, then: impl FnOnce(&mut Self, Folder, FolderPath, Caller<T>, &mut Context<Self>) + 'static) -> Later<T> {
+    pub(super) fn with_folder<T: 'static>(
+        &mut self,
+        named: &Path,
+        ctx: &mut Context<Self>,
+        then: impl FnOnce(&mut Self, Folder, FolderPath, Caller<T>, &mut Context<Self>) + 'static,
+    ) -> Later<T> {
         let (caller, later) = Caller::new();
         let named = named.to_owned();
-        self.ports.quick.run(ctx, move |store: &FolderStore| store.find(&named), |actor, found, ctx| match found {
-            Ok((folder, path)) => then(actor, folder, path, caller, ctx),
-            Err(error) => caller.answer(Err(refused(error))),
-        });
+        self.ports.quick.run(
+            ctx,
+            move |store: &FolderStore| store.find(&named),
+            |actor, found, ctx| match found {
+                Ok((folder, path)) => then(actor, folder, path, caller, ctx),
+                Err(error) => caller.answer(Err(refused(error))),
+            },
+        );
         later
     }
 
     /// Hands the core a command. `result` turns its answer into the caller's.
-    fn command<T: 'static>(&mut self, folder: FolderId, command: Command, caller: Caller<T>, result: impl FnOnce(Answer) -> Option<T> + 'static, ctx: &mut Context<Self>) {
+    fn command<T: 'static>(
+        &mut self,
+        folder: FolderId,
+        command: Command,
+        caller: Caller<T>,
+        result: impl FnOnce(Answer) -> Option<T> + 'static,
+        ctx: &mut Context<Self>,
+    ) {
         self.last_job += 1;
         let job = self.last_job;
-        let reply = move |answer: Result<Answer, Refusal>| {
-            caller.answer(answer.map_err(refused).map(|answer| result(answer).expect("each command has its own kind of answer")));
-        };
+        let reply =
+            move |answer: Result<Answer, Refusal>| {
+                caller.answer(answer.map_err(refused).map(|answer| {
+                    result(answer).expect("each command has its own kind of answer")
+                }));
+            };
         self.replies.insert(job, Box::new(reply));
         // What the user has just done comes before the command.
         self.take_notices(ctx);
@@ -78,79 +99,166 @@ impl Folders {
     }
 
     /// Hands the core a command whose answer is a count.
-    fn count(&mut self, folder: FolderId, command: Command, done: FolderDone, caller: Caller<FolderDone>, ctx: &mut Context<Self>) {
-        let result = |answer: Answer| if let Answer::Done(count) = answer { Some(FolderDone { count, ..done }) } else { None };
+    fn count(
+        &mut self,
+        folder: FolderId,
+        command: Command,
+        done: FolderDone,
+        caller: Caller<FolderDone>,
+        ctx: &mut Context<Self>,
+    ) {
+        let result = move |answer: Answer| {
+            if let Answer::Done(count) = answer { Some(FolderDone { count, ..done }) } else { None }
+        };
         self.command(folder, command, caller, result, ctx);
     }
 
-    fn control(&mut self, known: &Folder, path: FolderPath, action: FolderAction, caller: Caller<FolderDone>, ctx: &mut Context<Self>) {
+    fn control(
+        &mut self,
+        known: &Folder,
+        path: FolderPath,
+        action: FolderAction,
+        caller: Caller<FolderDone>,
+        ctx: &mut Context<Self>,
+    ) {
         let folder = known.key.id();
         let done = FolderDone { name: known.name.clone(), path: known.root(), count: 0, bytes: 0 };
         let paused = self.store.options(&folder).paused;
         match action {
-            FolderAction::Pause | FolderAction::Resume => self.set_paused(folder, action == FolderAction::Pause, done, caller, ctx),
-            FolderAction::Rescan { verify } => self.count(folder, Command::Rescan { verify }, done, caller, ctx),
+            FolderAction::Pause | FolderAction::Resume => {
+                self.set_paused(folder, action == FolderAction::Pause, done, caller, ctx)
+            }
+            FolderAction::Rescan { verify } => {
+                self.count(folder, Command::Rescan { verify }, done, caller, ctx)
+            }
             FolderAction::Dismiss => self.count(folder, Command::Dismiss, done, caller, ctx),
-            FolderAction::Confirm | FolderAction::Revert if paused => caller.answer(Err(refused(Refusal::NotRunning))),
-            FolderAction::Confirm if known.receive_only || !known.key.writes() => caller.answer(Err(refused(Refusal::ReceiveOnly))),
+            FolderAction::Confirm | FolderAction::Revert if paused => {
+                caller.answer(Err(refused(Refusal::NotRunning)))
+            }
+            FolderAction::Confirm if known.receive_only || !known.key.writes() => {
+                caller.answer(Err(refused(Refusal::ReceiveOnly)))
+            }
             FolderAction::Confirm | FolderAction::Revert if !path.is_empty() => {
-                caller.answer(Err(refused("this command applies to a whole folder; name the folder itself")));
+                caller.answer(Err(refused(
+                    "this command applies to a whole folder; name the folder itself",
+                )));
             }
             FolderAction::Confirm => self.decide(folder, Command::Confirm, done, caller, ctx),
             FolderAction::Revert => self.decide(folder, Command::Revert, done, caller, ctx),
-            FolderAction::Move(_) if !path.is_empty() => caller.answer(Err(refused("only a whole folder is moved with this command"))),
+            FolderAction::Move(_) if !path.is_empty() => {
+                caller.answer(Err(refused("only a whole folder is moved with this command")))
+            }
             FolderAction::Move(to) => self.relocate(folder, to, done, caller, ctx),
             FolderAction::Exclude | FolderAction::Include => {
-                let call = move |store: &FolderStore| if action == FolderAction::Exclude { store.exclude(&folder, &path) } else { store.include(&folder, &path) };
+                let call = move |store: &FolderStore| {
+                    if action == FolderAction::Exclude {
+                        store.exclude(&folder, &path)
+                    } else {
+                        store.include(&folder, &path)
+                    }
+                };
                 self.change(caller, ctx, call, move |actor, conditions, caller, ctx| {
                     actor.handle_event(Event::Conditions { folder, conditions }, ctx);
                     caller.answer(Ok(done));
                 });
             }
             FolderAction::Purge => {
-                self.ports.long.run(ctx, move |store: &FolderStore| store.purge(&folder, &path), move |actor, purged, ctx| {
-                    actor.tidy(folder, Default::default(), ctx);
-                    caller.answer(purged.map(|(count, bytes)| FolderDone { count, bytes, ..done }).map_err(refused));
-                });
+                self.ports.long.run(
+                    ctx,
+                    move |store: &FolderStore| store.purge(&folder, &path),
+                    move |actor, purged, ctx| {
+                        actor.tidy(folder, Default::default(), ctx);
+                        caller.answer(
+                            purged
+                                .map(|(count, bytes)| FolderDone { count, bytes, ..done })
+                                .map_err(refused),
+                        );
+                    },
+                );
             }
-            FolderAction::Set { confirm_deletes, history_max_bytes } => self.set(folder, confirm_deletes, history_max_bytes, done, caller, ctx),
+            FolderAction::Set { confirm_deletes, history_max_bytes } => {
+                self.set(folder, confirm_deletes, history_max_bytes, done, caller, ctx)
+            }
         }
     }
 
-    fn set_paused(&mut self, folder: FolderId, paused: bool, done: FolderDone, caller: Caller<FolderDone>, ctx: &mut Context<Self>) {
+    fn set_paused(
+        &mut self,
+        folder: FolderId,
+        paused: bool,
+        done: FolderDone,
+        caller: Caller<FolderDone>,
+        ctx: &mut Context<Self>,
+    ) {
         if self.store.options(&folder).paused == paused {
             return caller.answer(Ok(done));
         }
-        let call = move |store: &FolderStore| store.set_options(&folder, |options| options.paused = paused);
+        let call = move |store: &FolderStore| {
+            store.set_options(&folder, |options| options.paused = paused)
+        };
         self.change(caller, ctx, call, move |actor, (), caller, ctx| {
             actor.handle_event(Event::Pause(folder), ctx);
             // Opening waits for the changes under way, so nothing is written after the answer to a pause.
-            actor.open(folder, ctx, |_, _| caller.answer(Ok(done)));
+            actor.open_then(folder, ctx, |_, _| caller.answer(Ok(done)));
         });
     }
 
     /// Confirms or reverts held changes.
-    fn decide(&mut self, folder: FolderId, command: Command, done: FolderDone, caller: Caller<FolderDone>, ctx: &mut Context<Self>) {
-        self.change(caller, ctx, move |store| store.give_up_waiting(&folder), move |actor, recreated, caller, ctx| {
-            let decide = move |actor: &mut Folders, ctx: &mut Context<Folders>| actor.count(folder, command, done, caller, ctx);
-            if recreated {
-                actor.handle_event(Event::Pause(folder), ctx);
-                actor.open(folder, ctx, decide);
-            } else {
-                decide(actor, ctx);
-            }
-        });
+    fn decide(
+        &mut self,
+        folder: FolderId,
+        command: Command,
+        done: FolderDone,
+        caller: Caller<FolderDone>,
+        ctx: &mut Context<Self>,
+    ) {
+        self.change(
+            caller,
+            ctx,
+            move |store| store.give_up_waiting(&folder),
+            move |actor, recreated, caller, ctx| {
+                let decide = move |actor: &mut Folders, ctx: &mut Context<Folders>| {
+                    actor.count(folder, command, done, caller, ctx)
+                };
+                if recreated {
+                    actor.handle_event(Event::Pause(folder), ctx);
+                    actor.open_then(folder, ctx, decide);
+                } else {
+                    decide(actor, ctx);
+                }
+            },
+        );
     }
 
-    fn relocate(&mut self, folder: FolderId, to: std::path::PathBuf, done: FolderDone, caller: Caller<FolderDone>, ctx: &mut Context<Self>) {
+    fn relocate(
+        &mut self,
+        folder: FolderId,
+        to: std::path::PathBuf,
+        done: FolderDone,
+        caller: Caller<FolderDone>,
+        ctx: &mut Context<Self>,
+    ) {
         self.handle_event(Event::Pause(folder), ctx);
-        self.ports.writer.run(ctx, move |store: &FolderStore| store.relocate(&folder, &to), move |actor, moved, ctx| {
-            let result = moved.map(|moved| FolderDone { path: moved.root(), ..done }).map_err(refused);
-            actor.open(folder, ctx, |_, _| caller.answer(result));
-        });
+        self.ports.writer.run(
+            ctx,
+            move |store: &FolderStore| store.relocate(&folder, &to),
+            move |actor, moved, ctx| {
+                let result =
+                    moved.map(|moved| FolderDone { path: moved.root(), ..done }).map_err(refused);
+                actor.open_then(folder, ctx, |_, _| caller.answer(result));
+            },
+        );
     }
 
-    fn set(&mut self, folder: FolderId, confirm_deletes: Option<bool>, history_max_bytes: Option<u64>, done: FolderDone, caller: Caller<FolderDone>, ctx: &mut Context<Self>) {
+    fn set(
+        &mut self,
+        folder: FolderId,
+        confirm_deletes: Option<bool>,
+        history_max_bytes: Option<u64>,
+        done: FolderDone,
+        caller: Caller<FolderDone>,
+        ctx: &mut Context<Self>,
+    ) {
         let call = move |store: &FolderStore| {
             store.set_options(&folder, |options| {
                 options.confirm_deletes = confirm_deletes.unwrap_or(options.confirm_deletes);
@@ -161,7 +269,11 @@ impl Folders {
             let options = actor.store.options(&folder);
             actor.handle_event(Event::ConfirmDeletes { folder, on: options.confirm_deletes }, ctx);
             if history_max_bytes.is_some() && !options.paused {
-                actor.tidy(folder, crate::folders::event::Tidy { full: true, complete: false }, ctx);
+                actor.tidy(
+                    folder,
+                    crate::folders::event::Tidy { full: true, complete: false },
+                    ctx,
+                );
             }
             caller.answer(Ok(done));
         });
@@ -171,17 +283,29 @@ impl Folders {
 impl Handler<ControlFolder> for Folders {
     type Result = Later<FolderDone>;
 
-    fn handle(&mut self, ControlFolder { folder, action }: ControlFolder, ctx: &mut Context<Self>) -> Self::Result {
-        self.with_folder(Path::new(&folder), ctx, |actor, folder, path, caller, ctx| actor.control(&folder, path, action, caller, ctx))
+    fn handle(
+        &mut self,
+        ControlFolder { folder, action }: ControlFolder,
+        ctx: &mut Context<Self>,
+    ) -> Self::Result {
+        self.with_folder(Path::new(&folder), ctx, |actor, folder, path, caller, ctx| {
+            actor.control(&folder, path, action, caller, ctx)
+        })
     }
 }
 
 impl Handler<RestoreFile> for Folders {
     type Result = Later<RestoreReport>;
 
-    fn handle(&mut self, RestoreFile { path, options }: RestoreFile, ctx: &mut Context<Self>) -> Self::Result {
+    fn handle(
+        &mut self,
+        RestoreFile { path, options }: RestoreFile,
+        ctx: &mut Context<Self>,
+    ) -> Self::Result {
         self.with_folder(&path, ctx, |actor, folder, path, caller, ctx| {
-            let result = |answer: Answer| if let Answer::Restored(report) = answer { Some(report) } else { None };
+            let result = |answer: Answer| {
+                if let Answer::Restored(report) = answer { Some(report) } else { None }
+            };
             actor.command(folder.key.id(), Command::Restore(path, options), caller, result, ctx);
         })
     }
@@ -190,9 +314,15 @@ impl Handler<RestoreFile> for Folders {
 impl Handler<VersionsWanted> for Folders {
     type Result = Later<Versions>;
 
-    fn handle(&mut self, VersionsWanted { path }: VersionsWanted, ctx: &mut Context<Self>) -> Self::Result {
+    fn handle(
+        &mut self,
+        VersionsWanted { path }: VersionsWanted,
+        ctx: &mut Context<Self>,
+    ) -> Self::Result {
         self.with_folder(&path, ctx, |actor, folder, path, caller, ctx| {
-            let result = |answer: Answer| if let Answer::Versions(versions) = answer { Some(versions) } else { None };
+            let result = |answer: Answer| {
+                if let Answer::Versions(versions) = answer { Some(versions) } else { None }
+            };
             actor.command(folder.key.id(), Command::Versions(path), caller, result, ctx);
         })
     }

@@ -47,7 +47,8 @@ impl Batch {
     /// Saves the rows and the state.
     pub fn save(&mut self, store: &FolderStore, folder: FolderId) {
         let known = store.save_error().is_some();
-        if let Err(error) = store.save(&folder, std::mem::take(&mut self.rows), self.state.take().as_deref())
+        if let Err(error) =
+            store.save(&folder, std::mem::take(&mut self.rows), self.state.take().as_deref())
             && !known
         {
             log::error!("the index of a folder is not saved, and is tried again: {error}");
@@ -56,7 +57,8 @@ impl Batch {
 
     fn write(mut self, store: &FolderStore, folder: FolderId) -> Vec<Event> {
         self.save(store, folder);
-        let mut events = if self.changes.is_empty() { Vec::new() } else { store.apply(&folder, self.changes) };
+        let mut events =
+            if self.changes.is_empty() { Vec::new() } else { store.apply(&folder, self.changes) };
         if !self.prune.is_empty() {
             store.prune(&folder, &self.prune);
             events.push(Event::Pruned(folder));
@@ -70,7 +72,12 @@ impl Batch {
 impl Folders {
     /// Adds to the next batch of a folder. The batch begins after the current turn, so that all effects of one event share
     /// their syncs.
-    pub(super) fn enqueue(&mut self, folder: FolderId, ctx: &mut Context<Self>, add: impl FnOnce(&mut Batch)) {
+    pub(super) fn enqueue(
+        &mut self,
+        folder: FolderId,
+        ctx: &mut Context<Self>,
+        add: impl FnOnce(&mut Batch),
+    ) {
         add(self.batches.entry(folder).or_default());
         if !std::mem::replace(&mut self.writing, true) {
             ctx.spawn(fut::ready(()).map(|(), actor: &mut Self, ctx| actor.write(ctx)));
@@ -91,11 +98,17 @@ impl Folders {
             }
             pages.extend(batch.pages.drain(..).map(|page| (*folder, page)));
         }
-        let call = move |store: &FolderStore| Vec::from_iter(batches.into_iter().flat_map(|(folder, batch)| batch.write(store, folder)));
+        let call = move |store: &FolderStore| {
+            Vec::from_iter(
+                batches.into_iter().flat_map(|(folder, batch)| batch.write(store, folder)),
+            )
+        };
         self.ports.writer.run(ctx, call, |actor, events, ctx| {
             events.into_iter().for_each(|event| actor.handle_event(event, ctx));
             pages.into_iter().for_each(|(folder, page)| actor.read_history(folder, page, ctx));
-            if actor.store.save_error().is_some() && !std::mem::replace(&mut actor.saving_again, true) {
+            if actor.store.save_error().is_some()
+                && !std::mem::replace(&mut actor.saving_again, true)
+            {
                 ctx.run_later(SAVE_AGAIN_AFTER, Folders::save_again);
             }
             actor.write(ctx);
@@ -110,19 +123,43 @@ impl Folders {
         }
     }
 
-    fn read_history(&mut self, folder: FolderId, (reader, path, cursor): (Reader, FolderPath, Cursor), ctx: &mut Context<Self>) {
-        let call = move |store: &FolderStore| store.history(&folder, &path, &cursor, reader.peer.is_some());
+    fn read_history(
+        &mut self,
+        folder: FolderId,
+        (reader, path, cursor): (Reader, FolderPath, Cursor),
+        ctx: &mut Context<Self>,
+    ) {
+        let call = move |store: &FolderStore| {
+            store.history(&folder, &path, &cursor, reader.peer.is_some())
+        };
         self.ports.looks.run(ctx, call, move |actor, page, ctx| {
-            actor.handle_event(Event::History { folder, reader, page: page.map_err(|error| error.to_string()) }, ctx);
+            actor.handle_event(
+                Event::History { folder, reader, page: page.map_err(|error| error.to_string()) },
+                ctx,
+            );
         });
     }
 
     pub(super) fn tidy(&mut self, folder: FolderId, tidy: Tidy, ctx: &mut Context<Self>) {
-        self.ports.long.run(ctx, move |store: &FolderStore| store.tidy(&folder, &tidy), move |actor, tidied, ctx| {
-            let tidied = tidied.inspect_err(|error| log::warn!("the history of {} is not tidied: {error}", actor.name_of(folder))).ok();
-            let open = tidied.is_some_and(|(_, open)| open);
-            actor.handle_event(Event::Tidied { folder, usage: tidied.map(|(usage, _)| usage), open }, ctx);
-        });
+        self.ports.long.run(
+            ctx,
+            move |store: &FolderStore| store.tidy(&folder, &tidy),
+            move |actor, tidied, ctx| {
+                let tidied = tidied
+                    .inspect_err(|error| {
+                        log::warn!(
+                            "the history of {} is not tidied: {error}",
+                            actor.name_of(folder)
+                        )
+                    })
+                    .ok();
+                let open = tidied.is_some_and(|(_, open)| open);
+                actor.handle_event(
+                    Event::Tidied { folder, usage: tidied.map(|(usage, _)| usage), open },
+                    ctx,
+                );
+            },
+        );
     }
 
     /// Reserves space for the new content of a file.

@@ -48,7 +48,9 @@ impl Folders {
         let own = addrs(graph.me, if folder.key.writes() { 2 } else { 0 });
         let hints = List::first_of(own.chain(others));
         // Tickets are only accepted with a portable name.
-        let name = Text::first_of(&portable(folder.name.as_bytes()).unwrap_or_else(|_| "folder".to_owned()));
+        let name = Text::first_of(
+            &portable(folder.name.as_bytes()).unwrap_or_else(|_| "folder".to_owned()),
+        );
         FolderTicket { key: folder.key, name, hints }
     }
 }
@@ -65,9 +67,18 @@ impl Handler<AddFolder> for Folders {
         };
         let members = ticket.iter().flat_map(|ticket| ticket.hints.iter());
         let me = self.ports.graph.borrow().me;
-        let members: Vec<NodeId> = members.map(|(member, _)| *member).filter(|member| *member != me).collect();
+        let members: Vec<NodeId> =
+            members.map(|(member, _)| *member).filter(|member| *member != me).collect();
         let call = move |store: &FolderStore| {
-            let folder = store.add(&NewFolder { key: key.map_err(refused)?, path, receive_only, confirm_deletes, create }).map_err(refused)?;
+            let folder = store
+                .add(&NewFolder {
+                    key: key.map_err(refused)?,
+                    path,
+                    receive_only,
+                    confirm_deletes,
+                    create,
+                })
+                .map_err(refused)?;
             store.remember(&folder.key.id(), &members).map_err(refused)?;
             Ok(folder)
         };
@@ -82,7 +93,9 @@ impl Handler<AddFolder> for Folders {
                 let need = peers::Event::NeedLink { peer, addrs: vec![addr] };
                 actor.ports.cores.tell([Signal::Peers(need)]);
             }
-            actor.open(folder.key.id(), ctx, move |actor, _| caller.answer(Ok(actor.ticket(&folder))));
+            actor.open_then(folder.key.id(), ctx, move |actor, _| {
+                caller.answer(Ok(actor.ticket(&folder)))
+            });
         });
         later
     }
@@ -91,7 +104,11 @@ impl Handler<AddFolder> for Folders {
 impl Handler<LeaveFolder> for Folders {
     type Result = Later<PathBuf>;
 
-    fn handle(&mut self, LeaveFolder { folder: named }: LeaveFolder, ctx: &mut Context<Self>) -> Self::Result {
+    fn handle(
+        &mut self,
+        LeaveFolder { folder: named }: LeaveFolder,
+        ctx: &mut Context<Self>,
+    ) -> Self::Result {
         self.with_folder(Path::new(&named.clone()), ctx, |actor, folder, path, caller, ctx| {
             if !path.is_empty() {
                 return caller.answer(Err(refused(AddError::Unknown(named))));
@@ -105,7 +122,7 @@ impl Handler<LeaveFolder> for Folders {
             };
             actor.ports.writer.run(ctx, call, move |actor, removed, ctx| {
                 if removed.is_err() {
-                    actor.open(id, ctx, |_, _| {});
+                    actor.open(id, ctx);
                 }
                 caller.answer(removed.map(|()| folder.root()).map_err(refused));
             });
@@ -116,7 +133,11 @@ impl Handler<LeaveFolder> for Folders {
 impl Handler<FolderLogWanted> for Folders {
     type Result = Later<Vec<LogEntry>>;
 
-    fn handle(&mut self, FolderLogWanted { folder, limit }: FolderLogWanted, ctx: &mut Context<Self>) -> Self::Result {
+    fn handle(
+        &mut self,
+        FolderLogWanted { folder, limit }: FolderLogWanted,
+        ctx: &mut Context<Self>,
+    ) -> Self::Result {
         self.with_folder(Path::new(&folder), ctx, move |actor, folder, path, caller, ctx| {
             let call = move |store: &FolderStore| store.log(&folder.key.id(), &path, limit);
             actor.ports.quick.run(ctx, call, |_, lines, _| caller.answer(lines.map_err(refused)));
@@ -127,7 +148,11 @@ impl Handler<FolderLogWanted> for Folders {
 impl Handler<LeftoversWanted> for Folders {
     type Result = Later<Leftovers>;
 
-    fn handle(&mut self, LeftoversWanted { root }: LeftoversWanted, ctx: &mut Context<Self>) -> Self::Result {
+    fn handle(
+        &mut self,
+        LeftoversWanted { root }: LeftoversWanted,
+        ctx: &mut Context<Self>,
+    ) -> Self::Result {
         self.with_folder(&root.clone(), ctx, move |actor, folder, path, caller, ctx| {
             if !path.is_empty() {
                 return caller.answer(Err(refused(AddError::Unknown(root.display().to_string()))));

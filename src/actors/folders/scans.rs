@@ -42,7 +42,17 @@ impl Folders {
     }
 
     /// Reads the index of a folder and hands it to the core. A folder that the core has already must be halted.
-    pub(super) fn open(&mut self, folder: FolderId, ctx: &mut Context<Self>, then: impl FnOnce(&mut Self, &mut Context<Self>) + 'static) {
+    pub(super) fn open(&mut self, folder: FolderId, ctx: &mut Context<Self>) {
+        self.open_then(folder, ctx, |_, _| {});
+    }
+
+    /// As [`Folders::open`], and goes on afterwards.
+    pub(super) fn open_then(
+        &mut self,
+        folder: FolderId,
+        ctx: &mut Context<Self>,
+        then: impl FnOnce(&mut Self, &mut Context<Self>) + 'static,
+    ) {
         // Changes that have not begun are dropped, and members offer them again. Earlier ones are on the disk before the
         // index is read, because the same thread does both.
         let mut batch = self.batches.remove(&folder).unwrap_or_default();
@@ -62,11 +72,14 @@ impl Folders {
                 }
                 Err(error) => {
                     if actor.unreadable.insert(folder, error.to_string()).is_none() {
-                        log::error!("the index of {} cannot be read: {error}", actor.name_of(folder));
+                        log::error!(
+                            "the index of {} cannot be read: {error}",
+                            actor.name_of(folder)
+                        );
                     }
                     ctx.run_later(OPEN_AGAIN_AFTER, move |actor, ctx| {
                         if actor.unreadable.contains_key(&folder) {
-                            actor.open(folder, ctx, |_, _| {});
+                            actor.open(folder, ctx);
                         }
                     });
                 }
@@ -76,7 +89,13 @@ impl Folders {
     }
 
     /// Runs a scan. Its events go through the mailbox, which keeps them in order and slows a fast scan down.
-    pub(super) fn scan(&mut self, folder: FolderId, scan: u64, scope: Scope, ctx: &mut Context<Self>) {
+    pub(super) fn scan(
+        &mut self,
+        folder: FolderId,
+        scan: u64,
+        scope: Scope,
+        ctx: &mut Context<Self>,
+    ) {
         let workers = match scope {
             Scope::Paths(_) => &self.ports.looks,
             Scope::Large(_) => &self.ports.large,
@@ -93,13 +112,20 @@ impl Folders {
     /// The name of a folder, safe to print.
     pub(super) fn name_of(&self, id: FolderId) -> String {
         let folder = self.store.folders().into_iter().find(|folder| folder.key.id() == id);
-        folder.map_or_else(|| "a folder that was left".to_owned(), |folder| format!("folder {}", escape(&folder.name)))
+        folder.map_or_else(
+            || "a folder that was left".to_owned(),
+            |folder| format!("folder {}", escape(&folder.name)),
+        )
     }
 
     pub(super) fn warn(&self, folder: FolderId, warning: &Warning) {
         let what = match warning {
-            Warning::Stopped(Stop::RootMissing) => "it is not there; nothing in it counts as deleted".to_owned(),
-            Warning::Stopped(Stop::Rules(why)) => format!("stopped, because .kithignore cannot be read: {why}"),
+            Warning::Stopped(Stop::RootMissing) => {
+                "it is not there; nothing in it counts as deleted".to_owned()
+            }
+            Warning::Stopped(Stop::Rules(why)) => {
+                format!("stopped, because .kithignore cannot be read: {why}")
+            }
             Warning::Stopped(Stop::Disk(why)) => format!("stopped: {why}"),
             Warning::Held(hold) => {
                 let why = match hold.reason {
@@ -110,7 +136,10 @@ impl Folders {
                 };
                 format!("local changes are held, because {why}")
             }
-            Warning::MassChange(change) => format!("{} deleted {} files and rewrote {}", change.by, change.deleted, change.rewritten),
+            Warning::MassChange(change) => format!(
+                "{} deleted {} files and rewrote {}",
+                change.by, change.deleted, change.rewritten
+            ),
             Warning::LimitReached => "it has too many paths, and new ones are left out".to_owned(),
         };
         log::warn!("{}: {}", self.name_of(folder), escape(&what));

@@ -128,7 +128,13 @@ impl FolderStore {
         if new.create {
             std::fs::create_dir_all(&path).map_err(unusable(&path))?;
         }
-        let path = path.canonicalize().map_err(|error| if error.kind() == ErrorKind::NotFound { AddError::Missing(path.clone()) } else { unusable(&path)(error) })?;
+        let path = path.canonicalize().map_err(|error| {
+            if error.kind() == ErrorKind::NotFound {
+                AddError::Missing(path.clone())
+            } else {
+                unusable(&path)(error)
+            }
+        })?;
         self.check_place(&path, &id)?;
         let root = Dir::open(&path, &self.0.shared.faults).map_err(unusable(&path))?;
         if holds_state(&root).map_err(unusable(&path))? {
@@ -136,22 +142,41 @@ impl FolderStore {
         }
         mark(&root, &path, &id)?;
         let name = path.file_name().unwrap_or(path.as_os_str()).to_string_lossy().into_owned();
-        let folder = Folder { key: new.key, name, root: path_bytes(&path).to_vec(), receive_only: new.receive_only, added_ms: unix_ms() };
+        let folder = Folder {
+            key: new.key,
+            name,
+            root: path_bytes(&path).to_vec(),
+            receive_only: new.receive_only,
+            added_ms: unix_ms(),
+        };
         let tables = &self.0.shared.tables;
         // A folder that was here before keeps its history, and what was kept private stays so.
-        let options = Options { paused: false, confirm_deletes: new.confirm_deletes, ..tables.item(&id, Item::Options)?.unwrap_or_default() };
+        let options = Options {
+            paused: false,
+            confirm_deletes: new.confirm_deletes,
+            ..tables.item(&id, Item::Options)?.unwrap_or_default()
+        };
         let earlier: FolderState = tables.item(&id, Item::State)?.unwrap_or_default();
         let state = FolderState { mass_changes: earlier.mass_changes, ..FolderState::joining() };
         let mut guard: super::guard::Saved = tables.item(&id, Item::Guard)?.unwrap_or_default();
         guard.anchors = Default::default();
-        let items = [(Item::Options, encode(&options)), (Item::State, encode(&state)), (Item::Guard, encode(&guard)), (Item::Generation, encode(&0u64))];
+        let items = [
+            (Item::Options, encode(&options)),
+            (Item::State, encode(&state)),
+            (Item::Guard, encode(&guard)),
+            (Item::Generation, encode(&0u64)),
+        ];
         tables.put_folder(&folder, &items)?;
         self.install(folder)
     }
 
     fn install(&self, folder: Folder) -> Result<Folder, AddError> {
         let site = Site::load(folder.clone(), Arc::clone(&self.0.shared))?;
-        self.0.sites.write().unwrap_or_else(PoisonError::into_inner).insert(site.id, Arc::new(site));
+        self.0
+            .sites
+            .write()
+            .unwrap_or_else(PoisonError::into_inner)
+            .insert(site.id, Arc::new(site));
         Ok(folder)
     }
 
@@ -160,7 +185,8 @@ impl FolderStore {
         if self.0.shared.private.iter().any(|private| path.starts_with(resolved(private))) {
             return Err(AddError::Private(path.to_owned()));
         }
-        let others = self.sites().into_iter().filter(|site| site.id != *id).map(|site| resolved(&site.root));
+        let others =
+            self.sites().into_iter().filter(|site| site.id != *id).map(|site| resolved(&site.root));
         match others.into_iter().find(|other| path.starts_with(other) || other.starts_with(path)) {
             Some(other) => Err(AddError::Nested { path: path.to_owned(), other }),
             None => Ok(()),
@@ -170,9 +196,14 @@ impl FolderStore {
     /// Forgets a folder. Its files and their history stay.
     pub fn remove(&self, id: &FolderId) -> Result<(), DbError> {
         self.0.shared.tables.leave_folder(id, unix_ms())?;
-        let Some(site) = self.0.sites.write().unwrap_or_else(PoisonError::into_inner).remove(id) else { return Ok(()) };
+        let Some(site) = self.0.sites.write().unwrap_or_else(PoisonError::into_inner).remove(id)
+        else {
+            return Ok(());
+        };
         self.0.shared.watcher.forget(&site.root);
-        if site.open_marked().is_ok() && let Err(error) = site.open_own("", false).and_then(|own| own.remove_file(MARKER)) {
+        if site.open_marked().is_ok()
+            && let Err(error) = site.open_own("", false).and_then(|own| own.remove_file(MARKER))
+        {
             log::warn!("the marker of a folder that was left is still there: {error}");
         }
         Ok(())
@@ -184,11 +215,19 @@ impl FolderStore {
         let sites = self.sites();
         let unknown = || AddError::Unknown(name_or_path.display().to_string());
         if !name_or_path.is_absolute() {
-            let mut named = sites.iter().filter(|site| Path::new(&site.folder.name) == name_or_path);
+            let mut named =
+                sites.iter().filter(|site| Path::new(&site.folder.name) == name_or_path);
             let site = named.next().ok_or_else(unknown)?;
-            return if named.next().is_none() { Ok((site.folder.clone(), "".into())) } else { Err(AddError::Ambiguous) };
+            return if named.next().is_none() {
+                Ok((site.folder.clone(), "".into()))
+            } else {
+                Err(AddError::Ambiguous)
+            };
         }
-        let roots: Vec<(PathBuf, &Site)> = sites.iter().flat_map(|site| [(site.root.clone(), &**site), (resolved(&site.root), &**site)]).collect();
+        let roots: Vec<(PathBuf, &Site)> = sites
+            .iter()
+            .flat_map(|site| [(site.root.clone(), &**site), (resolved(&site.root), &**site)])
+            .collect();
         let containing = |path: &Path| roots.iter().find(|(root, _)| path.starts_with(root));
         let mut path = PathBuf::new();
         for component in name_or_path.components() {
@@ -197,13 +236,18 @@ impl FolderStore {
             } else {
                 path.push(component);
             }
-            if containing(&path).is_none() && !roots.iter().any(|(root, _)| root.starts_with(&path)) {
+            if containing(&path).is_none() && !roots.iter().any(|(root, _)| root.starts_with(&path))
+            {
                 path = resolved(&path);
             }
         }
         let (root, site) = containing(&path).ok_or_else(unknown)?;
-        let inside = portable_path(path_bytes(path.strip_prefix(root).map_err(|_| unknown())?)).map_err(|_| AddError::BadPath)?;
-        if !inside.is_empty() && (check_path(&inside).is_err() || locked(&site.guard).conditions().filter.is_private(&inside)) {
+        let inside = portable_path(path_bytes(path.strip_prefix(root).map_err(|_| unknown())?))
+            .map_err(|_| AddError::BadPath)?;
+        if !inside.is_empty()
+            && (check_path(&inside).is_err()
+                || locked(&site.guard).conditions().filter.is_private(&inside))
+        {
             return Err(AddError::BadPath);
         }
         Ok((site.folder.clone(), inside.into()))
@@ -225,18 +269,26 @@ impl FolderStore {
         let renames = marker != Some(marker_text(id));
         if renames {
             if site.open_marked().is_err() {
-                return Err(if target.is_some() { AddError::Occupied(to) } else { AddError::Missing(to) });
+                return Err(if target.is_some() {
+                    AddError::Occupied(to)
+                } else {
+                    AddError::Missing(to)
+                });
             }
             // This replaces an empty directory, and fails for anything else.
             std::fs::rename(&from, &to).map_err(|error| match error.kind() {
                 ErrorKind::CrossesDevices => AddError::OtherDisk,
-                ErrorKind::DirectoryNotEmpty | ErrorKind::AlreadyExists | ErrorKind::NotADirectory => AddError::Occupied(to.clone()),
+                ErrorKind::DirectoryNotEmpty
+                | ErrorKind::AlreadyExists
+                | ErrorKind::NotADirectory => AddError::Occupied(to.clone()),
                 ErrorKind::NotFound => AddError::Missing(to.parent().unwrap_or(&to).to_owned()),
                 _ => unusable(&to)(error),
             })?;
         }
         let folder = Folder { root: path_bytes(&to).to_vec(), ..site.folder.clone() };
-        if let Err(error) = site.tables().put_folder(&folder, &[(Item::Age, encode(&site.age_ms()))]) {
+        if let Err(error) =
+            site.tables().put_folder(&folder, &[(Item::Age, encode(&site.age_ms()))])
+        {
             if renames {
                 std::fs::rename(&to, &from).map_err(unusable(&from))?;
             }
@@ -271,7 +323,11 @@ impl FolderStore {
     }
 
     /// Changes the options of a folder. Nothing changes unless they are saved.
-    pub fn set_options(&self, id: &FolderId, change: impl FnOnce(&mut Options)) -> Result<(), AddError> {
+    pub fn set_options(
+        &self,
+        id: &FolderId,
+        change: impl FnOnce(&mut Options),
+    ) -> Result<(), AddError> {
         let site = self.existing(id)?;
         let mut options = self.options(id);
         change(&mut options);
@@ -288,7 +344,7 @@ impl FolderStore {
         if self.options(id).excluded.len() >= EXCLUDED_MAX {
             return Err(AddError::TooManyExcluded);
         }
-        self.set_options(id, |options| drop(options.excluded.insert(path.to_owned())))?;
+        self.set_options(id, |options| options.excluded.extend([path.to_owned()]))?;
         Ok(self.existing(id)?.change_filter(|_| {})?)
     }
 

@@ -49,6 +49,8 @@ pub(super) struct Guard {
     pub saved: Saved,
     /// Whether `saved` is newer than the database.
     dirty: bool,
+    /// Whether the anchors have changed since the conditions were made.
+    observed: bool,
     generation: u64,
     /// The text of the rules; none before it is read.
     text: Option<Vec<u8>>,
@@ -75,7 +77,11 @@ pub(super) struct Replaced {
 impl Guard {
     pub fn load(tables: &Tables, id: &FolderId) -> Result<Guard, DbError> {
         let saved = tables.item(id, Item::Guard)?.unwrap_or_default();
-        Ok(Guard { saved, generation: tables.item(id, Item::Generation)?.unwrap_or(0), ..Guard::default() })
+        Ok(Guard {
+            saved,
+            generation: tables.item(id, Item::Generation)?.unwrap_or(0),
+            ..Guard::default()
+        })
     }
 
     pub fn conditions(&self) -> Arc<Conditions> {
@@ -100,12 +106,16 @@ impl Guard {
     /// Takes the rules as they are on the disk. Returns whether the filter must be rebuilt.
     fn follow_rules(&mut self, text: Vec<u8>) -> Result<bool, Stop> {
         if self.text.as_ref() == Some(&text) {
-            return Ok(self.lingering.take_if(|(_, since)| since.elapsed() >= RULES_LINGER).is_some());
+            return Ok(self
+                .lingering
+                .take_if(|(_, since)| since.elapsed() >= RULES_LINGER)
+                .is_some());
         }
         let rules = Rules::parse(&text).map_err(|why| Stop::Rules(why.to_string()))?;
         let old = std::mem::replace(&mut self.rules, rules);
         let mut earlier = self.lingering.take().map(|(earlier, _)| earlier).unwrap_or_default();
-        if old != Rules::default() && !earlier.contains(&old) && earlier.len() < REPLACED_RULES_MAX {
+        if old != Rules::default() && !earlier.contains(&old) && earlier.len() < REPLACED_RULES_MAX
+        {
             earlier.push(old);
         }
         self.lingering = (!earlier.is_empty()).then(|| (earlier, Instant::now()));
@@ -137,24 +147,36 @@ pub(super) fn read_marker(root: &Dir) -> io::Result<Option<Vec<u8>>> {
 pub(super) fn write_marker(root: &Dir, id: &FolderId) -> io::Result<()> {
     let own = root.child_or_new(OWN_DIRECTORY.as_bytes(), true)?;
     let file = own.create_file(MARKER)?;
-    let written = file.write_at(&marker_text(id), 0).and_then(|()| file.sync()).and_then(|()| own.sync()).and_then(|()| root.sync());
+    let written = file
+        .write_at(&marker_text(id), 0)
+        .and_then(|()| file.sync())
+        .and_then(|()| own.sync())
+        .and_then(|()| root.sync());
     written.or_else(|error| own.remove_file(MARKER).and(Err(error)))
 }
 
 fn read_generation(own: &Dir) -> io::Result<u64> {
-    let text = unless_gone(own.open_file(GENERATION).and_then(|file| file.read_at_most(32)))?.unwrap_or_default();
+    let text = unless_gone(own.open_file(GENERATION).and_then(|file| file.read_at_most(32)))?
+        .unwrap_or_default();
     Ok(std::str::from_utf8(&text).ok().and_then(|text| text.trim().parse().ok()).unwrap_or(0))
 }
 
 /// The text of the rules, and the file that they link to. A link may only lead to a file in the folder.
-fn read_rules(root: &Dir, reopen: impl Fn() -> io::Result<Dir>) -> io::Result<(Vec<u8>, Option<String>)> {
+fn read_rules(
+    root: &Dir,
+    reopen: impl Fn() -> io::Result<Dir>,
+) -> io::Result<(Vec<u8>, Option<String>)> {
     let name = RULES_FILE.as_bytes();
     let (file, target) = match unless_gone(root.stat(name))? {
         None => return Ok((Vec::new(), None)),
         Some(meta) if meta.kind == FileType::Link => {
-            let target = link_to_rules(&root.read_link(name)?).ok_or_else(|| io::Error::other("it is a symbolic link that leaves the folder"))?;
+            let target = link_to_rules(&root.read_link(name)?)
+                .ok_or_else(|| io::Error::other("it is a symbolic link that leaves the folder"))?;
             let (above, name) = split(&target);
-            (descend(reopen()?, above, None).and_then(|dir| dir.open_file(&real(name))), Some(target))
+            (
+                descend(reopen()?, above, None).and_then(|dir| dir.open_file(&real(name))),
+                Some(target),
+            )
         }
         Some(_) => (root.open_file(name), None),
     };
@@ -167,13 +189,19 @@ fn read_rules(root: &Dir, reopen: impl Fn() -> io::Result<Dir>) -> io::Result<(V
 /// The path in the folder that a link in its root leads to.
 pub(super) fn link_to_rules(target: &[u8]) -> Option<String> {
     let target = portable_path(target.strip_prefix(b"./").unwrap_or(target)).ok()?;
-    (check_path(&target).is_ok() && target != RULES_FILE && !Filter::default().is_private(&target)).then_some(target)
+    (check_path(&target).is_ok() && target != RULES_FILE && !Filter::default().is_private(&target))
+        .then_some(target)
 }
 
 /// A path with the links in its existing part resolved.
 pub(super) fn resolved(path: &Path) -> PathBuf {
-    let existing = path.ancestors().find_map(|above| Some((above.canonicalize().ok()?, path.strip_prefix(above).ok()?)));
-    existing.map_or_else(|| path.to_owned(), |(above, rest)| above.components().chain(rest.components()).collect())
+    let existing = path
+        .ancestors()
+        .find_map(|above| Some((above.canonicalize().ok()?, path.strip_prefix(above).ok()?)));
+    existing.map_or_else(
+        || path.to_owned(),
+        |(above, rest)| above.components().chain(rest.components()).collect(),
+    )
 }
 
 fn disk_stop(error: io::Error) -> Stop {
@@ -184,7 +212,11 @@ impl Site {
     /// Opens the root if it has this folder's marker.
     pub fn open_marked(&self) -> Result<Dir, Stop> {
         let root = self.open_root().map_err(disk_stop)?;
-        if read_marker(&root).map_err(disk_stop)? == Some(marker_text(&self.id)) { Ok(root) } else { Err(Stop::RootMissing) }
+        if read_marker(&root).map_err(disk_stop)? == Some(marker_text(&self.id)) {
+            Ok(root)
+        } else {
+            Err(Stop::RootMissing)
+        }
     }
 
     /// Opens the root, compares it with the anchors and reads the rules.
@@ -192,7 +224,8 @@ impl Site {
         let mut guard = locked(&self.guard);
         let root = self.open_marked()?;
         self.observe_root(&mut guard, &root).map_err(disk_stop)?;
-        let (text, target) = read_rules(&root, || self.open_root()).map_err(|error| Stop::Rules(error.to_string()))?;
+        let (text, target) = read_rules(&root, || self.open_root())
+            .map_err(|error| Stop::Rules(error.to_string()))?;
         guard.rules_target = target;
         if guard.text.is_none() {
             guard.private = self.private_paths();
@@ -206,7 +239,7 @@ impl Site {
     fn observe_root(&self, guard: &mut Guard, root: &Dir) -> io::Result<u64> {
         let identity = identity(&root.meta()?, root.file_system()?);
         let generation = read_generation(&root.child(OWN_DIRECTORY.as_bytes())?)?;
-        guard.dirty |= guard.saved.anchors.observe_root(identity, generation < guard.generation);
+        guard.observed |= guard.saved.anchors.observe_root(identity, generation < guard.generation);
         guard.generation = generation;
         Ok(generation)
     }
@@ -223,7 +256,8 @@ impl Site {
             return Err(io::Error::other("what is known about the root is not saved"));
         }
         let own = root.child(OWN_DIRECTORY.as_bytes())?;
-        let file = unless_gone(own.open_writable(GENERATION))?.map_or_else(|| own.create_file(GENERATION), Ok)?;
+        let file = unless_gone(own.open_writable(GENERATION))?
+            .map_or_else(|| own.create_file(GENERATION), Ok)?;
         file.write_at(format!("{generation:020}\n").as_bytes(), 0)?;
         guard.generation = generation;
         Ok(generation)
@@ -231,6 +265,7 @@ impl Site {
 
     /// Saves what has changed, and makes new conditions if they differ.
     fn publish(&self, guard: &mut Guard, filter_changed: bool) {
+        guard.dirty |= guard.observed;
         if guard.dirty {
             // Doubts count at once. If they are lost, the next start finds their causes again.
             match self.tables().put_item(&self.id, Item::Guard, &guard.saved) {
@@ -247,18 +282,27 @@ impl Site {
             new.rules.extend(guard.replaced_rules());
             new.rules.extend(guard.lingering.iter().flat_map(|(rules, _)| rules.clone()));
             filter = Arc::new(new);
-            *locked(&self.withheld) = guard.saved.withheld.iter().take(PATHS_SHOWN).cloned().collect();
+            *locked(&self.withheld) =
+                guard.saved.withheld.iter().take(PATHS_SHOWN).cloned().collect();
         }
         let doubts = guard.saved.anchors.doubts();
-        if guard.conditions.epoch == 0 || filter != guard.conditions.filter || doubts != guard.conditions.doubts {
-            guard.conditions = Arc::new(Conditions { epoch: guard.conditions.epoch + 1, filter, doubts });
+        if std::mem::take(&mut guard.observed)
+            || guard.conditions.epoch == 0
+            || filter_changed && filter != guard.conditions.filter
+        {
+            guard.conditions =
+                Arc::new(Conditions { epoch: guard.conditions.epoch + 1, filter, doubts });
         }
     }
 
     fn current_filter(&self, guard: &Guard) -> Filter {
         Filter {
             rules: vec![guard.rules.clone()],
-            excluded: locked(&self.options).excluded.union(&guard.saved.withheld).cloned().collect(),
+            excluded: locked(&self.options)
+                .excluded
+                .union(&guard.saved.withheld)
+                .cloned()
+                .collect(),
             private: guard.private.union(&guard.found_private).cloned().collect(),
         }
     }
@@ -267,18 +311,27 @@ impl Site {
     fn private_paths(&self) -> BTreeSet<String> {
         let roots = [self.root.clone(), resolved(&self.root)];
         let forms = self.shared.private.iter().flat_map(|path| {
-            let link = path.parent().zip(path.file_name()).map(|(above, name)| resolved(above).join(name));
+            let link =
+                path.parent().zip(path.file_name()).map(|(above, name)| resolved(above).join(name));
             [Some(path.clone()), link, Some(resolved(path))]
         });
-        let inside = forms.flatten().flat_map(|path| roots.iter().filter_map(|root| portable_path(path_bytes(path.strip_prefix(root).ok()?)).ok()).collect::<Vec<String>>());
+        let inside = forms.flatten().flat_map(|path| {
+            roots
+                .iter()
+                .filter_map(|root| portable_path(path_bytes(path.strip_prefix(root).ok()?)).ok())
+                .collect::<Vec<String>>()
+        });
         inside.map(|path| path.to_ascii_lowercase()).collect()
     }
 
     /// Changes the anchors. `change` returns whether it has changed anything.
-    pub fn change_anchors(&self, change: impl FnOnce(&mut Anchors, &Conditions) -> bool) -> Arc<Conditions> {
+    pub fn change_anchors(
+        &self,
+        change: impl FnOnce(&mut Anchors, &Conditions) -> bool,
+    ) -> Arc<Conditions> {
         let guard = &mut *locked(&self.guard);
         if change(&mut guard.saved.anchors, &guard.conditions) {
-            guard.dirty = true;
+            guard.observed = true;
             self.publish(guard, false);
         }
         guard.conditions()
@@ -293,7 +346,10 @@ impl Site {
     }
 
     /// Changes withheld paths or replaced rules, and follows changed options. Nothing changes unless it is saved.
-    pub fn change_filter(&self, change: impl FnOnce(&mut Saved)) -> Result<Arc<Conditions>, DbError> {
+    pub fn change_filter(
+        &self,
+        change: impl FnOnce(&mut Saved),
+    ) -> Result<Arc<Conditions>, DbError> {
         let mut guard = locked(&self.guard);
         let mut saved = guard.saved.clone();
         change(&mut saved);
@@ -316,21 +372,36 @@ impl Site {
             }
         });
         retained.map_err(io::Error::other)?;
-        if full { Err(io::Error::other("the rules have changed too often since the last complete scan")) } else { Ok(()) }
+        if full {
+            Err(io::Error::other("the rules have changed too often since the last complete scan"))
+        } else {
+            Ok(())
+        }
     }
 
     /// The replaced rules, if there are any.
     pub fn replaced_rules(&self) -> Option<Replaced> {
         let guard = locked(&self.guard);
         let texts = guard.saved.replaced_rules.clone();
-        (!texts.is_empty()).then(|| Replaced { texts, current: self.current_filter(&guard), rules: guard.replaced_rules() })
+        (!texts.is_empty()).then(|| Replaced {
+            texts,
+            current: self.current_filter(&guard),
+            rules: guard.replaced_rules(),
+        })
     }
 
     /// Withholds the paths that only replaced rules covered, and drops those rules.
-    pub fn withhold(&self, replaced: &Replaced, paths: Vec<String>) -> Result<Arc<Conditions>, DbError> {
+    pub fn withhold(
+        &self,
+        replaced: &Replaced,
+        paths: Vec<String>,
+    ) -> Result<Arc<Conditions>, DbError> {
         let unchanged = replaced.current.rules[..] == [locked(&self.guard).rules.clone()];
         self.change_filter(|saved| {
-            if unchanged && saved.replaced_rules == replaced.texts && saved.withheld.len() + paths.len() <= WITHHELD_MAX {
+            if unchanged
+                && saved.replaced_rules == replaced.texts
+                && saved.withheld.len() + paths.len() <= WITHHELD_MAX
+            {
                 saved.withheld.extend(paths);
                 saved.replaced_rules.clear();
             }

@@ -91,7 +91,9 @@ pub(super) fn kind_of(dir: &Dir, name: &[u8], meta: &Meta) -> io::Result<Option<
     Ok(match meta.kind {
         FileType::Directory => Some(Kind::Directory),
         FileType::Link => {
-            let target = String::from_utf8(dir.read_link(name)?).ok().and_then(|target| Text::new(target).ok());
+            let target = String::from_utf8(dir.read_link(name)?)
+                .ok()
+                .and_then(|target| Text::new(target).ok());
             target.map(|target| Kind::Link { target })
         }
         FileType::File => {

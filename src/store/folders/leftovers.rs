@@ -67,7 +67,8 @@ impl FolderStore {
     /// What a folder keeps beside its files.
     pub fn leftovers(&self, id: &FolderId) -> io::Result<Leftovers> {
         let site = self.site_or_error(id)?;
-        site.open_marked().map_err(|_| io::Error::other(format!("{} is not there", site.root.display())))?;
+        site.open_marked()
+            .map_err(|_| io::Error::other(format!("{} is not there", site.root.display())))?;
         let mut conflicts = conflicts(&site)?;
         let mut trash = trash(&site)?;
         let more = conflicts.len().max(trash.len()) > LISTED_MAX;
@@ -88,7 +89,9 @@ fn conflicts(site: &Site) -> io::Result<Vec<LostVersion>> {
     let describe = |(path, seen): (String, Seen)| {
         let winner = winner_of(&path).unwrap_or_default();
         let row = site.tables().row(&site.id, &winner).map_err(io::Error::other)?;
-        let stayed = row.filter(|row| row.kind().has_content()).map(|row| FoundFile::new(site, &winner, &row.seen()));
+        let stayed = row
+            .filter(|row| row.kind().has_content())
+            .map(|row| FoundFile::new(site, &winner, &row.seen()));
         Ok(LostVersion { lost: FoundFile::new(site, &path, &seen), stayed })
     };
     copies.into_iter().map(describe).collect()

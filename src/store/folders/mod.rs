@@ -90,10 +90,16 @@ impl FolderStore {
     /// Reads the list of folders from the state directory. Its file, [`FOLDERS_FILE`], is created with the first
     /// folder. Without a state directory the list is only in memory. `private`: absolute paths that no folder may sync.
     /// Also returns a line for the log if a damaged list was set aside.
-    pub fn open(dir: Option<&Path>, private: Vec<PathBuf>, faults: Faults) -> Result<(FolderStore, Option<String>), DbError> {
+    pub fn open(
+        dir: Option<&Path>,
+        private: Vec<PathBuf>,
+        faults: Faults,
+    ) -> Result<(FolderStore, Option<String>), DbError> {
         let (tables, folders, aside) = Tables::open(dir)?;
         let shared = Arc::new(Shared { tables, watcher: Watcher::default(), faults, private });
-        let site = |(id, folder): (FolderId, Folder)| Ok((id, Arc::new(Site::load(folder, Arc::clone(&shared))?)));
+        let site = |(id, folder): (FolderId, Folder)| {
+            Ok((id, Arc::new(Site::load(folder, Arc::clone(&shared))?)))
+        };
         let sites = RwLock::new(folders.into_iter().map(site).collect::<Result<_, DbError>>()?);
         Ok((FolderStore(Arc::new(Inner { shared, sites })), aside))
     }
@@ -138,7 +144,10 @@ impl FolderStore {
         if tables.item::<Options>(id, Item::Options).map_err(io::Error::other)?.is_none()
             && let Err(error) = tables.migrate(id, encode(&Options::default()))
         {
-            log::warn!("files in {} are not reused for others until the next start: {error}", site.root.display());
+            log::warn!(
+                "files in {} are not reused for others until the next start: {error}",
+                site.root.display()
+            );
         }
         site.partials.release_all();
         site.history.reconcile_soon();
@@ -150,7 +159,15 @@ impl FolderStore {
         let read = || {
             let state = tables.item(id, Item::State)?.unwrap_or_default();
             let Folder { key, receive_only, .. } = site.folder;
-            Ok(OpenFolder { key, receive_only, paused, confirm_deletes, index: tables.index(id)?, state, members: tables.members(id)? })
+            Ok(OpenFolder {
+                key,
+                receive_only,
+                paused,
+                confirm_deletes,
+                index: tables.index(id)?,
+                state,
+                members: tables.members(id)?,
+            })
         };
         read().map_err(|error: DbError| io::Error::other(error))
     }
@@ -171,21 +188,37 @@ impl FolderStore {
         let noticed = |site: Arc<Site>| {
             let mut found = Vec::new();
             let mut rescan = lost;
-            for (file, change) in paths.range(site.root.clone()..).take_while(|(file, _)| file.starts_with(&site.root)) {
+            for (file, change) in paths
+                .range(site.root.clone()..)
+                .take_while(|(file, _)| file.starts_with(&site.root))
+            {
                 let inside = portable_path(path_bytes(file.strip_prefix(&site.root).ok()?)).ok();
                 match inside.filter(|path| check_path(path).is_ok() && path != OWN_DIRECTORY) {
-                    Some(path) => found.push((path.into(), Notice { verify: change.closed, finished: !change.open })),
+                    Some(path) => found.push((
+                        path.into(),
+                        Notice { verify: change.closed, finished: !change.open },
+                    )),
                     // The root or its marker has changed, or a full scan must list a file that cannot be synced.
                     None => rescan = true,
                 }
             }
-            (rescan || !found.is_empty()).then(|| Event::Noticed { folder: site.id, paths: found, rescan })
+            (rescan || !found.is_empty()).then(|| Event::Noticed {
+                folder: site.id,
+                paths: found,
+                rescan,
+            })
         };
         self.sites().into_iter().filter_map(noticed).collect()
     }
 
     /// Compares files with the index, and sends what it finds.
-    pub fn scan(&self, id: &FolderId, number: u64, scope: Scope, mut send: impl FnMut(Event)) -> Result<ScanReport, Stop> {
+    pub fn scan(
+        &self,
+        id: &FolderId,
+        number: u64,
+        scope: Scope,
+        mut send: impl FnMut(Event),
+    ) -> Result<ScanReport, Stop> {
         let site = self.site(id).ok_or(Stop::RootMissing)?;
         Applier::retry(&site);
         if scope != Scope::Probe && !locked(&site.unfinished).recovered {
@@ -216,10 +249,20 @@ impl FolderStore {
     }
 
     /// Saves changes of the index, each with its time, and the state of the core.
-    pub fn save(&self, id: &FolderId, rows: Vec<(FolderPath, RowUpdate, u64)>, state: Option<&FolderState>) -> Result<(), DbError> {
+    pub fn save(
+        &self,
+        id: &FolderId,
+        rows: Vec<(FolderPath, RowUpdate, u64)>,
+        state: Option<&FolderState>,
+    ) -> Result<(), DbError> {
         let Some(site) = self.site(id) else { return Ok(()) };
         let age_ms = site.age_ms();
-        site.save(rows.into_iter().map(|(path, update, at_ms)| Change::new(path, update, at_ms, age_ms)).collect(), state)
+        site.save(
+            rows.into_iter()
+                .map(|(path, update, at_ms)| Change::new(path, update, at_ms, age_ms))
+                .collect(),
+            state,
+        )
     }
 
     /// Why changes are not in the database, if some are not. The next [`FolderStore::save`] writes them, too.
@@ -228,7 +271,12 @@ impl FolderStore {
     }
 
     /// Prepares to fetch new content, and returns the parts that are not on this disk.
-    pub fn prepare(&self, id: &FolderId, path: &FolderPath, content: Content) -> io::Result<Vec<Part>> {
+    pub fn prepare(
+        &self,
+        id: &FolderId,
+        path: &FolderPath,
+        content: Content,
+    ) -> io::Result<Vec<Part>> {
         Staging(&*self.site_or_error(id)?).prepare(path, content)
     }
 
@@ -243,13 +291,19 @@ impl FolderStore {
     pub fn store(&self, parts: &[UncheckedPart]) -> Vec<Stored> {
         let bytes = Vec::from_iter(parts.iter().map(|part| part.bytes));
         let hashes = sha256::digests(Method::best(), &bytes);
-        let store = |(part, hash): (&UncheckedPart, _)| self.site(&part.folder).map_or(Stored::Wrong, |site| Staging(&site).store(part, hash));
+        let store = |(part, hash): (&UncheckedPart, _)| {
+            self.site(&part.folder).map_or(Stored::Wrong, |site| Staging(&site).store(part, hash))
+        };
         parts.iter().zip(hashes).map(store).collect()
     }
 
     /// Applies changes to one folder. Their rows are in the index when this returns.
     pub fn apply(&self, id: &FolderId, changes: Vec<Apply>) -> Vec<Event> {
-        let left = |Apply { folder, path, .. }: Apply| Event::NotApplied { folder, path, why: Obstacle::Changed };
+        let left = |Apply { folder, path, .. }: Apply| Event::NotApplied {
+            folder,
+            path,
+            why: Obstacle::Changed,
+        };
         match self.site(id) {
             Some(site) => Applier::run(&site, changes),
             None => changes.into_iter().map(left).collect(),
@@ -264,11 +318,21 @@ impl FolderStore {
     }
 
     /// Fills the buffer with bytes of a part, from `offset` on.
-    pub fn read(&self, file: &FileState, part: Part, offset: u32, buffer: &mut [u8]) -> Result<(), Reject> {
+    pub fn read(
+        &self,
+        file: &FileState,
+        part: Part,
+        offset: u32,
+        buffer: &mut [u8],
+    ) -> Result<(), Reject> {
         let site = self.site(&file.folder).ok_or(Reject::Absent)?;
         sources::read(&site, file, part, offset, buffer).map_err(|error| {
             log::debug!("cannot give {}: {error}", site.path(&file.path).display());
-            if is_gone(&error) || error.kind() == io::ErrorKind::UnexpectedEof { Reject::Changed } else { Reject::Disk }
+            if is_gone(&error) || error.kind() == io::ErrorKind::UnexpectedEof {
+                Reject::Changed
+            } else {
+                Reject::Disk
+            }
         })
     }
 
@@ -286,7 +350,13 @@ impl FolderStore {
     }
 
     /// A page of the versions at and below a path. `member`: whether it is for another node.
-    pub fn history(&self, id: &FolderId, path: &str, cursor: &Cursor, member: bool) -> io::Result<Page> {
+    pub fn history(
+        &self,
+        id: &FolderId,
+        path: &str,
+        cursor: &Cursor,
+        member: bool,
+    ) -> io::Result<Page> {
         History(&*self.site_or_error(id)?).page(path, cursor, member)
     }
 

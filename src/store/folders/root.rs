@@ -33,7 +33,12 @@ impl Abilities {
     /// What can be relied on without a test.
     fn of(file_system: FileSystem) -> Abilities {
         let native = file_system == FileSystem::Native;
-        Abilities { modes: native, dates: native, case: native, notifies: file_system != FileSystem::Remote }
+        Abilities {
+            modes: native,
+            dates: native,
+            case: native,
+            notifies: file_system != FileSystem::Remote,
+        }
     }
 
     /// Tests the root's file system on the marker. What a write-protected disk refuses counts as absent, so that its
@@ -47,10 +52,19 @@ impl Abilities {
             return Ok(assumed);
         }
         let marker = own.open_file(MARKER)?;
-        let keeps = |executable: bool| marker.set_executable(executable).and_then(|()| marker.meta()).is_ok_and(|meta| meta.is_executable() == executable);
+        let keeps = |executable: bool| {
+            marker
+                .set_executable(executable)
+                .and_then(|()| marker.meta())
+                .is_ok_and(|meta| meta.is_executable() == executable)
+        };
         let modes = keeps(true) & keeps(false);
         let dated = own.set_modified(MARKER, DATE_NS).unwrap_or(false);
-        Ok(Abilities { modes, dates: dated && own.stat(MARKER)?.modified_ns() == DATE_NS, ..assumed })
+        Ok(Abilities {
+            modes,
+            dates: dated && own.stat(MARKER)?.modified_ns() == DATE_NS,
+            ..assumed
+        })
     }
 }
 
@@ -93,16 +107,24 @@ pub(super) fn holds_state(dir: &Dir) -> io::Result<bool> {
     Ok(has(BOOK_FILE)? && (has(KEY_FILE)? || has("control.token")?))
 }
 
-pub(super) const CASE_CLASH: &str = "this disk does not tell its name from another one with other capital letters";
+pub(super) const CASE_CLASH: &str =
+    "this disk does not tell its name from another one with other capital letters";
 
 impl<'a> Root<'a> {
     pub fn open(site: &'a Site) -> Result<Root<'a>, Stop> {
         let (dir, conditions) = site.inspect()?;
         let describe = |dir: Dir| {
             let abilities = Abilities::test(&dir, dir.file_system()?)?;
-            Ok(Place { path: String::new(), abilities, submounted: false, device: dir.meta()?.device, dir })
+            Ok(Place {
+                path: String::new(),
+                abilities,
+                submounted: false,
+                device: dir.meta()?.device,
+                dir,
+            })
         };
-        let top = Arc::new(describe(dir).map_err(|error: io::Error| Stop::Disk(error.to_string()))?);
+        let top =
+            Arc::new(describe(dir).map_err(|error: io::Error| Stop::Disk(error.to_string()))?);
         Ok(Root { site, conditions, top, trail: Mutex::default(), listings: Mutex::default() })
     }
 
@@ -112,13 +134,22 @@ impl<'a> Root<'a> {
     }
 
     /// Opens a directory, and creates missing ones. `made` gets the parent and the path of each new one.
-    pub fn make_place(&self, path: &str, mut made: impl FnMut(&str, &str)) -> io::Result<Arc<Place>> {
+    pub fn make_place(
+        &self,
+        path: &str,
+        mut made: impl FnMut(&str, &str),
+    ) -> io::Result<Arc<Place>> {
         // A directory that was opened earlier may have been moved or removed since.
         self.forget_places();
         self.walk(path, &mut |above, path| {
             let name = real(crate::store::pieces::place::split(path).1);
             match above.dir.make_dir(&name, false) {
-                Err(error) if error.kind() == ErrorKind::AlreadyExists && !self.is_listed(above, &name)? => Err(io::Error::other(CASE_CLASH)),
+                Err(error)
+                    if error.kind() == ErrorKind::AlreadyExists
+                        && !self.is_listed(above, &name)? =>
+                {
+                    Err(io::Error::other(CASE_CLASH))
+                }
                 Err(error) if error.kind() != ErrorKind::AlreadyExists => Err(error),
                 _ => {
                     made(&above.path, path);
@@ -133,7 +164,11 @@ impl<'a> Root<'a> {
         locked(&self.trail).clear();
     }
 
-    fn walk(&self, path: &str, missing: &mut dyn FnMut(&Place, &str) -> io::Result<()>) -> io::Result<Arc<Place>> {
+    fn walk(
+        &self,
+        path: &str,
+        missing: &mut dyn FnMut(&Place, &str) -> io::Result<()>,
+    ) -> io::Result<Arc<Place>> {
         let mut trail = locked(&self.trail);
         trail.retain(|place| is_within(path, &place.path));
         loop {
@@ -145,7 +180,8 @@ impl<'a> Root<'a> {
             let next = &path[..path[start..].find('/').map_or(path.len(), |slash| start + slash)];
             let place = match self.enter(&above, next) {
                 Err(error) if error.kind() == ErrorKind::NotFound => {
-                    missing(&above, next).or_else(|error| self.check_mounted(path).and(Err(error)))?;
+                    missing(&above, next)
+                        .or_else(|error| self.check_mounted(path).and(Err(error)))?;
                     self.enter(&above, next)
                 }
                 entered => entered,
@@ -157,29 +193,40 @@ impl<'a> Root<'a> {
     /// Fails if a path belongs to a file system that is missing.
     pub fn check_mounted(&self, path: &str) -> io::Result<()> {
         let guard = locked(&self.site.guard);
-        if guard.saved.anchors.is_unmounted(path) { Err(barred("its file system is not mounted")) } else { Ok(()) }
+        if guard.saved.anchors.is_unmounted(path) {
+            Err(barred("its file system is not mounted"))
+        } else {
+            Ok(())
+        }
     }
 
     /// Notes that there is no directory at a path, and so no mount point at or below it.
     pub fn observe_missing(&self, path: &str) {
         self.site.change_anchors(|anchors, _| {
-            anchors.mounts_within(path).iter().fold(false, |changed, mount| anchors.observe_directory(mount, None) | changed)
+            anchors
+                .mounts_within(path)
+                .iter()
+                .fold(false, |changed, mount| anchors.observe_directory(mount, None) | changed)
         });
     }
 
     /// Opens a directory in another one. `path`: its path in the folder.
     pub fn enter(&self, above: &Place, path: &str) -> io::Result<Place> {
         let name = real(crate::store::pieces::place::split(path).1);
-        let opened = above.dir.child(&name).and_then(|dir| if self.is_listed(above, &name)? { Ok(dir) } else { Err(ErrorKind::NotFound.into()) });
+        let opened = above.dir.child(&name).and_then(|dir| {
+            if self.is_listed(above, &name)? { Ok(dir) } else { Err(ErrorKind::NotFound.into()) }
+        });
         if opened.as_ref().is_err_and(is_gone) {
             self.observe_missing(path);
             self.check_mounted(path)?;
         }
         let dir = opened?;
         let meta = dir.meta()?;
-        let file_system = (meta.mounted || meta.device != above.device).then(|| dir.file_system()).transpose()?;
+        let file_system =
+            (meta.mounted || meta.device != above.device).then(|| dir.file_system()).transpose()?;
         let mount = file_system.map(|file_system| identity(&meta, file_system));
-        let conditions = self.site.change_anchors(|anchors, _| anchors.observe_directory(path, mount));
+        let conditions =
+            self.site.change_anchors(|anchors, _| anchors.observe_directory(path, mount));
         if conditions.doubts.iter().any(|doubt| doubt.reason == HoldReason::Unmounted) {
             self.check_mounted(path)?;
         }
@@ -188,7 +235,13 @@ impl<'a> Root<'a> {
             return Err(barred("it holds the state of a kith node"));
         }
         let abilities = file_system.map_or(above.abilities, Abilities::of);
-        Ok(Place { dir, path: path.to_owned(), abilities, submounted: above.submounted || mount.is_some(), device: meta.device })
+        Ok(Place {
+            dir,
+            path: path.to_owned(),
+            abilities,
+            submounted: above.submounted || mount.is_some(),
+            device: meta.device,
+        })
     }
 
     /// Whether an existing name is listed in exactly this spelling. A disk that ignores case opens others, too.

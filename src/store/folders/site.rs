@@ -117,7 +117,11 @@ impl Site {
 
     /// The absolute path of a path in the folder.
     pub fn path(&self, path: &str) -> PathBuf {
-        if path.is_empty() { self.root.clone() } else { self.root.join(path_from(&real_path(path))) }
+        if path.is_empty() {
+            self.root.clone()
+        } else {
+            self.root.join(path_from(&real_path(path)))
+        }
     }
 
     /// Opens the root, without checking that it is this folder.
@@ -142,7 +146,9 @@ impl Site {
             match self.advance_generation() {
                 Ok(generation) => items.push((Item::Generation, encode(&generation))),
                 // A backup of this moment is then not recognised by its generation, but nothing else is lost.
-                Err(error) => log::debug!("the generation of {} stays: {error}", self.root.display()),
+                Err(error) => {
+                    log::debug!("the generation of {} stays: {error}", self.root.display())
+                }
             }
         }
         self.history.recording(&changes);

@@ -31,7 +31,8 @@ pub(super) fn open(site: &Site, content: Content, sources: &[Source]) -> io::Res
             Source::History(path, until_ms) => (History(site).open(path, *until_ms)?, None),
         };
         let meta = file.meta()?;
-        let unchanged = meta.bytes == content.bytes && known.is_none_or(|known| known == Some(stamp(&meta)));
+        let unchanged =
+            meta.bytes == content.bytes && known.is_none_or(|known| known == Some(stamp(&meta)));
         if unchanged { Ok(file) } else { Err(changed()) }
     };
     sources.iter().fold(Err(changed()), |opened, source| opened.or_else(|_| open_one(source)))
@@ -46,7 +47,11 @@ pub(super) fn known_list(site: &Site, content: Content) -> Option<Vec<u8>> {
     if content.pieces() <= 1 {
         return Some(content.hash.to_vec());
     }
-    let list = site.tables().list(&site.id, &content.hash).inspect_err(|error| log::debug!("{error}")).ok()??;
+    let list = site
+        .tables()
+        .list(&site.id, &content.hash)
+        .inspect_err(|error| log::debug!("{error}"))
+        .ok()??;
     (list.len() == content.part_bytes(Part::List) as usize).then_some(list)
 }
 
@@ -63,14 +68,25 @@ pub(super) fn make_list(site: &Site, file: &File, content: Content) -> io::Resul
 }
 
 /// Fills the buffer with bytes of a part that a member has asked for, from `offset` on. The member checks their hash.
-pub(super) fn read(site: &Site, wanted: &FileState, part: Part, offset: u32, buffer: &mut [u8]) -> io::Result<()> {
+pub(super) fn read(
+    site: &Site,
+    wanted: &FileState,
+    part: Part,
+    offset: u32,
+    buffer: &mut [u8],
+) -> io::Result<()> {
     let content = wanted.content;
     let open_file = || match wanted.stamp {
         Some(_) => open_live(site, &wanted.path),
-        None => open(site, content, &site.tables().sources(&site.id, &content.hash).map_err(io::Error::other)?),
+        None => open(
+            site,
+            content,
+            &site.tables().sources(&site.id, &content.hash).map_err(io::Error::other)?,
+        ),
     };
     let Part::Piece(piece) = part else {
-        let list = known_list(site, content).map_or_else(|| make_list(site, &open_file()?, content), Ok)?;
+        let list = known_list(site, content)
+            .map_or_else(|| make_list(site, &open_file()?, content), Ok)?;
         let bytes = list.get(offset as usize..).and_then(|rest| rest.get(..buffer.len()));
         buffer.copy_from_slice(bytes.ok_or_else(changed)?);
         return Ok(());
@@ -80,5 +96,9 @@ pub(super) fn read(site: &Site, wanted: &FileState, part: Part, offset: u32, buf
     let meta = file.meta()?;
     // A file that has grown may still begin with the content, as a log does. A receive-only folder must not risk that.
     let grown = meta.bytes > content.bytes && !site.folder.receive_only && site.folder.key.writes();
-    if wanted.stamp.is_none_or(|known| known == stamp(&meta)) || grown { Ok(()) } else { Err(changed()) }
+    if wanted.stamp.is_none_or(|known| known == stamp(&meta)) || grown {
+        Ok(())
+    } else {
+        Err(changed())
+    }
 }

@@ -87,7 +87,9 @@ struct Pieces {
 
 /// The name of a partial file. Format 2 included the hash of the content.
 fn name_of(path: &str, hash: &[u8]) -> Vec<u8> {
-    data_encoding::HEXLOWER.encode(&Sha256::digest([hash, path.as_bytes()].concat())[..16]).into_bytes()
+    data_encoding::HEXLOWER
+        .encode(&Sha256::digest([hash, path.as_bytes()].concat())[..16])
+        .into_bytes()
 }
 
 /// The name of the partial file of a path.
@@ -116,7 +118,10 @@ impl Partials {
 
     /// The files in the history that are about to be renamed.
     pub fn claims(&self) -> BTreeSet<(String, u64)> {
-        locked(&self.0).values().filter_map(|partial| partial.claim.as_ref().map(Claim::record)).collect()
+        locked(&self.0)
+            .values()
+            .filter_map(|partial| partial.claim.as_ref().map(Claim::record))
+            .collect()
     }
 
     fn promised(&self) -> u64 {
@@ -127,8 +132,16 @@ impl Partials {
     fn begin(&self, path: &FolderPath, content: Content, claims: Vec<Claim>) -> Arc<Partial> {
         let mut partials = locked(&self.0);
         partials.remove(path);
-        let claim = claims.into_iter().find(|claim| partials.values().all(|other| other.claim.as_ref() != Some(claim)));
-        let partial = Arc::new(Partial { name: partial_name(path), content, claim, promised: AtomicU64::new(0), pieces: Mutex::default() });
+        let claim = claims
+            .into_iter()
+            .find(|claim| partials.values().all(|other| other.claim.as_ref() != Some(claim)));
+        let partial = Arc::new(Partial {
+            name: partial_name(path),
+            content,
+            claim,
+            promised: AtomicU64::new(0),
+            pieces: Mutex::default(),
+        });
         partials.insert(path.clone(), Arc::clone(&partial));
         partial
     }
@@ -145,7 +158,10 @@ impl Partial {
         if is_old || bytes.iter().any(|byte| *byte != 0) {
             file.write_at(bytes, u64::from(piece) * self.content.piece_bytes())?;
         }
-        let _always_ok = self.promised.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |promised| Some(promised.saturating_sub(bytes.len() as u64)));
+        let _always_ok =
+            self.promised.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |promised| {
+                Some(promised.saturating_sub(bytes.len() as u64))
+            });
         Ok(())
     }
 
@@ -153,7 +169,8 @@ impl Partial {
     fn recall(&self, pieces: &mut Pieces, file: &File) -> io::Result<()> {
         let content = self.content;
         let piece_bytes = content.piece_bytes();
-        let zeros: Option<Hash> = (content.bytes >= piece_bytes).then(|| Sha256::digest(vec![0; piece_bytes as usize]).into());
+        let zeros: Option<Hash> = (content.bytes >= piece_bytes)
+            .then(|| Sha256::digest(vec![0; piece_bytes as usize]).into());
         let mut written = Vec::new();
         for number in pieces.missing.clone() {
             let start = u64::from(number) * piece_bytes;
@@ -171,7 +188,13 @@ impl Partial {
     }
 
     /// Copies missing pieces from another file, whose pieces have these hashes.
-    fn copy_from(&self, pieces: &mut Pieces, to: &File, (file, there): (&File, Content), list: &[Hash]) -> io::Result<()> {
+    fn copy_from(
+        &self,
+        pieces: &mut Pieces,
+        to: &File,
+        (file, there): (&File, Content),
+        list: &[Hash],
+    ) -> io::Result<()> {
         let places: BTreeMap<&Hash, u32> = list.iter().zip(0..).collect();
         let place = |piece: u32| Some((piece, *places.get(pieces.list.get(piece as usize)?)?));
         let here = Vec::from_iter(pieces.missing.iter().copied().filter_map(place));
@@ -231,7 +254,9 @@ impl Staging<'_> {
         }
         let list = match sources::known_list(site, content) {
             Some(list) => Some(list),
-            None => sources::open(site, content, &sources).ok().and_then(|file| sources::make_list(site, &file, content).ok()),
+            None => sources::open(site, content, &sources)
+                .ok()
+                .and_then(|file| sources::make_list(site, &file, content).ok()),
         };
         match list {
             Some(list) => self.begin(path, &partial, &list, &sources),
@@ -240,17 +265,35 @@ impl Staging<'_> {
     }
 
     /// Makes room for a file whose piece list is known, and fills it with what this disk has.
-    fn begin(&self, path: &FolderPath, partial: &Partial, list: &[u8], sources: &[Source]) -> io::Result<Vec<Part>> {
+    fn begin(
+        &self,
+        path: &FolderPath,
+        partial: &Partial,
+        list: &[u8],
+        sources: &[Source],
+    ) -> io::Result<Vec<Part>> {
         let site = self.0;
         let content = partial.content;
         let dir = site.open_own(NEW, true)?;
         let mut pieces = locked(&partial.pieces);
         let (file, is_old) = open_or_create(&dir, &partial.name, &name_of(path, &content.hash))?;
         file.set_len(content.bytes)?;
-        *pieces = Pieces { is_old, list: list.as_chunks().0.to_vec(), missing: (0..content.pieces()).collect() };
+        *pieces = Pieces {
+            is_old,
+            list: list.as_chunks().0.to_vec(),
+            missing: (0..content.pieces()).collect(),
+        };
         partial.recall(&mut pieces, &file)?;
-        let missing: u64 = pieces.missing.iter().map(|piece| u64::from(content.part_bytes(Part::Piece(*piece)))).sum();
-        let needed = if is_old { missing.min(content.bytes.saturating_sub(file.meta()?.allocated)) } else { missing };
+        let missing: u64 = pieces
+            .missing
+            .iter()
+            .map(|piece| u64::from(content.part_bytes(Part::Piece(*piece))))
+            .sum();
+        let needed = if is_old {
+            missing.min(content.bytes.saturating_sub(file.meta()?.allocated))
+        } else {
+            missing
+        };
         History(site).make_room(&dir, needed, site.partials.promised())?;
         partial.promised.store(needed, Ordering::Relaxed);
         // What cannot be read here is fetched from other members.
@@ -258,7 +301,10 @@ impl Staging<'_> {
             let list = pieces.list.clone();
             partial.copy_from(&mut pieces, &file, (&same, content), &list)?;
         }
-        if !pieces.missing.is_empty() && content.pieces() > 1 && let Some((old, there, list)) = self.old_version(path) {
+        if !pieces.missing.is_empty()
+            && content.pieces() > 1
+            && let Some((old, there, list)) = self.old_version(path)
+        {
             partial.copy_from(&mut pieces, &file, (&old, there), list.as_chunks().0)?;
         }
         Ok(pieces.missing.iter().copied().map(Part::Piece).collect())
@@ -269,7 +315,8 @@ impl Staging<'_> {
         let site = self.0;
         let content = site.tables().row(&site.id, path).ok()??.kind().content()?;
         let file = sources::open_live(site, path).ok()?;
-        let list = sources::known_list(site, content).or_else(|| sources::make_list(site, &file, content).ok())?;
+        let list = sources::known_list(site, content)
+            .or_else(|| sources::make_list(site, &file, content).ok())?;
         Some((file, content, list))
     }
 
@@ -293,7 +340,13 @@ impl Staging<'_> {
         stored.unwrap_or_else(|error| Stored::Failed(error.to_string()))
     }
 
-    fn store_piece(&self, partial: &Partial, piece: u32, hash: Hash, bytes: &[u8]) -> io::Result<Stored> {
+    fn store_piece(
+        &self,
+        partial: &Partial,
+        piece: u32,
+        hash: Hash,
+        bytes: &[u8],
+    ) -> io::Result<Stored> {
         let mut pieces = locked(&partial.pieces);
         if pieces.list.get(piece as usize) != Some(&hash) {
             return Ok(Stored::Wrong);
@@ -307,7 +360,9 @@ impl Staging<'_> {
         }
         let written = partial.write(&file, pieces.is_old, piece, bytes);
         drop(partials);
-        if written.as_ref().is_err_and(|error| matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)) {
+        if written.as_ref().is_err_and(|error| {
+            matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)
+        }) {
             // Smaller files can use the room.
             dir.remove_file(&partial.name)?;
         }
@@ -319,7 +374,8 @@ impl Staging<'_> {
     /// Removes partial files that are not in use: all of them if the folder is `complete`, otherwise the old ones.
     pub fn collect(&self, complete: bool) -> io::Result<()> {
         let Some(dir) = unless_gone(self.0.open_own(NEW, false))? else { return Ok(()) };
-        let is_partial = |name: &Vec<u8>| name.len() == 32 && name.iter().all(u8::is_ascii_hexdigit);
+        let is_partial =
+            |name: &Vec<u8>| name.len() == 32 && name.iter().all(u8::is_ascii_hexdigit);
         for name in dir.list()?.into_iter().filter(is_partial) {
             // The lock keeps a download from taking the file over meanwhile.
             let partials = locked(&self.0.partials.0);

@@ -19,13 +19,15 @@ pub(super) fn stamp(meta: &Meta) -> Stamp {
     if meta.is_dir() {
         return DIRECTORY;
     }
-    let times = [meta.modified.0, meta.modified.1, meta.changed.0, meta.changed.1].map(i64::cast_unsigned);
+    let times =
+        [meta.modified.0, meta.modified.1, meta.changed.0, meta.changed.1].map(i64::cast_unsigned);
     Stamp(fnv1a([meta.inode, meta.bytes].into_iter().chain(times).flat_map(u64::to_be_bytes)))
 }
 
 /// Whether a renamed file is otherwise unchanged. The ctime is not compared, because a rename changes it.
 pub(super) fn is_as_it_was(before: &Meta, now: &Meta) -> bool {
-    (before.kind, before.bytes, before.modified, before.mode) == (now.kind, now.bytes, now.modified, now.mode)
+    (before.kind, before.bytes, before.modified, before.mode)
+        == (now.kind, now.bytes, now.modified, now.mode)
 }
 
 /// The stamp of a file that was just moved to its path. If a program has written to the file meanwhile, or its metadata
@@ -36,7 +38,9 @@ pub(super) fn stamp_of_placed(before: &Meta, now: Option<Meta>) -> Stamp {
 
 /// Whether a date on the disk may be `exact_ns`, rounded to whole seconds.
 pub(super) fn is_rounded(meta: &Meta, exact_ns: i64) -> bool {
-    meta.modified.1 == 0 && meta.changed.1 == 0 && u128::from(meta.modified_ns().abs_diff(exact_ns)) < COARSE_STEP.as_nanos()
+    meta.modified.1 == 0
+        && meta.changed.1 == 0
+        && u128::from(meta.modified_ns().abs_diff(exact_ns)) < COARSE_STEP.as_nanos()
 }
 
 /// How long ago a time was. A time in the future comes from another clock and counts as long ago.

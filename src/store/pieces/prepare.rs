@@ -27,8 +27,6 @@ use crate::store::database::DbError;
 use crate::store::unix_ms;
 use crate::text::size;
 
-
-
 /// The target of a download.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {

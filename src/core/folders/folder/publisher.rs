@@ -368,6 +368,7 @@ impl Folder {
         self.settling = Settling::default();
         self.local_burst = None;
         self.suspect_until = self.suspect_until.map(|_| turn.now);
+        self.trusting = false;
         self.suspects.clear();
         self.suspects_unreadable = false;
     }

@@ -25,7 +25,7 @@ impl World {
     }
 
     /// Whether the core of a machine ignores a path.
-pub fn ignores(&self, i: usize, path: &str, kind: &Kind) -> bool {
+    pub fn ignores(&self, i: usize, path: &str, kind: &Kind) -> bool {
         let filter = self.machines[i].filter.as_ref();
         filter.is_some_and(|(_, filter)| filter.ignores(path, *kind == Kind::Directory))
     }
@@ -84,7 +84,8 @@ pub fn ignores(&self, i: usize, path: &str, kind: &Kind) -> bool {
                 let forgotten = row.is_tombstone() && theirs.get(path).is_none();
                 assert!(
                     has || forgotten || self.ignores(other, path, &row.entry.kind),
-                    "member {i} reports no backlog for member {other}, which lacks {path}: {:?} {row:?}", theirs.get(path)
+                    "member {i} reports no backlog for member {other}, which lacks {path}: {:?} {row:?}",
+                    theirs.get(path)
                 );
             }
         }

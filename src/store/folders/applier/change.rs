@@ -33,21 +33,31 @@ impl Applier<'_> {
         let (above, name) = split(&change.path);
         let name = real(name);
         let Some(place) = self.enter(above, kind.is_live() && change.known.is_none())? else {
-            return if change.known.is_none() && !kind.is_live() { Ok(Done::default()) } else { Err(Failure::Changed) };
+            return if change.known.is_none() && !kind.is_live() {
+                Ok(Done::default())
+            } else {
+                Err(Failure::Changed)
+            };
         };
         let here = self.check(change, &place, &name)?;
         self.touched.insert(above.to_owned());
         match (here, kind) {
-            (Some(meta), Kind::Directory) if meta.is_dir() => Ok(Done { stamp: Some(DIRECTORY), ..Done::default() }),
+            (Some(meta), Kind::Directory) if meta.is_dir() => {
+                Ok(Done { stamp: Some(DIRECTORY), ..Done::default() })
+            }
             // The directory is pruned when nothing is left in it.
             (Some(meta), Kind::Deleted) if meta.is_dir() => Ok(Done::default()),
             (Some(meta), _) if meta.is_dir() => {
                 if !remove_empty_tree(&place.dir, &name, DEPTH_MAX)? {
-                    return Err(Failure::Refused("there is a directory with other files in its place"));
+                    return Err(Failure::Refused(
+                        "there is a directory with other files in its place",
+                    ));
                 }
                 self.place(planned, &place, &name, None)
             }
-            (Some(_), Kind::File { content, executable }) if change.old.content() == Some(*content) => {
+            (Some(_), Kind::File { content, executable })
+                if change.old.content() == Some(*content) =>
+            {
                 place.dir.open_file(&name)?.set_executable(*executable)?;
                 place.dir.set_modified(&name, change.row.seen().modified_ns)?;
                 Ok(Done { stamp: Some(stamp(&place.dir.stat(&name)?)), ..Done::default() })
@@ -68,7 +78,9 @@ impl Applier<'_> {
         }
         // Rules that cannot be read would stop the folder.
         let readable = match kind {
-            _ if &*change.path != RULES_FILE => !kind.is_live() || !is_within(&change.path, RULES_FILE),
+            _ if &*change.path != RULES_FILE => {
+                !kind.is_live() || !is_within(&change.path, RULES_FILE)
+            }
             Kind::Link { target } => link_to_rules(target.as_bytes()).is_some(),
             other => *other != Kind::Directory,
         };
@@ -97,7 +109,9 @@ impl Applier<'_> {
             }
         });
         match made {
-            Err(error) if error.kind() == ErrorKind::NotFound => Err(Failure::Refused("a directory above it cannot be made on this disk")),
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                Err(Failure::Refused("a directory above it cannot be made on this disk"))
+            }
             Err(error) if is_gone(&error) => Err(Failure::Changed),
             made => Ok(Some(made?)),
         }
@@ -115,7 +129,8 @@ impl Applier<'_> {
         // A directory with files in it has no row.
         let unlisted = here.is_some_and(|meta| meta.is_dir()) && change.known.is_none();
         let beside = change.keep.as_ref().map(|(beside, _)| real(split(beside).1));
-        let taken = beside.map(|beside| unless_gone(place.dir.stat(&beside))).transpose()?.flatten();
+        let taken =
+            beside.map(|beside| unless_gone(place.dir.stat(&beside))).transpose()?.flatten();
         if here.as_ref().map(stamp) != change.known && !unlisted || taken.is_some() {
             return Err(Failure::Changed);
         }
@@ -123,7 +138,13 @@ impl Applier<'_> {
     }
 
     /// Puts the new state at its path, in place of the file `old`.
-    fn place(&mut self, planned: &Planned, place: &Place, name: &[u8], old: Option<Meta>) -> Result<Done, Failure> {
+    fn place(
+        &mut self,
+        planned: &Planned,
+        place: &Place,
+        name: &[u8],
+        old: Option<Meta>,
+    ) -> Result<Done, Failure> {
         let change = &planned.change;
         if old.is_some() && place.submounted && self.is_open_for_writing(&change.path) {
             // The history is on another file system, and a copy would miss later writes.
@@ -158,7 +179,9 @@ impl Applier<'_> {
                 ErrorKind::AlreadyExists => Failure::Changed,
                 ErrorKind::NotFound if old.is_some() => Failure::Changed,
                 // FAT refuses names with colons, for example.
-                ErrorKind::NotFound | ErrorKind::InvalidInput | ErrorKind::InvalidFilename => Failure::Refused("this disk cannot keep such a name"),
+                ErrorKind::NotFound | ErrorKind::InvalidInput | ErrorKind::InvalidFilename => {
+                    Failure::Refused("this disk cannot keep such a name")
+                }
                 _ => Failure::Disk(error),
             });
         }
@@ -172,7 +195,10 @@ impl Applier<'_> {
                 self.retire(change, place, (dir, &temporary, &meta), unchanged, &mut done)
             });
             if let Err(error) = retired {
-                log::warn!("the old version of {} is put away later: {error}", self.site.path(&change.path).display());
+                log::warn!(
+                    "the old version of {} is put away later: {error}",
+                    self.site.path(&change.path).display()
+                );
                 locked(&self.site.unfinished).add(planned.clone(), false);
             }
         }
@@ -185,12 +211,23 @@ impl Applier<'_> {
     }
 
     /// Moves a displaced file to where it stays. `unchanged`: whether it is the file that the index knew.
-    pub(super) fn retire(&self, change: &Apply, place: &Place, (dir, name, meta): (&Dir, &[u8], &Meta), unchanged: bool, done: &mut Done) -> io::Result<()> {
+    pub(super) fn retire(
+        &self,
+        change: &Apply,
+        place: &Place,
+        (dir, name, meta): (&Dir, &[u8], &Meta),
+        unchanged: bool,
+        done: &mut Done,
+    ) -> io::Result<()> {
         if unchanged && let Some((beside, _)) = &change.keep {
             let beside = real(split(beside).1);
             match dir.rename(name, &place.dir, &beside) {
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
-                renamed => return renamed.map(|()| done.kept = Some(stamp_of_placed(meta, place.dir.stat(&beside).ok()))),
+                renamed => {
+                    return renamed.map(|()| {
+                        done.kept = Some(stamp_of_placed(meta, place.dir.stat(&beside).ok()))
+                    });
+                }
             }
         }
         if !unchanged || change.keep.is_some() {

@@ -13,7 +13,12 @@ use crate::store::pieces::place::split;
 
 impl Applier<'_> {
     /// Writes the new state of a change to `path` below `directory`.
-    pub(super) fn export(&self, planned: &Planned, directory: &str, path: &str) -> Result<(), Failure> {
+    pub(super) fn export(
+        &self,
+        planned: &Planned,
+        directory: &str,
+        path: &str,
+    ) -> Result<(), Failure> {
         let directory = path_from(&real_path(directory)).to_owned();
         std::fs::create_dir_all(&directory)?;
         let (above, name) = split(path);
@@ -27,8 +32,16 @@ impl Applier<'_> {
             Kind::File { content, executable } => {
                 let supply = self.supply(planned, *content)?;
                 let new = temporary_name(planned.number, Role::New, true);
-                let copied = copy_into(&supply.file, &dir, planned.number, &dir.access_for_new()?, *executable);
-                let placed = copied.and_then(|()| dir.set_modified(&new, seen.modified_ns)).and_then(|_| dir.rename(&new, &dir, &name));
+                let copied = copy_into(
+                    &supply.file,
+                    &dir,
+                    planned.number,
+                    &dir.access_for_new()?,
+                    *executable,
+                );
+                let placed = copied
+                    .and_then(|()| dir.set_modified(&new, seen.modified_ns))
+                    .and_then(|_| dir.rename(&new, &dir, &name));
                 for role in [Role::Copy, Role::New].into_iter().filter(|_| placed.is_err()) {
                     unless_gone(dir.remove_file(&temporary_name(planned.number, role, true)))?;
                 }
@@ -37,7 +50,9 @@ impl Applier<'_> {
             }
         };
         match written {
-            Err(error) if error.kind() == ErrorKind::AlreadyExists => Err(Failure::Refused("the target directory has a file of this name")),
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => {
+                Err(Failure::Refused("the target directory has a file of this name"))
+            }
             written => Ok(written.and_then(|()| dir.sync())?),
         }
     }

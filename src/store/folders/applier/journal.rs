@@ -62,7 +62,12 @@ pub(in crate::store::folders) struct Unfinished {
 impl Default for Unfinished {
     fn default() -> Unfinished {
         // An earlier run may have left files with lower numbers.
-        Unfinished { recovered: false, next_number: unix_ms().saturating_mul(1_000), interrupted: Vec::new(), unsaved: Vec::new() }
+        Unfinished {
+            recovered: false,
+            next_number: unix_ms().saturating_mul(1_000),
+            interrupted: Vec::new(),
+            unsaved: Vec::new(),
+        }
     }
 }
 
@@ -95,7 +100,9 @@ impl Unfinished {
 
     /// Whether the file of a path is at a temporary name. It is then not deleted.
     pub fn displaces(&self, path: &str) -> bool {
-        self.interrupted.iter().any(|(planned, displaced)| *displaced && &*planned.change.path == path)
+        self.interrupted
+            .iter()
+            .any(|(planned, displaced)| *displaced && &*planned.change.path == path)
     }
 }
 
@@ -104,20 +111,31 @@ impl Applier<'_> {
     /// file from another member may count as a local change, and displaced files go to the history without their names.
     pub(super) fn write_journal(&self, batch: &[Planned]) -> io::Result<()> {
         let unfinished = locked(&self.site.unfinished);
-        let earlier = unfinished.unsaved.iter().chain(unfinished.interrupted.iter().map(|(planned, _)| planned));
-        let all: Vec<&Planned> = earlier.chain(batch).filter(|planned| planned.change.export.is_none()).collect();
+        let earlier = unfinished
+            .unsaved
+            .iter()
+            .chain(unfinished.interrupted.iter().map(|(planned, _)| planned));
+        let all: Vec<&Planned> =
+            earlier.chain(batch).filter(|planned| planned.change.export.is_none()).collect();
         if all.is_empty() {
             return unless_gone(self.staging.remove_file(JOURNAL)).map(drop);
         }
-        let file = unless_gone(self.staging.open_writable(JOURNAL))?.map_or_else(|| self.staging.create_file(JOURNAL), Ok)?;
+        let file = unless_gone(self.staging.open_writable(JOURNAL))?
+            .map_or_else(|| self.staging.create_file(JOURNAL), Ok)?;
         file.write_at(&encode(&all), 0)
     }
 
     fn read_journal(&self) -> io::Result<Vec<Planned>> {
-        let read = |name: &[u8]| unless_gone(self.staging.open_file(name).and_then(|file| file.read_at_most(JOURNAL_BYTES_MAX))).map(Option::unwrap_or_default);
+        let read = |name: &[u8]| {
+            unless_gone(
+                self.staging.open_file(name).and_then(|file| file.read_at_most(JOURNAL_BYTES_MAX)),
+            )
+            .map(Option::unwrap_or_default)
+        };
         // A damaged journal counts as empty. A longer one may have left bytes at the end.
         let mut planned: Vec<Planned> = postcard::from_bytes(&read(JOURNAL)?).unwrap_or_default();
-        for old in decode::<Vec<PlannedInFormat2>>(&read(JOURNAL_OF_FORMAT_2)?).unwrap_or_default() {
+        for old in decode::<Vec<PlannedInFormat2>>(&read(JOURNAL_OF_FORMAT_2)?).unwrap_or_default()
+        {
             let row = self.site.tables().row(&self.site.id, &old.path).map_err(io::Error::other)?;
             let change = Apply {
                 folder: self.site.id,
@@ -132,7 +150,9 @@ impl Applier<'_> {
             };
             planned.push(Planned { number: old.number, change });
         }
-        planned.retain(|planned| planned.change.folder == self.site.id && check_path(&planned.change.path).is_ok());
+        planned.retain(|planned| {
+            planned.change.folder == self.site.id && check_path(&planned.change.path).is_ok()
+        });
         Ok(planned)
     }
 
@@ -155,7 +175,10 @@ impl Applier<'_> {
             match applier.finish(&planned).and_then(|done| applier.outcome(change, done)) {
                 Ok(done) => rows.extend(done.iter().flat_map(|done| applier.rows(change, done))),
                 Err(error) => {
-                    log::warn!("a change of {} cannot be finished yet: {error}", site.path(&change.path).display());
+                    log::warn!(
+                        "a change of {} cannot be finished yet: {error}",
+                        site.path(&change.path).display()
+                    );
                     locked(&site.unfinished).add(planned, true);
                 }
             }
@@ -174,15 +197,23 @@ impl Applier<'_> {
     /// The result of an interrupted change, if it was made and the index does not know that yet.
     fn outcome(&self, change: &Apply, done: Done) -> io::Result<Option<Done>> {
         let row = self.site.tables().row(&self.site.id, &change.path).map_err(io::Error::other)?;
-        let unsaved = row.as_ref().is_none_or(|row| row.entry != change.row.entry || row.stray != change.row.stray);
+        let unsaved = row
+            .as_ref()
+            .is_none_or(|row| row.entry != change.row.entry || row.stray != change.row.stray);
         if !unsaved || row.and_then(|row| row.stamp) != change.known {
             return Ok(None);
         }
         let (above, name) = split(&change.path);
         let name = real(name);
-        let here = unless_gone(self.root.place(above).and_then(|place| Ok((place.dir.stat(&name)?, place))))?;
-        let Some((meta, place)) = here else { return Ok((!change.row.kind().is_live()).then_some(done)) };
-        let made = Some(stamp(&meta)) != change.known && kind_of(&place.dir, &name, &meta)?.is_some_and(|kind| kind.is_like(change.row.kind()));
+        let here = unless_gone(
+            self.root.place(above).and_then(|place| Ok((place.dir.stat(&name)?, place))),
+        )?;
+        let Some((meta, place)) = here else {
+            return Ok((!change.row.kind().is_live()).then_some(done));
+        };
+        let made = Some(stamp(&meta)) != change.known
+            && kind_of(&place.dir, &name, &meta)?
+                .is_some_and(|kind| kind.is_like(change.row.kind()));
         Ok(made.then(|| Done { stamp: Some(stamp(&meta)), ..done }))
     }
 
@@ -190,7 +221,9 @@ impl Applier<'_> {
     pub fn retry(site: &Site) {
         let _applying = locked(&site.applying);
         // If the folder cannot be opened, this is tried when it is back.
-        if !locked(&site.unfinished).is_empty() && let Ok(applier) = Applier::new(site, unix_ms()) {
+        if !locked(&site.unfinished).is_empty()
+            && let Ok(applier) = Applier::new(site, unix_ms())
+        {
             applier.finish_unfinished();
         }
     }
@@ -198,8 +231,14 @@ impl Applier<'_> {
     pub(super) fn finish_unfinished(&self) {
         let interrupted = locked(&self.site.unfinished).interrupted.clone();
         for (planned, _) in interrupted {
-            if self.finish(&planned).inspect_err(|error| log::debug!("{}: {error}", planned.change.path)).is_ok() {
-                locked(&self.site.unfinished).interrupted.retain(|(other, _)| other.number != planned.number);
+            if self
+                .finish(&planned)
+                .inspect_err(|error| log::debug!("{}: {error}", planned.change.path))
+                .is_ok()
+            {
+                locked(&self.site.unfinished)
+                    .interrupted
+                    .retain(|(other, _)| other.number != planned.number);
                 self.site.history.reconcile_soon();
             }
         }
@@ -223,19 +262,32 @@ impl Applier<'_> {
         let above = split(&planned.change.path).0;
         let place = unless_gone(self.root.place(above))?;
         let mut done = Done::default();
-        for (dir, local) in place.iter().map(|place| (&place.dir, true)).chain([(&self.staging, false)]) {
+        for (dir, local) in
+            place.iter().map(|place| (&place.dir, true)).chain([(&self.staging, false)])
+        {
             let copy = temporary_name(planned.number, Role::Copy, local);
             if unless_gone(dir.stat(&copy))?.is_some() {
                 dir.remove_file(&copy)?;
             }
             for role in [Role::Old, Role::New] {
-                self.finish_file(&planned.change, (dir, &temporary_name(planned.number, role, local)), role, &mut done)?;
+                self.finish_file(
+                    &planned.change,
+                    (dir, &temporary_name(planned.number, role, local)),
+                    role,
+                    &mut done,
+                )?;
             }
         }
         Ok(done)
     }
 
-    fn finish_file(&self, change: &Apply, (dir, name): (&Dir, &[u8]), role: Role, done: &mut Done) -> io::Result<()> {
+    fn finish_file(
+        &self,
+        change: &Apply,
+        (dir, name): (&Dir, &[u8]),
+        role: Role,
+        done: &mut Done,
+    ) -> io::Result<()> {
         let Some(meta) = unless_gone(dir.stat(name))? else { return Ok(()) };
         let kind = kind_of(dir, name, &meta)?;
         let is = |expected: &Kind| kind.as_ref().is_some_and(|kind| kind.is_like(expected));
@@ -244,7 +296,8 @@ impl Applier<'_> {
         }
         let (above, own_name) = split(&change.path);
         // If its directory has become a file, it goes to the root.
-        let place = &unless_gone(self.root.make_place(above, |_, _| {}))?.unwrap_or_else(|| self.root.top.clone());
+        let place = &unless_gone(self.root.make_place(above, |_, _| {}))?
+            .unwrap_or_else(|| self.root.top.clone());
         if role == Role::Old && change.row.kind().is_live() && place.path == above {
             // If the new file did not reach the path, the old one goes back.
             match dir.rename(name, &place.dir, &real(own_name)) {
@@ -260,12 +313,17 @@ impl Applier<'_> {
     fn keep_for_later(&self, change: &Apply, dir: &Dir, name: &[u8]) -> io::Result<()> {
         let content = change.row.kind().content().filter(|content| content.bytes > 0);
         let Some(content) = content else { return dir.remove_file(name) };
-        let sources = self.site.tables().sources(&self.site.id, &content.hash).map_err(io::Error::other)?;
+        let sources =
+            self.site.tables().sources(&self.site.id, &content.hash).map_err(io::Error::other)?;
         if History(self.site).put_back((dir, name), &sources)? {
             return Ok(());
         }
         match dir.rename(name, &self.staging, &partial_name(&change.path)) {
-            Err(error) if matches!(error.kind(), ErrorKind::AlreadyExists | ErrorKind::CrossesDevices) => dir.remove_file(name),
+            Err(error)
+                if matches!(error.kind(), ErrorKind::AlreadyExists | ErrorKind::CrossesDevices) =>
+            {
+                dir.remove_file(name)
+            }
             renamed => renamed,
         }
     }
@@ -277,7 +335,11 @@ impl Applier<'_> {
             if meta.is_dir() && self.staging.remove_dir(&name)? {
                 continue;
             }
-            History(self.site).put((&self.staging, &name, &meta), &String::from_utf8_lossy(&name), self.at_ms)?;
+            History(self.site).put(
+                (&self.staging, &name, &meta),
+                &String::from_utf8_lossy(&name),
+                self.at_ms,
+            )?;
             self.site.history.reconcile_soon();
         }
         Ok(())

@@ -11,8 +11,8 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::PathBuf;
 
-pub(super) use self::journal::Unfinished;
 use self::journal::Planned;
+pub(super) use self::journal::Unfinished;
 use super::root::Root;
 use super::site::{Site, locked};
 use super::staging::NEW;
@@ -79,21 +79,36 @@ impl<'a> Applier<'a> {
             Stop::RootMissing => Failure::Refused("the folder is not there"),
             Stop::Rules(why) | Stop::Disk(why) => Failure::Disk(io::Error::other(why)),
         })?;
-        let staging = root.top.dir.child(crate::folders::OWN_DIRECTORY.as_bytes())?.child_or_new(NEW.as_bytes(), true)?;
-        Ok(Applier { root, site, staging, touched: BTreeSet::new(), at_ms, open_files: OnceCell::new() })
+        let staging = root
+            .top
+            .dir
+            .child(crate::folders::OWN_DIRECTORY.as_bytes())?
+            .child_or_new(NEW.as_bytes(), true)?;
+        Ok(Applier {
+            root,
+            site,
+            staging,
+            touched: BTreeSet::new(),
+            at_ms,
+            open_files: OnceCell::new(),
+        })
     }
 
     /// Applies changes, and returns the events for the core. The rows are in the index when this returns.
     pub fn run(site: &Site, changes: Vec<Apply>) -> Vec<Event> {
         let _applying = locked(&site.applying);
         let at_ms = changes.iter().map(|change| change.at_ms).max().unwrap_or_default();
-        let planned: Vec<Planned> = changes.into_iter().map(|change| locked(&site.unfinished).plan(change)).collect();
+        let planned: Vec<Planned> =
+            changes.into_iter().map(|change| locked(&site.unfinished).plan(change)).collect();
         let results = match Applier::new(site, at_ms) {
             Ok(mut applier) => applier.apply_all(&planned),
             Err(why) => planned.iter().map(|_| Err(Obstacle::Failed(why.to_string()))).collect(),
         };
         // New rules must reach the core before it goes on with the files that they cover.
-        let conditions = site.inspect().ok().map(|(_, conditions)| Event::Conditions { folder: site.id, conditions });
+        let conditions = site
+            .inspect()
+            .ok()
+            .map(|(_, conditions)| Event::Conditions { folder: site.id, conditions });
         let events = planned.into_iter().zip(results).map(|(Planned { change, .. }, result)| {
             let Apply { folder, path, .. } = change;
             match result {
@@ -113,7 +128,12 @@ impl<'a> Applier<'a> {
         let synced = self.sync_staged(planned);
         let mut results: Vec<Result<Done, Obstacle>> = Vec::with_capacity(planned.len());
         for (planned, synced) in planned.iter().zip(synced) {
-            results.push(synced.map_err(Failure::Disk).and_then(|()| self.apply(planned)).map_err(Obstacle::from));
+            results.push(
+                synced
+                    .map_err(Failure::Disk)
+                    .and_then(|()| self.apply(planned))
+                    .map_err(Obstacle::from),
+            );
             self.site.partials.release(&planned.change.path);
         }
         // The index may name a file only after its directory is synced. Otherwise a loss of power could remove the file,
@@ -124,8 +144,11 @@ impl<'a> Applier<'a> {
             self.site.history.reconcile_soon();
             return results.into_iter().map(|result| result.and(Err(Obstacle::Changed))).collect();
         }
-        let applied = planned.iter().zip(&results).filter(|(planned, _)| planned.change.export.is_none());
-        let rows = applied.filter_map(|(planned, result)| Some(self.rows(&planned.change, result.as_ref().ok()?)));
+        let applied =
+            planned.iter().zip(&results).filter(|(planned, _)| planned.change.export.is_none());
+        let rows = applied.filter_map(|(planned, result)| {
+            Some(self.rows(&planned.change, result.as_ref().ok()?))
+        });
         let saved = self.site.save(rows.flatten().collect(), None);
         // Until the rows are saved, the journal shows which files came from other members.
         locked(&self.site.unfinished).keep_unsaved(saved.is_err().then_some(planned));
@@ -138,21 +161,45 @@ impl<'a> Applier<'a> {
     /// The rows with which the index records a change.
     fn rows(&self, change: &Apply, done: &Done) -> Vec<Change> {
         let put = |path: &FolderPath, row: &Row, stamp: Option<Stamp>| {
-            Change::new(path.clone(), RowUpdate::Put(Row { stamp, ..row.clone() }), change.at_ms, self.site.age_ms())
+            Change::new(
+                path.clone(),
+                RowUpdate::Put(Row { stamp, ..row.clone() }),
+                change.at_ms,
+                self.site.age_ms(),
+            )
         };
-        let beside = change.keep.as_ref().filter(|_| done.kept.is_some()).map(|(path, row)| put(path, row, done.kept));
+        let beside = change
+            .keep
+            .as_ref()
+            .filter(|_| done.kept.is_some())
+            .map(|(path, row)| put(path, row, done.kept));
         let here = put(&change.path, &change.row, done.stamp);
-        beside.into_iter().chain([Change { fate: Some(change.fate), stored: done.stored, claimed: done.claimed.clone(), ..here }]).collect()
+        beside
+            .into_iter()
+            .chain([Change {
+                fate: Some(change.fate),
+                stored: done.stored,
+                claimed: done.claimed.clone(),
+                ..here
+            }])
+            .collect()
     }
 
     /// Syncs the staged files before they are renamed to their paths.
     fn sync_staged(&self, planned: &[Planned]) -> Vec<io::Result<()>> {
         let partial = |planned: &Planned| {
-            let partial = self.site.partials.get(&planned.change.path, planned.change.row.kind().content()?)?;
+            let partial = self
+                .site
+                .partials
+                .get(&planned.change.path, planned.change.row.kind().content()?)?;
             partial.claim.is_none().then_some(partial)
         };
         let partials: Vec<_> = planned.iter().map(partial).collect();
-        let all = if partials.iter().flatten().count() >= SYNC_ALL { self.staging.sync_file_system() } else { Ok(false) };
+        let all = if partials.iter().flatten().count() >= SYNC_ALL {
+            self.staging.sync_file_system()
+        } else {
+            Ok(false)
+        };
         let sync = |name: &[u8]| match &all {
             Ok(true) => Ok(()),
             Ok(false) => self.staging.open_file(name)?.sync(),
@@ -162,7 +209,10 @@ impl<'a> Applier<'a> {
                 Err(io::Error::new(error.kind(), error.to_string()))
             }
         };
-        partials.into_iter().map(|partial| partial.map_or(Ok(()), |partial| sync(&partial.name))).collect()
+        partials
+            .into_iter()
+            .map(|partial| partial.map_or(Ok(()), |partial| sync(&partial.name)))
+            .collect()
     }
 
     fn sync_directories(&mut self) -> io::Result<()> {
@@ -170,7 +220,9 @@ impl<'a> Applier<'a> {
         let all = touched.len() >= SYNC_ALL && self.staging.sync_file_system()?;
         for path in touched {
             // A directory that is gone has nothing to sync.
-            if let Some(place) = unless_gone(self.root.place(&path))?.filter(|place| place.submounted || !all) {
+            if let Some(place) =
+                unless_gone(self.root.place(&path))?.filter(|place| place.submounted || !all)
+            {
                 place.dir.sync()?;
             }
         }
@@ -185,7 +237,9 @@ impl<'a> Applier<'a> {
         for path in directories.iter().filter(|path| !root.conditions.filter.ignores(path, true)) {
             let (above, name) = split(path);
             match root.place(above).and_then(|place| place.dir.remove_dir(&real(name))) {
-                Err(error) if !is_gone(&error) => log::warn!("the empty directory {} stays: {error}", site.path(path).display()),
+                Err(error) if !is_gone(&error) => {
+                    log::warn!("the empty directory {} stays: {error}", site.path(path).display())
+                }
                 _ => {}
             }
         }

@@ -51,20 +51,35 @@ pub(super) struct Supply {
 
 impl Applier<'_> {
     /// Stages the new state of a path, if that is a file or link. `old`: the file that it replaces.
-    pub(super) fn stage(&self, planned: &Planned, place: &Place, name: &[u8], old: Option<&Meta>, done: &mut Done) -> Result<Option<Staged>, Failure> {
+    pub(super) fn stage(
+        &self,
+        planned: &Planned,
+        place: &Place,
+        name: &[u8],
+        old: Option<&Meta>,
+        done: &mut Done,
+    ) -> Result<Option<Staged>, Failure> {
         let seen = planned.change.row.seen();
         let local = match &seen.kind {
             Kind::Deleted | Kind::Directory => return Ok(None),
             Kind::Link { target } => {
                 let dir = if place.submounted { &place.dir } else { &self.staging };
-                match dir.make_link(&temporary_name(planned.number, Role::New, place.submounted), target.as_bytes()) {
-                    Err(error) if is_refused(&error) && !place.abilities.modes => Err(Failure::Refused("this disk cannot keep symbolic links")),
+                match dir.make_link(
+                    &temporary_name(planned.number, Role::New, place.submounted),
+                    target.as_bytes(),
+                ) {
+                    Err(error) if is_refused(&error) && !place.abilities.modes => {
+                        Err(Failure::Refused("this disk cannot keep symbolic links"))
+                    }
                     made => made.map(|()| place.submounted).map_err(Failure::Disk),
                 }
             }
             Kind::File { content, executable } => {
                 // A link has no permissions that a file could inherit.
-                let replaced = old.filter(|old| old.kind == FileType::File).map(|_| place.dir.open_file(name)?.access()).transpose()?;
+                let replaced = old
+                    .filter(|old| old.kind == FileType::File)
+                    .map(|_| place.dir.open_file(name)?.access())
+                    .transpose()?;
                 self.stage_file(planned, place, (*content, *executable), replaced, done)
             }
         };
@@ -81,21 +96,35 @@ impl Applier<'_> {
     }
 
     /// Returns whether the file is staged in the directory of the change.
-    fn stage_file(&self, planned: &Planned, place: &Place, (content, executable): (Content, bool), replaced: Option<Access>, done: &mut Done) -> Result<bool, Failure> {
+    fn stage_file(
+        &self,
+        planned: &Planned,
+        place: &Place,
+        (content, executable): (Content, bool),
+        replaced: Option<Access>,
+        done: &mut Done,
+    ) -> Result<bool, Failure> {
         let supply = self.supply(planned, content)?;
         let inherited = place.dir.access_for_new()?;
         // A file that is only moved keeps its permissions.
         let moved = supply.claimed.as_ref().map(|_| supply.file.access()).transpose()?;
         let access = replaced.or(moved).unwrap_or_else(|| inherited.clone());
         // A service may not change groups, but a file that is created in a setgid directory gets its group anyway.
-        let local = place.submounted || !supply.file.take_group(&access)? && access.has_group_of(&inherited) && place.abilities.modes;
+        let local = place.submounted
+            || !supply.file.take_group(&access)?
+                && access.has_group_of(&inherited)
+                && place.abilities.modes;
         let from = supply.dir.as_ref().unwrap_or(&self.staging);
         if local {
             copy_into(&supply.file, &place.dir, planned.number, &access, executable)?;
             from.remove_file(&supply.name)?;
         } else {
             supply.file.set_access(&access, executable)?;
-            from.rename(&supply.name, &self.staging, &temporary_name(planned.number, Role::New, false))?;
+            from.rename(
+                &supply.name,
+                &self.staging,
+                &temporary_name(planned.number, Role::New, false),
+            )?;
         }
         done.claimed = supply.claimed;
         Ok(local)
@@ -105,14 +134,34 @@ impl Applier<'_> {
     pub(super) fn supply(&self, planned: &Planned, content: Content) -> Result<Supply, Failure> {
         if content.bytes == 0 {
             let name = temporary_name(planned.number, Role::Copy, false);
-            return Ok(Supply { dir: None, file: self.staging.create_file(&name)?, name, claimed: None });
+            return Ok(Supply {
+                dir: None,
+                file: self.staging.create_file(&name)?,
+                name,
+                claimed: None,
+            });
         }
-        let partial = self.site.partials.get(&planned.change.path, content).filter(|partial| partial.is_whole()).ok_or(Failure::Changed)?;
+        let partial = self
+            .site
+            .partials
+            .get(&planned.change.path, content)
+            .filter(|partial| partial.is_whole())
+            .ok_or(Failure::Changed)?;
         let Some(claim) = &partial.claim else {
-            return Ok(Supply { dir: None, file: self.staging.open_file(&partial.name)?, name: partial.name.clone(), claimed: None });
+            return Ok(Supply {
+                dir: None,
+                file: self.staging.open_file(&partial.name)?,
+                name: partial.name.clone(),
+                claimed: None,
+            });
         };
         let (dir, name) = History(self.site).locate_claim(claim)?.ok_or(Failure::Changed)?;
-        Ok(Supply { file: dir.open_file(&name)?, dir: Some(dir), name, claimed: Some(claim.record()) })
+        Ok(Supply {
+            file: dir.open_file(&name)?,
+            dir: Some(dir),
+            name,
+            claimed: Some(claim.record()),
+        })
     }
 
     /// Removes a supply that was copied, unless it belongs to the history.
@@ -122,7 +171,13 @@ impl Applier<'_> {
 }
 
 /// Copies a file to the local name of [`Role::New`] in a directory. That name only ever has a complete file.
-pub(super) fn copy_into(file: &File, dir: &Dir, number: u64, access: &Access, executable: bool) -> io::Result<()> {
+pub(super) fn copy_into(
+    file: &File,
+    dir: &Dir,
+    number: u64,
+    access: &Access,
+    executable: bool,
+) -> io::Result<()> {
     let name = temporary_name(number, Role::Copy, true);
     let copy = dir.create_file(&name)?;
     file.copy_to(&copy)?;

@@ -44,22 +44,42 @@ impl History<'_> {
         let mut page = Collector::default();
         let next = match cursor {
             Cursor::Current(after) => {
-                let visited = site.tables().visit_rows_after(&site.id, scope, after, |path, row| {
-                    if row.stray.is_some() || row.kind().bytes() == 0 || filter.ignores(path, false) {
-                        return ControlFlow::Continue(());
-                    }
-                    page.add(path, Record { seen: row.seen(), by: row.entry.by, since_ms: 0, until_ms: 0, fate: Fate::Current }, true)
-                });
+                let visited =
+                    site.tables().visit_rows_after(&site.id, scope, after, |path, row| {
+                        if row.stray.is_some()
+                            || row.kind().bytes() == 0
+                            || filter.ignores(path, false)
+                        {
+                            return ControlFlow::Continue(());
+                        }
+                        page.add(
+                            path,
+                            Record {
+                                seen: row.seen(),
+                                by: row.entry.by,
+                                since_ms: 0,
+                                until_ms: 0,
+                                fate: Fate::Current,
+                            },
+                            true,
+                        )
+                    });
                 visited.map_err(io::Error::other)?;
-                Some(page.last().map_or(Cursor::Past(Text::default(), 0), |last| Cursor::Current(last.path.clone())))
+                Some(page.last().map_or(Cursor::Past(Text::default(), 0), |last| {
+                    Cursor::Current(last.path.clone())
+                }))
             }
             Cursor::Past(path, until_ms) => {
-                let visited = site.tables().visit_records(&site.id, scope, (path, *until_ms), |path, row| {
-                    if member && (!row.published || filter.ignores(path, row.record.seen.kind == Kind::Directory)) {
-                        return ControlFlow::Continue(());
-                    }
-                    page.add(path, row.record, row.stored.is_some())
-                });
+                let visited =
+                    site.tables().visit_records(&site.id, scope, (path, *until_ms), |path, row| {
+                        if member
+                            && (!row.published
+                                || filter.ignores(path, row.record.seen.kind == Kind::Directory))
+                        {
+                            return ControlFlow::Continue(());
+                        }
+                        page.add(path, row.record, row.stored.is_some())
+                    });
                 visited.map_err(io::Error::other)?;
                 page.last().map(|last| Cursor::Past(last.path.clone(), last.record.until_ms))
             }
@@ -67,7 +87,11 @@ impl History<'_> {
         // The content of a moved or copied file is under another name.
         for listed in page.records.iter_mut().filter(|listed| !listed.available) {
             if let Some(content) = listed.record.seen.kind.content() {
-                listed.available = !site.tables().sources(&site.id, &content.hash).map_err(io::Error::other)?.is_empty();
+                listed.available = !site
+                    .tables()
+                    .sources(&site.id, &content.hash)
+                    .map_err(io::Error::other)?
+                    .is_empty();
             }
         }
         Ok(Page { records: List::first_of(page.records), next })

@@ -64,7 +64,8 @@ struct Ledger {
 
 impl HistoryState {
     pub fn protect(&self, mass_changes: &[MassChange]) {
-        locked(&self.ledger).protected = mass_changes.iter().map(|change| (change.before_ms, change.until_ms)).collect();
+        locked(&self.ledger).protected =
+            mass_changes.iter().map(|change| (change.before_ms, change.until_ms)).collect();
     }
 
     /// There may be files without records.
@@ -131,16 +132,30 @@ pub(super) struct History<'a>(pub &'a Site);
 impl History<'_> {
     /// The directory that holds a stored file.
     fn directory(self, batch: u64, path: &str, make: bool) -> io::Result<Dir> {
-        descend(self.0.open_own(&format!("{TRASH}/{batch}"), make)?, split(path).0, make.then_some(true))
+        descend(
+            self.0.open_own(&format!("{TRASH}/{batch}"), make)?,
+            split(path).0,
+            make.then_some(true),
+        )
     }
 
     /// Moves a file into the history, as a version of `path`.
-    pub fn put(self, (dir, name, meta): (&Dir, &[u8], &Meta), path: &str, at_ms: u64) -> io::Result<StoredFile> {
+    pub fn put(
+        self,
+        (dir, name, meta): (&Dir, &[u8], &Meta),
+        path: &str,
+        at_ms: u64,
+    ) -> io::Result<StoredFile> {
         let own_name = real(split(path).1);
         // Each version of a file gets its own place, even if two versions come within one millisecond.
         for batch in (at_ms..).take(TRIES_MAX) {
-            match self.directory(batch, path, true).and_then(|to| move_file((dir, name, meta), &to, &own_name)) {
-                Err(error) if error.kind() == ErrorKind::AlreadyExists || crate::os::is_gone(&error) && dir.stat(name).is_ok() => {}
+            match self
+                .directory(batch, path, true)
+                .and_then(|to| move_file((dir, name, meta), &to, &own_name))
+            {
+                Err(error)
+                    if error.kind() == ErrorKind::AlreadyExists
+                        || crate::os::is_gone(&error) && dir.stat(name).is_ok() => {}
                 moved => return moved.map(|meta| StoredFile::new(batch, &meta)),
             }
         }
@@ -149,7 +164,11 @@ impl History<'_> {
 
     /// Returns a file to the first of these sources that has lost its own. Returns whether there is one.
     pub fn put_back(self, (dir, name): (&Dir, &[u8]), sources: &[Source]) -> io::Result<bool> {
-        for (path, stored) in sources.iter().filter_map(|source| self.row_of(source)).filter_map(|(path, row)| Some((path, row.stored?))) {
+        for (path, stored) in sources
+            .iter()
+            .filter_map(|source| self.row_of(source))
+            .filter_map(|(path, row)| Some((path, row.stored?)))
+        {
             let to = self.directory(stored.batch, path, true)?;
             let own_name = real(split(path).1);
             if unless_gone(to.stat(&own_name))?.is_none() {
@@ -162,7 +181,11 @@ impl History<'_> {
 
     fn row_of(self, source: &Source) -> Option<(&str, HistoryRow)> {
         let Source::History(path, until_ms) = source else { return None };
-        let row = self.0.tables().record(&self.0.id, path, *until_ms).inspect_err(|error| log::debug!("{error}"));
+        let row = self
+            .0
+            .tables()
+            .record(&self.0.id, path, *until_ms)
+            .inspect_err(|error| log::debug!("{error}"));
         Some((path, row.ok()??))
     }
 
@@ -177,23 +200,44 @@ impl History<'_> {
     pub fn claims(self, sources: &[Source], content: Content) -> Vec<Claim> {
         let now = self.0.age_ms();
         let rows = sources.iter().filter_map(|source| self.row_of(source));
-        let deleted = rows.filter(|(_, row)| row.record.fate == Fate::Deleted && now.saturating_sub(row.age_ms) < MOVED_WITHIN_MS);
-        let claims = deleted.filter_map(|(path, row)| Some(Claim { path: path.to_owned(), until_ms: row.record.until_ms, stored: row.stored? }));
-        claims.filter(|claim| claim.stored.bytes == content.bytes && matches!(self.locate_claim(claim), Ok(Some(_)))).collect()
+        let deleted = rows.filter(|(_, row)| {
+            row.record.fate == Fate::Deleted && now.saturating_sub(row.age_ms) < MOVED_WITHIN_MS
+        });
+        let claims = deleted.filter_map(|(path, row)| {
+            Some(Claim {
+                path: path.to_owned(),
+                until_ms: row.record.until_ms,
+                stored: row.stored?,
+            })
+        });
+        claims
+            .filter(|claim| {
+                claim.stored.bytes == content.bytes
+                    && matches!(self.locate_claim(claim), Ok(Some(_)))
+            })
+            .collect()
     }
 
     /// The directory and name of a claimed file, if it is unchanged and has no other name.
     pub fn locate_claim(self, claim: &Claim) -> io::Result<Option<(Dir, Vec<u8>)>> {
         let name = real(split(&claim.path).1).into_owned();
-        let found = unless_gone(self.directory(claim.stored.batch, &claim.path, false).and_then(|dir| Ok((dir.stat(&name)?, dir))))?;
-        Ok(found.filter(|(meta, _)| meta.kind == FileType::File && meta.links == 1 && claim.stored.matches(meta)).map(|(_, dir)| (dir, name)))
+        let found = unless_gone(
+            self.directory(claim.stored.batch, &claim.path, false)
+                .and_then(|dir| Ok((dir.stat(&name)?, dir))),
+        )?;
+        Ok(found
+            .filter(|(meta, _)| {
+                meta.kind == FileType::File && meta.links == 1 && claim.stored.matches(meta)
+            })
+            .map(|(_, dir)| (dir, name)))
     }
 
     /// Removes the directories above a stored file that have become empty.
     fn remove_empty_above(self, batch: u64, path: &str) -> io::Result<()> {
         for directory in above(&format!("{batch}/{path}")) {
             let (higher, name) = split(directory);
-            let removed = descend(self.0.open_own(TRASH, false)?, higher, None).and_then(|dir| dir.remove_dir(&real(name)));
+            let removed = descend(self.0.open_own(TRASH, false)?, higher, None)
+                .and_then(|dir| dir.remove_dir(&real(name)));
             if unless_gone(removed)? == Some(false) {
                 break;
             }
@@ -203,7 +247,11 @@ impl History<'_> {
 }
 
 /// Moves a file to a free name, by copying it if that is on another file system. Returns its metadata there.
-fn move_file((from, name, meta): (&Dir, &[u8], &Meta), to: &Dir, new_name: &[u8]) -> io::Result<Meta> {
+fn move_file(
+    (from, name, meta): (&Dir, &[u8], &Meta),
+    to: &Dir,
+    new_name: &[u8],
+) -> io::Result<Meta> {
     match from.rename(name, to, new_name) {
         Err(error) if error.kind() == ErrorKind::CrossesDevices => {}
         renamed => return renamed.map(|()| *meta),
@@ -228,7 +276,8 @@ fn move_file((from, name, meta): (&Dir, &[u8], &Meta), to: &Dir, new_name: &[u8]
 /// Puts a file that has changes of its own back into the folder: at `path` if that is free, and otherwise as a conflict
 /// copy. `place`: the directory of `path`.
 pub(super) fn surface(file: (&Dir, &[u8], &Meta), place: &Place, path: &str) -> io::Result<()> {
-    let copies = (0..TRIES_MAX).map(|more| conflict_path(path, "local", file.2.modified_ns(), more));
+    let copies =
+        (0..TRIES_MAX).map(|more| conflict_path(path, "local", file.2.modified_ns(), more));
     for path in [path.to_owned()].into_iter().chain(copies) {
         match move_file(file, &place.dir, &real(split(&path).1)) {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {}

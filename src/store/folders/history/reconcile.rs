@@ -49,7 +49,11 @@ impl History<'_> {
         });
         visited.map_err(io::Error::other)?;
         for lost in lost.chunks(BATCH) {
-            let edited = site.tables().edit_records(|records| lost.iter().try_for_each(|(path, until_ms)| records.unstore(&site.id, path, *until_ms, false)));
+            let edited = site.tables().edit_records(|records| {
+                lost.iter().try_for_each(|(path, until_ms)| {
+                    records.unstore(&site.id, path, *until_ms, false)
+                })
+            });
             edited.map_err(io::Error::other)?;
         }
         drop(applying);
@@ -64,7 +68,10 @@ impl History<'_> {
         let mut files = Files::new();
         let Some(trash) = unless_gone(self.0.open_own(TRASH, false))? else { return Ok(files) };
         for name in trash.list()? {
-            let batch = std::str::from_utf8(&name).ok().and_then(|name| name.parse::<u64>().ok()).filter(|batch| batch.to_string().as_bytes() == name);
+            let batch = std::str::from_utf8(&name)
+                .ok()
+                .and_then(|name| name.parse::<u64>().ok())
+                .filter(|batch| batch.to_string().as_bytes() == name);
             if let Some(batch) = batch {
                 collect(&trash, &name, (batch, ""), &mut files)?;
             }
@@ -79,7 +86,10 @@ impl History<'_> {
         for (batch, path) in files {
             match self.describe(*batch, path) {
                 Ok(row) => rows.extend(row.map(|row| (path, row))),
-                Err(error) => log::warn!("a version of {} in the history cannot be read: {error}", site.path(path).display()),
+                Err(error) => log::warn!(
+                    "a version of {} in the history cannot be read: {error}",
+                    site.path(path).display()
+                ),
             }
         }
         let edited = site.tables().edit_records(|records| {
@@ -102,23 +112,50 @@ impl History<'_> {
         let Some(kind) = kind_of(&dir, &name, &meta)? else { return Ok(None) };
         let stored = Some(StoredFile::new(batch, &meta));
         let known = site.tables().records_of(&site.id, path).map_err(io::Error::other)?;
-        if let Some(row) = known.into_iter().rfind(|row| row.stored.is_none() && row.record.seen.kind.is_like(&kind)) {
+        if let Some(row) = known
+            .into_iter()
+            .rfind(|row| row.stored.is_none() && row.record.seen.kind.is_like(&kind))
+        {
             return Ok(Some((HistoryRow { stored, ..row }, true)));
         }
         let row = site.tables().row(&site.id, path).map_err(io::Error::other)?;
-        let fate = if row.as_ref().map(Row::kind).is_some_and(|kind| kind.is_live()) { Fate::Replaced } else { Fate::Deleted };
-        let record = Record { seen: Seen { kind, modified_ns: meta.modified_ns() }, by: Default::default(), since_ms: 0, until_ms: batch, fate };
+        let fate = if row.as_ref().map(Row::kind).is_some_and(|kind| kind.is_live()) {
+            Fate::Replaced
+        } else {
+            Fate::Deleted
+        };
+        let record = Record {
+            seen: Seen { kind, modified_ns: meta.modified_ns() },
+            by: Default::default(),
+            since_ms: 0,
+            until_ms: batch,
+            fate,
+        };
         // Its 30 days begin now, because the name of its directory comes from a clock.
-        Ok(Some((HistoryRow { record, published: !site.folder.receive_only, age_ms: site.age_ms(), stored }, false)))
+        Ok(Some((
+            HistoryRow {
+                record,
+                published: !site.folder.receive_only,
+                age_ms: site.age_ms(),
+                stored,
+            },
+            false,
+        )))
     }
 }
 
 /// Adds the files below a directory of the trash, and removes it if it is empty.
-fn collect(above: &Dir, name: &[u8], (batch, path): (u64, &str), files: &mut Files) -> io::Result<()> {
+fn collect(
+    above: &Dir,
+    name: &[u8],
+    (batch, path): (u64, &str),
+    files: &mut Files,
+) -> io::Result<()> {
     let Some(dir) = unless_gone(above.child(name))? else { return Ok(()) };
     let before = files.len();
     for name in dir.list()? {
-        let below = portable(&name).map(|name| if path.is_empty() { name } else { format!("{path}/{name}") });
+        let below = portable(&name)
+            .map(|name| if path.is_empty() { name } else { format!("{path}/{name}") });
         let Some(below) = below.ok().filter(|below| check_path(below).is_ok()) else { continue };
         match unless_gone(dir.stat(&name))? {
             Some(meta) if meta.is_dir() => collect(&dir, &name, (batch, &below), files)?,
@@ -126,7 +163,9 @@ fn collect(above: &Dir, name: &[u8], (batch, path): (u64, &str), files: &mut Fil
             None => {}
         }
     }
-    if files.len() == before && let Err(error) = above.remove_dir(name) {
+    if files.len() == before
+        && let Err(error) = above.remove_dir(name)
+    {
         log::debug!("an empty directory stays in the history: {error}");
     }
     Ok(())

@@ -62,7 +62,13 @@ struct Survey {
 
 impl Survey {
     /// Adds the records of one path. `check`: whether all stored files are checked for late writes.
-    fn add(&mut self, path: &str, rows: &[HistoryRow], (now_ms, protected): (u64, &[(u64, u64)]), check: bool) {
+    fn add(
+        &mut self,
+        path: &str,
+        rows: &[HistoryRow],
+        (now_ms, protected): (u64, &[(u64, u64)]),
+        check: bool,
+    ) {
         let kept = |row: &HistoryRow| Kept {
             until_ms: row.record.until_ms,
             age_ms: now_ms.saturating_sub(row.age_ms),
@@ -72,7 +78,8 @@ impl Survey {
         let kept: Vec<Kept> = rows.iter().map(kept).collect();
         let path = FolderPath::from(path);
         for ((row, kept), rank) in rows.iter().zip(&kept).zip(rank(&kept, protected)) {
-            let version = Version { path: path.clone(), until_ms: kept.until_ms, stored: row.stored };
+            let version =
+                Version { path: path.clone(), until_ms: kept.until_ms, stored: row.stored };
             match (rank, kept.stored) {
                 (Rank::Forgotten, _) => self.decided.push((version, Verdict::Forget)),
                 (Rank::Thinned, Some(_)) => self.decided.push((version, Verdict::Unstore)),
@@ -81,7 +88,8 @@ impl Survey {
                     self.versions += 1;
                     self.bytes += weight(bytes);
                     self.decided.extend(check.then(|| (version.clone(), Verdict::Check)));
-                    self.evictable.extend((rank != Rank::Protected).then_some((rank, *kept, version)));
+                    self.evictable
+                        .extend((rank != Rank::Protected).then_some((rank, *kept, version)));
                 }
             }
         }
@@ -100,7 +108,8 @@ impl History<'_> {
         let touched = std::mem::take(&mut ledger.touched);
         let recent: BTreeSet<FolderPath> = ledger.recent.iter().cloned().collect();
         // A pass over everything is repeated only once the history has grown by a tenth.
-        let pressed = (ledger.bytes > max_bytes || space.shortfall(0) > 0) && ledger.bytes > ledger.bytes_after_pass / 10 * 11;
+        let pressed = (ledger.bytes > max_bytes || space.shortfall(0) > 0)
+            && ledger.bytes > ledger.bytes_after_pass / 10 * 11;
         let reconcile = tidy.full || !ledger.reconciled;
         let was_open = ledger.open;
         ledger.starving &= !tidy.complete;
@@ -111,7 +120,11 @@ impl History<'_> {
         if reconcile || pressed || touched.len() > TOUCHED_MAX {
             self.tidy_all(max_bytes, space.shortfall(0), tidy.full)?;
         } else {
-            let open = if was_open || !recent.is_empty() && !touched.is_empty() { self.open_files() } else { BTreeSet::new() };
+            let open = if was_open || !recent.is_empty() && !touched.is_empty() {
+                self.open_files()
+            } else {
+                BTreeSet::new()
+            };
             let open_paths = open.iter().map(|(_, path)| path.clone());
             let checked: BTreeSet<FolderPath> = recent.into_iter().chain(open_paths).collect();
             self.tidy_paths(&touched, &checked)?;
@@ -119,8 +132,12 @@ impl History<'_> {
         }
         let short = root.space()?.shortfall(0) > 0;
         let ledger = locked(&site.history.ledger);
-        let fills_disk = ledger.bytes > 0 && (ledger.starving || short && ledger.bytes >= space.shortfall(0));
-        Ok((HistoryUsage { versions: ledger.versions, bytes: ledger.bytes, max_bytes, fills_disk }, ledger.open))
+        let fills_disk =
+            ledger.bytes > 0 && (ledger.starving || short && ledger.bytes >= space.shortfall(0));
+        Ok((
+            HistoryUsage { versions: ledger.versions, bytes: ledger.bytes, max_bytes, fills_disk },
+            ledger.open,
+        ))
     }
 
     fn cap(self, root: &Dir) -> io::Result<u64> {
@@ -141,7 +158,11 @@ impl History<'_> {
         }
     }
 
-    fn tidy_paths(self, touched: &BTreeSet<FolderPath>, checked: &BTreeSet<FolderPath>) -> io::Result<()> {
+    fn tidy_paths(
+        self,
+        touched: &BTreeSet<FolderPath>,
+        checked: &BTreeSet<FolderPath>,
+    ) -> io::Result<()> {
         let site = self.0;
         let protected = locked(&site.history.ledger).protected.clone();
         let mut survey = Survey::default();
@@ -169,9 +190,18 @@ impl History<'_> {
         });
         visited.map_err(io::Error::other)?;
         survey.add(&current.0, &current.1, clock, check);
-        let removed = survey.decided.iter().filter(|(_, verdict)| *verdict != Verdict::Check).filter_map(|(version, _)| version.stored);
-        let (thinned, thinned_bytes) = removed.fold((0, 0), |(count, bytes), stored| (count + 1, bytes + weight(stored.bytes)));
-        let evicted = evict(survey.evictable, survey.bytes.saturating_sub(max_bytes), needed.saturating_sub(thinned_bytes));
+        let removed = survey
+            .decided
+            .iter()
+            .filter(|(_, verdict)| *verdict != Verdict::Check)
+            .filter_map(|(version, _)| version.stored);
+        let (thinned, thinned_bytes) = removed
+            .fold((0, 0), |(count, bytes), stored| (count + 1, bytes + weight(stored.bytes)));
+        let evicted = evict(
+            survey.evictable,
+            survey.bytes.saturating_sub(max_bytes),
+            needed.saturating_sub(thinned_bytes),
+        );
         survey.decided.extend(evicted.into_iter().map(|version| (version, Verdict::Unstore)));
         survey.decided.extend(self.surplus_records(survey.bare_ages)?);
         {
@@ -184,7 +214,9 @@ impl History<'_> {
             self.watch_open(&self.open_files());
         }
         if check && !current.1.is_empty() {
-            site.tables().put_item(&site.id, Item::Age, &site.age_ms()).map_err(io::Error::other)?;
+            site.tables()
+                .put_item(&site.id, Item::Age, &site.age_ms())
+                .map_err(io::Error::other)?;
         }
         let mut ledger = locked(&site.history.ledger);
         ledger.bytes_after_pass = ledger.bytes;
@@ -199,7 +231,10 @@ impl History<'_> {
             let oldest_kept = *ages.select_nth_unstable(count).1;
             let visited = self.0.tables().visit_records(&self.0.id, "", ("", 0), |path, row| {
                 if row.stored.is_none() && row.age_ms < oldest_kept {
-                    surplus.push((Version { path: path.into(), until_ms: row.record.until_ms, stored: None }, Verdict::Forget));
+                    surplus.push((
+                        Version { path: path.into(), until_ms: row.record.until_ms, stored: None },
+                        Verdict::Forget,
+                    ));
                 }
                 ControlFlow::Continue(())
             });
@@ -222,7 +257,9 @@ impl History<'_> {
     /// Acts on versions. One that fails stays as it is. Returns the number and size of the removed files.
     fn carry_out(self, versions: &[(Version, Verdict)]) -> io::Result<(u64, u64)> {
         let site = self.0;
-        let removes = versions.iter().any(|(version, verdict)| version.stored.is_some() && *verdict != Verdict::Check);
+        let removes = versions
+            .iter()
+            .any(|(version, verdict)| version.stored.is_some() && *verdict != Verdict::Check);
         // Files are checked for writes after this, so a program that closes one meanwhile loses nothing.
         let open = if removes { self.open_files() } else { BTreeSet::new() };
         let claims = site.partials.claims();
@@ -234,7 +271,8 @@ impl History<'_> {
                     edits.push((version, *verdict));
                     continue;
                 };
-                let in_use = open.contains(&(stored.batch, version.path.clone())) || claims.contains(&(version.path.to_string(), version.until_ms));
+                let in_use = open.contains(&(stored.batch, version.path.clone()))
+                    || claims.contains(&(version.path.to_string(), version.until_ms));
                 let verdict = if in_use { Verdict::Check } else { *verdict };
                 match self.act_on(version, stored, verdict) {
                     Ok(false) => {}
@@ -243,7 +281,10 @@ impl History<'_> {
                         removed = (removed.0 + 1, removed.1 + stored.bytes);
                         edits.push((version, verdict));
                     }
-                    Err(error) => log::warn!("a version of {} stays in the history: {error}", site.path(&version.path).display()),
+                    Err(error) => log::warn!(
+                        "a version of {} stays in the history: {error}",
+                        site.path(&version.path).display()
+                    ),
                 }
             }
             if edits.is_empty() {
@@ -251,8 +292,12 @@ impl History<'_> {
             }
             let edited = site.tables().edit_records(|records| {
                 edits.iter().try_for_each(|(version, verdict)| match verdict {
-                    Verdict::Forget => records.remove(&site.id, &version.path, version.until_ms).map(drop),
-                    Verdict::Check | Verdict::Unstore => records.unstore(&site.id, &version.path, version.until_ms, false),
+                    Verdict::Forget => {
+                        records.remove(&site.id, &version.path, version.until_ms).map(drop)
+                    }
+                    Verdict::Check | Verdict::Unstore => {
+                        records.unstore(&site.id, &version.path, version.until_ms, false)
+                    }
                 })
             });
             edited.inspect_err(|_| site.history.reconcile_soon()).map_err(io::Error::other)?;
@@ -263,21 +308,32 @@ impl History<'_> {
     /// Returns whether the file has left the history.
     fn act_on(self, version: &Version, stored: StoredFile, verdict: Verdict) -> io::Result<bool> {
         let name = real(split(&version.path).1);
-        let found = unless_gone(self.directory(stored.batch, &version.path, false).and_then(|dir| Ok((dir.stat(&name)?, dir))))?;
+        let found = unless_gone(
+            self.directory(stored.batch, &version.path, false)
+                .and_then(|dir| Ok((dir.stat(&name)?, dir))),
+        )?;
         // A missing file may be on its way back into the folder. If not, the next reconciliation notices it.
         let Some((meta, dir)) = found else { return Ok(false) };
         // A copy of the history has other inodes, and may have other dates. A file with further names changes with them.
-        let written = !stored.matches(&meta) && meta.inode == stored.inode && meta.kind == FileType::File && meta.links == 1;
+        let written = !stored.matches(&meta)
+            && meta.inode == stored.inode
+            && meta.kind == FileType::File
+            && meta.links == 1;
         if written && self.differs(version, kind_of(&dir, &name, &meta)?)? {
             let _applying = locked(&self.0.applying);
-            let root = Root::open(self.0).map_err(|_| io::Error::other("the folder has stopped"))?;
+            let root =
+                Root::open(self.0).map_err(|_| io::Error::other("the folder has stopped"))?;
             if root.conditions.filter.ignores(&version.path, false) {
                 return Ok(false);
             }
             // If its directory has become a file, it goes to the root.
-            let place = unless_gone(root.make_place(split(&version.path).0, |_, _| {}))?.unwrap_or_else(|| root.top.clone());
+            let place = unless_gone(root.make_place(split(&version.path).0, |_, _| {}))?
+                .unwrap_or_else(|| root.top.clone());
             surface((&dir, &name, &meta), &place, &version.path)?;
-            log::warn!("{} was written to after it was replaced; those writes are in a conflict copy", self.0.path(&version.path).display());
+            log::warn!(
+                "{} was written to after it was replaced; those writes are in a conflict copy",
+                self.0.path(&version.path).display()
+            );
         } else if verdict == Verdict::Check {
             return Ok(false);
         } else {
@@ -289,8 +345,16 @@ impl History<'_> {
         Ok(true)
     }
 
-    fn differs(self, version: &Version, now: Option<crate::folders::entry::Kind>) -> io::Result<bool> {
-        let row = self.0.tables().record(&self.0.id, &version.path, version.until_ms).map_err(io::Error::other)?;
+    fn differs(
+        self,
+        version: &Version,
+        now: Option<crate::folders::entry::Kind>,
+    ) -> io::Result<bool> {
+        let row = self
+            .0
+            .tables()
+            .record(&self.0.id, &version.path, version.until_ms)
+            .map_err(io::Error::other)?;
         Ok(row.zip(now).is_none_or(|(row, now)| !row.record.seen.kind.is_like(&now)))
     }
 
@@ -298,7 +362,8 @@ impl History<'_> {
     /// that are not protected.
     pub fn make_room(self, dir: &Dir, needed: u64, promised: u64) -> io::Result<()> {
         let site = self.0;
-        let shortfall = || dir.space().map(|space| space.shortfall(needed.saturating_add(promised)));
+        let shortfall =
+            || dir.space().map(|space| space.shortfall(needed.saturating_add(promised)));
         if needed == 0 || shortfall()? == 0 {
             return Ok(());
         }
@@ -320,7 +385,10 @@ impl History<'_> {
         if missing <= ledger.bytes {
             ledger.exhausted_at = Some(ledger.bytes);
             ledger.starving = true;
-            why += &format!(", and protected versions in {OWN_DIRECTORY}/{TRASH} take {}", size(ledger.bytes));
+            why += &format!(
+                ", and protected versions in {OWN_DIRECTORY}/{TRASH} take {}",
+                size(ledger.bytes)
+            );
         }
         Err(io::Error::new(ErrorKind::StorageFull, why))
     }
@@ -332,7 +400,8 @@ impl History<'_> {
         self.reconcile()?;
         let mut versions = Vec::new();
         let visited = site.tables().visit_records(&site.id, scope, ("", 0), |path, row| {
-            let version = Version { path: path.into(), until_ms: row.record.until_ms, stored: row.stored };
+            let version =
+                Version { path: path.into(), until_ms: row.record.until_ms, stored: row.stored };
             versions.extend(row.stored.map(|_| (version, Verdict::Unstore)));
             ControlFlow::Continue(())
         });

@@ -97,7 +97,12 @@ impl Inspector<'_> {
     }
 
     /// Inspects a few paths. Files with one piece are hashed at the same time.
-    fn inspect_group(&self, group: &[(usize, &Target)], hasher: &mut PieceHasher, outcomes: &mut Vec<(usize, io::Result<Outcome>)>) {
+    fn inspect_group(
+        &self,
+        group: &[(usize, &Target)],
+        hasher: &mut PieceHasher,
+        outcomes: &mut Vec<(usize, io::Result<Outcome>)>,
+    ) {
         let mut short = Vec::new();
         for (number, target) in group {
             let outcome = match self.first_step(target) {
@@ -111,7 +116,11 @@ impl Inspector<'_> {
             };
             outcomes.push((*number, outcome));
         }
-        let pieces = Vec::from_iter(short.iter().map(|(_, open)| Piece { file: &open.1, content: open.0.content(), number: 0 }));
+        let pieces = Vec::from_iter(short.iter().map(|(_, open)| Piece {
+            file: &open.1,
+            content: open.0.content(),
+            number: 0,
+        }));
         let hashes = hasher.hash(&pieces);
         for ((number, open), hash) in short.into_iter().zip(hashes) {
             let (state, file) = *open;
@@ -131,12 +140,22 @@ impl Inspector<'_> {
         if filter.ignores(path, row.as_ref().is_some_and(|row| row.entry.kind == Kind::Directory)) {
             return Ok(Step::Done(Outcome::Unreported));
         }
-        let Some((place, meta)) = self.locate(path)?.filter(|(_, meta)| !filter.ignores(path, meta.is_dir())) else {
+        let Some((place, meta)) =
+            self.locate(path)?.filter(|(_, meta)| !filter.ignores(path, meta.is_dir()))
+        else {
             return Ok(Step::Done(missing(target, row)));
         };
         let state = State { target, row, place, meta };
-        if let Some(row) = state.row.as_ref().filter(|row| row.stamp == Some(stamp(&meta)) && !(target.notice.verify && meta.kind == FileType::File)) {
-            let found = Found { path: target.path.clone(), known: row.stamp, now: Some((row.seen(), stamp(&meta))), parked: None };
+        if let Some(row) = state.row.as_ref().filter(|row| {
+            row.stamp == Some(stamp(&meta))
+                && !(target.notice.verify && meta.kind == FileType::File)
+        }) {
+            let found = Found {
+                path: target.path.clone(),
+                known: row.stamp,
+                now: Some((row.seen(), stamp(&meta))),
+                parked: None,
+            };
             return Ok(Step::Done(Outcome::Found { found, linked: false }));
         }
         if meta.kind == FileType::File {
@@ -149,7 +168,9 @@ impl Inspector<'_> {
         let outcome = match hash::kind_of(&state.place.dir, &real(split(path).1), &meta)? {
             Some(kind) if self.is_unchanged(&state)? => self.found(state, kind)?,
             Some(_) => Outcome::Moving,
-            None if meta.kind == FileType::Link => self.skip(path, "its target is too long, or is no text"),
+            None if meta.kind == FileType::Link => {
+                self.skip(path, "its target is too long, or is no text")
+            }
             None => self.skip(path, "it is a socket, a pipe or a device"),
         };
         Ok(Step::Done(outcome))
@@ -159,7 +180,9 @@ impl Inspector<'_> {
     fn locate(&self, path: &str) -> io::Result<Option<(Arc<Place>, Meta)>> {
         let (above, name) = split(path);
         let name = real(name);
-        let located = unless_gone(self.root.place(above).and_then(|place| Ok((place.dir.stat(&name)?, place))))?;
+        let located = unless_gone(
+            self.root.place(above).and_then(|place| Ok((place.dir.stat(&name)?, place))),
+        )?;
         match located {
             Some((meta, place)) if self.root.is_listed(&place, &name)? => Ok(Some((place, meta))),
             _ => self.root.check_mounted(path).map(|()| None),
@@ -176,7 +199,11 @@ impl Inspector<'_> {
         if meta.bytes > FILE_BYTES_MAX {
             return Ok(Step::Done(self.skip(&target.path, "it is larger than 1 TiB")));
         }
-        if let Some(content) = self.moved.get(&stamp(meta)).filter(|content| content.bytes == meta.bytes && !target.notice.verify) {
+        if let Some(content) = self
+            .moved
+            .get(&stamp(meta))
+            .filter(|content| content.bytes == meta.bytes && !target.notice.verify)
+        {
             let kind = file_kind(&state, *content);
             return self.found(state, kind).map(Step::Done);
         }
@@ -198,7 +225,10 @@ impl Inspector<'_> {
         let (content, list) = hash::content(file, state.meta.bytes)?;
         let known = state.row.as_ref().is_some_and(|row| row.kind().content() == Some(content));
         let outcome = self.hashed(state, file, content)?;
-        if !known && matches!(outcome, Outcome::Found { .. }) && let Err(error) = site.tables().put_list(&site.id, &content.hash, &list) {
+        if !known
+            && matches!(outcome, Outcome::Found { .. })
+            && let Err(error) = site.tables().put_list(&site.id, &content.hash, &list)
+        {
             log::debug!("a piece list is made again when it is needed: {error}");
         }
         Ok(outcome)
@@ -208,7 +238,12 @@ impl Inspector<'_> {
     fn hashed(&self, state: State, file: &File, content: Content) -> io::Result<Outcome> {
         // A busy file that only grows has the same beginning when it is read again. It is reported with its old stamp, so
         // that the rest follows later.
-        let has_only_grown = || Ok::<bool, io::Error>(file.meta()?.bytes > content.bytes && hash::content(file, content.bytes)?.0 == content);
+        let has_only_grown = || {
+            Ok::<bool, io::Error>(
+                file.meta()?.bytes > content.bytes
+                    && hash::content(file, content.bytes)?.0 == content,
+            )
+        };
         if self.is_unchanged(&state)? || state.target.force && has_only_grown()? {
             let kind = file_kind(&state, content);
             return self.found(state, kind);
@@ -223,11 +258,20 @@ impl Inspector<'_> {
     fn found(&self, state: State, kind: Kind) -> io::Result<Outcome> {
         let site = self.root.site;
         let path = state.target.path.clone();
-        let parked = if state.row.is_none() { site.tables().parked(&site.id, &path).map_err(io::Error::other)? } else { None };
+        let parked = if state.row.is_none() {
+            site.tables().parked(&site.id, &path).map_err(io::Error::other)?
+        } else {
+            None
+        };
         let mut seen = Seen { kind, modified_ns: state.meta.modified_ns() };
         // What the disk cannot store is no change.
-        let earlier = state.row.iter().flat_map(|row| [row.seen(), Seen::of(&row.entry)]).chain(parked.iter().map(Seen::of));
-        if let Some(earlier) = earlier.into_iter().find(|earlier| earlier.kind.is_like(&seen.kind)) {
+        let earlier = state
+            .row
+            .iter()
+            .flat_map(|row| [row.seen(), Seen::of(&row.entry)])
+            .chain(parked.iter().map(Seen::of));
+        if let Some(earlier) = earlier.into_iter().find(|earlier| earlier.kind.is_like(&seen.kind))
+        {
             if !state.place.abilities.dates || is_rounded(&state.meta, earlier.modified_ns) {
                 seen.modified_ns = earlier.modified_ns;
             }
@@ -236,19 +280,35 @@ impl Inspector<'_> {
             }
         }
         let known = state.known();
-        let linked = !state.meta.is_dir() && state.meta.links > 1 && state.row.is_none_or(|row| row.seen() != seen);
-        Ok(Outcome::Found { found: Found { path, known, now: Some((seen, stamp(&state.meta))), parked: parked.map(Box::new) }, linked })
+        let linked = !state.meta.is_dir()
+            && state.meta.links > 1
+            && state.row.is_none_or(|row| row.seen() != seen);
+        Ok(Outcome::Found {
+            found: Found {
+                path,
+                known,
+                now: Some((seen, stamp(&state.meta))),
+                parked: parked.map(Box::new),
+            },
+            linked,
+        })
     }
 }
 
 fn missing(target: &Target, row: Option<Row>) -> Outcome {
-    let found = Found { path: target.path.clone(), known: row.as_ref().and_then(|row| row.stamp), now: None, parked: None };
+    let found = Found {
+        path: target.path.clone(),
+        known: row.as_ref().and_then(|row| row.stamp),
+        now: None,
+        parked: None,
+    };
     Outcome::Missing { found, was: row.and_then(|row| row.kind().content()) }
 }
 
 /// A file that shrinks or vanishes while it is read, or that another program has a lease on, is inspected again.
 fn passing(error: io::Error) -> io::Result<Outcome> {
-    let passing = is_gone(&error) || matches!(error.kind(), ErrorKind::UnexpectedEof | ErrorKind::WouldBlock);
+    let passing =
+        is_gone(&error) || matches!(error.kind(), ErrorKind::UnexpectedEof | ErrorKind::WouldBlock);
     if passing { Ok(Outcome::Moving) } else { Err(error) }
 }
 
@@ -265,7 +325,8 @@ fn file_kind(state: &State, content: Content) -> Kind {
 fn is_being_written(state: &State) -> bool {
     let age = age(state.meta.modified_ns());
     let had_content = state.row.as_ref().is_some_and(|row| row.kind().bytes() > 0);
-    state.meta.bytes >= BULKY && age < RESTS_AFTER && !is_finished(state) || state.meta.bytes == 0 && had_content && age < EMPTY_AFTER
+    state.meta.bytes >= BULKY && age < RESTS_AFTER && !is_finished(state)
+        || state.meta.bytes == 0 && had_content && age < EMPTY_AFTER
 }
 
 /// Whether the program that wrote to a bulky file has closed it. This is not enough if the file was changed shortly
@@ -273,5 +334,6 @@ fn is_being_written(state: &State) -> bool {
 fn is_finished(state: &State) -> bool {
     let pause = Duration::from_secs(state.meta.bytes / HASHED_A_SECOND);
     let before = state.row.as_ref().map_or(i64::MIN, |row| row.seen().modified_ns);
-    state.target.notice.finished && u128::from(state.meta.modified_ns().abs_diff(before)) >= pause.as_nanos()
+    state.target.notice.finished
+        && u128::from(state.meta.modified_ns().abs_diff(before)) >= pause.as_nanos()
 }

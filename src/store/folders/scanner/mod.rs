@@ -53,7 +53,12 @@ fn walked_stamp(row: &Row) -> Option<Stamp> {
 
 impl<'a> Scanner<'a> {
     /// Scans, and sends `Conditions` and `Found` events.
-    pub fn run(site: &'a Site, number: u64, scope: Scope, send: &'a mut dyn FnMut(Event)) -> Result<ScanReport, Stop> {
+    pub fn run(
+        site: &'a Site,
+        number: u64,
+        scope: Scope,
+        send: &'a mut dyn FnMut(Event),
+    ) -> Result<ScanReport, Stop> {
         let applying = locked(&site.applying);
         let root = Root::open(site)?;
         let replaced = site.replaced_rules().filter(|_| matches!(scope, Scope::Full { .. }));
@@ -158,15 +163,23 @@ impl<'a> Scanner<'a> {
     /// Writes through a memory map change neither the stamp nor cause a notice.
     fn add_mapped(&mut self) {
         let mapped = processes::mapped_for_writing(&self.site().root);
-        for path in mapped.iter().filter_map(|file| portable_path(path_bytes(file)).ok()).filter(|path| check_path(path).is_ok()) {
+        for path in mapped
+            .iter()
+            .filter_map(|file| portable_path(path_bytes(file)).ok())
+            .filter(|path| check_path(path).is_ok())
+        {
             self.changed.insert(path.into(), (Notice { verify: true, finished: false }, false));
         }
     }
 
     /// Nothing at or below a path that cannot be read counts as missing.
     fn leave_alone(&mut self, path: &str, error: &io::Error) {
-        let below = self.unseen.range(FolderPath::from(path)..).take_while(|(other, _)| other.starts_with(path));
-        let below: Vec<FolderPath> = below.map(|(other, _)| other.clone()).filter(|other| is_within(other, path)).collect();
+        let below = self
+            .unseen
+            .range(FolderPath::from(path)..)
+            .take_while(|(other, _)| other.starts_with(path));
+        let below: Vec<FolderPath> =
+            below.map(|(other, _)| other.clone()).filter(|other| is_within(other, path)).collect();
         for other in &below {
             self.unseen.remove(other);
         }
@@ -180,7 +193,12 @@ impl<'a> Scanner<'a> {
     fn walk(&mut self, place: &Place) {
         let site = self.site();
         // The watch comes first, so a new file is either listed or reported.
-        if site.shared.watcher.watch(&site.path(&place.path), place.path.is_empty()).is_err_and(|error| !is_gone(&error)) {
+        if site
+            .shared
+            .watcher
+            .watch(&site.path(&place.path), place.path.is_empty())
+            .is_err_and(|error| !is_gone(&error))
+        {
             self.polls(Polling::WatchLimit);
         }
         if !place.abilities.notifies {
@@ -201,7 +219,9 @@ impl<'a> Scanner<'a> {
         for name in names {
             let Some(path) = self.path_of(&place.path, &name) else { continue };
             let entered = unless_gone(place.dir.stat(&name)).and_then(|meta| match meta {
-                Some(meta) if self.compare(&path, &meta) => unless_gone(self.root.enter(place, &path)),
+                Some(meta) if self.compare(&path, &meta) => {
+                    unless_gone(self.root.enter(place, &path))
+                }
                 _ => Ok(None),
             });
             match entered {
@@ -235,7 +255,9 @@ impl<'a> Scanner<'a> {
     }
 
     fn add_changed(&mut self, path: &str) {
-        self.changed.entry(path.into()).or_insert((Notice { verify: self.verify_all, finished: false }, false));
+        self.changed
+            .entry(path.into())
+            .or_insert((Notice { verify: self.verify_all, finished: false }, false));
     }
 
     fn polls(&mut self, why: Polling) {
@@ -244,11 +266,17 @@ impl<'a> Scanner<'a> {
 
     /// The path of a name in a directory. None if the name cannot be synced; the file is then listed as skipped.
     fn path_of(&self, above: &str, name: &[u8]) -> Option<String> {
-        let join = |name: &str| if above.is_empty() { name.to_owned() } else { format!("{above}/{name}") };
-        let path = portable(name).map(|name| join(&name)).and_then(|path| check_path(&path).map(|()| path));
+        let join =
+            |name: &str| if above.is_empty() { name.to_owned() } else { format!("{above}/{name}") };
+        let path = portable(name)
+            .map(|name| join(&name))
+            .and_then(|path| check_path(&path).map(|()| path));
         let skip = |why: &BadName| {
             if !self.root.conditions.filter.ignores(&join(&String::from_utf8_lossy(name)), false) {
-                self.site().skipped.add(self.site().path(above).join(path_from(name)), &format!("its name cannot be shared: {why}"));
+                self.site().skipped.add(
+                    self.site().path(above).join(path_from(name)),
+                    &format!("its name cannot be shared: {why}"),
+                );
             }
         };
         path.inspect_err(skip).ok()
@@ -259,7 +287,8 @@ impl<'a> Scanner<'a> {
         let mut missing = Vec::new();
         for (path, _) in std::mem::take(&mut self.unseen) {
             let (above, name) = split(&path);
-            let exists = self.changed.contains_key(&path) && self.root.place(above).is_ok_and(|place| place.dir.stat(&real(name)).is_ok());
+            let exists = self.changed.contains_key(&path)
+                && self.root.place(above).is_ok_and(|place| place.dir.stat(&real(name)).is_ok());
             if exists {
                 continue;
             }
@@ -270,11 +299,13 @@ impl<'a> Scanner<'a> {
             missing.push(Target { path, notice, force });
         }
         let changed = std::mem::take(&mut self.changed).into_iter();
-        let changed: Vec<Target> = changed.map(|(path, (notice, force))| Target { path, notice, force }).collect();
+        let changed: Vec<Target> =
+            changed.map(|(path, (notice, force))| Target { path, notice, force }).collect();
         let mut moved = BTreeMap::new();
         for targets in missing.chunks(BATCH).chain(changed.chunks(BATCH)) {
             self.root.forget_places();
-            let outcomes = Inspector { root: &self.root, moved: &moved, defers_large }.inspect(targets);
+            let outcomes =
+                Inspector { root: &self.root, moved: &moved, defers_large }.inspect(targets);
             let mut found = Vec::new();
             for (target, outcome) in targets.iter().zip(outcomes) {
                 match outcome {
@@ -300,9 +331,12 @@ impl<'a> Scanner<'a> {
 
     /// Turns replaced rules into withheld paths, if the scan has seen everything that they cover.
     fn withhold(&mut self) -> Result<(), Stop> {
-        let complete = !self.report.incomplete && !locked(&self.site().guard).saved.anchors.waits_for_mounts();
+        let complete =
+            !self.report.incomplete && !locked(&self.site().guard).saved.anchors.waits_for_mounts();
         match self.replaced.take().filter(|_| complete) {
-            Some((replaced, paths)) => self.site().withhold(&replaced, paths).map(drop).map_err(index_stop),
+            Some((replaced, paths)) => {
+                self.site().withhold(&replaced, paths).map(drop).map_err(index_stop)
+            }
             None => Ok(()),
         }
     }

@@ -19,7 +19,9 @@ pub(super) use self::rows::Change;
 use self::rows::Unsaved;
 use crate::folders::{FolderId, FolderKey};
 use crate::mesh::NodeId;
-use crate::store::database::{CheckLevel, DatabaseSpec, DbError, RowChange, Table, commit, decode, encode, load};
+use crate::store::database::{
+    CheckLevel, DatabaseSpec, DbError, RowChange, Table, commit, decode, encode, load,
+};
 
 /// Name of the database file in the state directory.
 pub const FOLDERS_FILE: &str = "folders.redb";
@@ -136,21 +138,38 @@ impl Tables {
     /// Saves a folder together with some of its items.
     pub fn put_folder(&self, folder: &Folder, items: &[(Item, Vec<u8>)]) -> Result<(), DbError> {
         let id = folder.key.id();
-        let mut changes = vec![RowChange { table: FOLDERS, key: encode(&id), value: Some(encode(folder)) }, item_change(&id, Item::Left, None)];
-        changes.extend(items.iter().map(|(item, value)| item_change(&id, *item, Some(value.clone()))));
+        let mut changes = vec![
+            RowChange { table: FOLDERS, key: encode(&id), value: Some(encode(folder)) },
+            item_change(&id, Item::Left, None),
+        ];
+        changes
+            .extend(items.iter().map(|(item, value)| item_change(&id, *item, Some(value.clone()))));
         self.guarded(|database| commit(database, &changes))
     }
 
     /// An item of a folder. Fails if it is damaged.
-    pub fn item<T: DeserializeOwned>(&self, id: &FolderId, item: Item) -> Result<Option<T>, DbError> {
+    pub fn item<T: DeserializeOwned>(
+        &self,
+        id: &FolderId,
+        item: Item,
+    ) -> Result<Option<T>, DbError> {
         let unsaved = self.unsaved().items.get(&(*id, item)).cloned();
         let saved = || self.get(ITEMS, &key(id, &[item as u8]));
-        let Some(bytes) = unsaved.map_or_else(saved, |bytes| Ok(Some(bytes)))? else { return Ok(None) };
-        decode(&bytes).map(Some).ok_or_else(|| DbError::Broken(self.path.clone().unwrap_or_default()))
+        let Some(bytes) = unsaved.map_or_else(saved, |bytes| Ok(Some(bytes)))? else {
+            return Ok(None);
+        };
+        decode(&bytes)
+            .map(Some)
+            .ok_or_else(|| DbError::Broken(self.path.clone().unwrap_or_default()))
     }
 
     /// Saves an item at once. If that fails, nothing has changed.
-    pub fn put_item<T: Serialize>(&self, id: &FolderId, item: Item, value: &T) -> Result<(), DbError> {
+    pub fn put_item<T: Serialize>(
+        &self,
+        id: &FolderId,
+        item: Item,
+        value: &T,
+    ) -> Result<(), DbError> {
         self.guarded(|database| commit(database, &[item_change(id, item, Some(encode(value)))]))
     }
 
@@ -173,7 +192,10 @@ impl Tables {
     /// Forgets a folder. Its entries are parked and its history stays, for the next time that it is joined.
     pub fn leave_folder(&self, id: &FolderId, now_ms: u64) -> Result<(), DbError> {
         self.park_all(id)?;
-        let mut changes = vec![RowChange { table: FOLDERS, key: encode(id), value: None }, item_change(id, Item::Left, Some(encode(&now_ms)))];
+        let mut changes = vec![
+            RowChange { table: FOLDERS, key: encode(id), value: None },
+            item_change(id, Item::Left, Some(encode(&now_ms))),
+        ];
         for table in [LISTS, MEMBERS] {
             changes.extend(self.removal_of(table, id)?);
         }
@@ -212,7 +234,9 @@ impl Tables {
     pub fn collect_lists(&self, id: &FolderId, wanted: &[[u8; 32]]) -> Result<(), DbError> {
         let mut unused = Vec::new();
         for hash in self.all(LISTS, &id.0, |key, _| key.last_chunk::<32>().copied())? {
-            if !wanted.contains(&hash) && !matches!(self.sources(id, &hash)?.first(), Some(Source::Live(_))) {
+            if !wanted.contains(&hash)
+                && !matches!(self.sources(id, &hash)?.first(), Some(Source::Live(_)))
+            {
                 unused.push(RowChange { table: LISTS, key: key(id, &hash), value: None });
             }
         }
@@ -245,7 +269,13 @@ impl Tables {
     }
 
     /// Visits the rows whose keys begin with `prefix`, from the key `from` on.
-    fn visit(&self, table: Table, prefix: &[u8], from: &[u8], mut visit: impl FnMut(&[u8], &[u8]) -> ControlFlow<()>) -> Result<(), DbError> {
+    fn visit(
+        &self,
+        table: Table,
+        prefix: &[u8],
+        from: &[u8],
+        mut visit: impl FnMut(&[u8], &[u8]) -> ControlFlow<()>,
+    ) -> Result<(), DbError> {
         self.guarded(|database| {
             let table = match database.begin_read()?.open_table(table) {
                 Err(TableError::TableDoesNotExist(_)) => return Ok(()),
@@ -253,7 +283,8 @@ impl Tables {
             };
             for row in table.range::<&[u8]>(from.max(prefix)..)? {
                 let (key, value) = row?;
-                if !key.value().starts_with(prefix) || visit(key.value(), value.value()).is_break() {
+                if !key.value().starts_with(prefix) || visit(key.value(), value.value()).is_break()
+                {
                     break;
                 }
             }
@@ -262,7 +293,10 @@ impl Tables {
     }
 
     /// Runs something on the database. After an error redb must be opened again, which the next call does.
-    fn guarded<T>(&self, run: impl FnOnce(&Database) -> Result<T, redb::Error>) -> Result<T, DbError> {
+    fn guarded<T>(
+        &self,
+        run: impl FnOnce(&Database) -> Result<T, redb::Error>,
+    ) -> Result<T, DbError> {
         let nowhere = PathBuf::from("in memory");
         let path = self.path.as_ref().unwrap_or(&nowhere);
         let database = {

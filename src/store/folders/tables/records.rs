@@ -73,16 +73,30 @@ impl Tables {
         Ok(sources)
     }
 
-    fn sources_from(&self, id: &FolderId, hash: &[u8; 32], first: Source) -> Result<Vec<Source>, DbError> {
+    fn sources_from(
+        &self,
+        id: &FolderId,
+        hash: &[u8; 32],
+        first: Source,
+    ) -> Result<Vec<Source>, DbError> {
         let mut sources = Vec::new();
         self.visit(SOURCES, &key(id, hash), &first.key(id, hash), |key, _| {
             sources.extend(Source::of_key(key));
-            if sources.len() < SOURCES_MAX { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
+            if sources.len() < SOURCES_MAX {
+                ControlFlow::Continue(())
+            } else {
+                ControlFlow::Break(())
+            }
         })?;
         Ok(sources)
     }
 
-    pub fn record(&self, id: &FolderId, path: &str, until_ms: u64) -> Result<Option<HistoryRow>, DbError> {
+    pub fn record(
+        &self,
+        id: &FolderId,
+        path: &str,
+        until_ms: u64,
+    ) -> Result<Option<HistoryRow>, DbError> {
         Ok(self.get(HISTORY, &record_key(id, path, until_ms))?.as_deref().and_then(decode))
     }
 
@@ -92,10 +106,19 @@ impl Tables {
     }
 
     /// Visits the records at and below `scope` by path and time, after the record `after`.
-    pub fn visit_records(&self, id: &FolderId, scope: &str, after: (&str, u64), mut visit: impl FnMut(&str, HistoryRow) -> ControlFlow<()>) -> Result<(), DbError> {
+    pub fn visit_records(
+        &self,
+        id: &FolderId,
+        scope: &str,
+        after: (&str, u64),
+        mut visit: impl FnMut(&str, HistoryRow) -> ControlFlow<()>,
+    ) -> Result<(), DbError> {
         let after = record_key(id, after.0, after.1);
         self.visit(HISTORY, &key(id, scope.as_bytes()), &after, |key, value| {
-            match path_of(key).filter(|path| key != after && is_within(path, scope)).zip(decode(value)) {
+            match path_of(key)
+                .filter(|path| key != after && is_within(path, scope))
+                .zip(decode(value))
+            {
                 Some((path, row)) => visit(path, row),
                 None => ControlFlow::Continue(()),
             }
@@ -103,7 +126,10 @@ impl Tables {
     }
 
     /// Changes records in one transaction.
-    pub fn edit_records(&self, edit: impl FnOnce(&mut Records) -> Result<(), redb::Error>) -> Result<(), DbError> {
+    pub fn edit_records(
+        &self,
+        edit: impl FnOnce(&mut Records) -> Result<(), redb::Error>,
+    ) -> Result<(), DbError> {
         self.guarded(|database| {
             let transaction = database.begin_write()?;
             edit(&mut Records::new(&transaction)?)?;
@@ -120,11 +146,19 @@ pub struct Records<'a> {
 
 impl<'a> Records<'a> {
     pub(super) fn new(transaction: &'a WriteTransaction) -> Result<Records<'a>, redb::Error> {
-        Ok(Records { history: transaction.open_table(HISTORY)?, sources: transaction.open_table(SOURCES)? })
+        Ok(Records {
+            history: transaction.open_table(HISTORY)?,
+            sources: transaction.open_table(SOURCES)?,
+        })
     }
 
     /// Adds a record. If the path has one for the same millisecond, this one gets the next.
-    pub fn add(&mut self, id: &FolderId, path: &str, mut row: HistoryRow) -> Result<(), redb::Error> {
+    pub fn add(
+        &mut self,
+        id: &FolderId,
+        path: &str,
+        mut row: HistoryRow,
+    ) -> Result<(), redb::Error> {
         while self.history.get(&record_key(id, path, row.record.until_ms)[..])?.is_some() {
             row.record.until_ms = row.record.until_ms.wrapping_add(1);
         }
@@ -135,8 +169,16 @@ impl<'a> Records<'a> {
         Ok(())
     }
 
-    pub fn remove(&mut self, id: &FolderId, path: &str, until_ms: u64) -> Result<Option<HistoryRow>, redb::Error> {
-        let row = self.history.remove(&record_key(id, path, until_ms)[..])?.and_then(|row| decode::<HistoryRow>(row.value()));
+    pub fn remove(
+        &mut self,
+        id: &FolderId,
+        path: &str,
+        until_ms: u64,
+    ) -> Result<Option<HistoryRow>, redb::Error> {
+        let row = self
+            .history
+            .remove(&record_key(id, path, until_ms)[..])?
+            .and_then(|row| decode::<HistoryRow>(row.value()));
         if let Some(source) = row.as_ref().and_then(|row| source_key(id, path, row)) {
             self.sources.remove(&source[..])?;
         }
@@ -144,7 +186,13 @@ impl<'a> Records<'a> {
     }
 
     /// Notes that the file of a record has left the history. `moved`: whether it went to another path of the folder.
-    pub fn unstore(&mut self, id: &FolderId, path: &str, until_ms: u64, moved: bool) -> Result<(), redb::Error> {
+    pub fn unstore(
+        &mut self,
+        id: &FolderId,
+        path: &str,
+        until_ms: u64,
+        moved: bool,
+    ) -> Result<(), redb::Error> {
         let Some(mut row) = self.remove(id, path, until_ms)? else { return Ok(()) };
         row.stored = None;
         if moved {
@@ -153,8 +201,16 @@ impl<'a> Records<'a> {
         self.add(id, path, row)
     }
 
-    pub(super) fn mark_last_as_moved(&mut self, id: &FolderId, path: &str) -> Result<(), redb::Error> {
-        let last = self.history.range(&record_key(id, path, 0)[..]..=&record_key(id, path, u64::MAX)[..])?.next_back().transpose()?;
+    pub(super) fn mark_last_as_moved(
+        &mut self,
+        id: &FolderId,
+        path: &str,
+    ) -> Result<(), redb::Error> {
+        let last = self
+            .history
+            .range(&record_key(id, path, 0)[..]..=&record_key(id, path, u64::MAX)[..])?
+            .next_back()
+            .transpose()?;
         let last = last.and_then(|(_, row)| decode::<HistoryRow>(row.value()));
         match last.filter(|row| row.record.fate == Fate::Deleted && row.stored.is_none()) {
             Some(row) => self.unstore(id, path, row.record.until_ms, true),

@@ -8,7 +8,9 @@ use std::sync::{Arc, MutexGuard, PoisonError};
 use redb::{Database, ReadableTable, WriteTransaction};
 
 use super::records::{HistoryRow, Records, Source, StoredFile, Writable};
-use super::{CONTENTS, ITEMS, Item, LISTS, LOG, PARKED, ROWS, SOURCES, Tables, item_change, key, path_in};
+use super::{
+    CONTENTS, ITEMS, Item, LISTS, LOG, PARKED, ROWS, SOURCES, Tables, item_change, key, path_in,
+};
 use crate::folders::FolderId;
 use crate::folders::entry::{Entry, Kind};
 use crate::folders::event::RowUpdate;
@@ -82,12 +84,20 @@ impl Tables {
 
     /// Writes changes and items in one transaction, with those that earlier calls could not write. Even if this fails,
     /// the changed rows and items are read back from now on.
-    pub fn save(&self, id: &FolderId, changes: Vec<Change>, items: Vec<(Item, Vec<u8>)>) -> Result<(), DbError> {
+    pub fn save(
+        &self,
+        id: &FolderId,
+        changes: Vec<Change>,
+        items: Vec<(Item, Vec<u8>)>,
+    ) -> Result<(), DbError> {
         let _saving = self.saving.lock().unwrap_or_else(PoisonError::into_inner);
         let all = {
             let mut unsaved = self.unsaved();
             for change in changes {
-                let of_path = unsaved.changes.entry((*id, change.path.clone())).or_insert_with(|| Vec::with_capacity(1));
+                let of_path = unsaved
+                    .changes
+                    .entry((*id, change.path.clone()))
+                    .or_insert_with(|| Vec::with_capacity(1));
                 if of_path.len() >= UNSAVED_OF_PATH_MAX {
                     of_path.remove(1);
                 }
@@ -110,25 +120,44 @@ impl Tables {
     pub fn row(&self, id: &FolderId, path: &str) -> Result<Option<Row>, DbError> {
         let unsaved = self.unsaved();
         if !unsaved.changes.is_empty()
-            && let Some(change) = unsaved.changes.get(&(*id, path.into())).and_then(|changes| changes.last())
+            && let Some(change) =
+                unsaved.changes.get(&(*id, path.into())).and_then(|changes| changes.last())
         {
             return Ok(change.row().cloned());
         }
         drop(unsaved);
-        Ok(self.get(ROWS, &key(id, path.as_bytes()))?.as_deref().and_then(decode_row).map(|(row, _)| row))
+        Ok(self
+            .get(ROWS, &key(id, path.as_bytes()))?
+            .as_deref()
+            .and_then(decode_row)
+            .map(|(row, _)| row))
     }
 
     /// Visits the rows below a directory, in no particular order. The empty path is the root.
-    pub fn visit_rows(&self, id: &FolderId, directory: &str, mut visit: impl FnMut(&str, Row)) -> Result<(), DbError> {
+    pub fn visit_rows(
+        &self,
+        id: &FolderId,
+        directory: &str,
+        mut visit: impl FnMut(&str, Row),
+    ) -> Result<(), DbError> {
         let prefix = if directory.is_empty() { String::new() } else { format!("{directory}/") };
         let unsaved: BTreeMap<FolderPath, Option<Row>> = {
             let unsaved = self.unsaved();
-            let below = unsaved.changes.range((*id, prefix.as_str().into())..).take_while(|((folder, path), _)| folder == id && path.starts_with(&prefix));
-            below.filter_map(|((_, path), changes)| Some((path.clone(), changes.last()?.row().cloned()))).collect()
+            let below = unsaved
+                .changes
+                .range((*id, prefix.as_str().into())..)
+                .take_while(|((folder, path), _)| folder == id && path.starts_with(&prefix));
+            below
+                .filter_map(|((_, path), changes)| {
+                    Some((path.clone(), changes.last()?.row().cloned()))
+                })
+                .collect()
         };
         let prefix = key(id, prefix.as_bytes());
         self.visit(ROWS, &prefix, &prefix, |key, value| {
-            if let Some((path, (row, _))) = path_in(key).filter(|path| !unsaved.contains_key(*path)).zip(decode_row(value)) {
+            if let Some((path, (row, _))) =
+                path_in(key).filter(|path| !unsaved.contains_key(*path)).zip(decode_row(value))
+            {
                 visit(path, row);
             }
             ControlFlow::Continue(())
@@ -140,9 +169,18 @@ impl Tables {
     }
 
     /// Visits the saved rows at and below `scope` in order, after the path `after`.
-    pub fn visit_rows_after(&self, id: &FolderId, scope: &str, after: &str, mut visit: impl FnMut(&str, Row) -> ControlFlow<()>) -> Result<(), DbError> {
+    pub fn visit_rows_after(
+        &self,
+        id: &FolderId,
+        scope: &str,
+        after: &str,
+        mut visit: impl FnMut(&str, Row) -> ControlFlow<()>,
+    ) -> Result<(), DbError> {
         self.visit(ROWS, &key(id, scope.as_bytes()), &key(id, after.as_bytes()), |key, value| {
-            match path_in(key).filter(|path| *path != after && is_within(path, scope)).zip(decode_row(value)) {
+            match path_in(key)
+                .filter(|path| *path != after && is_within(path, scope))
+                .zip(decode_row(value))
+            {
                 Some((path, (row, _))) => visit(path, row),
                 None => ControlFlow::Continue(()),
             }
@@ -163,7 +201,9 @@ impl Tables {
 
     pub(super) fn park_all(&self, id: &FolderId) -> Result<(), DbError> {
         let mut changes = Vec::new();
-        self.visit_rows(id, "", |path, _| changes.push(Change::new(path.into(), RowUpdate::Park, 0, 0)))?;
+        self.visit_rows(id, "", |path, _| {
+            changes.push(Change::new(path.into(), RowUpdate::Park, 0, 0))
+        })?;
         let parked = self.save(id, changes, Vec::new());
         if parked.is_err() {
             // The folder stays, and so must its rows.
@@ -178,7 +218,9 @@ impl Tables {
 
     /// The latest changes at and below a path, newest first.
     pub fn log(&self, id: &FolderId, scope: &str, limit: usize) -> Result<Vec<LogEntry>, DbError> {
-        let lines = self.all(LOG, &id.0, |_, line| decode::<LogEntry>(line).filter(|line| is_within(&line.path, scope)))?;
+        let lines = self.all(LOG, &id.0, |_, line| {
+            decode::<LogEntry>(line).filter(|line| is_within(&line.path, scope))
+        })?;
         Ok(lines.into_iter().rev().take(limit).collect())
     }
 
@@ -186,8 +228,15 @@ impl Tables {
     pub fn migrate(&self, id: &FolderId, options: Vec<u8>) -> Result<(), DbError> {
         let mut changes = self.removal_of(CONTENTS, id)?;
         self.visit_rows(id, "", |path, row| {
-            let source = row.kind().content().map(|content| Source::Live(path.into()).key(id, &content.hash));
-            changes.extend(source.map(|key| RowChange { table: SOURCES, key, value: Some(Vec::new()) }));
+            let source = row
+                .kind()
+                .content()
+                .map(|content| Source::Live(path.into()).key(id, &content.hash));
+            changes.extend(source.map(|key| RowChange {
+                table: SOURCES,
+                key,
+                value: Some(Vec::new()),
+            }));
         })?;
         changes.push(item_change(id, Item::Options, Some(options)));
         self.guarded(|database| commit(database, &changes))
@@ -243,13 +292,20 @@ impl<'a> Writer<'a> {
         let old = self.rows.get(&at[..])?.and_then(|old| decode_row(old.value()));
         let new = change.row();
         let new_kind = new.map_or(&Kind::Deleted, Row::kind);
-        let kept = old.as_ref().zip(new).filter(|((old, _), new)| old.kind() == new_kind && (old.seen() == new.seen() || !new_kind.has_content()));
+        let kept = old.as_ref().zip(new).filter(|((old, _), new)| {
+            old.kind() == new_kind && (old.seen() == new.seen() || !new_kind.has_content())
+        });
         let since_ms = kept.map_or(change.at_ms, |((_, since_ms), _)| *since_ms);
         match new {
             Some(row) => drop(self.rows.insert(&at[..], &encode(&(row, since_ms))[..])?),
             None => drop(self.rows.remove(&at[..])?),
         }
-        self.move_source(id, &change.path, old.as_ref().map_or(&Kind::Deleted, |(old, _)| old.kind()), new_kind)?;
+        self.move_source(
+            id,
+            &change.path,
+            old.as_ref().map_or(&Kind::Deleted, |(old, _)| old.kind()),
+            new_kind,
+        )?;
         match (&change.update, &old) {
             (RowUpdate::Park, Some((old, _))) if old.is_shared() && old.entry.kind.is_live() => {
                 self.parked.insert(&at[..], &encode(&old.entry)[..])?;
@@ -265,7 +321,13 @@ impl<'a> Writer<'a> {
         Ok(new.and_then(|new| line_of(old.as_ref().map(|(old, _)| &old.entry), &new.entry, change)))
     }
 
-    fn move_source(&mut self, id: &FolderId, path: &str, old: &Kind, new: &Kind) -> Result<(), redb::Error> {
+    fn move_source(
+        &mut self,
+        id: &FolderId,
+        path: &str,
+        old: &Kind,
+        new: &Kind,
+    ) -> Result<(), redb::Error> {
         if old.content() == new.content() {
             return Ok(());
         }
@@ -286,15 +348,31 @@ impl<'a> Writer<'a> {
 
 /// The record of the state that a change ends.
 fn record_of(old: &Row, since_ms: u64, change: &Change) -> HistoryRow {
-    let plain = if change.row().is_some_and(|new| new.kind().is_live()) { Fate::Replaced } else { Fate::Deleted };
+    let plain = if change.row().is_some_and(|new| new.kind().is_live()) {
+        Fate::Replaced
+    } else {
+        Fate::Deleted
+    };
     let by = if old.stray.is_some() { Default::default() } else { old.entry.by.clone() };
-    let record = Record { seen: old.seen(), by, since_ms, until_ms: change.at_ms, fate: change.fate.unwrap_or(plain) };
-    HistoryRow { record, published: old.stray.is_none(), age_ms: change.age_ms, stored: change.stored }
+    let record = Record {
+        seen: old.seen(),
+        by,
+        since_ms,
+        until_ms: change.at_ms,
+        fate: change.fate.unwrap_or(plain),
+    };
+    HistoryRow {
+        record,
+        published: old.stray.is_none(),
+        age_ms: change.age_ms,
+        stored: change.stored,
+    }
 }
 
 fn line_of(old: Option<&Entry>, new: &Entry, change: &Change) -> Option<LogEntry> {
     let old_kind = old.map_or(&Kind::Deleted, |old| &old.kind);
-    let redated = new.kind.has_content() && old.is_some_and(|old| old.modified_ns != new.modified_ns);
+    let redated =
+        new.kind.has_content() && old.is_some_and(|old| old.modified_ns != new.modified_ns);
     (*old_kind != new.kind || redated).then(|| LogEntry {
         at_ms: change.at_ms,
         path: change.path.to_string(),
@@ -304,12 +382,20 @@ fn line_of(old: Option<&Entry>, new: &Entry, change: &Change) -> Option<LogEntry
     })
 }
 
-fn append_to_log(log: &mut Writable, id: &FolderId, mut lines: Vec<LogEntry>) -> Result<(), redb::Error> {
+fn append_to_log(
+    log: &mut Writable,
+    id: &FolderId,
+    mut lines: Vec<LogEntry>,
+) -> Result<(), redb::Error> {
     lines.sort_by_key(|line| line.at_ms);
     let at = |number: u64| key(id, &number.to_be_bytes());
     let last = log.range(&at(0)[..]..=&at(u64::MAX)[..])?.next_back().transpose()?;
-    let next = last.and_then(|(key, _)| key.value().last_chunk().copied()).map_or(0, |last| u64::from_be_bytes(last) + 1);
-    for (number, line) in (next..).zip(lines.iter().skip(lines.len().saturating_sub(LOG_LINES as usize))) {
+    let next = last
+        .and_then(|(key, _)| key.value().last_chunk().copied())
+        .map_or(0, |last| u64::from_be_bytes(last) + 1);
+    for (number, line) in
+        (next..).zip(lines.iter().skip(lines.len().saturating_sub(LOG_LINES as usize)))
+    {
         log.insert(&at(number)[..], &encode(line)[..])?;
         if let Some(oldest) = number.checked_sub(LOG_LINES) {
             log.remove(&at(oldest)[..])?;
