@@ -1,288 +1,224 @@
+//! Tests of the store on a real disk, without a core.
+
+mod applying;
+mod formats;
+mod history;
+mod scanning;
+
 use std::fs;
-use std::path::Path;
+use std::sync::atomic::{AtomicI64, Ordering};
+
+use sha2::{Digest, Sha256};
+use tempfile::TempDir;
 
 use super::*;
 use crate::folders::entry::{Entry, Kind};
-use crate::folders::event::Obstacle;
-use crate::folders::index::Stamp;
-use crate::folders::{FolderKey, Version};
-use crate::mesh::NodeId;
+use crate::folders::history::Fate;
+use crate::folders::index::Row;
+use crate::folders::scan::{Found, Target};
+use crate::folders::{Author, FolderKey, Version};
 use crate::wire::bounded::Text;
 
 const KEY: FolderKey = FolderKey::Write([7; 32]);
+/// The length of the pieces of all files in these tests.
+const PIECE: usize = 128 << 10;
 
-fn store(dir: &Path) -> FolderStore {
-    let (store, aside) = FolderStore::open(None).expect("in memory");
-    assert_eq!(aside, None);
-    store.add(KEY, &dir.join("f"), false).expect("added");
-    store
-}
-
-fn scan(store: &FolderStore) -> Vec<Found> {
-    let mut all = Vec::new();
-    assert_eq!(store.scan(&KEY.id(), |found| all.extend(found)), Ok(Vec::new()));
-    all.sort_by(|a, b| a.path.cmp(&b.path));
-    all
+/// A store with one folder.
+struct Bench {
+    home: TempDir,
+    store: FolderStore,
+    id: FolderId,
+    /// Number of operations that succeed before some fail; none fails if this is negative.
+    countdown: Arc<AtomicI64>,
+    /// How many operations fail then.
+    failures: Arc<AtomicI64>,
 }
 
 fn entry(kind: Kind) -> Entry {
-    let version = Version::default().changed_by(&NodeId([1; 32]), 1);
-    Entry { kind, modified_ns: 1_000_000_001, by: Text::default(), version }
+    let version = Version::default().changed_by(Author::new(&NodeId([1; 32]), 1), 5);
+    Entry { kind, modified_ns: 1_000_000_001, by: Text::first_of("desk"), version }
 }
 
-/// Saves the results of a scan in the index.
-fn take(store: &FolderStore, found: &[Found]) {
-    let row = |found: &Found| {
-        let (seen, stamp) = found.now.clone()?;
-        let entry = Entry { modified_ns: seen.modified_ns, ..entry(seen.kind) };
-        Some((found.path.clone(), Row::new(entry, Some(stamp))))
-    };
-    store.save(&KEY.id(), found.iter().filter_map(row).collect()).expect("saved");
+/// The content with these bytes, and its piece list.
+fn content(bytes: &[u8]) -> (Content, Vec<u8>) {
+    let list: Vec<u8> =
+        bytes.chunks(PIECE).flat_map(|piece| <[u8; 32]>::from(Sha256::digest(piece))).collect();
+    let hash = Sha256::digest(if bytes.len() > PIECE { &list } else { bytes }).into();
+    (Content { bytes: bytes.len() as u64, hash }, list)
 }
 
-fn change(path: &str, kind: Kind, known: Option<Stamp>, old: Kind) -> Apply {
-    let (folder, path) = (KEY.id(), path.into());
-    Apply { folder, path, entry: entry(kind), known, old, keep: None }
+fn file(bytes: &[u8]) -> Kind {
+    Kind::File { content: content(bytes).0, executable: false }
 }
 
-#[test]
-fn a_file_that_became_a_program_while_it_was_moved_is_looked_at_again() {
-    use std::os::unix::fs::PermissionsExt;
-    let home = tempfile::tempdir().expect("a directory");
-    let (old, new) = (home.path().join("old"), home.path().join("new"));
-    fs::write(&old, "x").expect("written");
-    let before = fs::metadata(&old).expect("there");
-    fs::rename(&old, &new).expect("moved");
-    let moved = fs::metadata(&new).expect("there");
-    assert_eq!(tree::stamp_of_placed(&before, &moved), tree::stamp(&moved));
-    fs::set_permissions(&new, fs::Permissions::from_mode(0o755)).expect("set");
-    let now = fs::metadata(&new).expect("there");
-    assert_ne!(tree::stamp_of_placed(&before, &now), tree::stamp(&now));
-}
-
-#[test]
-fn a_scan_finds_what_differs_and_nothing_twice() {
-    let home = tempfile::tempdir().expect("a directory");
-    let store = store(home.path());
-    let dir = home.path().join("f");
-    fs::create_dir_all(dir.join("a/empty")).expect("made");
-    fs::write(dir.join("a/x"), "one").expect("written");
-    fs::write(dir.join("a/skip.o"), "two").expect("written");
-    fs::write(dir.join(RULES_FILE), "*.o\n").expect("written");
-    std::os::unix::fs::symlink("/etc", dir.join("out")).expect("made");
-    let found = scan(&store);
-    let paths: Vec<&str> = found.iter().map(|found| &*found.path).collect();
-    assert_eq!(paths, [RULES_FILE, "a/empty", "a/x", "out"]);
-    take(&store, &found);
-    assert_eq!(scan(&store), []);
-    fs::remove_file(dir.join("a/x")).expect("removed");
-    let gone = scan(&store);
-    assert!(gone.len() == 1 && &*gone[0].path == "a/x" && gone[0].now.is_none(), "{gone:?}");
-    fs::rename(&dir, home.path().join("away")).expect("moved");
-    assert!(matches!(store.scan(&KEY.id(), |_| {}), Err(ScanError::Vanished(_))));
-}
-
-fn store_one(
-    store: &FolderStore,
-    path: &FolderPath,
-    (content, part): (Content, Part),
-    bytes: &[u8],
-) -> Stored {
-    let part = UncheckedPart { folder: KEY.id(), path, content, part, bytes };
-    store.store(&[part]).remove(0)
-}
-
-#[test]
-fn a_new_content_replaces_only_what_the_index_knows() {
-    let home = tempfile::tempdir().expect("a directory");
-    let store = store(home.path());
-    let file = home.path().join("f/d/x");
-    let (path, bytes): (FolderPath, _) = ("d/x".into(), b"new");
-    let hash =
-        sha2::Digest::finalize(<sha2::Sha256 as sha2::Digest>::new_with_prefix(bytes)).into();
-    let content = Content { bytes: 3, hash };
-    let kind = Kind::File { content, executable: true };
-    let id = KEY.id();
-    let missing = store.prepare(&id, &path, content).expect("prepared");
-    assert_eq!(missing, [Part::Piece(0)]);
-    let part = (content, Part::Piece(0));
-    assert!(matches!(store_one(&store, &path, part, b"bad"), Stored::Wrong));
-    assert!(matches!(store_one(&store, &path, part, bytes), Stored::Good));
-
-    fs::create_dir_all(home.path().join("f/d")).expect("made");
-    fs::write(&file, "saved by a person").expect("written");
-    let apply =
-        |known, old| store.apply(&id, vec![change("d/x", kind.clone(), known, old)]).remove(0);
-    let refused = apply(None, Kind::Deleted);
-    assert!(matches!(refused, Event::NotApplied { why: Obstacle::Changed, .. }), "{refused:?}");
-    assert_eq!(fs::read(&file).expect("there"), b"saved by a person");
-
-    let found = scan(&store);
-    take(&store, &found);
-    let (seen, stamp) = found[0].now.clone().expect("there");
-    let done = apply(Some(stamp), seen.kind);
-    assert!(matches!(done, Event::Applied { stamp: Some(_), kept: None, .. }), "{done:?}");
-    assert_eq!(fs::read(&file).expect("there"), bytes);
-    assert_eq!(scan(&store), [], "its row is in the index");
-    assert!(store.restore(&file).expect("restored").is_some());
-    assert_eq!(fs::read(&file).expect("there"), b"saved by a person");
-}
-
-/// [`large`] makes a content with pieces of this length.
-const PIECE: usize = 128 << 10;
-
-/// A content of several pieces: its bytes, and the list of their hashes.
-fn large() -> (Content, Vec<u8>, Vec<u8>) {
-    let bytes: Vec<u8> = (0..3 * PIECE + 1).map(|i| (i / 1_000) as u8).collect();
-    let hash = |bytes: &[u8]| <[u8; 32]>::from(<sha2::Sha256 as sha2::Digest>::digest(bytes));
-    let list: Vec<u8> = bytes.chunks(PIECE).flat_map(hash).collect();
-    (Content { bytes: bytes.len() as u64, hash: hash(&list) }, bytes, list)
-}
-
-#[test]
-fn a_file_that_was_half_there_goes_on_after_a_restart() {
-    let home = tempfile::tempdir().expect("a directory");
-    let open = || FolderStore::open(Some(home.path())).expect("opened").0;
-    let (id, path): (_, FolderPath) = (KEY.id(), "x".into());
-    let (content, bytes, list) = large();
-    let before = open();
-    before.add(KEY, &home.path().join("f"), false).expect("added");
-    assert_eq!(before.prepare(&id, &path, content).expect("prepared"), [Part::List]);
-    let piece = |n: usize| &bytes[n * PIECE..bytes.len().min((n + 1) * PIECE)];
-    store_one(&before, &path, (content, Part::List), &list);
-    for n in [0, 2] {
-        let part = Part::Piece(n as u32);
-        assert!(matches!(store_one(&before, &path, (content, part), piece(n)), Stored::Good));
-    }
-    before.close();
-    drop(before);
-    let after = open();
-    after.recall(&after.folders()[0]).expect("recalled");
-    let missing = after.prepare(&id, &path, content).expect("prepared");
-    assert_eq!(missing, [Part::Piece(1), Part::Piece(3)]);
-}
-
-/// Lets another member replace a file, and simulates a crash before the index is saved. `meanwhile` changes the files
-/// that the crash leaves.
-fn after_a_crash(meanwhile: impl FnOnce(&Tree, &Path)) {
-    let home = tempfile::tempdir().expect("a directory");
-    let store = store(home.path());
-    let (id, file, path) = (KEY.id(), home.path().join("f/x"), FolderPath::from("x"));
-    fs::write(&file, "saved by a person").expect("written");
-    let found = scan(&store);
-    take(&store, &found);
-    let (seen, stamp) = found[0].now.clone().expect("there");
-    let hash = <sha2::Sha256 as sha2::Digest>::digest(b"new").into();
-    let content = Content { bytes: 3, hash };
-    store.prepare(&id, &path, content).expect("prepared");
-    store_one(&store, &path, (content, Part::Piece(0)), b"new");
-    let kind = Kind::File { content, executable: false };
-    let apply = change("x", kind.clone(), Some(stamp), seen.kind);
-    let tree = store.tree(&id).expect("it is here");
-    let noted = (7, apply);
-    tree.note(std::slice::from_ref(&noted)).expect("noted");
-    assert!(tree.make(noted.0, &noted.1).is_ok());
-    meanwhile(&tree, &file);
-    let opened = store.recall(&store.folders()[0]).expect("recalled");
-    assert_eq!(opened.rows.len(), 1);
-    assert_eq!(opened.rows[0].1.entry, entry(kind), "the file counts as changed here");
-    assert_eq!(scan(&store), []);
-    assert_eq!(fs::read(&file).expect("there"), b"new");
-    assert!(store.restore(&file).expect("restored").is_some());
-    assert_eq!(fs::read(&file).expect("there"), b"saved by a person");
-}
-
-#[test]
-fn a_crash_between_a_new_file_and_its_row_is_no_change_made_here() {
-    after_a_crash(|_, _| {});
-}
-
-#[test]
-fn what_was_being_replaced_in_a_crash_is_in_the_trash_under_its_name() {
-    after_a_crash(|tree, file| {
-        let trash = file.with_file_name(OWN_DIRECTORY).join("trash");
-        let time = fs::read_dir(&trash).expect("there").next().expect("one").expect("read");
-        fs::rename(time.path().join("x"), tree.places(7).1).expect("moved");
-        fs::remove_dir(time.path()).expect("removed");
-    });
-}
-
-#[test]
-fn a_directory_that_lost_its_last_file_has_an_entry() {
-    let home = tempfile::tempdir().expect("a directory");
-    let store = store(home.path());
-    fs::create_dir(home.path().join("f/d")).expect("made");
-    fs::write(home.path().join("f/d/x"), "one").expect("written");
-    take(&store, &scan(&store));
-    fs::remove_file(home.path().join("f/d/x")).expect("removed");
-    let (found, moving) = store.look(&KEY.id(), ["d/x".into()].into()).expect("there");
-    let kinds = found.iter().map(|found| (&*found.path, found.now.as_ref().map(|(s, _)| &s.kind)));
-    assert_eq!(kinds.collect::<Vec<_>>(), [("d", Some(&Kind::Directory)), ("d/x", None)]);
-    assert_eq!(moving, Vec::<FolderPath>::new());
-}
-
-#[test]
-fn the_list_is_made_with_the_first_folder() {
-    let home = tempfile::tempdir().expect("a directory");
-    let open = || FolderStore::open(Some(home.path())).expect("opened").0;
-    let (list, store) = (home.path().join(FOLDERS_FILE), open());
-    assert!(store.folders().is_empty() && !list.exists());
-    store.add(KEY, &home.path().join("f"), false).expect("added");
-    store.close();
-    assert!(list.exists());
-    assert_eq!(open().folders(), store.folders());
-}
-
-#[test]
-fn files_that_are_not_shared_are_named_until_they_are_gone() {
-    let home = tempfile::tempdir().expect("a directory");
-    let store = store(home.path());
-    let dir = home.path().join("f");
-    let named = || {
-        let all = store.skipped(&KEY.id());
-        assert!(all.iter().all(|(_, why)| !why.is_empty()), "{all:?}");
-        all.into_iter().map(|(path, _)| path).collect::<Vec<_>>()
-    };
-    fs::write(dir.join(RULES_FILE), "*.o\n").expect("written");
-    fs::write(dir.join("a\nb"), "one").expect("written");
-    fs::write(dir.join("a\nb.o"), "two").expect("written");
-    let socket = std::os::unix::net::UnixListener::bind(dir.join("socket")).expect("made");
-    assert_eq!(scan(&store).iter().filter(|found| found.now.is_some()).count(), 1, "the rules");
-    assert_eq!(named(), ["a\nb", "socket"]);
-    fs::remove_file(dir.join("a\nb")).expect("removed");
-    fs::write(dir.join("c\nd"), "three").expect("written");
-    for path in ["a\nb", "a\nb.o", "c\nd"] {
-        store.note_unnamed(&KEY.id(), &dir.join(path));
-    }
-    assert_eq!(named(), ["c\nd", "socket"]);
-    drop(socket);
-    fs::remove_file(dir.join("socket")).expect("removed");
-    scan(&store);
-    assert_eq!(named(), ["c\nd"]);
-}
-
-#[test]
-fn a_file_that_is_emptied_waits_for_its_new_content() {
-    let home = tempfile::tempdir().expect("a directory");
-    let store = store(home.path());
-    let file = home.path().join("f/x");
-    fs::write(&file, "one").expect("written");
-    take(&store, &scan(&store));
-    let look = || {
-        let (found, moving) = store.look(&KEY.id(), BTreeSet::from(["x".into()])).expect("there");
-        let kinds = found.into_iter().map(|found| found.now.expect("there").0.kind);
-        let bytes = |kind| match kind {
-            Kind::File { content, .. } => content.bytes,
-            other => panic!("{other:?}"),
+impl Bench {
+    fn new() -> Bench {
+        let bench = Bench::at(tempfile::tempdir().unwrap());
+        let new = NewFolder {
+            key: KEY,
+            path: bench.path(""),
+            receive_only: false,
+            confirm_deletes: false,
+            create: true,
         };
-        (kinds.map(bytes).collect::<Vec<_>>(), moving.len())
-    };
-    fs::write(&file, "").expect("written");
-    assert_eq!(look(), (vec![], 1), "it is being saved");
-    fs::write(&file, "three").expect("written");
-    assert_eq!(look(), (vec![5], 0));
-    fs::write(&file, "").expect("written");
-    let before = std::time::SystemTime::now() - std::time::Duration::from_secs(2);
-    fs::File::options().write(true).open(&file).and_then(|f| f.set_modified(before)).expect("set");
-    assert_eq!(look(), (vec![0], 0), "it stays empty");
+        bench.store.add(&new).unwrap();
+        bench.store.recall(&bench.id).unwrap();
+        bench
+    }
+
+    fn at(home: TempDir) -> Bench {
+        let countdown = Arc::new(AtomicI64::new(-1));
+        let failures = Arc::new(AtomicI64::new(0));
+        let counters = (countdown.clone(), failures.clone());
+        let faults = Faults::when(move |_| match counters.0.load(Ordering::Relaxed) {
+            0 => counters.1.fetch_sub(1, Ordering::Relaxed) > 0,
+            _ => counters.0.fetch_sub(1, Ordering::Relaxed) == 0,
+        });
+        let (store, aside) =
+            FolderStore::open(Some(home.path()), vec![home.path().join("f/config")], faults)
+                .unwrap();
+        assert_eq!(aside, None);
+        Bench { home, store, id: KEY.id(), countdown, failures }
+    }
+
+    fn restart(self) -> Bench {
+        drop(self.store);
+        let bench = Bench::at(self.home);
+        bench.store.recall(&bench.id).unwrap();
+        bench
+    }
+
+    fn path(&self, path: &str) -> PathBuf {
+        self.home.path().join("f").join(path)
+    }
+
+    fn write(&self, path: &str, text: &str) {
+        fs::create_dir_all(self.path(path).parent().unwrap()).unwrap();
+        fs::write(self.path(path), text).unwrap();
+    }
+
+    fn read(&self, path: &str) -> Option<String> {
+        fs::read_to_string(self.path(path)).ok()
+    }
+
+    fn try_scan(&self, scope: Scope) -> Result<(Vec<Found>, Arc<Conditions>, ScanReport), Stop> {
+        let mut all = Vec::new();
+        let mut last = Arc::default();
+        let report = self.store.scan(&self.id, 1, scope, |event| match event {
+            Event::Found { found, .. } => all.extend(found),
+            Event::Conditions { conditions, .. } => last = conditions,
+            other => panic!("{other:?}"),
+        })?;
+        Ok((all, last, report))
+    }
+
+    fn scan(&self) -> Vec<Found> {
+        let (found, _, report) = self.try_scan(Scope::Full { verify: false }).unwrap();
+        assert_eq!(report.moving, []);
+        found
+    }
+
+    fn look(&self, path: &str, notice: Notice) -> (Vec<Found>, ScanReport) {
+        let (found, _, report) = self
+            .try_scan(Scope::Paths(vec![Target { path: path.into(), notice, force: false }]))
+            .unwrap();
+        (found, report)
+    }
+
+    /// Scans, and saves what is found in the index. Returns the paths.
+    fn index(&self) -> Vec<String> {
+        let found = self.scan();
+        let row = |found: &Found| {
+            let row = match found.now.clone() {
+                Some((seen, stamp)) => Row::new(
+                    Entry { modified_ns: seen.modified_ns, ..entry(seen.kind) },
+                    Some(stamp),
+                ),
+                None => Row::new(entry(Kind::Deleted), None),
+            };
+            (found.path.clone(), RowUpdate::Put(row), 10)
+        };
+        self.store.save(&self.id, found.iter().map(row).collect(), None).unwrap();
+        found.iter().map(|found| found.path.to_string()).collect()
+    }
+
+    fn row(&self, path: &str) -> Option<Row> {
+        self.store.0.shared.tables.row(&self.id, path).unwrap()
+    }
+
+    fn store_part(&self, path: &str, content: Content, part: Part, bytes: &[u8]) -> Stored {
+        self.store
+            .store(&[UncheckedPart { folder: self.id, path: &path.into(), content, part, bytes }])
+            .remove(0)
+    }
+
+    /// Fetches content for a path. Returns the number of parts that were not on this disk.
+    fn fetch(&self, path: &str, bytes: &[u8]) -> usize {
+        let (content, list) = content(bytes);
+        let mut missing = self.store.prepare(&self.id, &path.into(), content).unwrap();
+        let mut fetched = 0;
+        while let Some(part) = missing.pop() {
+            let Part::Piece(piece) = part else {
+                let Stored::Missing(pieces) = self.store_part(path, content, part, &list) else {
+                    panic!("a right list")
+                };
+                missing = pieces;
+                continue;
+            };
+            let piece = bytes.chunks(PIECE).nth(piece as usize).unwrap();
+            assert!(matches!(self.store_part(path, content, part, piece), Stored::Good));
+            fetched += 1;
+        }
+        fetched
+    }
+
+    /// Another member's change of a path.
+    fn change(&self, path: &str, kind: Kind) -> Apply {
+        let old = self.row(path);
+        Apply {
+            folder: self.id,
+            path: path.into(),
+            fate: if kind.is_live() { Fate::Replaced } else { Fate::Deleted },
+            row: Row::new(entry(kind), None),
+            known: old.as_ref().and_then(|old| old.stamp),
+            old: old.map_or(Kind::Deleted, |old| old.kind().clone()),
+            keep: None,
+            at_ms: crate::store::unix_ms(),
+            export: None,
+        }
+    }
+
+    fn apply(&self, change: Apply) -> Result<(), Obstacle> {
+        match self.store.apply(&self.id, vec![change]).pop().unwrap() {
+            Event::Applied { .. } => Ok(()),
+            Event::NotApplied { why, .. } => Err(why),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    /// Another member saves a file.
+    fn receive(&self, path: &str, text: &str) {
+        self.fetch(path, text.as_bytes());
+        self.apply(self.change(path, file(text.as_bytes()))).unwrap();
+    }
+
+    /// The texts of all files below a directory of the folder, sorted.
+    fn texts(&self, directory: &str) -> Vec<String> {
+        let mut texts = Vec::new();
+        for entry in fs::read_dir(self.path(directory)).into_iter().flatten().flatten() {
+            let name = entry.file_name().into_string().unwrap();
+            let path = if directory.is_empty() { name } else { format!("{directory}/{name}") };
+            if !entry.file_type().unwrap().is_dir() {
+                texts.extend(self.read(&path));
+            } else if path != OWN_DIRECTORY {
+                texts.extend(self.texts(&path));
+            }
+        }
+        texts.sort();
+        texts
+    }
+
+    fn tidy(&self) -> HistoryUsage {
+        self.store.tidy(&self.id, &Tidy { full: true, complete: true }).unwrap().0
+    }
 }

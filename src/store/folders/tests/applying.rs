@@ -1,0 +1,177 @@
+use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
+
+use super::*;
+
+#[test]
+fn a_file_that_became_a_program_while_it_was_moved_is_looked_at_again() {
+    let bench = Bench::new();
+    bench.write("old", "x");
+    let dir = crate::os::Dir::open(&bench.path(""), &Faults::default()).unwrap();
+    let before = dir.stat(b"old").unwrap();
+    dir.rename(b"old", &dir, b"new").unwrap();
+    let is_trusted = || {
+        stamp::stamp_of_placed(&before, dir.stat(b"new").ok())
+            == stamp::stamp(&dir.stat(b"new").unwrap())
+    };
+    assert!(is_trusted());
+    fs::set_permissions(bench.path("new"), fs::Permissions::from_mode(0o755)).unwrap();
+    assert!(!is_trusted());
+}
+
+#[test]
+fn a_new_content_replaces_only_what_the_index_knows() {
+    let bench = Bench::new();
+    let new = content(b"new").0;
+    assert_eq!(bench.store.prepare(&bench.id, &"d/x".into(), new).unwrap(), [Part::Piece(0)]);
+    assert!(matches!(bench.store_part("d/x", new, Part::Piece(0), b"bad"), Stored::Wrong));
+    assert!(matches!(bench.store_part("d/x", new, Part::Piece(0), b"new"), Stored::Good));
+    bench.write("d/x", "saved by a person");
+    assert_eq!(bench.apply(bench.change("d/x", file(b"new"))), Err(Obstacle::Changed));
+    assert_eq!(bench.texts(""), ["saved by a person"]);
+    bench.index();
+    assert_eq!(bench.fetch("d/x", b"new"), 0, "the partial file is still there");
+    bench.apply(bench.change("d/x", file(b"new"))).unwrap();
+    assert_eq!(bench.texts(""), ["new"]);
+    assert_eq!(bench.scan(), [], "its row is in the index");
+    assert_eq!(bench.texts(".kith/trash"), ["saved by a person"]);
+}
+
+#[test]
+fn a_partial_file_serves_after_a_restart_and_for_a_newer_version() {
+    let bench = Bench::new();
+    let mut bytes: Vec<u8> = (0..3 * PIECE + 1).map(|i| 1 + (i / 1_000 % 250) as u8).collect();
+    let (content, list) = content(&bytes);
+    assert_eq!(bench.store.prepare(&bench.id, &"x".into(), content).unwrap(), [Part::List]);
+    bench.store_part("x", content, Part::List, &list);
+    for piece in [0, 2] {
+        let stored = bench.store_part(
+            "x",
+            content,
+            Part::Piece(piece),
+            &bytes[piece as usize * PIECE..][..PIECE],
+        );
+        assert!(matches!(stored, Stored::Good));
+    }
+    let bench = bench.restart();
+    assert_eq!(
+        bench.store.prepare(&bench.id, &"x".into(), content).unwrap(),
+        [Part::Piece(1), Part::Piece(3)]
+    );
+    bytes[0] = 0;
+    assert_eq!(bench.fetch("x", &bytes), 3);
+    bench.apply(bench.change("x", file(&bytes))).unwrap();
+    assert_eq!(fs::read(bench.path("x")).unwrap(), bytes);
+    assert_eq!(fs::read_dir(bench.path(".kith/new")).unwrap().count(), 0);
+}
+
+/// Fails each operation of a change in turn: once, twice in a row, and for good as in a crash. `check` gets the folder
+/// after its recovery, and whether that was by a restart.
+fn with_each_failure(change: impl Fn(&Bench) -> Apply, check: impl Fn(&Bench, bool)) {
+    for failures in [1, 2, i64::MAX] {
+        for succeeding in 0.. {
+            let bench = Bench::new();
+            bench.write("d/x", "old");
+            bench.index();
+            let change = change(&bench);
+            bench.failures.store(failures, Ordering::Relaxed);
+            bench.countdown.store(succeeding, Ordering::Relaxed);
+            let result = bench.apply(change);
+            let failed = bench.failures.swap(0, Ordering::Relaxed) != failures;
+            println!("{failures} failures after {succeeding} operations: {result:?}");
+            let crashed = failures == i64::MAX;
+            let bench = if crashed { bench.restart() } else { bench };
+            bench.tidy();
+            check(&bench, crashed);
+            assert_eq!(bench.texts(".kith/new"), [""; 0]);
+            if !failed {
+                assert!(result.is_ok() && succeeding > 20);
+                break;
+            }
+        }
+    }
+}
+
+#[test]
+fn a_replacement_that_fails_at_any_step_loses_nothing() {
+    let change = |bench: &Bench| {
+        bench.fetch("d/x", b"new");
+        bench.change("d/x", file(b"new"))
+    };
+    with_each_failure(change, |bench, crashed| {
+        let replaced = bench.read("d/x").unwrap() == "new";
+        assert_eq!(bench.texts(""), [if replaced { "new" } else { "old" }]);
+        assert_eq!(bench.texts(".kith/trash"), Vec::from_iter(replaced.then_some("old")));
+        assert_eq!(
+            bench.tidy().versions,
+            u64::from(replaced),
+            "the old file is in the history under its name"
+        );
+        if crashed {
+            assert_eq!(bench.scan(), [], "a crash is no change made here");
+        }
+    });
+}
+
+#[test]
+fn a_conflict_that_fails_at_any_step_keeps_the_loser_in_the_folder() {
+    let change = |bench: &Bench| {
+        bench.fetch("d/x", b"new");
+        Apply {
+            keep: Some(("d/x.conflict-desk".into(), Row::new(entry(file(b"old")), None))),
+            ..bench.change("d/x", file(b"new"))
+        }
+    };
+    with_each_failure(change, |bench, _| {
+        assert!(
+            bench.texts("") == ["old"] || bench.texts("") == ["new", "old"],
+            "{:?}",
+            bench.texts("")
+        )
+    });
+}
+
+#[test]
+fn a_deletion_or_move_that_fails_at_any_step_loses_nothing() {
+    let has_one_copy = |bench: &Bench, _| {
+        assert_eq!([bench.texts(""), bench.texts(".kith/trash")].concat(), ["old"])
+    };
+    with_each_failure(|bench| bench.change("d/x", Kind::Deleted), has_one_copy);
+    let move_it = |bench: &Bench| {
+        bench.apply(bench.change("d/x", Kind::Deleted)).unwrap();
+        bench.fetch("e/y", b"old");
+        bench.change("e/y", file(b"old"))
+    };
+    with_each_failure(move_it, has_one_copy);
+}
+
+#[test]
+fn a_moved_file_is_renamed_and_keeps_its_permissions() {
+    let bench = Bench::new();
+    bench.write("a/x", "one");
+    fs::set_permissions(bench.path("a/x"), fs::Permissions::from_mode(0o640)).unwrap();
+    bench.index();
+    let before = fs::metadata(bench.path("a/x")).unwrap();
+    bench.apply(bench.change("a/x", Kind::Deleted)).unwrap();
+    bench.receive("b/x", "one");
+    let after = fs::metadata(bench.path("b/x")).unwrap();
+    assert_eq!((after.ino(), after.mode()), (before.ino(), before.mode()));
+    assert_eq!(bench.tidy().versions, 0);
+}
+
+#[test]
+fn nothing_is_written_through_a_link_or_to_kiths_own_files() {
+    let bench = Bench::new();
+    let outside = bench.home.path().join("outside");
+    fs::create_dir(&outside).unwrap();
+    symlink(&outside, bench.path("link")).unwrap();
+    for path in ["link/x", "config/network.toml", "CONFIG/x", "a/.kith/folder", ".kithignore/x"] {
+        bench.fetch(path, b"new");
+        assert!(bench.apply(bench.change(path, file(b"new"))).is_err(), "{path}");
+    }
+    assert_eq!(bench.texts(""), [""; 0]);
+    bench.write("x", "old");
+    bench.index();
+    symlink(&outside, bench.path(".kith/trash")).unwrap();
+    bench.receive("x", "new");
+    assert_eq!(fs::read_dir(outside).unwrap().count(), 0);
+}

@@ -1,0 +1,129 @@
+//! Stored state of released versions. A failure means that a change breaks compatibility: fix the code, not the bytes.
+
+use redb::{Database, ReadableDatabase, TableDefinition};
+
+use super::*;
+use crate::folders::index::Stamp;
+
+const HASH_OF_ONE: &str = "7692c3ad3540bb803c020b3aee66cd8887123234ea0c6e7143c0add73ff431ed";
+
+fn hex(text: &str) -> Vec<u8> {
+    data_encoding::HEXLOWER.decode(text.replace(' ', "").as_bytes()).unwrap()
+}
+
+fn table(name: &str) -> TableDefinition<'_, &'static [u8], &'static [u8]> {
+    TableDefinition::new(name)
+}
+
+/// The entry of a file `one` by `desk`, as format 2 encodes it.
+fn entry_in_format_2() -> Vec<u8> {
+    hex(&format!("03 03 {HASH_OF_ONE} 00 82a8d6b907 04 6465736b 01 818080809080c08001 05"))
+}
+
+/// A state directory and a folder as version 0.2.0 leaves them. Returns the rows that later formats keep as they are.
+fn format_2(home: &Path) -> Vec<(&'static str, Vec<u8>, Vec<u8>)> {
+    let root = home.join("f");
+    fs::create_dir_all(root.join(".kith/trash/1000/d")).unwrap();
+    fs::write(root.join(".kith/folder"), guard::marker_text(&KEY.id())).unwrap();
+    fs::write(root.join(".kith/trash/1000/d/gone"), "deleted").unwrap();
+    fs::write(root.join("x"), "one").unwrap();
+    let key = |rest: &[u8]| [&KEY.id().0[..], rest].concat();
+    let root = encode(&root.to_str().unwrap());
+    let folder = [hex(&format!("00 {} 01 66", "07".repeat(32))), root, hex("01 e807")].concat();
+    let rows = vec![
+        ("folders.list.1", key(b""), folder),
+        ("folders.rows.1", key(b"x"), [entry_in_format_2(), hex("01 2a 00")].concat()),
+        ("folders.lists.1", key(&[9; 32]), vec![8; 64]),
+        ("folders.members.1", key(&[2; 32]), Vec::new()),
+    ];
+    let database = Database::create(home.join(FOLDERS_FILE)).unwrap();
+    let write = database.begin_write().unwrap();
+    for (name, key, value) in
+        rows.iter().chain(&[("folders.contents.1", key(&hex(HASH_OF_ONE)), b"x".to_vec())])
+    {
+        write.open_table(table(name)).unwrap().insert(&key[..], &value[..]).unwrap();
+    }
+    write.commit().unwrap();
+    rows
+}
+
+#[test]
+fn every_row_of_format_2_is_read_and_written_as_released() {
+    let home = tempfile::tempdir().unwrap();
+    let rows = format_2(home.path());
+    let bench = Bench::at(home);
+    let opened = bench.store.recall(&bench.id).unwrap();
+    let folder = bench.store.folders().remove(0);
+    assert_eq!(
+        (folder.key, &*folder.name, folder.root(), folder.receive_only, folder.added_ms),
+        (KEY, "f", bench.path(""), true, 1_000)
+    );
+    assert_eq!(opened.index.get("x"), Some(&Row::new(entry(file(b"one")), Some(Stamp(42)))));
+    assert_eq!(
+        (opened.members, opened.paused, opened.state.adopting),
+        (vec![NodeId([2; 32])], false, false)
+    );
+    let tables = &bench.store.0.shared.tables;
+    assert_eq!(tables.list(&bench.id, &[9; 32]).unwrap(), Some(vec![8; 64]));
+    assert_eq!(
+        tables.sources(&bench.id, &content(b"one").0.hash).unwrap(),
+        [tables::Source::Live("x".into())]
+    );
+    tables.put_folder(&folder, &[]).unwrap();
+    tables.put_members(&bench.id, &[NodeId([2; 32])]).unwrap();
+    drop(bench.store);
+    let database = Database::open(bench.home.path().join(FOLDERS_FILE)).unwrap();
+    for (name, key, value) in rows {
+        assert_eq!(
+            database
+                .begin_read()
+                .unwrap()
+                .open_table(table(name))
+                .unwrap()
+                .get(&key[..])
+                .unwrap()
+                .unwrap()
+                .value(),
+            value,
+            "{name}"
+        );
+    }
+}
+
+#[test]
+fn the_trash_and_the_journal_of_format_2_are_taken_over() {
+    let home = tempfile::tempdir().unwrap();
+    format_2(home.path());
+    // The daemon was killed after it had put the file `y` in place, and before it had put the old one away.
+    fs::create_dir(home.path().join("f/.kith/new")).unwrap();
+    fs::write(home.path().join("f/y"), "one").unwrap();
+    fs::write(home.path().join("f/.kith/new/7.old"), "replaced").unwrap();
+    fs::write(
+        home.path().join("f/.kith/new/journal"),
+        [hex("01 07 01 79"), entry_in_format_2(), hex("00 00")].concat(),
+    )
+    .unwrap();
+    let bench = Bench::at(home);
+    let opened = bench.store.recall(&bench.id).unwrap();
+    assert_eq!(opened.index.get("y").map(|row| &row.entry), Some(&entry(file(b"one"))));
+    bench.tidy();
+    let page =
+        bench.store.history(&bench.id, "d", &Cursor::Past(Text::default(), 0), false).unwrap();
+    let listed = &page.records[0];
+    assert_eq!(
+        (&*listed.path, &listed.record.seen.kind, listed.record.until_ms, listed.available),
+        ("d/gone", &file(b"deleted"), 1_000, true)
+    );
+    assert!(
+        [bench.texts(""), bench.texts(".kith/trash")].concat().contains(&"replaced".to_owned())
+    );
+}
+
+#[test]
+fn the_list_is_made_with_the_first_folder() {
+    let bench = Bench::at(tempfile::tempdir().unwrap());
+    assert!(bench.store.folders().is_empty() && !bench.home.path().join(FOLDERS_FILE).exists());
+    let bench = Bench::new();
+    let folders = bench.store.folders();
+    assert_eq!(bench.restart().store.folders(), folders);
+}

@@ -1,0 +1,76 @@
+use std::io::Write;
+
+use super::*;
+use crate::folders::retention::KEPT_MS;
+
+fn records(bench: &Bench, scope: &str, member: bool) -> Vec<crate::folders::history::Listed> {
+    let mut cursor = Some(Cursor::Past(Text::default(), 0));
+    let mut all = Vec::new();
+    while let Some(from) = cursor {
+        let page = bench.store.history(&bench.id, scope, &from, member).unwrap();
+        all.extend(page.records.into_vec());
+        cursor = page.next;
+    }
+    all
+}
+
+#[test]
+fn only_running_time_expires_a_deleted_file() {
+    let bench = Bench::new();
+    bench.write("x", "precious");
+    bench.index();
+    bench.apply(Apply { at_ms: 1, ..bench.change("x", Kind::Deleted) }).unwrap();
+    bench.store.set_options(&bench.id, |options| options.history_max_bytes = 1).unwrap();
+    assert_eq!(bench.tidy().versions, 1, "neither its date nor the cap removes it");
+    bench.store.0.shared.tables.put_item(&bench.id, Item::Age, &(KEPT_MS + 60_000)).unwrap();
+    let bench = bench.restart();
+    assert_eq!(bench.tidy().versions, 0);
+    assert_eq!(fs::read_dir(bench.path(".kith/trash")).unwrap().count(), 0);
+}
+
+#[test]
+fn the_cap_removes_intermediate_versions_and_a_purge_removes_all() {
+    let bench = Bench::new();
+    for text in ["1", "2", "3", "4"] {
+        bench.receive("x", text);
+    }
+    assert_eq!(bench.tidy().versions, 3);
+    bench.store.set_options(&bench.id, |options| options.history_max_bytes = 1).unwrap();
+    bench.tidy();
+    assert_eq!(bench.texts(".kith/trash"), ["3"]);
+    assert_eq!(bench.store.purge(&bench.id, "").unwrap(), (1, 1));
+    assert_eq!((bench.texts(".kith/trash").len(), bench.texts("")), (0, vec!["4".to_owned()]));
+}
+
+#[test]
+fn a_late_write_to_a_replaced_file_comes_back_even_in_a_purge() {
+    let bench = Bench::new();
+    bench.write("x", "start");
+    bench.index();
+    let mut handle = fs::File::options().append(true).open(bench.path("x")).unwrap();
+    bench.receive("x", "theirs");
+    handle.write_all(b" and more").unwrap();
+    bench.store.purge(&bench.id, "").unwrap();
+    assert_eq!(bench.texts(""), ["start and more", "theirs"]);
+}
+
+#[test]
+fn a_listing_has_each_record_once_and_members_see_no_ignored_path() {
+    let bench = Bench::new();
+    for number in 0..700 {
+        bench.write(&format!("d/{number}"), "one");
+    }
+    bench.write("d.txt", "one");
+    bench.index();
+    fs::remove_dir_all(bench.path("d")).unwrap();
+    fs::remove_file(bench.path("d.txt")).unwrap();
+    bench.index();
+    assert_eq!((records(&bench, "", true).len(), records(&bench, "d", true).len()), (701, 700));
+    assert!(
+        records(&bench, "", false)
+            .iter()
+            .all(|listed| !listed.available && listed.record.fate == Fate::Deleted)
+    );
+    bench.store.exclude(&bench.id, "d").unwrap();
+    assert_eq!(records(&bench, "", true).len(), 1);
+}

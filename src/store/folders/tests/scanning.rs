@@ -1,0 +1,178 @@
+use std::os::unix::fs::symlink;
+
+use super::*;
+use crate::folders::status::HoldReason;
+
+const FULL: Scope = Scope::Full { verify: false };
+
+fn kinds(found: &[Found]) -> Vec<(&str, Option<&Kind>)> {
+    found
+        .iter()
+        .map(|found| (&*found.path, found.now.as_ref().map(|(seen, _)| &seen.kind)))
+        .collect()
+}
+
+#[test]
+fn a_scan_finds_what_differs_and_nothing_twice() {
+    let bench = Bench::new();
+    fs::create_dir_all(bench.path("a/empty")).unwrap();
+    for path in [
+        "a/x",
+        "a/skip.o",
+        "a/.kith/folder",
+        "config/secret",
+        "other/kith.redb",
+        "other/identity.key",
+    ] {
+        bench.write(path, "one");
+    }
+    bench.write(RULES_FILE, "*.o\n");
+    symlink("/etc", bench.path("out")).unwrap();
+    assert_eq!(bench.index(), [RULES_FILE, "a/empty", "a/x", "out"]);
+    assert_eq!(bench.scan(), []);
+    fs::remove_file(bench.path("a/x")).unwrap();
+    assert_eq!(kinds(&bench.scan()), [("a/x", None)]);
+    fs::rename(bench.path(""), bench.home.path().join("away")).unwrap();
+    assert_eq!(bench.try_scan(FULL), Err(Stop::RootMissing));
+    symlink("away", bench.home.path().join("f")).unwrap();
+    assert_eq!(
+        kinds(&bench.scan()),
+        [("a/x", None)],
+        "a link to the root leads to the same folder"
+    );
+}
+
+#[test]
+fn no_failed_operation_makes_a_file_count_as_missing() {
+    let bench = Bench::new();
+    for path in ["a/b/x", "a/y", "z"] {
+        bench.write(path, path);
+    }
+    bench.index();
+    let target = |path: &str| Target {
+        path: path.into(),
+        notice: Notice { verify: true, finished: true },
+        force: false,
+    };
+    for scope in [
+        Scope::Full { verify: true },
+        Scope::Paths(vec![target("a"), target("a/b/x"), target("z")]),
+    ] {
+        for succeeding in 0.. {
+            bench.failures.store(1, Ordering::Relaxed);
+            bench.countdown.store(succeeding, Ordering::Relaxed);
+            for found in bench.try_scan(scope.clone()).map(|(found, ..)| found).unwrap_or_default()
+            {
+                assert!(
+                    found.now.is_some() || found.known.is_none(),
+                    "operation {succeeding}: {found:?}"
+                );
+            }
+            if bench.failures.load(Ordering::Relaxed) == 1 {
+                assert!(succeeding > 20);
+                break;
+            }
+        }
+    }
+}
+
+#[test]
+fn a_folder_that_is_restored_in_place_is_doubted_across_restarts() {
+    let bench = Bench::new();
+    bench.write("x", "one");
+    bench.index();
+    let backup = fs::read(bench.path(".kith/generation")).unwrap();
+    bench.write("y", "two");
+    bench.index();
+    fs::write(bench.path(".kith/generation"), backup).unwrap();
+    let reasons = |bench: &Bench| {
+        Vec::from_iter(bench.try_scan(FULL).unwrap().1.doubts.iter().map(|doubt| doubt.reason))
+    };
+    assert_eq!(reasons(&bench), [HoldReason::Restored]);
+    let bench = bench.restart();
+    assert_eq!(reasons(&bench), [HoldReason::Restored]);
+    bench.store.trust(&bench.id, bench.try_scan(FULL).unwrap().1.epoch);
+    assert_eq!(reasons(&bench), []);
+}
+
+#[test]
+fn a_directory_that_lost_its_last_file_has_an_entry() {
+    let bench = Bench::new();
+    bench.write("d/x", "one");
+    bench.index();
+    fs::remove_file(bench.path("d/x")).unwrap();
+    let (found, report) = bench.look("d/x", Notice::default());
+    assert_eq!(kinds(&found), [("d/x", None), ("d", Some(&Kind::Directory))]);
+    assert_eq!(report.moving, []);
+}
+
+#[test]
+fn files_that_are_not_shared_are_named_until_they_are_gone() {
+    let bench = Bench::new();
+    let named = || {
+        let all = bench.store.left_out(&bench.id).skipped;
+        assert!(all.iter().all(|(_, why)| !why.is_empty()), "{all:?}");
+        all.into_iter().map(|(path, _)| path).collect::<Vec<_>>()
+    };
+    bench.write(RULES_FILE, "*.o\n");
+    bench.write("a\nb", "one");
+    bench.write("a\nb.o", "two");
+    drop(std::os::unix::net::UnixListener::bind(bench.path("socket")).unwrap());
+    assert_eq!(bench.index(), [RULES_FILE]);
+    assert_eq!(named(), ["a\nb", "socket"]);
+    fs::remove_file(bench.path("a\nb")).unwrap();
+    fs::remove_file(bench.path("socket")).unwrap();
+    bench.write("c\nd", "three");
+    bench.scan();
+    assert_eq!(named(), ["c\nd"]);
+}
+
+#[test]
+fn a_file_that_is_emptied_waits_for_its_new_content() {
+    let bench = Bench::new();
+    bench.write("x", "one");
+    bench.index();
+    let look = || {
+        let (found, report) = bench.look("x", Notice::default());
+        (
+            Vec::from_iter(found.into_iter().map(|found| found.now.unwrap().0.kind.bytes())),
+            report.moving.len(),
+        )
+    };
+    bench.write("x", "");
+    assert_eq!(look(), (vec![], 1), "it is being saved");
+    bench.write("x", "three");
+    assert_eq!(look(), (vec![5], 0));
+    bench.write("x", "");
+    let before = std::time::SystemTime::now() - std::time::Duration::from_secs(2);
+    fs::File::options().write(true).open(bench.path("x")).unwrap().set_modified(before).unwrap();
+    assert_eq!(look(), (vec![0], 0), "it stays empty");
+}
+
+#[test]
+fn what_replaced_rules_ignored_stays_private_until_it_is_included() {
+    let bench = Bench::new();
+    bench.write(RULES_FILE, ".env\n");
+    bench.write(".env", "password");
+    bench.index();
+    bench.receive(RULES_FILE, "*.tmp\n");
+    let bench = bench.restart();
+    assert_eq!(bench.scan(), []);
+    assert_eq!(bench.store.left_out(&bench.id).withheld, [".env"]);
+    bench.write("d/.env", "made under the new rules");
+    assert_eq!(bench.index(), ["d/.env"]);
+    bench.store.include(&bench.id, ".env").unwrap();
+    assert_eq!(bench.index(), [".env"]);
+}
+
+#[test]
+fn rules_outside_the_folder_stop_it() {
+    let bench = Bench::new();
+    bench.write(".gitignore", "secret\n");
+    bench.write("secret", "one");
+    symlink(".gitignore", bench.path(RULES_FILE)).unwrap();
+    assert_eq!(bench.index(), [".gitignore", RULES_FILE]);
+    fs::remove_file(bench.path(RULES_FILE)).unwrap();
+    symlink("../rules", bench.path(RULES_FILE)).unwrap();
+    assert!(matches!(bench.try_scan(FULL), Err(Stop::Rules(_))));
+}
