@@ -150,6 +150,7 @@ impl FolderStore {
             );
         }
         site.partials.release_all();
+        *locked(&site.abilities) = None;
         site.history.reconcile_soon();
         // A folder that cannot be opened is stopped by its first scan, and recalled again when it is back.
         locked(&site.unfinished).recovered = false;

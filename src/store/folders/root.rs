@@ -114,14 +114,13 @@ impl<'a> Root<'a> {
     pub fn open(site: &'a Site) -> Result<Root<'a>, Stop> {
         let (dir, conditions) = site.inspect()?;
         let describe = |dir: Dir| {
-            let abilities = Abilities::test(&dir, dir.file_system()?)?;
-            Ok(Place {
-                path: String::new(),
-                abilities,
-                submounted: false,
-                device: dir.meta()?.device,
-                dir,
-            })
+            let device = dir.meta()?.device;
+            let mut tested = locked(&site.abilities);
+            let abilities = match tested.filter(|(known, _)| *known == device) {
+                Some((_, abilities)) => abilities,
+                None => tested.insert((device, Abilities::test(&dir, dir.file_system()?)?)).1,
+            };
+            Ok(Place { path: String::new(), abilities, submounted: false, device, dir })
         };
         let top =
             Arc::new(describe(dir).map_err(|error: io::Error| Stop::Disk(error.to_string()))?);

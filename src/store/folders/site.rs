@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::applier::Unfinished;
 use super::guard::Guard;
 use super::history::HistoryState;
+use super::root::Abilities;
 use super::skipped::Skipped;
 use super::staging::Partials;
 use super::tables::{Change, Folder, Item, Tables};
@@ -53,6 +54,8 @@ pub(super) struct Site {
     pub shared: Arc<Shared>,
     pub options: Mutex<Options>,
     pub guard: Mutex<Guard>,
+    /// The device of the root, and what it can do. Finding that out may write to it.
+    pub abilities: Mutex<Option<(u64, Abilities)>>,
     /// Held while changes are applied, until their rows are saved. A scan waits for it first, so that it never compares
     /// the disk with an index that lags behind.
     pub applying: Mutex<()>,
@@ -93,6 +96,7 @@ impl Site {
             folder,
             options: Mutex::new(tables.item(&id, Item::Options)?.unwrap_or_default()),
             guard: Mutex::new(Guard::load(tables, &id)?),
+            abilities: Mutex::default(),
             applying: Mutex::default(),
             unfinished: Mutex::default(),
             partials: Partials::default(),

@@ -53,7 +53,9 @@ fn file(bytes: &[u8]) -> Kind {
 
 impl Bench {
     fn new() -> Bench {
-        let bench = Bench::at(tempfile::tempdir().unwrap());
+        // Some tests make hundreds of folders, and need no real syncs.
+        let bench =
+            Bench::at(tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir()).unwrap());
         let new = NewFolder {
             key: KEY,
             path: bench.path(""),

@@ -127,7 +127,7 @@ impl Folder {
         if self.is_ignored(&path, seen.kind == Kind::Directory) {
             return row.map_or((), |_| self.park(&path, turn));
         }
-        if seen.kind == Kind::Directory && self.upkeep.will_prune(&path)
+        if seen.kind == Kind::Directory && self.is_left_by_deletion(&path, turn)
             || row.is_none() && !self.has_room(turn)
         {
             return;

@@ -25,6 +25,8 @@ pub(super) struct Upkeep {
     /// Directories that deletions may have emptied, and those that are being removed.
     emptied: BTreeSet<FolderPath>,
     pruning: BTreeSet<FolderPath>,
+    /// The directories of the last removal. A scan may still report them.
+    pruned: BTreeSet<FolderPath>,
     prune_at: Option<Time>,
     tidy_at: Time,
     tidy_wait: Duration,
@@ -38,6 +40,7 @@ impl Upkeep {
         Upkeep {
             emptied: BTreeSet::new(),
             pruning: BTreeSet::new(),
+            pruned: BTreeSet::new(),
             prune_at: None,
             tidy_at: now,
             tidy_wait: TIDY_AFTER,
@@ -56,11 +59,6 @@ impl Upkeep {
             }
         }
         self.prune_at.get_or_insert(now + PRUNE_AFTER);
-    }
-
-    /// Whether a directory is about to be removed if it is empty. It is then not a local change.
-    pub fn will_prune(&self, path: &str) -> bool {
-        self.emptied.contains(path) || self.pruning.contains(path)
     }
 
     pub fn is_pruning(&self) -> bool {
@@ -118,7 +116,17 @@ impl Folder {
 
     /// The emptied directories are removed.
     pub fn pruned(&mut self) {
-        self.upkeep.pruning.clear();
+        self.upkeep.pruned = std::mem::take(&mut self.upkeep.pruning);
+    }
+
+    /// Whether an empty directory that a scan reports is only what a remote deletion has left, and so no local change.
+    pub(super) fn is_left_by_deletion(&mut self, path: &FolderPath, turn: &Turn) -> bool {
+        // The report may come before the deletion's own, or after the directory is gone.
+        let unsure = self.upkeep.pruned.remove(path) || self.wants.is_deleting_below(path);
+        if unsure {
+            self.look(path, turn);
+        }
+        unsure || self.upkeep.emptied.contains(path) || self.upkeep.pruning.contains(path)
     }
 
     fn tidy(&mut self, turn: &mut Turn) {

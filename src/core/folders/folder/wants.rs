@@ -189,6 +189,13 @@ impl Wants {
             .any(|(_, want)| want.entry.kind.is_live())
     }
 
+    /// Whether the disk is deleting something below a path.
+    pub fn is_deleting_below(&self, path: &str) -> bool {
+        self.deleting > 0
+            && below(&self.all, path)
+                .any(|(_, want)| want.is_applying() && !want.entry.kind.is_live())
+    }
+
     /// Whether new ignore rules are on their way.
     pub fn awaits_rules(&self) -> bool {
         self.get(RULES_FILE).is_some_and(|want| want.failures < 2)

@@ -104,6 +104,7 @@ impl<'a> Applier<'a> {
             Ok(mut applier) => applier.apply_all(&planned),
             Err(why) => planned.iter().map(|_| Err(Obstacle::Failed(why.to_string()))).collect(),
         };
+        planned.iter().for_each(|planned| site.partials.release(&planned.change.path));
         // New rules must reach the core before it goes on with the files that they cover.
         let conditions = site
             .inspect()
@@ -134,7 +135,6 @@ impl<'a> Applier<'a> {
                     .and_then(|()| self.apply(planned))
                     .map_err(Obstacle::from),
             );
-            self.site.partials.release(&planned.change.path);
         }
         // The index may name a file only after its directory is synced. Otherwise a loss of power could remove the file,
         // and the next scan would report it as deleted.

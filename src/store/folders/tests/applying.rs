@@ -64,7 +64,7 @@ fn a_partial_file_serves_after_a_restart_and_for_a_newer_version() {
     assert_eq!(fs::read_dir(bench.path(".kith/new")).unwrap().count(), 0);
 }
 
-/// Fails each operation of a change in turn: once, twice in a row, and for good as in a crash. `check` gets the folder
+/// Fails each operation of a change in turn: once, twice in a row, and permanently as in a crash. `check` gets the folder
 /// after its recovery, and whether that was by a restart.
 fn with_each_failure(change: impl Fn(&Bench) -> Apply, check: impl Fn(&Bench, bool)) {
     for failures in [1, 2, i64::MAX] {

@@ -17,7 +17,7 @@ fn table(name: &str) -> TableDefinition<'_, &'static [u8], &'static [u8]> {
 
 /// The entry of a file `one` by `desk`, as format 2 encodes it.
 fn entry_in_format_2() -> Vec<u8> {
-    hex(&format!("03 03 {HASH_OF_ONE} 00 82a8d6b907 04 6465736b 01 818080809080c08001 05"))
+    hex(&format!("03 03 {HASH_OF_ONE} 00 82a8d6b907 04 6465736b 01 8180808090a0c08001 05"))
 }
 
 /// A state directory and a folder as version 0.2.0 leaves them. Returns the rows that later formats keep as they are.
