@@ -19,6 +19,8 @@ use crate::wire::bounded::Text;
 
 /// How long a job waits for local changes to be scanned and for members to connect.
 const START_AWAITED: Duration = Duration::from_secs(5);
+/// A member has [`PATIENCE`] for its whole listing, and this much more for each path in the index.
+const LISTING_PER_PATH: Duration = Duration::from_millis(50);
 
 /// A command that lists or restores versions.
 #[derive(Debug)]
@@ -53,6 +55,8 @@ struct Query {
     peer: Option<NodeId>,
     cursor: Cursor,
     deadline: Option<Time>,
+    /// When the first page of this listing was asked for.
+    begun: Time,
 }
 
 impl Job {
@@ -165,7 +169,10 @@ impl Folder {
                 cursor: cursor.clone(),
             },
         });
-        (query, Query { peer, cursor, deadline: peer.map(|_| turn.now + PATIENCE) })
+        (
+            query,
+            Query { peer, cursor, deadline: peer.map(|_| turn.now + PATIENCE), begun: turn.now },
+        )
     }
 
     /// A page of a history has come. `now_ms`: the clock of the node that has read it.
@@ -197,7 +204,7 @@ impl Folder {
         turn: &mut Turn,
     ) -> Result<(), Refusal> {
         let Step::Gathering { catalog, queries } = &mut job.step else { return Ok(()) };
-        let Some(Query { peer, cursor, .. }) = queries.remove(&query) else { return Ok(()) };
+        let Some(Query { peer, cursor, begun, .. }) = queries.remove(&query) else { return Ok(()) };
         let page = match (page, peer) {
             (Ok(page), _) if page.next.as_ref().is_none_or(|next| *next > cursor) => page,
             (Err(why), None) => return Err(Refusal::Disk(why)),
@@ -217,7 +224,13 @@ impl Folder {
         });
         catalog.add(&job.path, source, wanted)?;
         if let Some(next) = page.next {
-            queries.extend([self.ask(&job.path, peer, next, turn)]);
+            let paths = u32::try_from(self.index.len()).unwrap_or(u32::MAX);
+            if peer.is_some() && turn.now.since(begun) > PATIENCE + LISTING_PER_PATH * paths {
+                job.unasked.extend(peer);
+                return Ok(());
+            }
+            let (number, query) = self.ask(&job.path, peer, next, turn);
+            queries.insert(number, Query { begun, ..query });
         } else if peer.is_none() {
             for id in self.member_ids() {
                 if self.members.get(&id).is_some_and(|member| member.modern) {
