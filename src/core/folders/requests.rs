@@ -103,6 +103,11 @@ impl Requests {
         free.min_by_key(|(_, peer)| peer.open.len()).map(|(id, _)| id)
     }
 
+    /// Whether the last requests to each of these peers have timed out.
+    pub fn are_silent(&self, peers: &[NodeId]) -> bool {
+        peers.iter().all(|id| self.peers.get(id).is_some_and(|peer| peer.timeouts > 0))
+    }
+
     /// Whether nothing more may be requested now, from any peer.
     pub fn is_full(&self, now: Time) -> bool {
         self.open + self.received >= BYTES_MAX || !self.limit.ready(now)

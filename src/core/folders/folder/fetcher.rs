@@ -75,10 +75,21 @@ impl Folder {
                 self.fail(path, "no connected member delivers this version", true, turn);
             } else if self.request_parts(path, turn) {
                 self.wants.reindex(path);
+            } else if self.is_starved(path, turn) {
+                self.fail(path, "the members that have this version do not answer", true, turn);
             } else {
                 busy += 1;
             }
         }
+    }
+
+    /// Whether a want only queues behind requests that time out. It must then leave its place to other files.
+    fn is_starved(&self, path: &str, turn: &Turn) -> bool {
+        self.wants.get(path).is_some_and(|want| {
+            matches!(want.stage, Stage::Fetching { open: 0, .. })
+                && !turn.requests.is_full(turn.now)
+                && turn.requests.are_silent(want.sources())
+        })
     }
 
     /// Requests parts of one file. Returns whether all are requested now.
