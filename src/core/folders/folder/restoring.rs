@@ -15,6 +15,7 @@ use crate::folders::restore::plan::{Plan, plan};
 use crate::folders::restore::{Refusal, RestoreOptions, RestoreReport};
 use crate::mesh::{NodeId, Time};
 use crate::pieces::deadline::PATIENCE;
+use crate::pieces::names::check_path;
 use crate::wire::bounded::Text;
 
 /// How long a job waits for local changes to be scanned and for members to connect.
@@ -220,7 +221,8 @@ impl Folder {
             ahead_ms,
         });
         let wanted = page.records.into_vec().into_iter().filter(|listed| {
-            !self.is_ignored(&listed.path, listed.record.seen.kind == Kind::Directory)
+            check_path(&listed.path).is_ok()
+                && !self.is_ignored(&listed.path, listed.record.seen.kind == Kind::Directory)
         });
         catalog.add(&job.path, source, wanted)?;
         if let Some(next) = page.next {
