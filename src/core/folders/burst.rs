@@ -30,6 +30,8 @@ pub(super) struct Burst {
     last: Time,
     /// When the burst is judged next.
     review_at: Time,
+    /// Whether a review has found it to be a mass change.
+    reported: bool,
 }
 
 impl Burst {
@@ -50,6 +52,7 @@ impl Burst {
             missing: BTreeMap::new(),
             last: now,
             review_at: now + QUIET,
+            reported: false,
         }
     }
 
@@ -97,7 +100,13 @@ impl Burst {
     pub fn review(&mut self, now: Time, unix_ms: u64) -> Option<MassChange> {
         self.review_at = (self.last + GAP).max(now + QUIET);
         self.change.until_ms = unix_ms.saturating_add(GAP.as_secs() * 1_000);
+        self.reported |= self.is_mass();
         self.is_mass().then(|| self.change.clone())
+    }
+
+    /// Whether this is a mass change that no review has reported yet.
+    pub fn is_unreported(&self) -> bool {
+        self.is_mass() && !self.reported
     }
 
     pub fn review_at(&self) -> Time {

@@ -84,7 +84,11 @@ impl Folder {
             self.prune(turn);
         }
         if !self.upkeep.tidying && self.upkeep.tidy_at <= turn.now {
-            self.tidy(turn);
+            match self.remote_burst.as_ref().filter(|burst| burst.is_unreported()) {
+                // The state before a mass change is protected only once the change is recorded.
+                Some(burst) => self.upkeep.tidy_at = burst.review_at().max(turn.now) + TIDY_AFTER,
+                None => self.tidy(turn),
+            }
         }
         if self.index.tombstones() >= TOMBSTONES_MAX && self.is_confirmed_by_all() {
             self.collect_tombstones(turn);
