@@ -202,6 +202,8 @@ impl History<'_> {
             survey.bytes.saturating_sub(max_bytes),
             needed.saturating_sub(thinned_bytes),
         );
+        let evicted_files = evicted.iter().filter_map(|version| version.stored);
+        let evicted_bytes: u64 = evicted_files.map(|stored| weight(stored.bytes)).sum();
         survey.decided.extend(evicted.into_iter().map(|version| (version, Verdict::Unstore)));
         survey.decided.extend(self.surplus_records(survey.bare_ages)?);
         {
@@ -219,7 +221,8 @@ impl History<'_> {
                 .map_err(io::Error::other)?;
         }
         let mut ledger = locked(&site.history.ledger);
-        ledger.bytes_after_pass = ledger.bytes;
+        // Versions that have arrived during the pass count as growth.
+        ledger.bytes_after_pass = ledger.bytes.min(survey.bytes.saturating_sub(evicted_bytes));
         ledger.exhausted_at = None;
         Ok(())
     }
