@@ -12,7 +12,7 @@ use crate::folders::history::{Cursor, Page};
 use crate::folders::index::FolderPath;
 use crate::folders::restore::catalog::{Catalog, Source};
 use crate::folders::restore::plan::{Plan, plan};
-use crate::folders::restore::{Refusal, RestoreOptions, RestoreReport};
+use crate::folders::restore::{Refusal, RestoreOptions, RestoreReport, Select};
 use crate::mesh::{NodeId, Time};
 use crate::pieces::deadline::PATIENCE;
 use crate::pieces::names::check_path;
@@ -116,12 +116,13 @@ impl Folder {
                     return Some(Err(Refusal::Ignored));
                 }
                 // This node's own history comes first, because the members' versions are matched with it.
-                let queries = BTreeMap::from([self.ask(
-                    &job.path,
-                    None,
-                    Cursor::Past(Text::default(), 0),
-                    turn,
-                )]);
+                let cursor = match job.options {
+                    Some(RestoreOptions { select: Select::At(_), .. }) => {
+                        Cursor::Current(Text::default())
+                    }
+                    _ => Cursor::Past(Text::default(), 0),
+                };
+                let queries = BTreeMap::from([self.ask(&job.path, None, cursor, turn)]);
                 job.step = Step::Gathering { catalog: Catalog::default(), queries };
                 None
             }

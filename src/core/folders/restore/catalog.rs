@@ -70,6 +70,8 @@ impl Candidate {
 #[derive(Debug, Default)]
 pub struct Catalog {
     pub paths: BTreeMap<FolderPath, Vec<Candidate>>,
+    /// When each current file came into this node's index, Unix milliseconds. Only a restore by time asks for that.
+    pub current_since_ms: BTreeMap<FolderPath, u64>,
     versions: usize,
 }
 
@@ -93,6 +95,10 @@ impl Catalog {
 
     fn add_one(&mut self, source: Source, Listed { path, mut record, available }: Listed) {
         let Source::Member { id, trusted, ahead_ms } = source else {
+            if record.fate == Fate::Current {
+                self.current_since_ms.insert((&*path).into(), record.since_ms);
+                return;
+            }
             let candidate = Candidate {
                 record,
                 local: true,

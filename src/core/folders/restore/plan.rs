@@ -76,7 +76,10 @@ pub fn plan(
         let row = index.get(path);
         let candidates = catalog.paths.get(path).map_or(&[][..], Vec::as_slice);
         let choice = match options.select {
-            Select::At(at_ms) => at(candidates, row, at_ms, tracked_since_ms),
+            Select::At(at_ms) => {
+                let since_ms = catalog.current_since_ms.get(path).copied().unwrap_or(0);
+                at(candidates, row, since_ms, at_ms, tracked_since_ms)
+            }
             Select::Previous if is_file => previous(catalog, path, row),
             Select::Previous => deleted(candidates, row),
             Select::Number(_) if !is_file => return Err(Refusal::NumberOfDirectory),
@@ -179,10 +182,12 @@ fn deleted<'a>(candidates: &'a [Candidate], row: Option<&Row>) -> Choice<'a> {
     }
 }
 
-/// The state of a path at a time. This node's own records decide for the time that they cover.
+/// The state of a path at a time. This node's own records decide for the time that they cover. `since_ms`: when
+/// the row got its state.
 fn at<'a>(
     candidates: &'a [Candidate],
     row: Option<&Row>,
+    since_ms: u64,
     at_ms: u64,
     tracked_since_ms: u64,
 ) -> Choice<'a> {
@@ -194,11 +199,11 @@ fn at<'a>(
     let Some((position, next)) =
         timeline().find(|(_, candidate)| candidate.record.until_ms > at_ms)
     else {
-        return if row.is_some_and(|row| row.kind().is_live()) {
-            Choice::Current
-        } else {
-            Choice::Nothing
+        let was_there = |row: &Row| {
+            let predates = !tracked && row.seen().modified_ns / 1_000_000 <= at_ms.cast_signed();
+            row.kind().is_live() && (since_ms <= at_ms || existed.is_some() || predates)
         };
+        return if row.is_some_and(was_there) { Choice::Current } else { Choice::Nothing };
     };
     // Before any record begins, only the date of a file tells whether it existed.
     let predates = !tracked
