@@ -12,7 +12,7 @@ use super::{Folder, Turn};
 use crate::folders::burst::Burst;
 use crate::folders::entry::{Entry, Kind};
 use crate::folders::event::{RowUpdate, Warning};
-use crate::folders::index::{FolderPath, Row, Seen, Stamp};
+use crate::folders::index::{FolderPath, Row, Seen, Stamp, above};
 use crate::folders::scan::Found;
 use crate::folders::status::{Hold, HoldReason};
 
@@ -148,6 +148,7 @@ impl Folder {
         if let Some(fingerprint) = arrived {
             self.publish_move(fingerprint, &path, turn);
         }
+        self.publish_displaced(&path, turn);
     }
 
     fn found_unchanged(
@@ -255,6 +256,24 @@ impl Folder {
             let row = Row::new(turn.successor(Some(row), row.seen()), None);
             self.save(&from, RowUpdate::Moved(row.clone()), turn);
             return self.set(&from, row, &[], turn.now);
+        }
+    }
+
+    /// If a directory has taken the place of a file, the deletion of the file is published with the first path in the
+    /// directory. Otherwise, other members would move their copies aside as conflicts.
+    fn publish_displaced(&mut self, path: &str, turn: &mut Turn) {
+        let is_published = |row: &Row| row.stray.is_none() && row.kind().is_live();
+        if self.settling.mass || !self.index.get(path).is_some_and(is_published) {
+            return;
+        }
+        for file in above(path) {
+            let is_gone = |row: &&Row| row.entry.kind.has_content() && !row.kind().is_live();
+            if let Some(row) = self.index.get(file).filter(is_gone)
+                && !self.is_held(file)
+                && self.wants.get(file).is_none()
+            {
+                self.put(&file.into(), Row::new(turn.successor(Some(row), row.seen()), None), turn);
+            }
         }
     }
 
