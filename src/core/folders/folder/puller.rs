@@ -420,6 +420,12 @@ impl Folder {
                     && old.entry.judge(&want.entry) == Verdict::Take { conflict: true }
             }
         };
-        if lost && differs { self.place_beside(path, old, turn) } else { (None, plain) }
+        match (lost && differs).then(|| self.place_beside(path, old, turn)) {
+            // The history must show that nothing is at the path afterwards.
+            Some((Some(keep), _)) if !new.kind().is_live() => (Some(keep), Fate::Moved),
+            Some((None, _)) if !new.kind().is_live() => (None, Fate::Deleted),
+            Some(kept) => kept,
+            None => (None, plain),
+        }
     }
 }
