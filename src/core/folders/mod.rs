@@ -232,7 +232,12 @@ impl Folders {
                 self.tell(folder, out, |folder, turn| folder.noticed(paths, rescan, turn))
             }
             Event::Conditions { folder, conditions } => {
-                self.tell(folder, out, |folder, turn| folder.conditions(conditions, turn))
+                let changed =
+                    self.on(&folder, out, |folder, turn| folder.conditions(conditions, turn));
+                // Ignored and suspect files lose their entries, and with them versions that this run has made.
+                if changed == Some(true) {
+                    self.renew_author(0);
+                }
             }
             Event::Found { folder, scan, found } => {
                 self.tell(folder, out, |folder, turn| folder.found_all(scan, found, turn))

@@ -184,12 +184,12 @@ impl Folder {
         self.doubts().any(|doubt| is_within(path, &doubt.path))
     }
 
-    /// Follows new conditions.
-    pub fn conditions(&mut self, new: Arc<Conditions>, turn: &mut Turn) {
+    /// Follows new conditions. Returns whether they replace earlier ones.
+    pub fn conditions(&mut self, new: Arc<Conditions>, turn: &mut Turn) -> bool {
         if !self.is_active()
             || self.conditions.as_ref().is_some_and(|known| known.epoch >= new.epoch)
         {
-            return;
+            return false;
         }
         let old = self.conditions.replace(Arc::clone(&new));
         self.trusting = false;
@@ -209,6 +209,7 @@ impl Folder {
                 self.recheck(turn);
             }
         }
+        old.is_some()
     }
 
     /// Takes ignored paths out of the index. From then on nothing that happens to them counts, and when they are
