@@ -15,6 +15,8 @@ use crate::pieces::names::check_path;
 
 /// Maximum number of changes that are being made at once.
 const ACTIVE_MAX: usize = 256;
+/// After this many attempts, which take about five minutes, a change that is still blocked must be offered again.
+const ATTEMPTS_MAX: u8 = 40;
 
 impl Folder {
     /// How a member's entry compares with the index.
@@ -154,6 +156,11 @@ impl Folder {
             Origin::Restore(_) if want.failures >= 1 => {
                 self.fail_job_item(path, why, turn);
                 self.drop_want(path, turn);
+            }
+            // The holders may ignore the path by now. If not, they offer it again.
+            Origin::Remote if passing && want.failures >= ATTEMPTS_MAX => {
+                self.drop_want(path, turn);
+                self.recheck(turn);
             }
             // The changes that the file blocks move it when they are tried again.
             Origin::Aside => self.drop_want(path, turn),
