@@ -1,14 +1,17 @@
-//! Synced folders, as released in 0.2.0: frames, index rows, digests and what is derived from the key.
+//! Synced folders, as of 0.2.0 and 0.3.0: frames, index rows, digests and what is derived from the key.
 
 use kith_core::folders::entry::{Content, Entry, Kind};
-use kith_core::folders::frame::FolderFrame;
+use kith_core::folders::frame::{Absence, FolderFrame, Progress};
+use kith_core::folders::history::{Cursor, Fate, Listed, Page, Record};
 use kith_core::folders::index::{Index, Row, Seen, Stamp};
 use kith_core::folders::layout::Part;
 use kith_core::folders::{FolderId, FolderKey, Version};
 use kith_core::pieces::frame::Reject;
 use kith_core::wire::Frame;
 
-use crate::{ALICE, BOB, check_bytes, check_frames, check_postcard, from_postcard, list, text};
+use crate::{
+    ALICE, BOB, NOW_MS, check_bytes, check_frames, check_postcard, from_postcard, list, text,
+};
 
 const CONTENT: Content = Content { bytes: 3_000_000, hash: [0xc7; 32] };
 const FILE: Kind = Kind::File { content: CONTENT, executable: true };
@@ -56,6 +59,56 @@ fn folder_frames_keep_their_bytes() {
             ("ask-piece", ask(Part::Piece(300))),
             ("nope", FolderFrame::Nope { request, why: Reject::Changed }),
             ("members", FolderFrame::Members { folder, members: list([ALICE, BOB]) }),
+        ],
+    );
+}
+
+#[test]
+fn progress_and_history_frames_keep_their_bytes() {
+    let folder = FolderId([0xf0; 16]);
+    let status = Progress {
+        probe: 300,
+        echo: u64::MAX,
+        compared: true,
+        rechecks: 2,
+        unsent: 3,
+        wanted: 400,
+        failing: 5,
+        differing: 6,
+    };
+    let gone = |why| FolderFrame::Gone { folder, why };
+    let ask = |cursor| FolderFrame::AskHistory { folder, query: 300, path: text("a"), cursor };
+    let history = |page| FolderFrame::History { folder, query: 300, now_ms: NOW_MS, page };
+    let listed = |kind, fate| Listed {
+        path: text("a/b"),
+        record: Record {
+            seen: Seen { kind, modified_ns: -300 },
+            by: text("alice"),
+            since_ms: 300,
+            until_ms: NOW_MS,
+            fate,
+        },
+        available: fate == Fate::Replaced,
+    };
+    let file = Page {
+        records: list([listed(FILE, Fate::Replaced)]),
+        next: Some(Cursor::Past(text("a/b"), NOW_MS)),
+    };
+    let fates = [Fate::Deleted, Fate::Moved, Fate::Conflict, Fate::Discarded, Fate::Current];
+    let fates = Page { records: list(fates.map(|fate| listed(Kind::Directory, fate))), next: None };
+    check_frames(
+        "folders-history",
+        Frame::Folders,
+        &[
+            ("status", FolderFrame::Status { folder, status }),
+            ("gone-left", gone(Absence::Left)),
+            ("gone-paused", gone(Absence::Paused)),
+            ("gone-stopped", gone(Absence::Stopped)),
+            ("ask-current", ask(Cursor::Current(text("a/b")))),
+            ("ask-past", ask(Cursor::Past(text("a/b"), NOW_MS))),
+            ("refused", history(None)),
+            ("page-file", history(Some(file))),
+            ("page-fates", history(Some(fates))),
         ],
     );
 }
