@@ -125,8 +125,11 @@ impl World {
     pub fn back_up(&mut self, i: usize) {
         let machine = &mut self.machines[i];
         let store = &mut machine.store;
-        if !store.tree.missing && !machine.left && !matches!(store.tree.submount, Submount::Away(_))
-        {
+        // A backup of a disaster that no scan has noticed would make it look deliberate.
+        let sound = !store.tree.missing
+            && !store.tree.removed
+            && store.tree.generation >= store.db.generation;
+        if sound && !machine.left && !matches!(store.tree.submount, Submount::Away(_)) {
             store.sync();
             machine.backup = Some(Backup { tree: store.tree.clone(), db: store.db.clone() });
         }
@@ -174,6 +177,7 @@ impl World {
             }
             Accident::CopyInProgress => self.begin_copy(i),
             Accident::RemoveRoot => {
+                machine.store.tree.removed = true;
                 let inode = machine.store.tree.inode;
                 self.remove_next(i, inode);
             }
@@ -242,6 +246,7 @@ impl World {
 
     fn replace_db(&mut self, i: usize, db: Db) {
         self.machines[i].store.db = db;
+        self.machines[i].heard_at.clear();
         self.machines[i].forgot_at = Some(self.now);
         self.release_secrets(i);
     }
@@ -250,6 +255,7 @@ impl World {
         let store = &mut self.machines[i].store;
         tree.stamps = tree.stamps.max(store.tree.stamps);
         let old = std::mem::replace(&mut store.tree, tree);
+        self.machines[i].forgot_at = Some(self.now);
         for (path, kind) in old.files() {
             if !self.machines[i].store.tree.files().any(|file| file == (path, kind)) {
                 self.record_destroyed(i, path, kind);
@@ -353,12 +359,12 @@ impl World {
 
     fn remove_next(&mut self, i: usize, inode: u64) {
         let tree = &mut self.machines[i].store.tree;
-        if tree.inode != inode {
+        if tree.inode != inode || !tree.removed {
             return;
         }
         let Some((path, node)) = tree.nodes.pop_last() else {
             tree.missing = true;
-            tree.removed = true;
+
             return self.notice_root(i);
         };
         if tree.is_mount_point(&path) {
@@ -367,7 +373,9 @@ impl World {
         self.record_destroyed(i, &path, &node.seen.kind);
         self.release_secrets(i);
         self.notice(i, &path, FILE_GAP);
-        let at = self.now + self.rng.below(FILE_GAP);
+        // No scan sees ignored files go, so a long run of them would look like the end of the removal.
+        let tracked = self.machines[i].store.db.known(&path).is_some();
+        let at = self.now + self.rng.below(if tracked { FILE_GAP } else { 1_000 });
         self.at(at, Next::Step(i, Step::Remove(inode)));
     }
 }

@@ -2,15 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kith_core::folders::entry::{Kind, Verdict};
+use kith_core::folders::entry::{Entry, Kind, Verdict};
 use kith_core::folders::event::Effect;
 use kith_core::folders::frame::FolderFrame;
 use kith_core::folders::index::{Index, is_within};
-use kith_core::folders::status::Presence;
 use kith_core::folders::{CONFLICT_COPIES_MAX, FolderRow};
 
 use crate::ledger::{content, copies_of};
-use crate::world::{KEY, SECOND, World, number_of};
+use crate::world::{KEY, SECOND, World, id_of, number_of};
 
 /// Time in which a member's report is still on its way.
 const IN_FLIGHT: u64 = SECOND / 2;
@@ -57,35 +56,33 @@ impl World {
         }
     }
 
-    /// A member without a backlog has every change of this machine, unless it ignores the path, or has lost it too
-    /// recently to say so.
+    /// A member without a backlog has every change of this machine, unless it ignores the path, or has not reported
+    /// since it lost something.
     pub fn check_backlogs(&self, i: usize) {
-        let Some((status, index)) = self.status(i).zip(self.index(i)) else { return };
         // Nobody takes changes from a member that can only read.
-        if self.machines[i].reads_only {
-            return;
-        }
+        let status = self.status(i).filter(|_| !self.machines[i].reads_only);
+        let Some((status, index)) = status.zip(self.index(i)) else { return };
         for member in status.members.iter().filter(|member| member.backlog == Some(0)) {
             let other = number_of(&member.id);
             let machine = &self.machines[other];
-            let online = member.presence == Presence::Online;
-            let theirs = self.index(other).filter(|_| machine.filter.is_some());
-            let Some(theirs) = theirs else { continue };
-            if machine.forgot_at.is_some_and(|at| !online || self.now < at + IN_FLIGHT)
-                || theirs.digests() == index.digests()
-            {
+            let heard_at = self.machines[i].heard_at.get(&other).copied().unwrap_or(0);
+            let reported = machine.forgot_at.is_none_or(|at| at + IN_FLIGHT < heard_at);
+            let theirs = self.index(other).filter(|_| reported && machine.filter.is_some());
+            let Some(theirs) = theirs.filter(|theirs| theirs.digests() != index.digests()) else {
                 continue;
-            }
+            };
             for (path, row) in index.iter().filter(|(_, row)| row.is_shared()) {
-                let has = theirs.get(path).is_some_and(|theirs| {
-                    theirs.entry.kind == row.entry.kind
-                        || !matches!(theirs.entry.judge(&row.entry), Verdict::Take { .. })
+                let kind = &row.entry.kind;
+                let has = theirs.get(path).map_or(!kind.is_live(), |theirs| {
+                    // It may have changed the path since it had this state.
+                    !matches!(theirs.entry.judge(&row.entry), Verdict::Take { .. })
+                        || theirs.entry.kind == *kind
+                        || theirs.entry.version.partial_cmp(&row.entry.version).is_none()
+                            && self.ledger.indexed.contains(&(other, path.clone(), kind.clone()))
                 });
-                let forgotten = row.is_tombstone() && theirs.get(path).is_none();
                 assert!(
-                    has || forgotten || self.ignores(other, path, &row.entry.kind),
-                    "member {i} reports no backlog for member {other}, which lacks {path}: {:?} {row:?}",
-                    theirs.get(path)
+                    has || self.ignores(other, path, kind),
+                    "member {i} reports no backlog for member {other}, which lacks {path}: {row:?}"
                 );
             }
         }
@@ -175,11 +172,23 @@ impl World {
         };
         let ours = entries(a);
         let theirs = entries(b);
-        for path in ours.keys().chain(theirs.keys()) {
-            assert_eq!(ours.get(path), theirs.get(path), "members {a} and {b} differ at {path}");
+        let mut diverged = false;
+        for path in
+            ours.keys().chain(theirs.keys()).filter(|path| ours.get(*path) != theirs.get(*path))
+        {
+            // Nobody takes back from a member with the `Read` key what the writers have forgotten.
+            let is_orphan = |i: usize, entry: Option<&&Entry>| {
+                self.machines[i].reads_only
+                    && entry.is_some_and(|entry| self.ledger.forgotten.contains(entry))
+            };
+            let (ours, theirs) = (ours.get(path), theirs.get(path));
+            diverged = is_orphan(a, ours) || is_orphan(b, theirs);
+            assert!(diverged, "members {a} and {b} differ at {path}: {ours:?}, {theirs:?}");
         }
         let status = self.status(a).expect("the folder is open");
-        if let Some(member) = status.members.iter().find(|member| number_of(&member.id) == b) {
+        if let Some(member) =
+            status.members.iter().find(|member| member.id == id_of(b) && !diverged)
+        {
             let legacy = self.machines[a].legacy || self.machines[b].legacy;
             assert_eq!(member.backlog, (!legacy).then_some(0), "backlog of member {b} at {a}");
         }

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kith_core::folders::entry::Kind;
+use kith_core::folders::entry::{Entry, Kind};
 use kith_core::folders::event::{Apply, Command, Effect};
 use kith_core::folders::history::Fate;
-use kith_core::folders::index::{Row, is_within};
-use kith_core::folders::{CONFLICT_COPIES_MAX, is_conflict, winner_of};
+use kith_core::folders::index::{FolderPath, Row, is_within};
+use kith_core::folders::{CONFLICT_COPIES_MAX, Version, is_conflict, winner_of};
 
 use crate::tree::Tree;
 use crate::world::{KEY, World};
@@ -20,6 +20,10 @@ pub struct Ledger {
     pub given_up: BTreeSet<Kind>,
     /// Contents that were saved at an ignored path, and that nobody on their machine has released since.
     pub secret: BTreeSet<Kind>,
+    /// Entries that a crash, or a suspect file, has taken out of an index. They may have been sent already.
+    pub forgotten: Vec<Entry>,
+    /// Each state that the index of a machine has had at a path.
+    pub indexed: BTreeSet<(usize, FolderPath, Kind)>,
 }
 
 impl Ledger {
@@ -103,8 +107,25 @@ impl World {
         index.strays().iter().filter_map(|path| index.get(path).cloned()).collect()
     }
 
+    /// The disk is about to save a row.
+    pub fn record_row(&mut self, i: usize, path: &FolderPath, entry: &Entry) {
+        self.ledger.indexed.insert((i, path.clone(), entry.kind.clone()));
+        let old = self.machines[i].store.db.rows.get(path).map(|row| &row.entry);
+        if entry.version == Version::of_unknown_origin(&entry.kind) {
+            self.ledger.forgotten.extend(old.filter(|old| *old != entry).cloned());
+        }
+    }
+
     /// A confirmation gives up the members' side of the held changes, and a revert gives up the local side.
     pub fn record_effect(&mut self, i: usize, effect: &Effect, unpublished: &[Row]) {
+        if let Effect::Apply(apply) = effect
+            && self.is_restoring(i, apply)
+            && let Some(row) = self.index(i).and_then(|index| index.get(&apply.path))
+        {
+            // A restored version replaces the file, and the entry even if this disk does not have its content.
+            let replaced = [content(&row.entry.kind), content(&apply.old)];
+            self.ledger.given_up.extend(replaced);
+        }
         let Effect::Answer { job, answer: Ok(_) } = effect else { return };
         let given_up =
             unpublished.iter().filter_map(|row| match self.machines[i].jobs.get(job)? {
@@ -115,20 +136,18 @@ impl World {
         self.ledger.given_up.extend(given_up);
     }
 
-    /// A file may go to the history if a person restores another version over it, or if it loses a conflict and has
-    /// too many conflict copies.
+    fn is_restoring(&self, i: usize, apply: &Apply) -> bool {
+        let covers = |command: &Command| matches!(command, Command::Restore(scope, _) if is_within(&apply.path, scope));
+        apply.export.is_none()
+            && apply.fate == Fate::Discarded
+            && self.machines[i].jobs.values().any(covers)
+    }
+
+    /// The loser of a conflict may go to the history if the file has too many conflict copies.
     pub fn record_applied(&mut self, i: usize, apply: &Apply) {
-        let machine = &self.machines[i];
-        let restores = |command: &Command| matches!(command, Command::Restore(scope, _) if is_within(&apply.path, scope));
-        let excused = match apply.fate {
-            Fate::Discarded => machine.jobs.values().any(restores),
-            Fate::Conflict => {
-                apply.keep.is_none()
-                    && copies_of(&machine.store.tree, &apply.path) >= CONFLICT_COPIES_MAX
-            }
-            _ => false,
-        };
-        if excused {
+        self.record_row(i, &apply.path, &apply.row.entry);
+        let crowded = copies_of(&self.machines[i].store.tree, &apply.path) >= CONFLICT_COPIES_MAX;
+        if apply.keep.is_none() && crowded {
             self.ledger.given_up.insert(content(&apply.old));
         }
     }

@@ -10,6 +10,7 @@ mod accidents;
 mod laws;
 mod ledger;
 mod people;
+mod scenarios;
 mod store;
 mod storm;
 mod tree;

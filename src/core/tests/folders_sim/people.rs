@@ -38,7 +38,7 @@ impl World {
             Submount::Mounted => path == MOUNT,
             Submount::Away(_) => is_within(path, MOUNT),
         };
-        !tree.missing && !blocked
+        !tree.missing && !tree.removed && !blocked
     }
 
     /// The system does not report every change.
@@ -104,8 +104,14 @@ impl World {
         for (old, node) in tree.remove(from) {
             let new = format!("{to}{}", &old[from.len()..]);
             self.machines[i].store.tree.put(&new, node.seen);
-            self.changed(i, &old);
-            self.changed(i, &new);
+        }
+        self.log(format_args!("person at {i}: {from} is now {to}"));
+        self.release_secrets(i);
+        if self.mishap(2) {
+            self.changed(i, from);
+            self.changed(i, to);
+        } else {
+            self.notice_all(i, &[from, to], SECOND / 2);
         }
     }
 

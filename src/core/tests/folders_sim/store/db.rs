@@ -26,6 +26,15 @@ pub enum Write {
     State(Box<FolderState>),
 }
 
+impl Write {
+    pub fn entry(&self) -> Option<&Entry> {
+        match self {
+            Write::Row(_, RowUpdate::Put(row) | RowUpdate::Moved(row), _) => Some(&row.entry),
+            _ => None,
+        }
+    }
+}
+
 #[derive(Clone, Debug, Default)]
 pub struct Db {
     pub rows: BTreeMap<FolderPath, Row>,

@@ -8,7 +8,7 @@ mod scan;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use kith_core::folders::entry::{Content, Kind};
+use kith_core::folders::entry::{Content, Entry, Kind};
 use kith_core::folders::filter::Filter;
 use kith_core::folders::index::{FolderPath, Index, Seen, Stamp};
 use kith_core::folders::layout::Part;
@@ -50,6 +50,10 @@ impl Store {
         self.db.write(write);
     }
 
+    pub fn is_synced(&self) -> bool {
+        self.unsynced.is_none()
+    }
+
     /// Makes all writes durable.
     pub fn sync(&mut self) {
         if self.unsynced.take().is_some() {
@@ -67,15 +71,19 @@ impl Store {
         }
     }
 
-    /// The machine stops. The last `lost` writes are undone, if they are not durable.
-    pub fn crash(&mut self, lost: usize) {
+    /// The machine stops. The last `lost` writes are undone, if they are not durable. Returns their entries.
+    pub fn crash(&mut self, lost: usize) -> Vec<Entry> {
+        let mut entries = Vec::new();
         self.partials.clear();
         if let Some((db, mut writes)) = self.unsynced.take() {
             self.db = db;
-            writes.truncate(writes.len().saturating_sub(lost));
+            for write in writes.split_off(writes.len().saturating_sub(lost)) {
+                entries.extend(write.entry().cloned());
+            }
             writes.into_iter().for_each(|write| self.write(write));
             self.sync();
         }
+        entries
     }
 
     /// The filter that the disk has now, whether or not a scan has read it.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use kith_core::folders::event::{Apply, Command, Effect, Event, Limits, Obstacle, OpenFolder};
 use kith_core::folders::filter::RULES_FILE;
+use kith_core::folders::index::Index;
 use kith_core::folders::scan::{Notice, ScanReport, Scope};
 use kith_core::folders::status::Stop;
 use kith_core::folders::{Folders, LocalNode};
@@ -44,12 +45,18 @@ impl World {
     /// Stops a machine. The last `lost` writes to its database may be undone.
     pub fn crash(&mut self, i: usize, lost: usize) {
         let machine = &mut self.machines[i];
-        machine.core = None;
+        // Rows that were still waiting for the disk are lost in any case.
+        let core = machine.core.take();
+        let rows = core.iter().filter_map(|core| core.index(&KEY.id())).flat_map(Index::iter);
+        let waiting = rows.filter(|(path, row)| machine.store.db.rows.get(*path) != Some(row));
+        let mut unsaved: Vec<_> = waiting.map(|(_, row)| row.entry.clone()).collect();
         machine.jobs.clear();
-        machine.store.crash(lost);
-        if lost > 0 {
+        machine.heard_at.clear();
+        unsaved.extend(machine.store.crash(lost));
+        if !unsaved.is_empty() {
             machine.forgot_at = Some(self.now);
         }
+        self.ledger.forgotten.extend(unsaved);
         self.all().for_each(|other| self.link(i, other, false));
     }
 
@@ -103,7 +110,13 @@ impl World {
 
     /// The system reports a change, after up to `delay`.
     pub fn notice(&mut self, i: usize, path: &str, delay: u64) {
-        let paths = vec![(path.into(), Notice { verify: false, finished: true })];
+        self.notice_all(i, &[path], delay);
+    }
+
+    /// The system reports changes together.
+    pub fn notice_all(&mut self, i: usize, paths: &[&str], delay: u64) {
+        let notice = Notice { verify: false, finished: true };
+        let paths = paths.iter().map(|path| ((*path).into(), notice)).collect();
         let at = self.now + self.rng.below(delay);
         self.task(at, i, Task::Tell(Event::Noticed { folder: KEY.id(), paths, rescan: false }));
     }
@@ -209,9 +222,14 @@ impl World {
     }
 
     fn save(&mut self, i: usize, write: Write) {
+        if let (Write::Row(path, ..), Some(entry)) = (&write, write.entry()) {
+            self.record_row(i, path, entry);
+        }
+        if self.machines[i].store.is_synced() {
+            let at = self.now + self.rng.below(2 * SECOND);
+            self.task(at, i, Task::Sync);
+        }
         self.machines[i].store.write(write);
-        let at = self.now + self.rng.below(SECOND);
-        self.task(at, i, Task::Sync);
     }
 
     fn use_disk(&mut self, i: usize, effect: Effect) {

@@ -121,6 +121,8 @@ pub struct Machine {
     pub filter: Option<(u64, Arc<Filter>)>,
     /// When it last lost a part of its index, or changed what it leaves out.
     pub forgot_at: Option<u64>,
+    /// When the last progress report of each other machine arrived.
+    pub heard_at: BTreeMap<usize, u64>,
     /// Number of turns of its core.
     pub turns: u64,
     /// Number of starts.

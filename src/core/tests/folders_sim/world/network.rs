@@ -76,6 +76,9 @@ impl World {
                 if let FolderFrame::Nope { request, .. } = frame {
                     self.machines[to].open.remove(&(from, request));
                 }
+                if matches!(frame, FolderFrame::Status { .. }) {
+                    self.machines[to].heard_at.insert(from, self.now);
+                }
                 self.tell(to, Event::FromPeer { peer, frame });
             }
             Message::Whole(request) => {
