@@ -125,6 +125,10 @@ impl Folder {
         for (_, want) in self.wants.iter_mut().filter(|(_, want)| want.origin == Origin::Revert) {
             want.add_holder(peer);
         }
+        self.name_writers(peer, turn);
+    }
+
+    fn name_writers(&self, peer: NodeId, turn: &mut Turn) {
         let members = List::first_of(self.writers.iter().copied().filter(|other| *other != peer));
         if !members.is_empty() {
             turn.out.push(Effect::Send {
@@ -138,6 +142,8 @@ impl Folder {
     pub fn digest(&mut self, peer: &NodeId, buckets: &[u64], turn: &mut Turn) {
         if let Some(member) = self.members.get_mut(peer) {
             member.digest(&self.index, buckets, turn.now);
+            // The list may have been lost, and a member with a `Read` key ignores writers that nobody has named.
+            self.name_writers(*peer, turn);
         } else {
             self.repeat_gone(*peer, turn);
         }
