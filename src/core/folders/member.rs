@@ -50,6 +50,9 @@ impl Priority {
     }
 }
 
+/// The paths in one message.
+type Batch = Vec<(Priority, FolderPath)>;
+
 /// What a member is told about the folder as a whole.
 pub(super) struct Outlook<'a> {
     pub folder: FolderId,
@@ -73,7 +76,7 @@ pub(super) struct Member {
     /// Paths at which the member's entry wins a conflict that this node has yet to settle. Until then, the member lacks
     /// this node's side of it.
     pub contested: BTreeSet<FolderPath>,
-    sent: VecDeque<(u32, Time, Vec<(Priority, FolderPath)>)>,
+    sent: VecDeque<(u32, Time, Batch)>,
     number: u32,
     compare_at: Time,
     /// When our last digest was sent.
