@@ -107,23 +107,24 @@ impl World {
 
     /// Checks a world in which everything has settled.
     pub fn check_settled(&mut self) {
-        let mut obstructed = false;
+        // Members that differ for a known reason keep asking each other.
+        let mut agreed = true;
         let mut free = Vec::new();
         for i in self.all() {
             let status = self.status(i).expect("the folder is open");
             self.check_disk(i);
             if self.is_obstructed(i, &status) {
-                obstructed = true;
+                agreed = false;
             } else {
                 self.check_finished(i, &status);
                 free.push(i);
             }
         }
         for (a, b) in free.iter().flat_map(|a| free.iter().map(move |b| (*a, *b))) {
-            self.check_pair(a, b);
+            agreed &= self.check_pair(a, b);
         }
         self.check_nothing_is_lost();
-        if !obstructed {
+        if agreed {
             self.check_rest();
         }
     }
@@ -160,8 +161,9 @@ impl World {
         assert!(machine.receive_only || strays.is_empty(), "member {i} keeps back {strays:?}");
     }
 
-    /// Two members have the same entries, apart from what they ignore, and know it.
-    fn check_pair(&self, a: usize, b: usize) {
+    /// Two members have the same entries, apart from what they ignore, and know it. False if they differ for a known
+    /// reason.
+    fn check_pair(&self, a: usize, b: usize) -> bool {
         let entries = |i: usize| -> BTreeMap<_, _> {
             let rows = self.index(i).expect("the folder is open").iter();
             let common = rows.filter(|(path, row)| {
@@ -192,6 +194,7 @@ impl World {
             let legacy = self.machines[a].legacy || self.machines[b].legacy;
             assert_eq!(member.backlog, (!legacy).then_some(0), "backlog of member {b} at {a}");
         }
+        !diverged
     }
 
     /// Everything that was saved is in a folder, unless somebody has given it up. The history does not count.

@@ -59,7 +59,7 @@ fn any_moment_of_a_random_history_can_be_restored_exactly() {
         let to = Some("/restored".to_owned());
         let export = RestoreOptions { to, ..options(Select::At(at_ms)) };
         let report = restore(world, "", export);
-assert!(report.is_ok() || files.is_empty(), "{report:?}");
+        assert!(report.is_ok() || files.is_empty(), "{report:?}");
         let mut exported = world.machines[0].exported.clone();
         exported.retain(|_, kind| kind.has_content());
         assert_eq!(exported, files);
