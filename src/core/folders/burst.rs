@@ -69,7 +69,9 @@ impl Burst {
             self.change.rewritten += 1;
         }
         self.extend(now);
-        self.review_at = now + QUIET;
+        // Only deletions may turn out to be moves. The state before a rewrite needs protection at once.
+        let urgent = !deleted && self.is_unreported() && self.change.deleted == 0;
+        self.postpone_review(if urgent { now } else { now + QUIET });
         true
     }
 
@@ -78,8 +80,14 @@ impl Burst {
         if let Some(count) = self.missing.get_mut(&kind.fingerprint()).filter(|count| **count > 0) {
             *count -= 1;
             self.change.deleted -= 1;
-            self.review_at = now + QUIET;
+            self.postpone_review(now + QUIET);
         }
+    }
+
+    /// A reported change is reviewed regularly, so that its interval covers what follows.
+    fn postpone_review(&mut self, at: Time) {
+        let urgent = self.is_mass() && self.change.deleted == 0;
+        self.review_at = if self.reported || urgent { self.review_at.min(at) } else { at };
     }
 
     /// Keeps the burst open.

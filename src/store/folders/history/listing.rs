@@ -44,11 +44,13 @@ impl History<'_> {
         let mut page = Collector::default();
         let next = match cursor {
             Cursor::Current(after) => {
-                let visited =
-                    site.tables().visit_rows_after(&site.id, scope, after, |path, row| {
-                        if row.stray.is_some()
-                            || row.kind().bytes() == 0
-                            || filter.ignores(path, false)
+                let visited = site.tables().visit_rows_after(
+                    &site.id,
+                    scope,
+                    after,
+                    |path, row, since_ms| {
+                        let served = row.stray.is_none() && row.kind().bytes() > 0;
+                        if !row.kind().is_live() || member && !served || filter.ignores(path, false)
                         {
                             return ControlFlow::Continue(());
                         }
@@ -57,13 +59,14 @@ impl History<'_> {
                             Record {
                                 seen: row.seen(),
                                 by: row.entry.by,
-                                since_ms: 0,
+                                since_ms,
                                 until_ms: 0,
                                 fate: Fate::Current,
                             },
                             true,
                         )
-                    });
+                    },
+                );
                 visited.map_err(io::Error::other)?;
                 Some(page.last().map_or(Cursor::Past(Text::default(), 0), |last| {
                     Cursor::Current(last.path.clone())

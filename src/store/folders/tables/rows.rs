@@ -174,14 +174,14 @@ impl Tables {
         id: &FolderId,
         scope: &str,
         after: &str,
-        mut visit: impl FnMut(&str, Row) -> ControlFlow<()>,
+        mut visit: impl FnMut(&str, Row, u64) -> ControlFlow<()>,
     ) -> Result<(), DbError> {
         self.visit(ROWS, &key(id, scope.as_bytes()), &key(id, after.as_bytes()), |key, value| {
             match path_in(key)
                 .filter(|path| *path != after && is_within(path, scope))
                 .zip(decode_row(value))
             {
-                Some((path, (row, _))) => visit(path, row),
+                Some((path, (row, since_ms))) => visit(path, row, since_ms),
                 None => ControlFlow::Continue(()),
             }
         })
