@@ -1,7 +1,7 @@
 //! Decides which local changes are published, and when.
 //!
-//! A change that is not published yet is the [`Row::stray`] of its row. Every deletion, and every rewrite in a mass
-//! change, first settles there for a moment, and is published only if a second scan still finds it. A change stays held
+//! A change that is not published yet is the [`Row::stray`] of its row. Every deletion, older version, and rewrite in a
+//! mass change first settles there for a moment, and is published only if a second scan still finds it. A change stays held
 //! there while its directory is in doubt, or while a mass change waits for confirmation.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -212,7 +212,7 @@ impl Folder {
             };
         }
         let rewritten = old.kind.has_content() && !old.kind.is_like(&seen.kind);
-        if rewritten && self.settling.mass {
+        if rewritten && self.settling.mass || is_step_back(old, seen) {
             return Decision::Withhold;
         }
         Decision::Publish(turn.successor(Some(row), seen.clone()))
@@ -225,6 +225,7 @@ impl Folder {
         }
         if !self.receive_only {
             let deleted = !row.kind().is_live();
+            let first = !self.index.strays().contains(path);
             if deleted && row.entry.kind.has_content() {
                 self.settling
                     .departed
@@ -233,7 +234,10 @@ impl Folder {
                     .push(path.clone());
             }
             // A file that is saved again and again must not keep a mass change from settling.
-            if deleted || !self.settling.is_pending() {
+            if deleted
+                || is_step_back(&row.entry, &row.seen()) && first
+                || !self.settling.is_pending()
+            {
                 self.settling.extend(turn.now);
             }
         }
@@ -423,6 +427,14 @@ impl Folder {
         self.state_changed(turn.now);
         count as u64
     }
+}
+
+/// Whether a file looks like an earlier version. A backup may be on its way into the folder, which shows only when its
+/// `.kith` arrives, so such a change settles like a deletion.
+fn is_step_back(old: &Entry, seen: &Seen) -> bool {
+    let other_content = seen.kind.has_content() && !old.kind.is_like(&seen.kind);
+    let older = seen.modified_ns < old.modified_ns;
+    other_content && older && (old.kind.has_content() || old.version.supersedes(&seen.kind))
 }
 
 /// Whether the disk is as the row says. Only the dates of files and links count.
