@@ -221,7 +221,6 @@ impl FolderStore {
         mut send: impl FnMut(Event),
     ) -> Result<ScanReport, Stop> {
         let site = self.site(id).ok_or(Stop::RootMissing)?;
-        Applier::retry(&site);
         if scope != Scope::Probe && !locked(&site.unfinished).recovered {
             // A file that an interrupted change has displaced would count as deleted.
             site.inspect()?;

@@ -150,6 +150,13 @@ impl Applier<'_> {
             // The history is on another file system, and a copy would miss later writes.
             return Err(Failure::Refused("another program has it open for writing"));
         }
+        if let Some(old) = old.filter(|_| place.submounted && change.keep.is_none())
+            && self.staging.space()?.shortfall(old.allocated) > 0
+        {
+            return Err(Failure::Refused(
+                "the disk with .kith/trash has no room for its old version",
+            ));
+        }
         let mut done = Done::default();
         let staged = self.stage(planned, place, name, old.as_ref(), &mut done)?;
         let local = staged.as_ref().map_or(place.submounted, |staged| staged.local);

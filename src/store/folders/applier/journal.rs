@@ -228,7 +228,7 @@ impl Applier<'_> {
         }
     }
 
-    pub(super) fn finish_unfinished(&self) {
+    fn finish_unfinished(&self) {
         let interrupted = locked(&self.site.unfinished).interrupted.clone();
         for (planned, _) in interrupted {
             if self

@@ -121,7 +121,6 @@ impl<'a> Applier<'a> {
     }
 
     fn apply_all(&mut self, planned: &[Planned]) -> Vec<Result<Done, Obstacle>> {
-        self.finish_unfinished();
         if let Err(error) = self.write_journal(planned) {
             // The changes are made even without the journal. On a full disk, for example, files can still be deleted.
             log::debug!("changes are made without a journal: {error}");

@@ -37,7 +37,7 @@ const TOUCHED_MAX: usize = 16_384;
 #[derive(Debug, Default)]
 pub(super) struct HistoryState {
     ledger: Mutex<Ledger>,
-    /// Held while the history is tidied, reconciled or purged.
+    /// Held while the history is tidied, reconciled or purged. It is taken before [`Site::applying`], never after.
     working: Mutex<()>,
 }
 
