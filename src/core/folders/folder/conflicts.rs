@@ -27,6 +27,8 @@ impl Folder {
             match there.map(Row::kind) {
                 Some(kind) if kind.is_like(&seen.kind) => return (None, Fate::Replaced),
                 Some(kind) if kind.is_live() || self.wants.is_applying(&beside) => more += 1,
+                // The file is missing here, but its deletion is not published.
+                _ if there.is_some_and(|row| row.entry.kind.is_live()) => more += 1,
                 _ => break (beside, there),
             }
         };
