@@ -385,6 +385,10 @@ impl Drop for Node {
             let log = self.stderr();
             let last: Vec<&str> = log.lines().rev().take(30).collect();
             let last: Vec<&str> = last.into_iter().rev().collect();
+            if let Some(at) = log.find("panicked at") {
+                let panic: Vec<&str> = log[at..].lines().take(2).collect();
+                eprintln!("---- {} {}", self.label, panic.join("\n"));
+            }
             eprintln!("---- the last of {}'s log:\n{}", self.label, last.join("\n"));
         }
     }

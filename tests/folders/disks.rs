@@ -1,86 +1,13 @@
 //! Folders on disks that are full, write-protected or taken away, and on a USB stick whose file system ignores case and
 //! has no links.
 
-use std::fs::{self, File};
+use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
-use super::common::{Node, skipped, wait_or_say};
+use super::common::{Node, wait_or_say};
+use super::mounts::{Disk, text};
 use super::{linked, notes};
-
-/// A separate disk, mounted in the home of a node.
-struct Disk {
-    path: PathBuf,
-    /// The loop device, if the disk is a USB stick.
-    device: Option<String>,
-}
-
-fn run(program: &str, args: &[&str]) -> Result<String, String> {
-    let done = Command::new(program).args(args).output().map_err(|e| format!("{program}: {e}"))?;
-    match done.status.success() {
-        true => Ok(String::from_utf8_lossy(&done.stdout).trim().to_owned()),
-        false => Err(format!("{program} {args:?}: {}", String::from_utf8_lossy(&done.stderr))),
-    }
-}
-
-impl Disk {
-    /// A disk of this size in memory. If nothing can be mounted here, prints a reason and returns `None`.
-    fn in_memory(home: &Path, mib: usize) -> Option<Disk> {
-        let path = home.join("disk");
-        fs::create_dir_all(&path).expect("made");
-        let size = format!("size={mib}m");
-        let mounted = run("mount", &["-t", "tmpfs", "-o", &size, "tmpfs", text(&path)]);
-        if let Err(why) = mounted {
-            skipped(&format!("nothing can be mounted here: {why}"));
-            return None;
-        }
-        Some(Disk { path, device: None })
-    }
-
-    /// A USB stick with exFAT, like most that are sold. Here exFAT runs over FUSE, which only supports plain renames.
-    fn stick(home: &Path) -> Option<Disk> {
-        let (path, image) = (home.join("disk"), home.join("image"));
-        fs::create_dir_all(&path).expect("made");
-        File::create(&image).expect("made").set_len(64 << 20).expect("long");
-        let made = run("mkfs.exfat", &[text(&image)])
-            .and_then(|_| run("losetup", &["--find", "--show", text(&image)]));
-        match made {
-            Ok(device) => {
-                let disk = Disk { path, device: Some(device) };
-                disk.plug_in();
-                Some(disk)
-            }
-            Err(why) => {
-                skipped(&format!("no stick can be made here: {why}"));
-                None
-            }
-        }
-    }
-
-    fn plug_in(&self) {
-        let device = self.device.as_ref().expect("a stick");
-        run("mount.exfat-fuse", &[device, text(&self.path)]).expect("mounted");
-    }
-
-    fn unplug(&self) {
-        run("umount", &[text(&self.path)]).expect("nothing on it is in use");
-    }
-}
-
-impl Drop for Disk {
-    fn drop(&mut self) {
-        // Unmounts even if files are still open, so that failing tests leave no mount behind.
-        let _ = run("umount", &["--lazy", text(&self.path)]);
-        if let Some(device) = &self.device {
-            let _ = run("losetup", &["--detach", device]);
-        }
-    }
-}
-
-fn text(path: &Path) -> &str {
-    path.to_str().expect("plain")
-}
 
 /// Adds a folder on the first node, and joins it on the second node with a directory on the disk.
 fn share(nodes: &[Node], disk: &Disk) -> PathBuf {
@@ -103,7 +30,7 @@ fn holds(path: &Path, text: &str) -> bool {
 #[test]
 fn a_full_disk_and_a_write_protected_one_keep_waiting_only_what_they_must() {
     let nodes = linked(&["desk", "nas"]);
-    let Some(disk) = Disk::in_memory(nodes[1].home.path(), 4) else { return };
+    let Some(disk) = Disk::in_memory(&nodes[1].home.path().join("disk"), 4) else { return };
     let (here, there) = (notes(&nodes[0]), share(&nodes, &disk));
     let problem = |part: &str| nodes[1].tell(&["folders"]).contains(part);
     let film: Vec<u8> = (0..1_500_000u32).flat_map(u32::to_le_bytes).collect();
@@ -112,13 +39,13 @@ fn a_full_disk_and_a_write_protected_one_keep_waiting_only_what_they_must() {
     fs::write(here.join("small"), "fits").expect("written");
     wait(&nodes, "what fits is there", || holds(&there.join("small"), "fits"));
     assert!(!there.join("film").exists(), "half a file is none");
-    run("mount", &["-o", "remount,size=32m", text(&disk.path)]).expect("larger");
+    disk.remount("size=32m");
     wait(&nodes, "the film is there", || fs::read(there.join("film")).is_ok_and(|b| b == film));
 
-    run("mount", &["-o", "remount,ro", text(&disk.path)]).expect("write-protected");
+    disk.remount("ro");
     fs::write(here.join("small"), "changed").expect("written");
     wait(&nodes, "the file is named", || problem("small"));
-    run("mount", &["-o", "remount,rw", text(&disk.path)]).expect("writable");
+    disk.remount("rw");
     wait(&nodes, "the change is there", || holds(&there.join("small"), "changed"));
     assert!(here.join("film").exists());
 }
@@ -126,7 +53,7 @@ fn a_full_disk_and_a_write_protected_one_keep_waiting_only_what_they_must() {
 #[test]
 fn a_stick_takes_what_it_can_and_may_be_unplugged() {
     let nodes = linked(&["desk", "lap"]);
-    let Some(disk) = Disk::stick(nodes[1].home.path()) else { return };
+    let Some(disk) = Disk::stick(&nodes[1].home.path().join("disk")) else { return };
     let (here, there) = (notes(&nodes[0]), share(&nodes, &disk));
     fs::write(here.join("run.sh"), "#!/bin/sh\n").expect("written");
     fs::set_permissions(here.join("run.sh"), fs::Permissions::from_mode(0o755)).expect("set");

@@ -1,9 +1,18 @@
-//! Folders that stay the same, with real daemons on loopback and real files.
+//! Synced folders, with real daemons on loopback and real files. Each invariant in ARCHITECTURE.md has a module.
 
+mod causality;
+mod commands;
 #[path = "../common/mod.rs"]
 mod common;
+mod deletions;
+mod disk_use;
 mod disks;
 mod life;
+mod liveness;
+mod machine;
+mod mounts;
+mod privacy;
+mod status;
 
 use std::fs;
 use std::io::Write;
@@ -58,8 +67,9 @@ fn contents(dir: &Path) -> Vec<String> {
                 found.push(format!("{name} -> {:?}", fs::read_link(&path)));
             } else {
                 let bytes = fs::read(&path).unwrap_or_default();
-                let sum =
-                    bytes.iter().fold(7u64, |sum, byte| sum.wrapping_mul(31) + u64::from(*byte));
+                let sum = bytes
+                    .iter()
+                    .fold(7u64, |sum, byte| sum.wrapping_mul(31).wrapping_add(u64::from(*byte)));
                 let run = meta.permissions().mode() & 0o100 != 0;
                 let date = meta.mtime() * 1_000_000_000 + meta.mtime_nsec();
                 found.push(format!("{name} {} {sum:x} {run} {date}", bytes.len()));

@@ -1,0 +1,115 @@
+//! File systems for tests. Each constructor reports a skipped test and returns `None` if it cannot mount.
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use crate::common::skipped;
+
+/// A mounted file system. Dropping it unmounts it.
+pub struct Disk {
+    pub path: PathBuf,
+    /// The command that mounts it, without the mount point.
+    command: Vec<String>,
+    /// The loop device, if it has one.
+    device: Option<String>,
+}
+
+fn run(program: &str, args: &[&str]) -> Result<String, String> {
+    let done = Command::new(program).args(args).output().map_err(|e| format!("{program}: {e}"))?;
+    if !done.status.success() {
+        return Err(format!("{program} {args:?}: {}", String::from_utf8_lossy(&done.stderr)));
+    }
+    Ok(String::from_utf8_lossy(&done.stdout).trim().to_owned())
+}
+
+pub fn text(path: &Path) -> &str {
+    path.to_str().expect("plain")
+}
+
+impl Disk {
+    /// A disk of this size in memory. It loses its files when it is unplugged.
+    pub fn in_memory(path: &Path, mib: usize) -> Option<Disk> {
+        let size = format!("size={mib}m");
+        Disk::mount(path, &["mount", "-t", "tmpfs", "-o", &size, "tmpfs"], None)
+    }
+
+    /// A bind mount of a directory.
+    pub fn bound(path: &Path, source: &Path) -> Option<Disk> {
+        fs::create_dir_all(source).expect("made");
+        Disk::mount(path, &["mount", "--bind", text(source)], None)
+    }
+
+    /// Like a network share that root has mounted: another user owns everything, so nobody can set timestamps, and
+    /// changes made in `server` cause no notification.
+    pub fn network(path: &Path, server: &Path) -> Option<Disk> {
+        fs::create_dir_all(server).expect("made");
+        Disk::mount(path, &["bindfs", "--force-user=1234", "--perms=a+rwX", text(server)], None)
+    }
+
+    /// A USB stick with exFAT, like most that are sold. Here exFAT runs over FUSE, which only supports plain renames.
+    pub fn stick(path: &Path) -> Option<Disk> {
+        Disk::formatted(path, &["mkfs.exfat"], "mount.exfat-fuse")
+    }
+
+    /// A disk whose timestamps are whole seconds.
+    pub fn coarse(path: &Path) -> Option<Disk> {
+        Disk::formatted(path, &["mkfs.ext4", "-q", "-I", "128"], "mount")
+    }
+
+    fn formatted(path: &Path, mkfs: &[&str], mount: &str) -> Option<Disk> {
+        let image = path.with_extension("image");
+        File::create(&image).expect("made").set_len(64 << 20).expect("long");
+        let device = run(mkfs[0], &[&mkfs[1..], &[text(&image)]].concat())
+            .and_then(|_| run("losetup", &["--find", "--show", text(&image)]))
+            .inspect_err(|why| skipped(&format!("no disk can be made here: {why}")))
+            .ok()?;
+        Disk::mount(path, &[mount, &device], Some(device.clone()))
+    }
+
+    fn mount(path: &Path, command: &[&str], device: Option<String>) -> Option<Disk> {
+        fs::create_dir_all(path).expect("made");
+        let command = command.iter().map(ToString::to_string).collect();
+        let disk = Disk { path: path.to_owned(), command, device };
+        let mounted = disk.try_plug_in();
+        mounted.inspect_err(|why| skipped(&format!("this cannot be mounted here: {why}"))).ok()?;
+        Some(disk)
+    }
+
+    fn try_plug_in(&self) -> Result<String, String> {
+        let args = self.command[1..].iter().map(String::as_str).chain([text(&self.path)]);
+        run(&self.command[0], &args.collect::<Vec<_>>())
+    }
+
+    pub fn plug_in(&self) {
+        self.try_plug_in().expect("mounted");
+    }
+
+    pub fn unplug(&self) {
+        run("umount", &[text(&self.path)]).expect("nothing on it is in use");
+    }
+
+    /// Unmounts the disk even if it is in use.
+    pub fn pull_out(&self) {
+        run("umount", &["--lazy", text(&self.path)]).expect("it is mounted");
+    }
+
+    pub fn remount(&self, options: &str) {
+        run("mount", &["-o", &format!("remount,{options}"), text(&self.path)]).expect("remounted");
+    }
+
+    pub fn free_bytes(&self) -> u64 {
+        let stats = rustix::fs::statvfs(&self.path).expect("it is mounted");
+        stats.f_bavail * stats.f_frsize
+    }
+}
+
+impl Drop for Disk {
+    fn drop(&mut self) {
+        // Unmounts even if files are still open, so that failing tests leave no mount behind.
+        let _ = run("umount", &["--lazy", text(&self.path)]);
+        if let Some(device) = &self.device {
+            let _ = run("losetup", &["--detach", device]);
+        }
+    }
+}
