@@ -1,319 +1,288 @@
-//! Random use of a folder on three machines: files are saved, renamed, deleted and replaced, while daemons stop and
-//! crash. Afterwards the folders must be equal, and no saved content may be lost.
+//! Random use of a folder on three machines. People save, rename, delete and replace files, while daemons stop, crash
+//! and hang, disks fail and go away, ignore rules change, and backups of state and folders come back. `judge` then
+//! checks the six invariants.
 //!
-//! `KITH_LIFE_SECONDS` sets the duration (default 10), `KITH_LIFE_SEED` the seed of the random changes. With
+//! `KITH_LIFE_SECONDS` sets the duration (default 15), `KITH_LIFE_SEED` the seed of the random changes. With
 //! `KITH_LIFE_KEEP` a failed run leaves its files.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
-use std::io::{Read, Seek, Write};
-use std::os::unix::fs::{PermissionsExt, symlink};
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+mod judge;
+mod people;
+
+use std::fs;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::thread;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
-use kith::mesh::seeded_rng::SeededRng;
-use rustix::fs::{CWD, RenameFlags, renameat_with};
-use tempfile::TempDir;
+use self::people::{People, Places, places};
+use crate::machine::{Machine, column, list, mentions, share, stopped};
+use crate::mounts::Disk;
 
-use super::common::{Node, node, wait_for_full_mesh};
-use super::{contents, notes, shared};
+/// The rules that always apply. Each machine has its own.
+const RULES: &str = "/.kithignore\n*.secret\n";
+/// Rules that come and go.
+const EXTRA_RULES: [&str; 5] = ["", "b/\n", "*.jpg\n", "/a\n!c\n", ".hidden\ngröße\n"];
+const FAULTS: [&str; 10] =
+    ["open", "list", "stat", "read", "write", "sync", "create", "rename", "remove", "attributes"];
+/// The machine that has a submount, and its mount point in the folder.
+const NAS: usize = 1;
+const VOLUME: &str = "volume";
 
-/// Only a few names, so that files and directories often meet at the same path.
-const NAMES: [&str; 7] = ["a", "b", "c", "notes.txt", "photo 1.jpg", "größe", ".hidden"];
-/// How long the folders may take to become equal after the last change.
-const REST: Duration = Duration::from_secs(120);
+/// Something that is wrong with a machine for a while.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Trouble {
+    Down,
+    Stalled,
+    Faults,
+    Unmounted,
+}
 
-/// The number that each content begins with.
-type Id = u64;
+struct Life {
+    /// Declared first, so that it is unmounted before the homes are removed.
+    volume: Option<Disk>,
+    machines: [Machine; 3],
+    /// The current trouble of each machine, and when it ends.
+    troubles: [Option<(Trouble, Instant)>; 3],
+    people: People,
+}
 
-/// The content with this number. Contents come in groups of eight, such as 0 to 7. Those of one group differ only at
-/// their beginning, like versions of one file.
-fn content(id: Id) -> Vec<u8> {
-    let mut rng = SeededRng::new(id / 8);
-    let long = rng.below(12) == 0;
-    let len = rng.below(if long { 900_000 } else { 3_000 });
-    let mut bytes = format!("{id:020}\n").into_bytes();
-    let mut word = rng.below(u64::MAX);
-    while (bytes.len() as u64) < len {
-        word = word.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        bytes.extend(word.to_be_bytes());
+impl Life {
+    fn new(seed: u64) -> Life {
+        let mut machines = stopped(["desk", "nas", "lap"]);
+        let nas = &machines[NAS];
+        let volume = Disk::bound(&nas.path(VOLUME), &nas.at(VOLUME));
+        for machine in &mut machines {
+            machine.sh("mkdir -p away outside notes");
+            set_rules(machine, "");
+            machine.write(&format!("{}.secret", machine.label), judge::secret(machine));
+            machine.start();
+        }
+        share(&machines.each_ref());
+        for machine in &machines {
+            machine.folder(&["set", "notes", "--history-max", "8MiB"]);
+        }
+        let mut life = Life { volume, machines, troubles: [None; 3], people: People::new(seed) };
+        (0..3).for_each(|i| life.back_up(i));
+        life
     }
-    bytes
-}
 
-/// The number of this content; `None` if the content is incomplete.
-fn id_of(bytes: &[u8]) -> Option<Id> {
-    let id = std::str::from_utf8(bytes.get(..20)?).ok()?.parse().ok()?;
-    (content(id) == bytes).then_some(id)
-}
+    fn run(&mut self, duration: Duration) {
+        let begun = Instant::now();
+        while begun.elapsed() < duration {
+            for _ in 0..=self.people.rng.below(8) {
+                let i = self.people.rng.index(3);
+                self.people.change(&self.machines[i]);
+            }
+            thread::sleep(Duration::from_millis(self.people.rng.below(150)));
+            for i in 0..3 {
+                if self.troubles[i].is_some_and(|(_, until)| until <= Instant::now()) {
+                    self.heal(i);
+                }
+            }
+            let i = self.people.rng.index(3);
+            self.happen(i);
+            self.people.watch_keepsakes(&self.machines);
+        }
+        (0..3).for_each(|i| self.heal(i));
+    }
 
-/// The files below a directory.
-fn files(dir: &Path) -> Vec<PathBuf> {
-    let (mut found, mut dirs) = (Vec::new(), vec![dir.to_owned()]);
-    while let Some(at) = dirs.pop() {
-        for entry in fs::read_dir(&at).into_iter().flatten().flatten() {
-            match entry.file_type() {
-                Ok(kind) if kind.is_dir() => dirs.push(entry.path()),
-                Ok(kind) if kind.is_file() => found.push(entry.path()),
-                _ => {}
+    /// Lets something happen to a machine, or nothing.
+    fn happen(&mut self, i: usize) {
+        let event = self.people.rng.below(100);
+        match event {
+            0..10 => self.people.delete_conflict_copies(&self.machines[i]),
+            10..20 if self.answers(i) => self.answer_holds(i),
+            20..22 if self.answers(i) => self.check_wait(i),
+            22..24 => {
+                let extra = EXTRA_RULES[self.people.rng.index(EXTRA_RULES.len())];
+                self.say(i, &format!("ignores {extra:?}"));
+                set_rules(&self.machines[i], extra);
+            }
+            _ if self.troubles[i].is_some() => {}
+            24 => self.begin(i, Trouble::Down, Machine::crash),
+            25 => self.begin(i, Trouble::Down, Machine::stop),
+            26 => self.begin(i, Trouble::Stalled, |machine| machine.node().signal("STOP")),
+            27..30 => {
+                let rate = [5, 50, 300, 1000][self.people.rng.index(4)];
+                let operation = FAULTS.get(self.people.rng.index(FAULTS.len() + 3));
+                let faults = format!("{rate} {}", operation.unwrap_or(&""));
+                self.say(i, &format!("fails {faults}"));
+                self.begin(i, Trouble::Faults, |machine| machine.fail_disk(faults.trim()));
+            }
+            30..32 => self.back_up(i),
+            32 => self.roll_back(i, true, false),
+            33..37 if i == NAS => self.unmount(),
+            33 => self.roll_back(i, true, true),
+            34 => self.roll_back(i, false, true),
+            35 => self.swap_in_backup(i),
+            _ => {}
+        }
+    }
+
+    fn say(&mut self, i: usize, text: &str) {
+        self.people.say(&self.machines[i], text);
+    }
+
+    /// Whether the daemon of a machine answers commands.
+    fn answers(&self, i: usize) -> bool {
+        !matches!(self.troubles[i], Some((Trouble::Down | Trouble::Stalled, _)))
+    }
+
+    fn begin(&mut self, i: usize, trouble: Trouble, cause: impl FnOnce(&mut Machine)) {
+        // Some troubles outlast the timeouts of links and requests.
+        let longest_ms = if self.people.rng.below(20) == 0 { 25_000 } else { 4_000 };
+        let until = Instant::now() + Duration::from_millis(self.people.rng.below(longest_ms));
+        self.say(i, &format!("{trouble:?} begins"));
+        cause(&mut self.machines[i]);
+        self.troubles[i] = Some((trouble, until));
+    }
+
+    fn heal(&mut self, i: usize) {
+        let Some((trouble, _)) = self.troubles[i].take() else { return };
+        self.say(i, &format!("{trouble:?} ends"));
+        let machine = &mut self.machines[i];
+        match trouble {
+            Trouble::Down => machine.start(),
+            Trouble::Stalled => machine.node().signal("CONT"),
+            Trouble::Faults => machine.fail_disk(""),
+            Trouble::Unmounted => {
+                // The mount hides what was saved below the mount point meanwhile.
+                let mut hidden = places(&machine.path(""));
+                hidden.retain(|path, _| path.starts_with(VOLUME));
+                self.volume.as_ref().expect("it was unmounted").plug_in();
+                self.excuse_only_copies(i, hidden);
             }
         }
     }
-    found
-}
 
-/// The people who change the files, and what they have done so far.
-struct People {
-    rng: SeededRng,
-    next: Id,
-    /// Where each content was saved first, and when.
-    saved: BTreeMap<Id, (PathBuf, Duration)>,
-    /// Contents that a person has overwritten. They may be gone at the end.
-    replaced: BTreeSet<Id>,
-    begun: Instant,
-    said: Vec<String>,
-}
-
-impl People {
-    fn path(&mut self) -> String {
-        let depth = 1 + self.rng.index(3);
-        let names: Vec<&str> = (0..depth).map(|_| NAMES[self.rng.index(NAMES.len())]).collect();
-        names.join("/")
-    }
-
-    fn say(&mut self, text: String) {
-        self.said.push(format!("{:.3} {text}", self.begun.elapsed().as_secs_f64()));
-    }
-
-    /// Deletes the file or directory at a path by moving it to the directory `away`. The final check searches `away`,
-    /// too, so deleted content does not count as lost.
-    fn take_away(&mut self, home: &Path, path: &Path) -> bool {
-        self.next += 1;
-        let away = home.join("away").join(self.next.to_string());
-        let gone = fs::rename(path, away).is_ok();
-        if gone {
-            self.say(format!("gone {}", path.display()));
+    fn unmount(&mut self) {
+        if let Some(volume) = &self.volume {
+            volume.pull_out();
+            self.begin(NAS, Trouble::Unmounted, |_| {});
         }
-        gone
     }
 
-    /// Saves a new file as editors do: writes it elsewhere, then renames it.
-    fn save(&mut self, home: &Path, path: &Path) {
-        self.next += 1;
-        let id = self.next;
-        let beside = home.join("away").join(id.to_string());
-        fs::write(&beside, content(id)).expect("written");
-        if path.parent().is_none_or(|above| fs::create_dir_all(above).is_err()) {
+    /// Takes a snapshot of the state and the folder.
+    fn back_up(&mut self, i: usize) {
+        self.say(i, "is backed up");
+        let machine = &mut self.machines[i];
+        machine.stop();
+        machine.sh("rm -rf backup; mkdir backup; cp -a state backup");
+        if i != NAS {
+            machine.sh("cp -a notes backup");
+        }
+        machine.start();
+        self.people.backed_up();
+    }
+
+    /// Puts the snapshot of the state, of the folder or of both back, while the daemon is stopped.
+    fn roll_back(&mut self, i: usize, state: bool, folder: bool) {
+        self.say(i, &format!("is rolled back: state {state}, folder {folder}"));
+        self.machines[i].crash();
+        if state {
+            self.machines[i].sh("rm -r state; cp -a backup/state .");
+        }
+        if folder {
+            self.excuse_only_copies(i, places(&self.machines[i].path("")));
+            self.machines[i].sh("find notes -mindepth 1 -delete; cp -a backup/notes/. notes");
+        }
+        self.people.rolled_back();
+        self.machines[i].start();
+    }
+
+    /// Replaces the folder with its backup while the daemon runs.
+    fn swap_in_backup(&mut self, i: usize) {
+        self.say(i, "gets its backup swapped in");
+        self.machines[i].sh("rm -rf old; cp -a backup/notes new; mv notes old; mv -T new notes");
+        self.excuse_only_copies(i, places(&self.machines[i].at("old")));
+        self.people.rolled_back();
+    }
+
+    /// A person has destroyed these files on one machine. Those that no other machine has are lost through that.
+    fn excuse_only_copies(&mut self, i: usize, destroyed: Places) {
+        for (path, id) in destroyed {
+            let mut others = self.machines.iter().enumerate().filter(|(other, _)| *other != i);
+            if !others.any(|(_, other)| people::id_at(&other.path(&path)) == Some(id)) {
+                self.people.excuse(&self.machines[i], id, &path);
+            }
+        }
+    }
+
+    /// Answers a hold with `folder revert`, which discards the changes that the status lists.
+    fn answer_holds(&mut self, i: usize) {
+        let machine = &self.machines[i];
+        if machine.status()["state"] != "held" {
             return;
         }
-        let is_dir = || fs::symlink_metadata(path).is_ok_and(|meta| meta.is_dir());
-        let placed = renameat_with(CWD, &beside, CWD, path, RenameFlags::NOREPLACE).is_ok()
-            || !is_dir() && renameat_with(CWD, &beside, CWD, path, RenameFlags::EXCHANGE).is_ok();
-        if placed {
-            self.saved.insert(id, (path.to_owned(), self.begun.elapsed()));
-            self.say(format!("{id} saved {}", path.display()));
+        if machine.try_folder(&["rescan", "notes"]).code != Some(0) {
+            return;
+        }
+        let mut discarded = places(&machine.path(""));
+        let before = machine.status();
+        let done = machine.try_folder(&["revert", "notes"]);
+        let held = column(&before["local_paths"], "path");
+        // The status lists only the first paths, and failing scans may have missed some.
+        let faulty = self.troubles[i].is_some_and(|(trouble, _)| trouble == Trouble::Faults);
+        if before["local_changes"] == held.len() && !faulty {
+            discarded.retain(|path, _| held.contains(path));
+        }
+        self.say(i, &format!("reverts {} {held:?}: {:?}", before["holds"], done.code));
+        self.excuse_only_copies(i, discarded);
+    }
+
+    /// If `folder wait` succeeds without a warning, a file that was saved before it is on the other disk.
+    fn check_wait(&mut self, i: usize) {
+        let machine = &self.machines[i];
+        let other = &self.machines[(i + 1 + self.people.rng.index(2)) % 3];
+        let (path, id) = self.people.save_keepsake(machine, "kept");
+        let done = machine.try_wait_for(&[other], 2);
+        self.people.say(machine, &format!("waits for {}: {:?}", other.label, done.code));
+        if done.code == Some(0) && done.stderr.is_empty() {
+            let there = people::id_at(&other.path(&path));
+            assert_eq!(there, Some(id), "{} says that {} has {path}", machine.label, other.label);
         }
     }
 
-    /// Writes new content into an existing file.
-    fn overwrite(&mut self, path: &Path) {
-        let Ok(mut file) = File::options().read(true).write(true).open(path) else { return };
-        let mut old = Vec::new();
-        file.read_to_end(&mut old).expect("read");
-        self.next += 1;
-        let id = self.next;
-        self.replaced.extend(id_of(&old));
-        file.set_len(0).expect("cut");
-        file.rewind().expect("a file");
-        file.write_all(&content(id)).expect("written");
-        self.saved.insert(id, (path.to_owned(), self.begun.elapsed()));
-        self.say(format!("{id} overwritten {} {:?}", path.display(), id_of(&old)));
+    /// A revert cannot end if a restored backup has destroyed the only copy of a file. A person then accepts the loss
+    /// with `folder confirm`. The judge excuses nothing for that.
+    fn accept_losses(&mut self, i: usize) {
+        let machine = &self.machines[i];
+        let status = machine.status();
+        let stuck = status["wanted"] == list(&status["waiting"]).len();
+        if stuck && mentions(&status["waiting"], "no connected member delivers") {
+            machine.try_folder(&["confirm", "notes"]);
+            self.say(i, &format!("confirms {}", status["waiting"]));
+        }
     }
 
-    /// Makes a random change in the folder.
-    fn change(&mut self, home: &Path) {
-        let dir = home.join("notes");
-        let (path, other) = (dir.join(self.path()), dir.join(self.path()));
-        match self.rng.below(100) {
-            0..40 => self.save(home, &path),
-            40..50 => self.overwrite(&path),
-            50..62 => drop(self.take_away(home, &path)),
-            62..76 => {
-                // Nothing is renamed if `path` does not exist, or if something is in the way at `other`.
-                if let Some(above) = other.parent()
-                    && fs::create_dir_all(above).is_ok()
-                    && renameat_with(CWD, &path, CWD, &other, RenameFlags::NOREPLACE).is_ok()
-                {
-                    self.say(format!("renamed {} {}", path.display(), other.display()));
-                }
-            }
-            76..84 => {
-                // A file becomes a directory, or a directory a file.
-                let was_dir = path.is_dir();
-                if self.take_away(home, &path) {
-                    let inside = path.join(NAMES[self.rng.index(NAMES.len())]);
-                    self.save(home, if was_dir { &path } else { &inside });
-                }
-            }
-            84..89 => {
-                let mode = [0o600, 0o700, 0o755][self.rng.index(3)];
-                if path.is_file() && !path.is_symlink() {
-                    // The daemon may have removed the file in the meantime.
-                    let _ = fs::set_permissions(&path, fs::Permissions::from_mode(mode));
-                    self.say(format!("mode {mode:o} {}", path.display()));
-                }
-            }
-            89..93 => {
-                let date = Duration::from_millis(self.rng.below(2_000_000_000_000));
-                if let Ok(file) = File::options().append(true).open(&path) {
-                    file.set_modified(SystemTime::UNIX_EPOCH + date).expect("set");
-                    self.say(format!("date {date:?} {}", path.display()));
-                }
-            }
-            93..97 => {
-                if symlink(format!("../{}", self.rng.below(1_000)), &path).is_ok() {
-                    self.say(format!("link {}", path.display()));
-                }
-            }
-            _ => {
-                // This fails if a file is in the way.
-                let _ = fs::create_dir_all(&path);
-                self.say(format!("directory {}", path.display()));
-            }
+    fn keep_files(&self) {
+        for machine in &self.machines {
+            fs::write(machine.at("log"), machine.log()).expect("written");
+            fs::write(machine.at("people"), self.people.said.join("\n")).expect("written");
+            eprintln!("{}: {}", machine.label, machine.at("").display());
+            std::mem::forget(machine.home.clone());
         }
     }
 }
 
-/// A machine. `node` is its daemon, or the time at which the stopped daemon starts again.
-struct Machine {
-    label: &'static str,
-    home: Arc<TempDir>,
-    node: Result<Node, Instant>,
-}
-
-fn live(seed: u64, seconds: u64) {
-    let labels = ["desk", "nas", "lap"];
-    let nodes = super::linked(&labels);
-    shared(&nodes);
-    let addrs: Vec<_> = nodes.iter().map(|node| node.addr).collect();
-    let machine = |(label, node): (&'static str, Node)| {
-        fs::create_dir_all(node.home.path().join("away")).expect("made");
-        Machine { label, home: node.home.clone(), node: Ok(node) }
-    };
-    let mut machines: Vec<Machine> = labels.into_iter().zip(nodes).map(machine).collect();
-    let start = |i: usize, machine: &Machine| {
-        // Each daemon listens on the same port as before, so that the others find it.
-        let listen = format!("network.controller.listen.port={}", addrs[i].port());
-        let setup = node(machine.label).at(machine.home.clone()).set(&listen);
-        setup.joins(addrs[(i + 1) % addrs.len()]).spawn()
-    };
-    let (saved, replaced, said) = Default::default();
-    let rng = SeededRng::new(seed);
-    let begun = Instant::now();
-    let mut people = People { rng, next: 8, saved, replaced, begun, said };
-    while begun.elapsed().as_secs() < seconds {
-        for _ in 0..=people.rng.below(8) {
-            let i = people.rng.index(machines.len());
-            people.change(machines[i].home.path());
-        }
-        thread::sleep(Duration::from_millis(people.rng.below(150)));
-        let (i, kind) = (people.rng.index(machines.len()), people.rng.below(100));
-        for (i, machine) in machines.iter_mut().enumerate() {
-            if machine.node.as_ref().is_err_and(|at| *at <= Instant::now()) {
-                people.say(format!("{} starts", machine.label));
-                machine.node = Ok(start(i, machine));
-            }
-        }
-        let machine = &mut machines[i];
-        if kind < 2 && machine.node.is_ok() {
-            let again = Instant::now() + Duration::from_millis(people.rng.below(4_000));
-            if let Ok(mut node) = std::mem::replace(&mut machine.node, Err(again)) {
-                people.say(format!(
-                    "{} {}",
-                    machine.label,
-                    if kind == 0 { "crashes" } else { "stops" }
-                ));
-                if kind == 1 {
-                    node.signal("TERM");
-                    node.end();
-                }
-                node.kill();
-            }
-        }
-    }
-    let mut nodes = Vec::new();
-    for (i, machine) in machines.into_iter().enumerate() {
-        let mut node = match machine.node {
-            Ok(node) => node,
-            Err(_) => start(i, &machine),
-        };
-        node.wait_ready();
-        nodes.push(node);
-    }
-    let found = judge(&nodes, &people);
-    eprintln!("seed {seed}: {} changes, {} contents", people.said.len(), people.saved.len());
-    if let Err(why) = found {
-        if std::env::var_os("KITH_LIFE_KEEP").is_some() {
-            for node in &nodes {
-                fs::write(node.home.path().join("log"), node.stderr()).expect("written");
-                fs::write(node.home.path().join("people"), people.said.join("\n"))
-                    .expect("written");
-                eprintln!("{}: {}", node.label, node.home.path().display());
-                std::mem::forget(node.home.clone());
-            }
-        }
-        panic!("seed {seed}: {why}");
-    }
-}
-
-/// Waits until the folders are equal, and checks that no saved content is lost.
-fn judge(nodes: &[Node], people: &People) -> Result<(), String> {
-    wait_for_full_mesh(nodes);
-    let begun = Instant::now();
-    let mut before = Vec::new();
-    loop {
-        let all: Vec<_> = nodes.iter().map(|node| contents(&notes(node))).collect();
-        let states = nodes.iter().map(|node| node.tell(&["folders"])).collect::<String>();
-        let same = all.windows(2).all(|two| two[0] == two[1]);
-        // If the folders are equal twice in a row, no change is on its way.
-        if same && all == before && states.matches("up to date").count() == nodes.len() {
-            break;
-        }
-        if begun.elapsed() > REST {
-            let sets: Vec<BTreeSet<_>> = all.iter().map(|one| one.iter().collect()).collect();
-            let mut differ: Vec<_> =
-                sets.iter().flat_map(|one| sets[0].symmetric_difference(one)).collect();
-            differ.sort();
-            return Err(format!("the folders differ: {differ:#?}\n{states}"));
-        }
-        before = all;
-        thread::sleep(Duration::from_millis(700));
-    }
-    let mut there = BTreeSet::new();
-    for node in nodes {
-        for file in files(&notes(node)).into_iter().chain(files(&node.home.path().join("away"))) {
-            let bytes = fs::read(&file).expect("it is there");
-            let id = id_of(&bytes);
-            let in_folder =
-                file.strip_prefix(notes(node)).is_ok_and(|path| !path.starts_with(".kith"));
-            // Replaced versions and conflict copies may be incomplete, because the daemon may read a file while a
-            // person writes it.
-            if id.is_none() && in_folder && !file.to_string_lossy().contains(".conflict-") {
-                return Err(format!("{} has wrong content", file.display()));
-            }
-            there.extend(id);
-        }
-    }
-    let lost =
-        people.saved.iter().filter(|(id, _)| !there.contains(id) && !people.replaced.contains(id));
-    let lost: Vec<_> = lost.collect();
-    if lost.is_empty() { Ok(()) } else { Err(format!("saved, and gone: {lost:#?}")) }
+fn set_rules(machine: &Machine, extra: &str) {
+    fs::write(machine.at("rules"), format!("{RULES}{extra}")).expect("written");
+    fs::rename(machine.at("rules"), machine.path(".kithignore")).expect("renamed");
 }
 
 #[test]
-fn after_a_week_of_life_all_folders_are_equal_and_nothing_that_was_saved_is_gone() {
+fn after_a_week_of_life_and_accidents_all_invariants_hold() {
     let number = |name| std::env::var(name).ok().and_then(|text| text.parse().ok());
-    live(number("KITH_LIFE_SEED").unwrap_or(1), number("KITH_LIFE_SECONDS").unwrap_or(10));
+    let seed = number("KITH_LIFE_SEED").unwrap_or(1);
+    let mut life = Life::new(seed);
+    let outcome = catch_unwind(AssertUnwindSafe(|| {
+        life.run(Duration::from_secs(number("KITH_LIFE_SECONDS").unwrap_or(15)));
+        judge::judge(&mut life);
+    }));
+    eprintln!("seed {seed}: {}", life.people.summary());
+    if let Err(panic) = outcome {
+        if std::env::var_os("KITH_LIFE_KEEP").is_some() {
+            life.keep_files();
+        }
+        resume_unwind(panic);
+    }
 }

@@ -1,0 +1,136 @@
+//! Checks the invariants after all troubles have ended. The history never counts as a place where a file survives.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use kith::folders::CONFLICT_COPIES_MAX;
+
+use super::people::{Id, People, Stage, claimed_id, conflict_copies, content, places};
+use super::{Life, set_rules};
+use crate::contents;
+use crate::machine::{Machine, disk_use, walk};
+
+/// How long the folders may take to become equal after the last change.
+const REST: Duration = Duration::from_secs(150);
+/// How long people wait for a revert before they accept that nobody has the files.
+const REVERT_AWAITED: Duration = Duration::from_secs(10);
+
+/// The content of a file that must never leave its machine.
+pub fn secret(machine: &Machine) -> String {
+    format!("the secret of {}", machine.label)
+}
+
+pub(super) fn judge(life: &mut Life) {
+    come_to_rest(life);
+    let Life { machines, people, .. } = life;
+    check_equal(machines);
+    check_nothing_is_lost(&machines[0], people);
+    check_nothing_is_invented(&machines[0], people);
+    for machine in &*machines {
+        check_privacy(machine);
+        check_disk_use(machine);
+    }
+}
+
+/// Nothing stays stuck: `folder wait` succeeds on all machines, twice in a row.
+fn come_to_rest(life: &mut Life) {
+    life.machines.iter().for_each(|machine| set_rules(machine, ""));
+    let begun = Instant::now();
+    let mut successes = 0;
+    for i in (0..3).cycle() {
+        life.answer_holds(i);
+        if begun.elapsed() > REVERT_AWAITED {
+            life.accept_losses(i);
+        }
+        let others = [1, 2].map(|step| &life.machines[(i + step) % 3]);
+        if life.machines[i].try_wait_for(&others, 3).code == Some(0) {
+            successes += 1;
+        } else {
+            successes = 0;
+            thread::sleep(Duration::from_millis(200));
+        }
+        if successes == 6 {
+            return;
+        }
+        let statuses = || life.machines.each_ref().map(|one| format!("{:#}", one.status()));
+        assert!(begun.elapsed() < REST, "the folders are stuck:\n{}", statuses().join("\n"));
+    }
+}
+
+/// "Up to date" is true: the folders are equal as soon as `folder wait` says so.
+fn check_equal(machines: &[Machine; 3]) {
+    let all = machines.each_ref().map(|machine| {
+        let lines = contents(&machine.path("")).into_iter();
+        let shared =
+            |line: &String| !line.starts_with(".kithignore ") && !line.contains(".secret ");
+        lines.filter(shared).collect::<BTreeSet<String>>()
+    });
+    let common: BTreeSet<&String> =
+        all[0].iter().filter(|line| all[1].contains(*line) && all[2].contains(*line)).collect();
+    let extra = all.each_ref().map(|one| one.iter().filter(|line| !common.contains(line)));
+    let extra = extra.map(Vec::from_iter);
+    assert!(extra.iter().all(Vec::is_empty), "desk, nas and lap differ: {extra:#?}");
+}
+
+/// A deletion needs evidence, and no version is superseded unseen.
+fn check_nothing_is_lost(machine: &Machine, people: &People) {
+    let places = places(&machine.path(""));
+    let there: BTreeSet<Id> = places.values().copied().collect();
+    let is_accounted_for =
+        |id: &Id| there.contains(id) || people.removed.contains(id) || people.excused.contains(id);
+    let lost: Vec<_> = people.saved.iter().filter(|(id, _)| !is_accounted_for(id)).collect();
+    assert!(lost.is_empty(), "nobody has deleted these contents: {lost:#?}");
+
+    let mut moved = people.keepsakes.clone();
+    moved.retain(|path, id| !places.contains_key(path) && !people.excused.contains(id));
+    assert!(moved.is_empty(), "nobody has touched these files: {moved:#?}");
+}
+
+/// No deleted file has come back, and every file has content that somebody has written.
+fn check_nothing_is_invented(machine: &Machine, people: &People) {
+    let buried = people.doomed.iter().filter(|(_, stage)| **stage == Stage::Buried);
+    let back: Vec<_> = buried.filter(|(path, _)| machine.path(path).exists()).collect();
+    assert!(back.is_empty(), "these files were deleted on all machines: {back:#?}");
+
+    for (name, path) in walk(&machine.path("")) {
+        if path.is_symlink() || name == ".kithignore" || name.ends_with(".secret") {
+            continue;
+        }
+        let bytes = fs::read(&path).expect("it is there");
+        let genuine = claimed_id(&bytes).is_some_and(|id| {
+            let whole = content(id);
+            whole == bytes || people.in_place.contains(&id) && whole.starts_with(&bytes)
+        });
+        assert!(genuine || bytes.is_empty(), "{name} has wrong content");
+    }
+}
+
+/// No ignored file has come from another machine, no permission has widened, and no link was followed.
+fn check_privacy(machine: &Machine) {
+    let own = format!("{}.secret", machine.label);
+    assert_eq!(machine.read(&own), Some(secret(machine)));
+    for (name, path) in [machine.path(""), machine.path(".kith")].iter().flat_map(|dir| walk(dir)) {
+        assert!(name == own || !name.contains(".secret"), "{} has {name}", machine.label);
+        let meta = path.symlink_metadata();
+        let mode = meta.ok().filter(fs::Metadata::is_file).map_or(0, |meta| meta.mode());
+        let is_content = || claimed_id(&fs::read(&path).unwrap_or_default()).is_some();
+        assert!(mode & 0o77 == 0 || !is_content(), "{} has mode {mode:o}", path.display());
+    }
+    let outside: Vec<_> = fs::read_dir(machine.at("outside")).expect("there").collect();
+    assert!(outside.is_empty(), "{} has followed a link: {outside:?}", machine.label);
+}
+
+/// Conflict copies are bounded, and `.kith` holds nothing but the history that the status accounts for.
+fn check_disk_use(machine: &Machine) {
+    for (file, copies) in conflict_copies(machine) {
+        assert!(copies.len() <= 3 * CONFLICT_COPIES_MAX, "{file} has {copies:#?}");
+    }
+    machine.until("no partial or unknown files are left", |status| {
+        let history = status["history"]["bytes"].as_u64().expect("a size");
+        let temporary = walk(&machine.path("")).iter().any(|(name, _)| name.contains(".kith-tmp-"));
+        !temporary && disk_use(&machine.path(".kith")) <= history + 4096
+    });
+}
