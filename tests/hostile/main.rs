@@ -5,6 +5,8 @@ mod client;
 #[path = "../common/mod.rs"]
 mod common;
 mod files;
+mod folder_peer;
+mod folders;
 mod greeting;
 mod linked;
 mod packets;
