@@ -347,6 +347,8 @@ impl Talk<'_> {
                     if ports.cores.folders.send(tell).await.is_err() {
                         return ConnectionEnd::Ours;
                     }
+                    // Heartbeats wait behind these frames, too.
+                    self.sign_of_life(&mut told);
                 }
                 Incoming::Frame(Frame::Packet(OnionPacket { number, bytes: packet })) => {
                     let tell = self.of_link(CourierEvent::Packet { peer, number, packet });
