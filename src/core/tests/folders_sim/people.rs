@@ -70,6 +70,12 @@ impl World {
         self.put(i, path, kind);
     }
 
+    fn make_directory(&mut self, i: usize, path: &str) {
+        if self.machines[i].store.tree.make_above(path) {
+            self.put(i, path, Kind::Directory);
+        }
+    }
+
     /// Saves new content, and returns it.
     pub fn write(&mut self, i: usize, path: &str) -> Kind {
         let content = file(self.ledger.next(), 0);
@@ -127,9 +133,7 @@ impl World {
                 self.save_file(i, path, Kind::Link { target });
             }
             (8, _) if tree.kind(path).is_none() && self.can_reach(i, path) => {
-                if self.machines[i].store.tree.make_above(path) {
-                    self.put(i, path, Kind::Directory);
-                }
+                self.make_directory(i, path)
             }
             (9..=11, Some(path)) => self.delete(i, &path),
             // Changes the date, and for a file also whether it is executable.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kith_core::folders::entry::{Content, Kind};
 use kith_core::folders::filter::{RULES_FILE, Rules};
-use kith_core::folders::index::{Seen, Stamp, above, is_within};
+use kith_core::folders::index::{Seen, Stamp, above};
 
 /// The stamp of every directory.
 const DIRECTORY: Stamp = Stamp(1);
@@ -101,7 +101,8 @@ impl Tree {
 
     /// Removes a path and everything below it.
     pub fn remove(&mut self, path: &str) -> Nodes {
-        self.nodes.extract_if(.., |other, _| is_within(other, path)).collect()
+        let paths = self.children(path).into_iter().chain([path.to_owned()]);
+        paths.filter_map(|path| self.nodes.remove_entry(&path)).collect()
     }
 
     /// Removes a directory if it is empty.
