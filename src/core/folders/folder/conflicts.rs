@@ -24,11 +24,13 @@ impl Folder {
         let (beside, there) = loop {
             let beside: FolderPath = conflict_path(path, by, seen.modified_ns, more).into();
             let there = self.index.get(&beside);
+            // A deletion that is held or settling does not free a name: the other members still have that file.
+            let shared = there.is_some_and(|there| there.entry.kind.is_live());
             match there.map(Row::kind) {
                 Some(kind) if kind.is_like(&seen.kind) => return (None, Fate::Replaced),
-                Some(kind) if kind.is_live() || self.wants.is_applying(&beside) => more += 1,
-                // The file is missing here, but its deletion is not published.
-                _ if there.is_some_and(|row| row.entry.kind.is_live()) => more += 1,
+                Some(kind) if shared || kind.is_live() || self.wants.is_applying(&beside) => {
+                    more += 1
+                }
                 _ => break (beside, there),
             }
         };
