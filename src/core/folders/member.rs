@@ -190,6 +190,11 @@ impl Member {
         self.progress = Some(progress);
     }
 
+    /// Whether the member has forgotten entries. It may then lack one that it has offered.
+    pub fn has_forgotten(&self) -> bool {
+        self.progress.is_some_and(|theirs| theirs.rechecks > 0)
+    }
+
     fn unsent(&self) -> usize {
         self.news.len() + self.sent.iter().map(|(_, _, paths)| paths.len()).sum::<usize>()
     }
