@@ -176,6 +176,10 @@ impl Folder {
                 Decision::Publish(*entry)
             }
             _ if self.receive_only => Decision::Withhold,
+            // The file came after this node had applied the deletion, so it is no leftover.
+            Some(entry) if !entry.kind.is_live() && !self.state.adopting => {
+                Decision::Publish(turn.entry(&entry.version, seen.clone()))
+            }
             _ if returning || self.state.adopting => {
                 Decision::Publish(turn.entry_of_unknown_origin(seen.clone()))
             }
