@@ -365,6 +365,9 @@ impl Folder {
             self.put(&path, row, turn);
             count += 1;
         }
+        // Unlike a revert, this also accepts the files that could not be read yet.
+        self.suspects.clear();
+        self.suspects_unreadable = false;
         self.dismiss_alerts(turn);
         self.end_hold(turn);
         count
@@ -396,8 +399,6 @@ impl Folder {
         self.local_burst = None;
         self.suspect_until = self.suspect_until.map(|_| turn.now);
         self.trusting = false;
-        self.suspects.clear();
-        self.suspects_unreadable = false;
     }
 
     /// Records the mass changes among the bursts that are due, or among all of them.
