@@ -88,13 +88,13 @@ impl World {
         }
     }
 
-    /// Whether a member reports that its own files are in the way of a change: ignored ones, or any on a receive-only
-    /// copy. It then does not get that change.
+    /// Whether a member reports that its files are in the way of a change, and nobody can settle that: a member ignores
+    /// them, or they are on a receive-only copy. It then does not get that change.
     fn is_obstructed(&self, i: usize, status: &FolderRow) -> bool {
         let machine = &self.machines[i];
         let store = &machine.store;
         let is_own = |path: &str| {
-            store.is_left_out(path)
+            self.all().any(|any| self.machines[any].store.is_left_out(path))
                 || machine.receive_only
                     && store.db.rows.get(path).is_some_and(|row| row.stray.is_some())
         };

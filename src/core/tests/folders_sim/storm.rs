@@ -1,5 +1,6 @@
 //! A random run: people change files while accidents happen, then everything must settle.
 
+use kith_core::folders::FolderRow;
 use kith_core::folders::event::Command;
 use kith_core::folders::filter::RULES_FILE;
 
@@ -106,6 +107,11 @@ impl World {
             }
         }
         self.run_for(REPAIRS);
+        // A change that stays blocked is offered again now and then, and shows as a trouble only seconds later.
+        let is_busy = |status: FolderRow| status.scanning || status.wanted > status.troubles.len();
+        if self.all().filter_map(|i| self.status(i)).any(is_busy) {
+            self.run_for(REPAIRS);
+        }
         self.check_settled();
     }
 }
