@@ -307,7 +307,7 @@ impl<'a> Writer<'a> {
             new_kind,
         )?;
         match (&change.update, &old) {
-            (RowUpdate::Park, Some((old, _))) if old.is_shared() && old.entry.kind.is_live() => {
+            (RowUpdate::Park, Some((old, _))) if old.is_shared() => {
                 self.parked.insert(&at[..], &encode(&old.entry)[..])?;
             }
             (RowUpdate::Park, _) => {}
