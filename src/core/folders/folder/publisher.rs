@@ -14,8 +14,7 @@ use crate::folders::entry::{Entry, Kind};
 use crate::folders::event::{RowUpdate, Warning};
 use crate::folders::index::{FolderPath, Row, Seen, Stamp, above};
 use crate::folders::scan::Found;
-use crate::folders::status::{Hold, HoldReason};
-
+use crate::folders::status::{Hold, HoldReason, PATHS_SHOWN};
 use crate::mesh::Time;
 
 /// Changes settle until no further one has come for the first time, and at most for the second.
@@ -337,7 +336,10 @@ impl Folder {
 
     /// Why local changes wait for the user.
     pub(super) fn holds(&self) -> Vec<Hold> {
-        let undecided = !self.receive_only && self.index.strays().len() > self.wants.reverting();
+        // If nobody delivers what a revert asks for, the user must decide again.
+        let open = self.index.strays().len() > self.wants.reverting()
+            || self.wants.troubles().take(PATHS_SHOWN).any(|(path, _)| self.is_reverting(path));
+        let undecided = !self.receive_only && open;
         let holding = |doubt: &&Hold| {
             doubt.reason == HoldReason::Unmounted
                 || undecided && self.has_strays_within(&doubt.path)
