@@ -10,6 +10,8 @@ use crate::pieces::names::check_path;
 
 /// Maximum number of versions in a catalog.
 const VERSIONS_MAX: usize = 4 << 20;
+/// Maximum number of versions that only read-only members have named. Further ones are ignored.
+const UNVOUCHED_MAX: usize = 1 << 16;
 /// Maximum number of versions of one path. A history keeps far fewer.
 const OF_PATH_MAX: usize = 4_096;
 
@@ -73,6 +75,8 @@ pub struct Catalog {
     /// When each current file came into this node's index, Unix milliseconds. Only a restore by time asks for that.
     pub current_since_ms: BTreeMap<FolderPath, u64>,
     versions: usize,
+    /// How many of them came from members that may only read.
+    unvouched: usize,
 }
 
 impl Catalog {
@@ -121,7 +125,8 @@ impl Catalog {
                 known = true;
             }
         }
-        if !known && record.fate != Fate::Current {
+        if !known && record.fate != Fate::Current && (trusted || self.unvouched < UNVOUCHED_MAX) {
+            self.unvouched += usize::from(!trusted);
             record.until_ms = record.until_ms.saturating_sub_signed(ahead_ms);
             if record.since_ms > 0 {
                 record.since_ms = record.since_ms.saturating_sub_signed(ahead_ms);
@@ -136,7 +141,7 @@ impl Catalog {
 
     fn push(&mut self, path: &str, candidate: Candidate) {
         let candidates = self.paths.entry(path.into()).or_insert_with(|| Vec::with_capacity(1));
-        if candidates.len() < OF_PATH_MAX {
+        if candidates.len() < if candidate.vouched { OF_PATH_MAX } else { OF_PATH_MAX / 2 } {
             candidates.push(candidate);
             self.versions += 1;
         }
