@@ -79,6 +79,7 @@ pub(super) struct Member {
     sent: VecDeque<(u32, Time, Batch)>,
     number: u32,
     compare_at: Time,
+    met_at: Time,
     /// When our last digest was sent.
     compared_at: Time,
     /// When the digest is sent again, because the member reports that it needs one.
@@ -115,6 +116,7 @@ impl Member {
             sent: VecDeque::new(),
             number: 0,
             compare_at: now,
+            met_at: now,
             compared_at: now,
             repeat_at: None,
             rechecks: 0,
@@ -206,9 +208,11 @@ impl Member {
             && self.progress.is_some_and(|theirs| theirs.compared && theirs.echo == self.probe)
     }
 
-    /// Whether the member has yet to say what this node lacks.
-    pub fn is_comparing(&self) -> bool {
+    /// Whether the member has yet to say what this node lacks. One that never reports is not waited for; its backlog
+    /// stays unknown.
+    pub fn is_comparing(&self, now: Time) -> bool {
         self.modern
+            && (self.progress.is_some() || now.since(self.met_at) < LOST_AFTER)
             && self
                 .progress
                 .is_none_or(|theirs| !theirs.compared || theirs.echo < self.recheck_probe)

@@ -209,7 +209,7 @@ pub struct MemberStatus {
     pub writer: bool,
     /// When it was last connected, Unix milliseconds; none if it never was.
     pub last_contact_ms: Option<u64>,
-    /// Number of changes that are here and not on its disk; an upper estimate while it is offline. Zero only if the
+    /// Number of changes that are here and not on its disk; an estimate while it is offline. Zero only if the
     /// member has confirmed every change. None if unknown: it has not reported yet, or runs a version that cannot.
     pub backlog: Option<u64>,
     /// Number of changes that it has failed to apply.

@@ -28,7 +28,7 @@ impl Folder {
             scanning: self.is_active()
                 && (self.schedule.is_behind()
                     || settling
-                    || writers().any(|member| member.is_comparing())),
+                    || writers().any(|member| member.is_comparing(now))),
             receive_only: self.receive_only,
             paused: self.phase == Phase::Paused,
             stopped: if let Phase::Stopped { why, .. } = &self.phase {
