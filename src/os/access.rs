@@ -23,13 +23,16 @@ const DEFAULT_ACL: &str = "system.posix_acl_default";
 /// The access list of a file.
 const ACCESS_ACL: &str = "system.posix_acl_access";
 
+/// The most that is allowed in a setgid directory.
+pub(super) const SHARED_WITH_GROUP: RawMode = 0o750;
+
 /// The permission bits for a new file or directory. The parent directory limits which bits of `all` it gets, and the
 /// umask may remove more.
 fn new_mode(all: RawMode, directory: RawMode, has_acl: bool) -> Mode {
     let shared = Mode::from_raw_mode(directory).contains(Mode::SGID);
     let allowed = match (has_acl, shared) {
         (true, _) => 0o777,
-        (false, true) => 0o750,
+        (false, true) => SHARED_WITH_GROUP,
         (false, false) => 0o700,
     };
     Mode::from_raw_mode(all & allowed)
@@ -116,6 +119,15 @@ impl Access {
         // The rights of one group must not go to another.
         set_mode(file, if grouped { mode } else { mode & !0o070 }, executable)
     }
+}
+
+/// Lets the group into a new directory below a setgid one, if the umask has kept it out.
+pub(super) fn restore_group_access(dir: &File) -> io::Result<()> {
+    let mode = Meta::at(dir, b"")?.mode;
+    if mode & SHARED_WITH_GROUP != SHARED_WITH_GROUP {
+        allowed(fchmod(dir, Mode::from_raw_mode(mode | SHARED_WITH_GROUP)).map_err(Into::into))?;
+    }
+    Ok(())
 }
 
 pub(super) fn set_executable(file: &File, executable: bool) -> io::Result<()> {

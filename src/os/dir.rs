@@ -7,7 +7,7 @@ use std::path::Path;
 use rustix::fs::{AtFlags, CWD, Mode, OFlags, RenameFlags, Timespec, Timestamps};
 use rustix::io::Errno;
 
-use super::access::{Access, mode_below};
+use super::access::{Access, SHARED_WITH_GROUP, mode_below, restore_group_access};
 use super::space::{Space, space_of};
 use super::sync::{Disk, sync_dir};
 use super::{Faults, File, FileType, Meta, Op};
@@ -92,7 +92,11 @@ impl Dir {
     pub fn make_dir(&self, name: &[u8], private: bool) -> io::Result<()> {
         self.check(Op::Create, name)?;
         let mode = if private { Mode::RWXU } else { mode_below(&self.fd, 0o777) };
-        Ok(rustix::fs::mkdirat(&self.fd, name, mode)?)
+        rustix::fs::mkdirat(&self.fd, name, mode)?;
+        if mode == Mode::from_raw_mode(SHARED_WITH_GROUP) {
+            restore_group_access(&self.child(name)?.fd)?;
+        }
+        Ok(())
     }
 
     /// Opens a subdirectory, which is created if it is missing.
@@ -272,6 +276,12 @@ impl Dir {
     pub fn space(&self) -> io::Result<Space> {
         self.faults.check(Op::Stat)?;
         Ok(space_of(&rustix::fs::fstatvfs(&self.fd)?))
+    }
+
+    /// How many more files the file system can hold. Some, such as Btrfs, always say 0.
+    pub fn free_inodes(&self) -> io::Result<u64> {
+        self.faults.check(Op::Stat)?;
+        Ok(rustix::fs::fstatvfs(&self.fd)?.f_ffree)
     }
 
     /// The kind of file system.

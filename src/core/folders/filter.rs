@@ -129,6 +129,11 @@ impl Filter {
             || self.rules.iter().any(|rules| rules.ignores(path, directory))
     }
 
+    /// Whether the user leaves anything out.
+    pub fn has_rules(&self) -> bool {
+        !self.excluded.is_empty() || self.rules.iter().any(|rules| !rules.0.is_empty())
+    }
+
     /// Whether a path belongs to kith itself.
     pub fn is_private(&self, path: &str) -> bool {
         path.split('/').any(is_reserved)

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::Duration;
 
@@ -31,6 +31,9 @@ const HASHED_A_SECOND: u64 = 50 << 20;
 /// An emptied file counts as being written to for this long. Most programs empty a file before they write its new
 /// content.
 const EMPTY_AFTER: Duration = Duration::from_secs(1);
+/// Deletions wait while the file system loses at least `REMOVED_IN_SAMPLE` files in `REMOVAL_SAMPLE`.
+const REMOVAL_SAMPLE: Duration = Duration::from_millis(200);
+const REMOVED_IN_SAMPLE: u64 = 5;
 
 /// The result of inspecting a path.
 pub(super) enum Outcome {
@@ -77,6 +80,8 @@ pub(super) struct Inspector<'a> {
     /// The contents of missing files by their stamps. Renaming a directory leaves the stamps of its files as they are.
     pub moved: &'a BTreeMap<Stamp, Content>,
     pub defers_large: bool,
+    /// The result of [`Inspector::is_removal_under_way`], which is found out once for each scan.
+    pub removal: &'a OnceLock<bool>,
 }
 
 impl Inspector<'_> {
@@ -143,6 +148,11 @@ impl Inspector<'_> {
         let Some((place, meta)) =
             self.locate(path)?.filter(|(_, meta)| !filter.ignores(path, meta.is_dir()))
         else {
+            let settling =
+                row.as_ref().is_some_and(|row| row.stray.is_some() && row.stamp.is_none());
+            if settling && self.is_removal_under_way() {
+                return Ok(Step::Done(Outcome::Moving));
+            }
             return Ok(Step::Done(missing(target, row)));
         };
         let state = State { target, row, place, meta };
@@ -174,6 +184,20 @@ impl Inspector<'_> {
             None => self.skip(path, "it is a socket, a pipe or a device"),
         };
         Ok(Step::Done(outcome))
+    }
+
+    /// Whether ignored files may be being removed. They are not watched, so the removal of a whole folder seems to pause
+    /// in them, but the file system keeps gaining free inodes.
+    fn is_removal_under_way(&self) -> bool {
+        *self.removal.get_or_init(|| {
+            let dir = &self.root.top.dir;
+            let before = dir.free_inodes().ok().filter(|_| self.root.conditions.filter.has_rules());
+            before.is_some_and(|before| {
+                thread::sleep(REMOVAL_SAMPLE);
+                dir.free_inodes()
+                    .is_ok_and(|after| after.saturating_sub(before) >= REMOVED_IN_SAMPLE)
+            })
+        })
     }
 
     /// The directory and the metadata of a path, if anything is there.

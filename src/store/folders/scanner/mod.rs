@@ -5,6 +5,7 @@ mod inspect;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::sync::OnceLock;
 
 use self::inspect::{Inspector, Outcome};
 use super::guard::Replaced;
@@ -302,10 +303,12 @@ impl<'a> Scanner<'a> {
         let changed: Vec<Target> =
             changed.map(|(path, (notice, force))| Target { path, notice, force }).collect();
         let mut moved = BTreeMap::new();
+        let removal = OnceLock::new();
         for targets in missing.chunks(BATCH).chain(changed.chunks(BATCH)) {
             self.root.forget_places();
             let outcomes =
-                Inspector { root: &self.root, moved: &moved, defers_large }.inspect(targets);
+                Inspector { root: &self.root, moved: &moved, defers_large, removal: &removal }
+                    .inspect(targets);
             let mut found = Vec::new();
             for (target, outcome) in targets.iter().zip(outcomes) {
                 match outcome {
