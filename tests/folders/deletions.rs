@@ -103,6 +103,27 @@ fn a_root_that_is_removed_file_by_file_deletes_nothing_and_can_be_downloaded_aga
 }
 
 #[test]
+fn a_removal_of_the_root_that_takes_long_in_ignored_files_deletes_nothing() {
+    let [desk, nas] = running(["desk", "nas"]);
+    let Some(_disk) = Disk::in_memory(&nas.at("disk"), 64) else { return };
+    nas.sh("mkdir -p disk/notes/build; rm -rf notes; ln -s disk/notes notes");
+    nas.write(".kithignore", "build/\n");
+    nas.fill("letters", 24);
+    nas.fill("build", 2_000);
+    share(&[&nas, &desk]);
+    let files = desk.files();
+
+    nas.sh("rm -r notes/letters");
+    for entry in fs::read_dir(nas.path("build")).expect("listed") {
+        fs::remove_file(entry.expect("an entry").path()).expect("removed");
+        sleep(Duration::from_millis(3));
+    }
+    nas.sh("rm -r disk/notes");
+    nas.until("it stops", |status| status["stopped"] == "root_missing");
+    assert_eq!(desk.files(), files);
+}
+
+#[test]
 fn state_that_is_restored_without_the_files_deletes_nothing() {
     let (desk, mut nas, files) = with_files();
     nas.stop();
