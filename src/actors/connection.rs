@@ -211,7 +211,7 @@ struct Talk<'a> {
     carried: bool,
     ports: &'a Ports,
     link: Link,
-    /// When bytes of files were last sent or received.
+    /// When bytes of files were last sent or received, or a folder frame was received.
     used_at: Cell<Instant>,
 }
 
@@ -343,6 +343,7 @@ impl Talk<'_> {
                     }
                 }
                 Incoming::Frame(Frame::Folders(frame)) => {
+                    self.used_at.set(Instant::now());
                     let tell = self.of_link(FoldersEvent::FromPeer { peer, frame });
                     if ports.cores.folders.send(tell).await.is_err() {
                         return ConnectionEnd::Ours;

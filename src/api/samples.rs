@@ -372,6 +372,7 @@ pub fn folder() -> ShownFolder {
         backlog: Some(0),
         failing: 0,
         differing: 0,
+        partial: false,
         legacy: false,
     };
     let row = FolderRow {

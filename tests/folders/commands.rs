@@ -252,6 +252,52 @@ fn an_excluded_path_is_left_alone_on_this_machine_only_until_it_is_included() {
 }
 
 #[test]
+fn exclude_and_wait_say_when_a_file_may_have_no_other_copy() {
+    let [desk, mut nas] = sharing(["desk", "nas"]);
+    for dir in ["delivered", "late", "twice"] {
+        desk.fill(dir, 2);
+    }
+    sync(&[&desk, &nas]);
+    assert!(desk.folder(&["exclude", "notes/delivered"]).contains("are also on nas"));
+    assert!(nas.try_wait_for(&[&desk], 30).stderr.contains("desk excludes some paths"));
+    assert!(nas.folder(&["exclude", "notes/twice"]).contains("keep its local files"));
+    nas.folder(&["include", "notes/twice"]);
+    sync(&[&nas, &desk]);
+
+    nas.stop();
+    desk.write("late/new", "the only copy");
+    assert!(desk.folder(&["exclude", "notes/late"]).contains("keep its local files"));
+    nas.start();
+    assert!(desk.try_wait_for(&[&nas], 30).stderr.contains("excluded on this machine"));
+}
+
+#[test]
+fn revert_leaves_changes_alone_that_are_not_held() {
+    let [desk, nas] = sharing(["desk", "nas"]);
+    desk.fill("letters", 24);
+    sync(&[&desk, &nas]);
+    desk.sh("for file in notes/letters/*; do echo rewritten >$file; done");
+    let files = desk.files();
+    assert_eq!(desk.folder_json(&["revert", "notes"])["count"], 0);
+    assert_eq!(converge(&[&desk, &nas]), files);
+}
+
+#[test]
+fn an_alert_ends_when_its_mass_change_is_undone() {
+    let [desk, nas] = sharing(["desk", "nas"]);
+    desk.fill("letters", 24);
+    let files = converge(&[&desk, &nas]);
+    desk.sh("rm -r notes/letters");
+    sync(&[&desk, &nas]);
+    let status = desk.until("an alert", |status| status["alerts"][0]["deleted"] == 24);
+    let before_ms = status["alerts"][0]["before_ms"].as_i64().expect("a time");
+    let before = jiff::Timestamp::from_millisecond(before_ms).expect("a time").to_string();
+    desk.folder(&["restore", "notes", "--at", &before]);
+    assert_eq!(converge(&[&desk, &nas]), files);
+    assert_eq!(desk.status()["alerts"], serde_json::json!([]));
+}
+
+#[test]
 fn purge_needs_consent_and_removes_only_the_named_history_of_this_machine() {
     let [desk, nas] = sharing(["desk", "nas"]);
     save_each(&desk, &nas, "leak", &["password", "redacted"]);

@@ -88,8 +88,9 @@ impl Life {
     /// Lets something happen to a machine, or nothing.
     fn happen(&mut self, i: usize) {
         let event = self.people.rng.below(100);
+        self.people.delete_conflict_copies(&self.machines[i], event < 10);
         match event {
-            0..10 => self.people.delete_conflict_copies(&self.machines[i]),
+            0..10 => {}
             10..20 if self.answers(i) => self.answer_holds(i),
             20..22 if self.answers(i) => self.check_wait(i),
             22..24 => {
@@ -218,11 +219,13 @@ impl Life {
         }
         let mut discarded = places(&machine.path(""));
         let before = machine.status();
-        let done = machine.try_folder(&["revert", "notes"]);
+        let done = machine.try_folder(&["revert", "notes", "--json"]);
+        let answer = serde_json::from_str::<serde_json::Value>(&done.stdout).unwrap_or_default();
         let held = column(&before["local_paths"], "path");
-        // The status lists only the first paths, and failing scans may have missed some.
+        // The status lists only the first paths, failing scans may have missed some, and more may be held by now.
+        let grown = answer["count"].as_u64().is_some_and(|count| count > held.len() as u64);
         let faulty = self.troubles[i].is_some_and(|(trouble, _)| trouble == Trouble::Faults);
-        if before["local_changes"] == held.len() && !faulty {
+        if before["local_changes"] == held.len() && !faulty && !grown {
             discarded.retain(|path, _| held.contains(path));
         }
         self.say(i, &format!("reverts {} {held:?}: {:?}", before["holds"], done.code));

@@ -134,6 +134,29 @@ fn a_member_that_deletes_the_rules_gets_no_file_that_they_ignored_here() {
 }
 
 #[test]
+fn rules_that_go_missing_here_publish_no_file_that_they_ignored() {
+    for while_stopped in [false, true] {
+        let [mut desk, guest] = running(["desk", "guest"]);
+        desk.write(".kithignore", "private/\n");
+        desk.write("private/diary", "secret");
+        share(&[&desk, &guest]);
+        if while_stopped {
+            desk.stop();
+        }
+        desk.sh("mv notes/.kithignore rules");
+        if while_stopped {
+            desk.start();
+        }
+        desk.until("it is withheld", |status| mentions(&status["withheld"], "private"));
+        sync(&[&desk, &guest]);
+        assert_eq!(names(&guest.files()), [""; 0]);
+
+        desk.folder(&["include", "notes/private"]);
+        assert_eq!(names(&converge(&[&desk, &guest])), ["private/diary"]);
+    }
+}
+
+#[test]
 fn permissions_do_not_widen_when_files_and_directories_are_replaced() {
     let [desk, nas] = sharing(["desk", "nas"]);
     desk.sh(

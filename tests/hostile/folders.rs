@@ -125,6 +125,7 @@ impl Shared {
             wanted: most,
             failing: most,
             differing: most,
+            partial: true,
         };
         let content = Content { bytes: u64::MAX, hash: [1; 32] };
         let path = Text::first_of("diary");

@@ -135,7 +135,7 @@ export class World {
       shared("photos", { state: "syncing", wanted: 38, files: 61_204, bytes: 214_748_364_800, problem: "2026/a:b.jpg: this disk does not take the name", waiting: ["2026/a:b.jpg: this disk does not take the name", "2026/c:d.jpg: this disk does not take the name"] }),
       shared("old disk", { path: "/media/disk/old", state: "missing", with: [], changed_ms: null, problem: "/media/disk/old is not there: nothing in it counts as deleted" }),
       shared("thesis", {
-        members: [{ id: bob, label: "bob", presence: "offline", writer: true, last_contact_ms: Date.now() - 7_200_000, backlog: 41, failing: 0, differing: 0, legacy: false }].filter((member) => member.id),
+        members: [{ id: bob, label: "bob", presence: "offline", writer: true, last_contact_ms: Date.now() - 7_200_000, backlog: 41, failing: 0, differing: 0, partial: false, legacy: false }].filter((member) => member.id),
         history: { versions: 41, bytes: 9_437_184, max_bytes: 10_737_418_240, fills_disk: false },
         excluded: ["scans"],
         notices: [{ kind: "mass_change", problem: true, text: "mass change: alice deleted 41 files", fixes: [

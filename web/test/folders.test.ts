@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { localInput, memberLine, pathIn, restoreLine } from "../src/folders/words";
 import type { MemberProgress } from "../src/shapes";
 
-const bob: MemberProgress = { id: "2".repeat(64), label: "bob", presence: "online", writer: true, backlog: 0, failing: 0, differing: 0, legacy: false };
+const bob: MemberProgress = { id: "2".repeat(64), label: "bob", presence: "online", writer: true, backlog: 0, failing: 0, differing: 0, partial: false, legacy: false };
 
 test("a typed path is relative to the folder", () => {
   expect(["", ".", "a/b", "/srv/n/c"].map((typed) => pathIn("/srv/n", typed))).toEqual(["/srv/n", "/srv/n", "/srv/n/a/b", "/srv/n/c"]);

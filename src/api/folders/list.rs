@@ -130,7 +130,7 @@ fn state(row: &FolderRow) -> FolderState {
 fn stop_reason(stop: &Stop) -> String {
     match stop {
         Stop::RootMissing => {
-            "its directory is not there: it was moved, removed or unmounted".into()
+            "its directory is not there: it was moved, emptied or unmounted".into()
         }
         Stop::Rules(why) => format!("its ignore rules (.kithignore) cannot be read: {why}"),
         Stop::Disk(why) => format!("it cannot be read: {why}"),
@@ -153,6 +153,7 @@ fn progress(member: &MemberStatus, view: &View, peers: &[PeerRow]) -> MemberProg
         backlog: member.backlog,
         failing: member.failing,
         differing: member.differing,
+        partial: member.partial,
         legacy: member.legacy,
     }
 }

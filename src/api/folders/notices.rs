@@ -142,7 +142,9 @@ pub(super) fn notices(folder: &Folder) -> Vec<FolderNotice> {
     let mut all = Vec::new();
     all.extend(stopped(folder));
     all.extend(held(folder));
-    all.extend(folder.alerts.iter().map(|alert| mass_change(folder, alert)));
+    // A stopped folder cannot restore anything.
+    let alerts = folder.alerts.iter().filter(|_| folder.stopped.is_none());
+    all.extend(alerts.map(|alert| mass_change(folder, alert)));
     storage_problems(folder, &mut all);
     if folder.paused {
         let resume =
@@ -264,7 +266,7 @@ fn coverage(folder: &Folder, all: &mut Vec<FolderNotice>) {
     }
     if !folder.withheld.is_empty() {
         let text = format!(
-            "kept private, although another member's .kithignore no longer ignores them: {}",
+            "kept private, although .kithignore no longer ignores them: {}",
             first_few(&folder.withheld)
         );
         let fixes = includes(folder, &folder.withheld, "publish");
@@ -295,6 +297,9 @@ pub(super) fn lag(member: &MemberProgress) -> Option<String> {
     }
     if member.differing > 0 {
         parts.push(format!("has {}", quantity(member.differing, "unpublished local change")));
+    }
+    if member.partial {
+        parts.push("excludes some paths, and has no current copy of them".into());
     }
     if parts.is_empty() {
         return None;

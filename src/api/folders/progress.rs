@@ -90,6 +90,7 @@ pub(super) fn warnings(folder: &Folder, chosen: &[HexId]) -> Vec<String> {
         NoticeKind::Unsaved,
         NoticeKind::Busy,
         NoticeKind::Withheld,
+        NoticeKind::Excluded,
     ];
     let notices = folder.notices.iter().filter(|notice| relevant.contains(&notice.kind));
     let mut warnings: Vec<String> = notices.map(|notice| notice.text.clone()).collect();

@@ -160,12 +160,14 @@ pub struct MemberProgress {
     pub writer: bool,
     /// When it was last connected, Unix milliseconds; none if it never was.
     pub last_contact_ms: Option<u64>,
-    /// Number of changes that are here and not on its disk; an upper estimate while it is offline, none if unknown.
+    /// Number of changes that are here and not on its disk; an estimate while it is offline, none if unknown.
     pub backlog: Option<u64>,
     /// Number of changes that it has failed to apply.
     pub failing: u64,
     /// Number of paths at which its disk differs on purpose: local changes on a receive-only copy, and held changes.
     pub differing: u64,
+    /// Whether it excludes paths. Its backlog does not count them.
+    pub partial: bool,
     /// Whether it runs a version that does not report its backlog.
     pub legacy: bool,
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use serde::Serialize;
 
 use super::membership::MARKER;
-use super::naming::{SANDBOXED, absolute, around, is_missing, name_or_path, whole};
+use super::naming::{SANDBOXED, absolute, around, is_missing, list, lookup, name_or_path, whole};
 use super::post_and_print;
 use crate::api::folders::{
     AskAboutFolder, AskFolderOptions, AskFolderPath, AskMoveFolder, AskRescan, Folder,
@@ -80,12 +80,52 @@ pub fn relocate(client: &Client, one: &OneFolder, dir: &Path) -> Result<(), CliE
 
 pub fn exclude(client: &Client, one: &OnePath) -> Result<(), CliError> {
     let ask = AskFolderPath { path: absolute(&one.path)? };
+    // Afterwards the path no longer counts in any backlog.
+    let copies = if is_missing(&one.path) { None } else { Some(copies(client, &ask.path)?) };
     act(client, "exclude", &ask, one.json, |_| {
-        format!(
-            "excluded {} on this machine; its local files stay, and you can now delete them safely",
-            ask.path
-        )
+        let files = match copies.as_deref() {
+            None => String::new(),
+            Some([]) => {
+                "; keep its local files, because no other member has confirmed a copy".into()
+            }
+            Some(members) => format!("; its synced files are also on {}", members.join(", ")),
+        };
+        format!("excluded {} on this machine{files}", ask.path)
     })
+}
+
+/// Scans the folder around a path, and names the members that have confirmed a copy of all its synced files.
+fn copies(client: &Client, path: &str) -> Result<Vec<String>, CliError> {
+    let folders = list(client)?;
+    let Some(folder) = lookup(&folders, path).ok().filter(|folder| is_syncing(folder, path)) else {
+        return Ok(Vec::new());
+    };
+    let ask = AskRescan { folder: folder.key().to_owned(), verify: false };
+    client.post_patiently("folders/rescan", &ask)?;
+    let folder = around(client, folder.key())?;
+    let published = is_syncing(&folder, path)
+        && !folder.scanning
+        && !folder.limit_reached
+        && folder.local_changes == 0
+        && folder.busy.is_empty()
+        && folder.left_out.is_empty();
+    let members = folder.members.into_iter();
+    let complete = members.filter(|member| {
+        published && member.backlog == Some(0) && !member.partial && member.differing == 0
+    });
+    Ok(complete.map(|member| member.label).collect())
+}
+
+/// Whether the folder runs, and leaves out nothing at, above or below a path on this machine only.
+fn is_syncing(folder: &Folder, path: &str) -> bool {
+    let mut left_out = folder
+        .excluded
+        .iter()
+        .chain(&folder.withheld)
+        .map(|inner| Path::new(&folder.path).join(inner));
+    !folder.paused
+        && folder.stopped.is_none()
+        && !left_out.any(|other| other.starts_with(path) || Path::new(path).starts_with(other))
 }
 
 pub fn include(client: &Client, one: &OnePath) -> Result<(), CliError> {

@@ -266,7 +266,7 @@ mod tests {
         insta::assert_snapshot!(folders(&all, TerminalStyle::default()), @r#"
         NAME   HERE                    STATE      FILES  SIZE     WITH
         notes  /srv/bob's node status  not there  1204   310 MiB  bob   1 file lost a conflict and lies beside the other
-          ! notes: stopped, because its directory is not there: it was moved, removed or unmounted
+          ! notes: stopped, because its directory is not there: it was moved, emptied or unmounted
               to use its new location: node folder move '/srv/bob'\''s node status' DIR
               to download it again: node folder revert '/srv/bob'\''s node status'
               to delete its files on all members: node folder confirm '/srv/bob'\''s node status'

@@ -137,10 +137,7 @@ fn unasked(members: &[FolderMember]) -> String {
         return String::new();
     }
     let names: Vec<String> = labels(members).collect();
-    format!(
-        "could not ask {} (offline or too old); more versions may exist there\n",
-        names.join(", ")
-    )
+    format!("could not ask {}; more versions may exist there\n", names.join(", "))
 }
 
 fn labels(members: &[FolderMember]) -> impl Iterator<Item = String> {
@@ -211,7 +208,7 @@ mod tests {
         to\ndo        0  2023-11-14 22:13:20.000   9 B  bob  current                           here, bob
         to\ndo        1  2023-11-14 22:13:20.000   9 B  bob  replaced 2027-01-15 08:00:00.120  bob
         there are more versions; name a file or a smaller directory
-        could not ask bob (offline or too old); more versions may exist there
+        could not ask bob; more versions may exist there
         "#);
     }
 
@@ -260,7 +257,7 @@ mod tests {
           and 2 more
           ! big: the disk is full
         no history has the exact version of 1 file; an older one is used
-        could not ask bob (offline or too old); more versions may exist there
+        could not ask bob; more versions may exist there
         replaced 2 existing files; to undo that: node folder restore '/srv/bob'\''s notes' --at 2027-01-15T08:00:00.120Z
         "#);
     }

@@ -162,6 +162,8 @@ pub struct Progress {
     pub failing: u32,
     /// Number of unpublished local changes at the sender.
     pub differing: u32,
+    /// Whether the sender excludes or withholds paths, and so may lack files that it does not count as wanted.
+    pub partial: bool,
 }
 
 /// Why a member stops syncing a folder.

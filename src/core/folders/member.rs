@@ -24,6 +24,8 @@ const COMPARE_EVERY: Duration = Duration::from_secs(300);
 const REPORT_EVERY: Duration = Duration::from_secs(1);
 /// How often a member that has not confirmed everything is asked again, in case a report was lost.
 const PROBE_EVERY: Duration = Duration::from_secs(10);
+/// Maximum interval of progress reports. A relayed link is closed after a minute without use.
+const KEEPALIVE: Duration = Duration::from_secs(40);
 /// How long a node that has just joined waits for a member's ignore rules before it names its own files.
 const RULES_AWAITED: Duration = Duration::from_secs(3);
 
@@ -303,7 +305,7 @@ impl Member {
             ..outlook.progress
         };
         self.report_at = None;
-        if let Some((last, at)) = self.reported {
+        if let Some((last, at)) = self.reported.filter(|(_, at)| now < *at + KEEPALIVE) {
             if last == progress {
                 return None;
             }
@@ -320,7 +322,8 @@ impl Member {
     pub fn next_wake(&self) -> Time {
         let lost = self.sent.front().map(|(_, at, _)| *at + LOST_AFTER);
         let probe = (self.modern && self.backlog() != Some(0)).then_some(self.probe_at);
-        [lost, probe, self.report_at, self.repeat_at, self.quiet_until]
+        let keepalive = self.reported.map(|(_, at)| at + KEEPALIVE);
+        [lost, probe, keepalive, self.report_at, self.repeat_at, self.quiet_until]
             .into_iter()
             .flatten()
             .fold(self.compare_at, Time::min)
@@ -336,4 +339,37 @@ fn milestones(progress: &Progress) -> impl Eq {
 fn size(path: &str, entry: &Entry) -> usize {
     let target = if let Kind::Link { target } = &entry.kind { target.len() } else { 0 };
     64 + path.len() + entry.by.len() + target + 20 * entry.version.authors()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_idle_member_hears_from_this_node_before_a_relayed_link_would_close() {
+        let index = Index::default();
+        let outlook = Outlook {
+            folder: FolderId([1; 16]),
+            index: &index,
+            progress: Progress::default(),
+            awaits_rules: false,
+        };
+        let mut member = Member::new(true, false, Time(0));
+        member.digest(&index, index.digests(), Time(0));
+        let (mut now, mut heard) = (Time(0), Time(0));
+        while now.since(Time(0)) < 2 * COMPARE_EVERY {
+            let mut out = Vec::new();
+            member.send(NodeId([2; 32]), &outlook, now, &mut out);
+            member.reported(
+                Progress { echo: member.probe, compared: true, ..Progress::default() },
+                now,
+            );
+            assert_eq!(member.backlog(), Some(0));
+            assert!(now.since(heard) < Duration::from_secs(60));
+            if !out.is_empty() {
+                heard = now;
+            }
+            now = member.next_wake();
+        }
+    }
 }

@@ -42,6 +42,8 @@ pub struct MemberRecord {
     pub left: bool,
     /// Whether it runs a version that does not report its backlog.
     pub legacy: bool,
+    /// Whether it excludes paths.
+    pub partial: bool,
     /// Its last known backlog.
     pub backlog: Option<u64>,
     /// [`FolderState::changes`] at that time.

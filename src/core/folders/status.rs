@@ -216,6 +216,8 @@ pub struct MemberStatus {
     pub failing: u64,
     /// Number of paths at which its disk differs on purpose: local changes on a receive-only copy, and held changes.
     pub differing: u64,
+    /// Whether it excludes paths. Its backlog does not count them.
+    pub partial: bool,
     /// Whether it runs a version that does not report its backlog.
     pub legacy: bool,
 }

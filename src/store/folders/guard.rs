@@ -37,10 +37,12 @@ const REPLACED_RULES_MAX: usize = 64;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Saved {
     pub anchors: Anchors,
-    /// Paths that were ignored here until another member changed the rules.
+    /// Paths that were ignored here until another member changed the rules, or their file went missing.
     pub withheld: BTreeSet<String>,
     /// Rules that another member has replaced. They apply until a full scan has turned them into withheld paths.
     replaced_rules: Vec<Vec<u8>>,
+    /// The text that the rules had last. If their file goes missing, it counts as replaced.
+    last_rules: Vec<u8>,
 }
 
 /// What is known about the root and the rules of a folder.
@@ -103,8 +105,29 @@ impl Guard {
         self.saved.replaced_rules.iter().filter_map(|text| Rules::parse(text).ok()).collect()
     }
 
-    /// Takes the rules as they are on the disk. Returns whether the filter must be rebuilt.
-    fn follow_rules(&mut self, text: Vec<u8>) -> Result<bool, Stop> {
+    /// Takes the rules as they are on the disk; none if their file is missing. Returns whether the filter must be rebuilt.
+    fn follow_rules(&mut self, text: Option<Vec<u8>>) -> Result<bool, Stop> {
+        let missing = text.is_none();
+        let changed = self.follow_text(text.unwrap_or_default())?;
+        let saved = &mut self.saved;
+        if missing && self.lingering.is_none() && !saved.last_rules.is_empty() {
+            let last = std::mem::take(&mut saved.last_rules);
+            if !saved.replaced_rules.contains(&last) {
+                saved.replaced_rules.push(last);
+            }
+            self.dirty = true;
+            return Ok(true);
+        }
+        if let Some(text) =
+            self.text.as_ref().filter(|text| changed && !missing && **text != saved.last_rules)
+        {
+            saved.last_rules.clone_from(text);
+            self.dirty = true;
+        }
+        Ok(changed)
+    }
+
+    fn follow_text(&mut self, text: Vec<u8>) -> Result<bool, Stop> {
         if self.text.as_ref() == Some(&text) {
             return Ok(self
                 .lingering
@@ -165,10 +188,10 @@ fn read_generation(own: &Dir) -> io::Result<u64> {
 fn read_rules(
     root: &Dir,
     reopen: impl Fn() -> io::Result<Dir>,
-) -> io::Result<(Vec<u8>, Option<String>)> {
+) -> io::Result<(Option<Vec<u8>>, Option<String>)> {
     let name = RULES_FILE.as_bytes();
     let (file, target) = match unless_gone(root.stat(name))? {
-        None => return Ok((Vec::new(), None)),
+        None => return Ok((None, None)),
         Some(meta) if meta.kind == FileType::Link => {
             let target = link_to_rules(&root.read_link(name)?)
                 .ok_or_else(|| io::Error::other("it is a symbolic link that leaves the folder"))?;
@@ -181,8 +204,8 @@ fn read_rules(
         Some(_) => (root.open_file(name), None),
     };
     match file {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok((Vec::new(), target)),
-        file => Ok((file?.read_at_most(RULES_BYTES_MAX + 1)?, target)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok((None, target)),
+        file => Ok((Some(file?.read_at_most(RULES_BYTES_MAX + 1)?), target)),
     }
 }
 
@@ -366,6 +389,7 @@ impl Site {
         let text = locked(&self.guard).text.clone().unwrap_or_default();
         let mut full = false;
         let retained = self.change_filter(|saved| {
+            saved.last_rules.clear();
             if !text.is_empty() && !saved.replaced_rules.contains(&text) {
                 full = saved.replaced_rules.len() >= REPLACED_RULES_MAX;
                 saved.replaced_rules.extend((!full).then_some(text));

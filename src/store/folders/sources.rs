@@ -35,7 +35,14 @@ pub(super) fn open(site: &Site, content: Content, sources: &[Source]) -> io::Res
             meta.bytes == content.bytes && known.is_none_or(|known| known == Some(stamp(&meta)));
         if unchanged { Ok(file) } else { Err(changed()) }
     };
-    sources.iter().fold(Err(changed()), |opened, source| opened.or_else(|_| open_one(source)))
+    let mut last_error = changed();
+    for source in sources {
+        match open_one(source) {
+            Ok(file) => return Ok(file),
+            Err(error) => last_error = error,
+        }
+    }
+    Err(last_error)
 }
 
 fn changed() -> io::Error {

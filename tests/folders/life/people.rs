@@ -253,8 +253,10 @@ impl People {
         self.doomed.retain(|_, stage| *stage != Stage::Deleted);
     }
 
-    pub fn delete_conflict_copies(&mut self, machine: &Machine) {
-        for copies in conflict_copies(machine).into_values() {
+    /// Deletes surplus conflict copies: of all files if `thoroughly`, and otherwise where they are piling up.
+    pub fn delete_conflict_copies(&mut self, machine: &Machine, thoroughly: bool) {
+        let families = conflict_copies(machine).into_values();
+        for copies in families.filter(|copies| thoroughly || copies.len() > 2 * COPIES_TOLERATED) {
             for copy in copies.iter().skip(COPIES_TOLERATED) {
                 self.delete(machine, copy);
             }

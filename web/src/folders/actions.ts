@@ -66,7 +66,7 @@ export const move: Action = (folder, changed) => {
 };
 
 export const exclude: Action = (folder, changed) => {
-  const words = "The path is no longer synced on this machine. Its local files stay, and you can then delete them safely.";
+  const words = "The path is no longer synced on this machine. Its local files stay. They may be the only copy, unless another member has every change and excludes nothing.";
   const fields = [{ name: "path", label: "File or directory in the folder", hint: "videos", required: true, max: 4096 }];
   formDialog(`Exclude from ${nameOf(folder)}`, words, fields, "Exclude", async (data) => {
     await post<FolderResult>("folders/exclude", { path: pathIn(folder.path, String(data.get("path"))) });

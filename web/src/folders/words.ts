@@ -19,6 +19,7 @@ export function memberLine(member: MemberProgress, now = Date.now()): string {
     typeof backlog !== "number" ? unknown : backlog === 0 ? "has every change" : `lacks ${offline ? "up to " : ""}${count(backlog, "change")}`,
     member.failing > 0 && `cannot apply ${count(member.failing, "change")}`,
     member.differing > 0 && count(member.differing, "unpublished local change"),
+    member.partial && "excludes some paths",
     offline && (contact ? `last contact ${ago(contact, now)} ago` : "never connected"),
     !member.writer && "read-only",
   ];

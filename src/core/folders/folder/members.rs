@@ -14,6 +14,8 @@ use crate::wire::bounded::List;
 
 /// How often [`Folder::join`] sends a `Join` to peers that are not members yet, and requests links to members.
 const JOIN_EVERY: Duration = Duration::from_secs(300);
+/// How soon that happens after the link to a member was lost.
+const REJOIN_AFTER: Duration = Duration::from_secs(10);
 /// Number of members to which a folder keeps links.
 const LINKS: usize = 4;
 /// Maximum number of members to which links are requested at once.
@@ -49,6 +51,12 @@ impl Folder {
                 return;
             }
         }
+    }
+
+    /// Requests links to the members that are not connected, because the user may be waiting for them.
+    pub(super) fn seek_members(&self, turn: &mut Turn) {
+        let absent = self.member_ids().into_iter().filter(|id| !turn.peers.contains_key(id));
+        turn.out.extend(absent.take(SOUGHT_MAX).map(|peer| Effect::NeedLink { peer }));
     }
 
     /// Whether a member may change the folder. A node with a `Read` key cannot check another member's proof. It trusts
@@ -170,7 +178,9 @@ impl Folder {
         let record = self.state.members.get(peer);
         if caught_up
             && record.is_none_or(|record| {
-                record.backlog != Some(0) || record.changes != self.state.changes
+                record.backlog != Some(0)
+                    || record.changes != self.state.changes
+                    || record.partial != progress.partial
             })
         {
             self.state_changed(turn.now);
@@ -189,6 +199,7 @@ impl Folder {
             wanted: count(self.wanted_here()),
             failing: count(self.wants.troubles().len()),
             differing: count(self.index.strays().len()),
+            partial: self.conditions.iter().any(|known| !known.filter.excluded.is_empty()),
             ..Progress::default()
         };
         let outlook = Outlook {
@@ -222,6 +233,7 @@ impl Folder {
             record.presence = Presence::Offline;
             record.left = false;
             record.legacy = !member.modern;
+            record.partial = member.progress.map_or(record.partial, |progress| progress.partial);
             if member.backlog().is_some() || !member.modern {
                 record.backlog = member.backlog();
                 record.changes = self.state.changes;
@@ -243,12 +255,17 @@ impl Folder {
                 Some(Absence::Stopped) => Presence::Stopped,
                 _ => Presence::Offline,
             };
-            if connected || *record != before {
+            if connected {
+                self.save_state_now(turn);
+            } else if *record != before {
                 self.state_changed(turn.now);
             }
         }
         if self.members.remove(peer).is_none() {
             return;
+        }
+        if why.is_none() {
+            self.join_at = self.join_at.min(turn.now + REJOIN_AFTER);
         }
         let mut lost = Vec::new();
         for (path, want) in self.wants.iter_mut() {

@@ -285,7 +285,7 @@ impl Folder {
     }
 
     /// Whether an unpublished change at this path waits for the user.
-    fn is_held(&self, path: &str) -> bool {
+    pub(super) fn is_held(&self, path: &str) -> bool {
         self.receive_only || self.state.awaiting_confirmation || self.is_doubted(path)
     }
 
@@ -375,10 +375,12 @@ impl Folder {
         count
     }
 
-    /// Fetches the members' state of every path with an unpublished change. Returns their number.
+    /// Fetches the members' state of every path with a held change. Returns their number. Changes that are only
+    /// settling stay, because the user has not been asked about them.
     pub(super) fn revert(&mut self, turn: &mut Turn) -> u64 {
-        let strays = self.index.strays().clone();
-        for path in &strays {
+        let strays = self.index.strays().iter();
+        let held: Vec<FolderPath> = strays.filter(|path| self.is_held(path)).cloned().collect();
+        for path in &held {
             // A remote change that is on its way ends the local one anyway.
             if let Some(row) = self.index.get(path).filter(|_| self.wants.get(path).is_none()) {
                 self.wants.insert(
@@ -393,12 +395,14 @@ impl Folder {
             self.dismiss_alerts(turn);
         }
         self.end_hold(turn);
-        strays.len() as u64
+        held.len() as u64
     }
 
     fn end_hold(&mut self, turn: &Turn) {
-        self.settling = Settling::default();
-        self.local_burst = None;
+        if self.index.strays().iter().all(|path| self.is_held(path)) {
+            self.settling = Settling::default();
+            self.local_burst = None;
+        }
         self.suspect_until = self.suspect_until.map(|_| turn.now);
         self.trusting = false;
     }

@@ -10,6 +10,7 @@ use crate::folders::event::{Apply, Effect, Obstacle};
 use crate::folders::history::Fate;
 use crate::folders::index::{FolderPath, Row, Seen, Stamp, is_within};
 use crate::folders::status::HoldReason;
+use crate::folders::version::Version;
 use crate::mesh::NodeId;
 use crate::pieces::names::check_path;
 
@@ -210,6 +211,9 @@ impl Folder {
             if self.schedule.is_unread(path) {
                 return self.wants.wait(path, "the local file is being hashed", true, turn.now);
             }
+            if remote && self.is_being_superseded(path, &want.entry) {
+                return self.wants.wait(path, "its local deletion is settling", true, turn.now);
+            }
             if kind.is_live()
                 && let Some(file) = self.index.file_above(path)
             {
@@ -231,6 +235,15 @@ impl Folder {
             }
             None => self.apply(path, turn),
         }
+    }
+
+    /// Whether an entry is a joining member's old copy of a file whose deletion is about to be published.
+    fn is_being_superseded(&self, path: &str, entry: &Entry) -> bool {
+        let is_deleted = |row: &Row| !row.kind().is_live() && row.entry.kind.is_like(&entry.kind);
+        entry.kind.has_content()
+            && self.index.get(path).is_some_and(is_deleted)
+            && entry.version == Version::of_unknown_origin(&entry.kind)
+            && !self.is_held(path)
     }
 
     /// Whether the index has overtaken the want of a path.

@@ -89,7 +89,7 @@ impl Folder {
         for number in self.jobs.keys().copied().collect::<Vec<u64>>() {
             let Some(mut job) = self.jobs.remove(&number) else { continue };
             match self.advance(number, &mut job, turn) {
-                Some(answer) => turn.answer(number, answer),
+                Some(answer) => self.end_job(number, &job, answer, turn),
                 None => drop(self.jobs.insert(number, job)),
             }
         }
@@ -264,8 +264,11 @@ impl Folder {
         let Some(options) = &job.options else {
             return Ok(Some(Answer::Versions(catalog.versions(&job.path, &self.index, unasked))));
         };
-        let (mut plan, report) =
-            plan(&catalog, &self.index, &job.path, options, self.state.tracked_since_ms)?;
+        let planned = plan(&catalog, &self.index, &job.path, options, self.state.tracked_since_ms);
+        let (mut plan, report) = planned.map_err(|refusal| match refusal {
+            Refusal::NoVersion if !unasked.is_empty() => Refusal::NoVersionInReach,
+            other => other,
+        })?;
         let mut report =
             RestoreReport { unasked, undo_ms: turn.unix_ms.saturating_sub(1), ..report };
         if options.dry_run {
@@ -346,8 +349,38 @@ impl Folder {
             (None, _) => {}
         }
         if plan.items.is_empty() {
-            turn.answer(number, Ok(Answer::Restored(std::mem::take(report))));
-            self.jobs.remove(&number);
+            let answer = Ok(Answer::Restored(std::mem::take(report)));
+            if let Some(job) = self.jobs.remove(&number) {
+                self.end_job(number, &job, answer, turn);
+            }
         }
+    }
+
+    /// Answers a job. A complete restore of the whole folder ends the alerts of the mass changes that it has undone.
+    fn end_job(
+        &mut self,
+        number: u64,
+        job: &Job,
+        answer: Result<Answer, Refusal>,
+        turn: &mut Turn,
+    ) {
+        if let Ok(Answer::Restored(report)) = &answer
+            && let Some(RestoreOptions { select: Select::At(at_ms), to: None, dry_run: false }) =
+                job.options
+            && job.path.is_empty()
+            && report.restored > 0
+            && report.failed + report.approximate == 0
+            && report.unasked.is_empty()
+        {
+            self.review_bursts(true, turn);
+            let changes = self.state.mass_changes.iter_mut();
+            for change in
+                changes.filter(|change| (at_ms..report.undo_ms).contains(&change.before_ms))
+            {
+                change.dismissed = true;
+            }
+            self.state_changed(turn.now);
+        }
+        turn.answer(number, answer);
     }
 }

@@ -47,6 +47,7 @@ impl Folder {
     pub(super) fn scan_for(&mut self, job: u64, command: Command, turn: &mut Turn) {
         self.schedule.rescan_now(command == Command::Rescan { verify: true }, turn.now);
         self.after_scan.push(AfterScan { job, command, scan: None });
+        self.seek_members(turn);
     }
 
     pub(super) fn begin_scans(&mut self, turn: &mut Turn) {

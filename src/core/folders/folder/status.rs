@@ -113,6 +113,8 @@ impl Folder {
             backlog: self.backlog_of(&id),
             failing: progress.failing.into(),
             differing: progress.differing.into(),
+            partial: progress.partial
+                || member.is_none() && record.is_some_and(|record| record.partial),
             legacy: member
                 .map_or(record.is_some_and(|record| record.legacy), |member| !member.modern),
         }

@@ -94,6 +94,11 @@ pub enum Refusal {
     /// No history has a matching version.
     #[error("no earlier version is in the history of this machine or of a connected member")]
     NoVersion,
+    /// No history that could be read has a matching version.
+    #[error(
+        "no earlier version was found, but some members could not be asked; try again when they are connected"
+    )]
+    NoVersionInReach,
     /// The file has fewer versions.
     #[error("there is no version {0}")]
     NoSuchNumber(u32),

@@ -75,6 +75,7 @@ fn progress_and_history_frames_keep_their_bytes() {
         wanted: 400,
         failing: 5,
         differing: 6,
+        partial: true,
     };
     let gone = |why| FolderFrame::Gone { folder, why };
     let ask = |cursor| FolderFrame::AskHistory { folder, query: 300, path: text("a"), cursor };

@@ -80,17 +80,19 @@ impl<'a> Scanner<'a> {
         match scope {
             Scope::Probe => return Ok(ScanReport::default()),
             Scope::Full { .. } => scanner.survey_all()?,
-            Scope::Mapped => scanner.add_mapped(),
+            Scope::Mapped => scanner.survey_unnoticed(),
             Scope::Paths(targets) => scanner.survey(targets)?,
             Scope::Large(target) => scanner.survey(vec![target])?,
         }
         scanner.inspect_all(defers_large, full)?;
+        let unaware = full && scanner.replaced.is_none();
         if full {
             site.skipped.end_scan();
             scanner.withhold()?;
         }
         scanner.send(Vec::new())?;
         scanner.report.rescan |= locked(&site.guard).is_lingering();
+        scanner.report.rescan |= unaware && site.replaced_rules().is_some();
         Ok(scanner.report)
     }
 
@@ -124,7 +126,12 @@ impl<'a> Scanner<'a> {
         self.site().skipped.begin_scan();
         self.load_stamps("")?;
         self.walk(&self.root.top.clone());
-        // A mount point that has gone with its parent is not come across.
+        self.survey_unnoticed();
+        Ok(())
+    }
+
+    /// Checks what changes without a notice: mounts, and files that are written through memory maps.
+    fn survey_unnoticed(&mut self) {
         let mounts = locked(&self.site().guard).saved.anchors.mounts_within("");
         for mount in mounts {
             if self.root.conditions.filter.ignores(&mount, true) {
@@ -134,7 +141,6 @@ impl<'a> Scanner<'a> {
             }
         }
         self.add_mapped();
-        Ok(())
     }
 
     fn survey(&mut self, targets: Vec<Target>) -> Result<(), Stop> {
