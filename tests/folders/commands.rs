@@ -1,5 +1,6 @@
 //! The `folder` commands, as a user runs them.
 
+use std::fs;
 use std::thread::sleep;
 use std::time::{Duration, SystemTime};
 
@@ -107,7 +108,7 @@ fn a_restore_to_a_time_can_be_previewed_exported_and_undone() {
     desk.sh("mkdir out");
     desk.folder(&["restore", "notes", "--at", &then, "--to", "out"]);
     assert_eq!(files_in(&desk.at("out")), monday);
-    desk.sh("printf mine >out/work/0");
+    fs::write(desk.at("out").join("work/0"), "mine").expect("written");
     desk.try_folder(&["restore", "notes", "--at", &then, "--to", "out"]);
     assert_eq!(files_in(&desk.at("out"))["work/0"], "mine");
     assert_eq!(converge(&[&desk, &nas]), tuesday);

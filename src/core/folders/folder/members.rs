@@ -172,7 +172,14 @@ impl Folder {
 
     /// Takes a member's report.
     pub fn reported(&mut self, peer: &NodeId, progress: Progress, turn: &mut Turn) {
-        let Some(member) = self.members.get_mut(peer) else { return self.repeat_gone(*peer, turn) };
+        let Some(member) = self.members.get_mut(peer) else {
+            // If its `Join` was lost, what it has confirmed earlier need not hold any more.
+            if let Some(record) = self.state.members.get_mut(peer).filter(|_| !progress.compared) {
+                record.backlog = None;
+                self.join_at = self.join_at.min(turn.now + REJOIN_AFTER);
+            }
+            return self.repeat_gone(*peer, turn);
+        };
         member.reported(progress, turn.now);
         let caught_up = member.backlog() == Some(0);
         let record = self.state.members.get(peer);
@@ -255,15 +262,14 @@ impl Folder {
                 Some(Absence::Stopped) => Presence::Stopped,
                 _ => Presence::Offline,
             };
-            if connected {
-                self.save_state_now(turn);
-            } else if *record != before {
+            if *record != before {
                 self.state_changed(turn.now);
             }
         }
         if self.members.remove(peer).is_none() {
             return;
         }
+        self.save_state_now(turn);
         if why.is_none() {
             self.join_at = self.join_at.min(turn.now + REJOIN_AFTER);
         }
