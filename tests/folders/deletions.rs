@@ -124,6 +124,22 @@ fn a_removal_of_the_root_that_takes_long_in_ignored_files_deletes_nothing() {
 }
 
 #[test]
+fn state_from_before_an_exclusion_does_not_publish_the_deletion_of_the_excluded_files() {
+    let (desk, mut nas, files) = with_files();
+    nas.stop();
+    nas.sh("cp -a state backup");
+    nas.start();
+    nas.folder(&["exclude", "notes/photos"]);
+    nas.sh("rm -r notes/photos");
+    nas.stop();
+    nas.sh("rm -r state; mv backup state");
+    nas.start();
+    nas.until_held("restored");
+    sleep(SETTLED);
+    assert_eq!(desk.files(), files);
+}
+
+#[test]
 fn state_that_is_restored_without_the_files_deletes_nothing() {
     let (desk, mut nas, files) = with_files();
     nas.stop();

@@ -34,8 +34,8 @@ pub struct Anchors {
 }
 
 impl Anchors {
-    /// Compares the root with the indexed one. `behind`: whether the generation in the folder is lower than the one in
-    /// the index. Returns whether there is new doubt or anything else to save.
+    /// Compares the root with the indexed one. `behind`: whether the folder or the index is older than the other
+    /// remembers it. Returns whether there is new doubt or anything else to save.
     pub fn observe_root(&mut self, identity: Identity, behind: bool) -> bool {
         let before = self.root.replace(identity);
         if behind {

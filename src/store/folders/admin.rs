@@ -344,8 +344,13 @@ impl FolderStore {
         if self.options(id).excluded.len() >= EXCLUDED_MAX {
             return Err(AddError::TooManyExcluded);
         }
+        let site = self.existing(id)?;
+        // The user may be excluding the path because the disk is full.
+        if let Err(error) = site.count_exclusion() {
+            log::warn!("the exclusion is not noted in {}: {error}", site.root.display());
+        }
         self.set_options(id, |options| options.excluded.extend([path.to_owned()]))?;
-        Ok(self.existing(id)?.change_filter(|_| {})?)
+        Ok(site.change_filter(|_| {})?)
     }
 
     /// Syncs the excluded and withheld paths at and below a path again.

@@ -26,6 +26,9 @@ use crate::store::unix_ms;
 pub(super) const MARKER: &[u8] = b"folder";
 /// The file in [`OWN_DIRECTORY`] with a number that grows with each change. In a restored backup it is too low.
 const GENERATION: &[u8] = b"generation";
+/// The file in [`OWN_DIRECTORY`] with a number that grows with each exclusion. If the saved one is lower, the state was
+/// rolled back and has lost an exclusion, whose files the user may have deleted.
+const EXCLUSIONS: &[u8] = b"exclusions";
 /// Old rules still apply for this long, because an editor may empty or remove the file while it saves it.
 const RULES_LINGER: Duration = Duration::from_secs(2);
 /// Maximum number of withheld paths. If there are more, the rules that covered them stay in force instead.
@@ -43,6 +46,8 @@ pub(super) struct Saved {
     replaced_rules: Vec<Vec<u8>>,
     /// The text that the rules had last. If their file goes missing, it counts as replaced.
     last_rules: Vec<u8>,
+    /// The highest number that [`EXCLUSIONS`] has had.
+    exclusions: u64,
 }
 
 /// What is known about the root and the rules of a folder.
@@ -178,10 +183,16 @@ pub(super) fn write_marker(root: &Dir, id: &FolderId) -> io::Result<()> {
     written.or_else(|error| own.remove_file(MARKER).and(Err(error)))
 }
 
-fn read_generation(own: &Dir) -> io::Result<u64> {
-    let text = unless_gone(own.open_file(GENERATION).and_then(|file| file.read_at_most(32)))?
+fn read_number(own: &Dir, name: &[u8]) -> io::Result<u64> {
+    let text = unless_gone(own.open_file(name).and_then(|file| file.read_at_most(32)))?
         .unwrap_or_default();
     Ok(std::str::from_utf8(&text).ok().and_then(|text| text.trim().parse().ok()).unwrap_or(0))
+}
+
+fn write_number(root: &Dir, name: &[u8], number: u64) -> io::Result<()> {
+    let own = root.child(OWN_DIRECTORY.as_bytes())?;
+    let file = unless_gone(own.open_writable(name))?.map_or_else(|| own.create_file(name), Ok)?;
+    file.write_at(format!("{number:020}\n").as_bytes(), 0)
 }
 
 /// The text of the rules, and the file that they link to. A link may only lead to a file in the folder.
@@ -261,8 +272,14 @@ impl Site {
     /// Returns the generation on the disk.
     fn observe_root(&self, guard: &mut Guard, root: &Dir) -> io::Result<u64> {
         let identity = identity(&root.meta()?, root.file_system()?);
-        let generation = read_generation(&root.child(OWN_DIRECTORY.as_bytes())?)?;
-        guard.observed |= guard.saved.anchors.observe_root(identity, generation < guard.generation);
+        let own = root.child(OWN_DIRECTORY.as_bytes())?;
+        let (generation, exclusions) =
+            (read_number(&own, GENERATION)?, read_number(&own, EXCLUSIONS)?);
+        let saved = &mut guard.saved;
+        let forgotten = exclusions > saved.exclusions && saved.anchors != Anchors::default();
+        saved.exclusions = saved.exclusions.max(exclusions);
+        guard.observed |=
+            saved.anchors.observe_root(identity, forgotten || generation < guard.generation);
         guard.generation = generation;
         Ok(generation)
     }
@@ -278,12 +295,20 @@ impl Site {
         if guard.dirty {
             return Err(io::Error::other("what is known about the root is not saved"));
         }
-        let own = root.child(OWN_DIRECTORY.as_bytes())?;
-        let file = unless_gone(own.open_writable(GENERATION))?
-            .map_or_else(|| own.create_file(GENERATION), Ok)?;
-        file.write_at(format!("{generation:020}\n").as_bytes(), 0)?;
+        write_number(&root, GENERATION, generation)?;
         guard.generation = generation;
         Ok(generation)
+    }
+
+    /// Notes in the folder itself that a path is about to be excluded. A missing root has no files to delete.
+    pub fn count_exclusion(&self) -> io::Result<()> {
+        let mut guard = locked(&self.guard);
+        let Ok(root) = self.open_marked() else { return Ok(()) };
+        self.observe_root(&mut guard, &root)?;
+        guard.saved.exclusions = guard.saved.exclusions.saturating_add(1);
+        guard.dirty = true;
+        self.publish(&mut guard, false);
+        write_number(&root, EXCLUSIONS, guard.saved.exclusions)
     }
 
     /// Saves what has changed, and makes new conditions if they differ.

@@ -173,8 +173,9 @@ impl Folder {
     /// Takes a member's report.
     pub fn reported(&mut self, peer: &NodeId, progress: Progress, turn: &mut Turn) {
         let Some(member) = self.members.get_mut(peer) else {
-            // If its `Join` was lost, what it has confirmed earlier need not hold any more.
-            if let Some(record) = self.state.members.get_mut(peer).filter(|_| !progress.compared) {
+            // Its `Join` may have been lost, and what it has confirmed earlier need not hold any more.
+            let behind = !progress.compared || progress.wanted > 0;
+            if let Some(record) = self.state.members.get_mut(peer).filter(|_| behind) {
                 record.backlog = None;
                 self.join_at = self.join_at.min(turn.now + REJOIN_AFTER);
             }

@@ -367,8 +367,7 @@ impl Folder {
             self.put(&path, row, turn);
             count += 1;
         }
-        // Unlike a revert, this also accepts the files that could not be read yet.
-        self.suspects.clear();
+        // Unlike a revert, this also accepts unreadable files. Those that wait to be hashed stay suspect.
         self.suspects_unreadable = false;
         self.dismiss_alerts(turn);
         self.end_hold(turn);

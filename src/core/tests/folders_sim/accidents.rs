@@ -279,6 +279,7 @@ impl World {
         let Some(Backup { tree, db }) = self.machines[i].backup.clone() else { return };
         let mut copy = self.new_root(i);
         copy.generation = tree.generation;
+        copy.exclusions = tree.exclusions;
         copy.stored = tree.stored.clone();
         for (path, node) in &tree.nodes {
             copy.put(path, node.seen.clone());
@@ -323,6 +324,7 @@ impl World {
             return;
         }
         root.generation = tree.generation;
+        root.exclusions = tree.exclusions;
         let mut files = Vec::new();
         for (path, Seen { kind, modified_ns }) in
             tree.nodes.iter().map(|(at, node)| (at, node.seen.clone()))

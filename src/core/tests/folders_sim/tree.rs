@@ -46,6 +46,8 @@ pub struct Tree {
     pub submount: Submount,
     /// The generation number in `.kith`.
     pub generation: u64,
+    /// The number of exclusions in `.kith`.
+    pub exclusions: u64,
     /// The contents that the history stores in `.kith`.
     pub stored: BTreeSet<Content>,
     /// The last stamp that a file has got.

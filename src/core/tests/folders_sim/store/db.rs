@@ -46,6 +46,7 @@ pub struct Db {
     pub state: FolderState,
     pub anchors: Anchors,
     pub generation: u64,
+    pub exclusions: u64,
     /// Paths that are excluded or withheld.
     pub excluded: BTreeSet<String>,
     pub members: BTreeSet<NodeId>,

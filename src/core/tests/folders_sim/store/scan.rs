@@ -43,7 +43,10 @@ impl Store {
     /// Checks the root, the mounts and the rules, as each scan does first.
     pub fn observe(&mut self) -> Result<Arc<Conditions>, Stop> {
         self.probe()?;
-        let behind = self.tree.generation < self.db.generation;
+        let forgotten =
+            self.tree.exclusions > self.db.exclusions && self.db.anchors != Default::default();
+        self.db.exclusions = self.db.exclusions.max(self.tree.exclusions);
+        let behind = forgotten || self.tree.generation < self.db.generation;
         let mount = (self.tree.submount == Submount::Mounted).then(|| identity(MOUNT_INODE));
         let mut anchors = self.db.anchors.clone();
         let observed = anchors.observe_root(identity(self.tree.inode), behind)
