@@ -27,6 +27,8 @@ pub(super) struct Upkeep {
     pruning: BTreeSet<FolderPath>,
     /// The directories of the last removal. A scan may still report them.
     pruned: BTreeSet<FolderPath>,
+    /// Emptied directories that stay because a wanted file belongs in them.
+    spared: BTreeSet<FolderPath>,
     prune_at: Option<Time>,
     tidy_at: Time,
     tidy_wait: Duration,
@@ -41,6 +43,7 @@ impl Upkeep {
             emptied: BTreeSet::new(),
             pruning: BTreeSet::new(),
             pruned: BTreeSet::new(),
+            spared: BTreeSet::new(),
             prune_at: None,
             tidy_at: now,
             tidy_wait: TIDY_AFTER,
@@ -78,6 +81,12 @@ impl Upkeep {
 
 impl Folder {
     pub(super) fn keep_up(&mut self, turn: &mut Turn) {
+        if self.wants.len() == 0 {
+            let spared = std::mem::take(&mut self.upkeep.spared);
+            for path in spared.iter().filter(|path| !self.index.has_below(path)) {
+                self.upkeep.emptied(path, turn.now);
+            }
+        }
         if self.upkeep.pruning.is_empty()
             && self.upkeep.prune_at.take_if(|at| *at <= turn.now).is_some()
         {
@@ -107,7 +116,8 @@ impl Folder {
         };
         let unused: BTreeSet<FolderPath> =
             self.upkeep.emptied.iter().filter(|path| is_unused(path)).cloned().collect();
-        self.upkeep.emptied.clear();
+        let emptied = std::mem::take(&mut self.upkeep.emptied);
+        self.upkeep.spared.extend(emptied.into_iter().filter(|path| self.wants.fills(path)));
         if !unused.is_empty() {
             // In reverse order, each directory comes after everything in it.
             turn.out.push(Effect::Prune {
