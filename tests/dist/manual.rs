@@ -62,7 +62,10 @@ fn bash_completes_a_verb() {
     let ask = format!(
         "{script}\nCOMP_WORDS=(node lett) COMP_CWORD=1\n_node node lett node\nprintf '%s\\n' \"${{COMPREPLY[@]}}\""
     );
-    let done = Done::of(Command::new("bash").args(["-c", &ask]).output().expect("bash"));
+    // The script is too long for an argument.
+    let file = home.path().join("ask.sh");
+    fs::write(&file, ask).expect("ours");
+    let done = Done::of(Command::new("bash").arg(file).output().expect("bash"));
     assert_eq!(done.stdout, "letters\n", "{done:?}");
 }
 
