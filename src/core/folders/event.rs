@@ -19,7 +19,7 @@ use crate::mesh::NodeId;
 use crate::pieces::event::Policy;
 use crate::pieces::frame::Reject;
 
-/// A folder in which this node takes part.
+/// A folder that this node has joined.
 #[derive(Clone, Debug)]
 pub struct OpenFolder {
     /// The key of the folder.
@@ -209,7 +209,7 @@ pub enum Event {
         /// Sent bytes.
         given: u32,
     },
-    /// This node takes part in a folder. If the folder is open already, it starts afresh.
+    /// Opens a folder. If it is open already, it is reset.
     Open(Box<OpenFolder>),
     /// This node leaves a folder.
     Close(FolderId),

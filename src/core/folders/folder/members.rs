@@ -1,4 +1,4 @@
-//! Who takes part in a folder, and the exchange of entries with them.
+//! The members of a folder, and the exchange of entries with them.
 
 use std::ops::Bound::{Excluded, Unbounded};
 use std::time::Duration;

@@ -41,7 +41,7 @@ pub struct Tree {
     pub inode: u64,
     /// Whether the root or its marker is missing.
     pub missing: bool,
-    /// Whether it is being removed, or is gone for good.
+    /// Whether it is being removed, or has been removed.
     pub removed: bool,
     pub submount: Submount,
     /// The generation number in `.kith`.

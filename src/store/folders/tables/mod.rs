@@ -54,7 +54,7 @@ const SPEC: DatabaseSpec<Folders> = DatabaseSpec {
 
 type Folders = BTreeMap<FolderId, Folder>;
 
-/// A folder in which this node takes part.
+/// A folder that this node has joined.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Folder {
     /// The key of the folder.
@@ -65,7 +65,7 @@ pub struct Folder {
     pub(in crate::store::folders) root: Vec<u8>,
     /// Whether this node sends no changes of its own to other members.
     pub receive_only: bool,
-    /// When this node began to take part, in Unix milliseconds.
+    /// When this node joined the folder, in Unix milliseconds.
     pub added_ms: u64,
 }
 
@@ -173,7 +173,7 @@ impl Tables {
         self.guarded(|database| commit(database, &[item_change(id, item, Some(encode(value)))]))
     }
 
-    /// Other nodes that take part in a folder.
+    /// The other members of a folder.
     pub fn members(&self, id: &FolderId) -> Result<Vec<NodeId>, DbError> {
         self.all(MEMBERS, &id.0, |key, _| Some(NodeId(key.get(id.0.len()..)?.try_into().ok()?)))
     }
