@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 use super::buffers::{Buffer, BufferPool};
 use crate::streams::{
     DATA_BYTES_MAX, Multiplexer, Outgoing, Read, StreamError, StreamEvent, StreamFrame, StreamId,
-    StreamTarget,
+    StreamTarget, TunnelStatus,
 };
 
 /// All streams of one link.
@@ -190,8 +190,44 @@ impl LinkStream {
         .await
     }
 
+    /// Sends the status of this end of a tunnel.
+    pub fn send_status(&self, status: TunnelStatus) {
+        self.link.state().streams.send_status(self.id, status);
+        self.link.changed.notify_one();
+    }
+
+    /// Takes the latest status of the other end of a tunnel. Fails once the stream is reset or the link is gone.
+    pub(super) fn poll_status(&self, cx: &Context<'_>) -> Poll<io::Result<TunnelStatus>> {
+        let mut state = self.link.state();
+        if let Some(status) = state.streams.take_status(self.id) {
+            return Poll::Ready(Ok(status));
+        }
+        match state.streams.accepted(self.id) {
+            Err(why) => Poll::Ready(Err(reset(why))),
+            Ok(_) if state.closed => Poll::Ready(Err(link_is_gone())),
+            Ok(_) => {
+                state.wait_to_read(self.id, cx);
+                Poll::Pending
+            }
+        }
+    }
+
+    /// Waits until all written bytes are handed to the link, or never will be.
+    pub(super) fn poll_sent(&self, cx: &Context<'_>) -> Poll<()> {
+        let mut state = self.link.state();
+        if state.closed || !state.streams.has_unsent(self.id) {
+            return Poll::Ready(());
+        }
+        state.wait_to_write(self.id, cx);
+        Poll::Pending
+    }
+
     /// Reads the next bytes, at most `most`. Returns `None` at the end of the stream.
-    fn poll_bytes(&self, cx: &Context<'_>, most: usize) -> Poll<io::Result<Option<Bytes>>> {
+    pub(super) fn poll_bytes(
+        &self,
+        cx: &Context<'_>,
+        most: usize,
+    ) -> Poll<io::Result<Option<Bytes>>> {
         let mut state = self.link.state();
         let read = match state.streams.read(self.id, most) {
             Read::Bytes(bytes) => Ok(Some(bytes)),
@@ -213,7 +249,7 @@ impl LinkStream {
     }
 
     /// How many bytes can be written now; at least one.
-    fn poll_room(&self, cx: &Context<'_>) -> Poll<io::Result<usize>> {
+    pub(super) fn poll_room(&self, cx: &Context<'_>) -> Poll<io::Result<usize>> {
         let mut state = self.link.state();
         match state.streams.room(self.id) {
             _ if state.closed => Poll::Ready(Err(link_is_gone())),
@@ -226,12 +262,12 @@ impl LinkStream {
         }
     }
 
-    fn write(&self, bytes: Bytes) {
+    pub(super) fn write(&self, bytes: Bytes) {
         self.link.state().streams.write(self.id, bytes);
         self.link.changed.notify_one();
     }
 
-    fn finish(&self) {
+    pub(super) fn finish(&self) {
         self.link.state().streams.finish(self.id);
         self.link.changed.notify_one();
     }

@@ -39,6 +39,8 @@ pub const EPOCH_MAX: u64 = 1 << 53;
 pub const CAPABILITIES: [&str; 5] = [STREAMS, FOLDERS, WITHDRAWALS, READ_RECEIPTS, HISTORY];
 /// The node supports streams and everything built on them.
 pub const STREAMS: &str = "streams";
+/// The node supports tunnels, which outlive their streams.
+pub const TUNNELS: &str = "tunnels";
 /// The node supports shared folders.
 pub const FOLDERS: &str = "folders";
 /// The node reports its backlog in a folder, and serves the folder's history.

@@ -174,6 +174,7 @@ impl Forwarder {
                     )),
                 }
             }
+            StreamTarget::Tunnel(_) => refuse("this node has not announced tunnels".into()),
             StreamTarget::Carry(path) => {
                 let Some((next, rest)) = path.split_first() else {
                     return refuse("it names no node to carry to".into());

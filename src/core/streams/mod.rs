@@ -10,7 +10,7 @@ mod multiplexer;
 pub mod offer;
 mod receive_window;
 
-pub use frame::{StreamFrame, StreamTarget};
+pub use frame::{StreamFrame, StreamTarget, TunnelRequest, TunnelStatus};
 pub use multiplexer::{
     DATA_BYTES_MAX, Multiplexer, Outgoing, Read, STREAMS_MAX, StreamError, StreamEvent, StreamId,
 };

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 
-use super::frame::{StreamFrame, StreamTarget};
+use super::frame::{StreamFrame, StreamTarget, TunnelStatus};
 use super::receive_window::{FIRST, ReceiveWindow};
 use crate::wire::bounded::Text;
 
 /// Maximum number of streams that each end of a link may have open.
-pub const STREAMS_MAX: usize = 512;
+pub const STREAMS_MAX: usize = 10_000;
 /// Maximum number of bytes of one stream that wait to be sent.
 const UNSENT_MAX: usize = 256 * 1024;
 /// Maximum number of bytes of a stream in one frame. With its header, such a frame fills four TLS records.
@@ -70,6 +70,9 @@ pub enum StreamError {
     /// The other end sent more bytes than it was allowed to, or sent bytes after it had finished.
     #[error("it sent more on a stream than it was allowed to")]
     TooMuch,
+    /// The other end sent a tunnel status on a stream of another kind.
+    #[error("it sent a tunnel status on a stream without a tunnel")]
+    NoTunnel,
     /// The other end sends messages that must be answered, and does not read the answers.
     #[error("it opens streams and does not read our answers")]
     Unread,
@@ -94,12 +97,18 @@ struct Stream {
     queued: bool,
     /// Nobody at this end reads or writes the stream any more.
     released: bool,
+    /// Whether a tunnel uses the stream.
+    tunnel: bool,
+    /// The latest status of the other end, until it is taken.
+    status: Option<TunnelStatus>,
 }
 
 impl Stream {
-    fn new(accepted: bool) -> Stream {
+    fn new(to: &StreamTarget) -> Stream {
         Stream {
-            accepted,
+            tunnel: matches!(to, StreamTarget::Tunnel(_)),
+            status: None,
+            accepted: false,
             unsent: VecDeque::new(),
             unsent_bytes: 0,
             credit: FIRST.into(),
@@ -135,7 +144,11 @@ pub struct Multiplexer {
     /// The lowest number with which the other end may open its next stream.
     next_theirs: u32,
     streams: BTreeMap<StreamId, Stream>,
+    /// The numbers of open streams with even and with odd numbers.
+    counts: [usize; 2],
     messages: VecDeque<StreamFrame>,
+    /// For each status in `messages`, a newer one that is sent in its place.
+    statuses: BTreeMap<StreamId, Option<TunnelStatus>>,
     /// Streams that can send, the next one first.
     turns: VecDeque<StreamId>,
     spare: u32,
@@ -150,7 +163,9 @@ impl Multiplexer {
             next: ours,
             next_theirs: 1 - ours,
             streams: BTreeMap::new(),
+            counts: [0; 2],
             messages: VecDeque::new(),
+            statuses: BTreeMap::new(),
             turns: VecDeque::new(),
             spare: SPARE,
         }
@@ -163,11 +178,11 @@ impl Multiplexer {
 
     /// Opens a stream. None if too many streams are open.
     pub fn open(&mut self, to: StreamTarget) -> Option<StreamId> {
-        let ours = self.streams.keys().filter(|stream| *stream % 2 == self.ours).count();
+        let ours = self.counts[parity(self.ours)];
         let full = ours >= STREAMS_MAX || self.messages.len() > MESSAGES_MAX;
         let next = self.next.checked_add(2).filter(|_| !full)?;
         let stream = std::mem::replace(&mut self.next, next);
-        self.streams.insert(stream, Stream::new(false));
+        self.insert(stream, &to);
         self.messages.push_back(StreamFrame::Open { stream, to });
         Some(stream)
     }
@@ -195,6 +210,13 @@ impl Multiplexer {
         let stream = self.streams.get(&stream)?;
         let open = stream.reset.is_none() && stream.finished.is_none();
         open.then(|| UNSENT_MAX.saturating_sub(stream.unsent_bytes))
+    }
+
+    /// Whether written bytes of the stream still wait to be sent.
+    pub fn has_unsent(&self, stream: StreamId) -> bool {
+        self.streams
+            .get(&stream)
+            .is_some_and(|known| known.reset.is_none() && known.unsent_bytes > 0)
     }
 
     /// Takes bytes from the writer of a stream: at most [`Multiplexer::room`], or one whole frame if that is more.
@@ -241,6 +263,24 @@ impl Multiplexer {
         Read::Bytes(bytes)
     }
 
+    /// Sends the status of a tunnel, ahead of the bytes that wait. It replaces a status that is not sent yet.
+    pub fn send_status(&mut self, stream: StreamId, status: TunnelStatus) {
+        if self.streams.get(&stream).is_none_or(|known| known.reset.is_some()) {
+            return;
+        }
+        if let Some(newer) = self.statuses.get_mut(&stream) {
+            *newer = Some(status);
+        } else {
+            self.statuses.insert(stream, None);
+            self.messages.push_back(StreamFrame::Status { stream, status });
+        }
+    }
+
+    /// Takes the latest status that the other end of a tunnel has sent.
+    pub fn take_status(&mut self, stream: StreamId) -> Option<TunnelStatus> {
+        self.streams.get_mut(&stream)?.status.take()
+    }
+
     /// Ends a stream in both directions, and tells the other end why.
     pub fn reset(&mut self, stream: StreamId, why: &str) {
         let Some(known) = self.streams.get_mut(&stream) else { return };
@@ -280,6 +320,12 @@ impl Multiplexer {
                 self.forget_if_over(stream);
                 Ok(changed)
             }
+            StreamFrame::Status { stream, status } => {
+                if self.streams.get(&stream).is_some_and(|known| !known.tunnel) {
+                    return Err(StreamError::NoTunnel);
+                }
+                self.update(stream, |stream| stream.status = Some(status))
+            }
             StreamFrame::Reset { stream, why } => {
                 let changed = self.update(stream, |stream| {
                     stream.reset.get_or_insert(why.to_string());
@@ -313,7 +359,12 @@ impl Multiplexer {
     /// What is sent next: messages first, then the streams in turn. If it is bytes of a stream, the second value names
     /// this stream, because its writer has more room now.
     pub fn take_next(&mut self) -> Option<(Outgoing, Option<StreamId>)> {
-        if let Some(message) = self.messages.pop_front() {
+        if let Some(mut message) = self.messages.pop_front() {
+            if let StreamFrame::Status { stream, status } = &mut message
+                && let Some(newer) = self.statuses.remove(stream).flatten()
+            {
+                *status = newer;
+            }
             return Some((Outgoing::Message(message), None));
         }
         while let Some(stream) = self.turns.pop_front() {
@@ -355,14 +406,19 @@ impl Multiplexer {
             return Err(StreamError::Number);
         }
         self.next_theirs = stream.checked_add(2).ok_or(StreamError::Number)?;
-        let theirs = self.streams.keys().filter(|stream| *stream % 2 != self.ours).count();
-        self.streams.insert(stream, Stream::new(false));
+        let theirs = self.counts[parity(stream)];
+        self.insert(stream, &to);
         if theirs >= STREAMS_MAX {
             self.reset(stream, "too many streams are open on this link");
             self.release(stream);
             return Ok(None);
         }
         Ok(Some(StreamEvent::Opened(stream, to)))
+    }
+
+    fn insert(&mut self, stream: StreamId, to: &StreamTarget) {
+        self.counts[parity(stream)] += 1;
+        self.streams.insert(stream, Stream::new(to));
     }
 
     fn update(
@@ -398,12 +454,17 @@ impl Multiplexer {
         {
             self.spare += known.window.extra();
             self.streams.remove(&stream);
+            self.counts[parity(stream)] -= 1;
         }
     }
 }
 
+fn parity(stream: StreamId) -> usize {
+    usize::from(stream % 2 == 1)
+}
+
 /// Puts bytes at the end of a queue, and joins short parts.
-fn append(queue: &mut VecDeque<Bytes>, bytes: Bytes) {
+pub(super) fn append(queue: &mut VecDeque<Bytes>, bytes: Bytes) {
     match queue.back_mut() {
         Some(last) if last.len() < SHORT && bytes.len() < SHORT => {
             *last = [&last[..], &bytes[..]].concat().into();
