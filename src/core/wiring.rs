@@ -34,8 +34,8 @@ impl Signal {
     pub fn must_arrive(&self) -> bool {
         match self {
             Signal::Peers(event) => {
-                use peers::Event::{Graph, LinkAdvice, Silent};
-                matches!(event, Graph(_) | LinkAdvice(_) | Silent { .. })
+                use peers::Event::{Graph, LinkAdvice, LinkUse, Silent};
+                matches!(event, Graph(_) | LinkAdvice(_) | LinkUse { .. } | Silent { .. })
             }
             Signal::FailureDetector(event) => {
                 use failure_detector::Event::{LinkDown, LinkUp};
@@ -55,8 +55,8 @@ impl Signal {
                 matches!(event, LinkUp { .. } | LinkDown { .. } | Banned(_))
             }
             Signal::Forwarder(event) => {
-                use forwarder::Event::{LinkDown, LinkUp};
-                matches!(event, LinkUp { .. } | LinkDown { .. })
+                use forwarder::Event::{LinkDenied, LinkDown, LinkUp, Nodes};
+                matches!(event, LinkUp { .. } | LinkDown { .. } | LinkDenied { .. } | Nodes(_))
             }
             Signal::Folders(event) => {
                 use folders::Event::{LinkDown, LinkUp};
@@ -116,6 +116,13 @@ pub fn peers(effect: peers::Effect) -> Vec<Signal> {
             Signal::Forwarder(forwarder::Event::LinkDown { peer }),
             Signal::Folders(folders::Event::LinkDown { peer }),
         ],
+        // If lost: a connection that fails does not name the relay.
+        Effect::RelayFailed { peer, why } => {
+            vec![Signal::Forwarder(forwarder::Event::RelayFailed { peer, why })]
+        }
+        Effect::LinkDenied { peer, why } => {
+            vec![Signal::Forwarder(forwarder::Event::LinkDenied { peer, why })]
+        }
         Effect::RequestNodes(ids) => vec![Signal::Topology(topology::Event::RequestNodes { ids })],
         Effect::Reachable(addrs) => vec![Signal::Topology(topology::Event::Reachable { addrs })],
         Effect::Tags(tags) => vec![Signal::Topology(topology::Event::Tags(tags))],
@@ -166,7 +173,8 @@ pub fn topology(effect: topology::Effect) -> Vec<Signal> {
     match effect {
         Effect::Changed(nodes) | Effect::NodeStates(nodes) if nodes.is_empty() => Vec::new(),
         Effect::Changed(nodes) | Effect::NodeStates(nodes) => {
-            vec![Signal::Peers(peers::Event::Graph(nodes))]
+            let for_tunnels = Signal::Forwarder(forwarder::Event::Nodes(nodes.clone()));
+            vec![Signal::Peers(peers::Event::Graph(nodes)), for_tunnels]
         }
         Effect::LinkAdvice(advice) => vec![Signal::Peers(peers::Event::LinkAdvice(advice))],
         // If lost: the failure detector does not check the peer at once, but notices later if the peer has failed.
@@ -224,6 +232,11 @@ pub fn forwarder(effect: forwarder::Effect) -> Vec<Signal> {
         // If lost: the forwarder asks again.
         forwarder::Effect::NeedLink(peer) => {
             vec![Signal::Peers(peers::Event::NeedLink { peer, addrs: Vec::new() })]
+        }
+        // If lost: the forwarder asks again.
+        forwarder::Effect::Recover => vec![Signal::Peers(peers::Event::Recover)],
+        forwarder::Effect::LinkUse { peer, usage } => {
+            vec![Signal::Peers(peers::Event::LinkUse { peer, usage })]
         }
         _ => Vec::new(),
     }

@@ -36,7 +36,8 @@ pub const EPOCH_MAX: u64 = 1 << 53;
 
 /// What this version of the program can do beyond version 0.1.0, as words on a node's card. A node closes a link on
 /// which an unknown frame arrives. So newer frames are only sent to nodes whose card has the word for them.
-pub const CAPABILITIES: [&str; 5] = [STREAMS, FOLDERS, WITHDRAWALS, READ_RECEIPTS, HISTORY];
+pub const CAPABILITIES: [&str; 6] =
+    [STREAMS, FOLDERS, WITHDRAWALS, READ_RECEIPTS, HISTORY, TUNNELS];
 /// The node supports streams and everything built on them.
 pub const STREAMS: &str = "streams";
 /// The node supports tunnels, which outlive their streams.

@@ -1,7 +1,8 @@
 //! Streams: pipes of bytes between two linked nodes. One link has many streams, each with its own flow control.
 //!
 //! A stream leads to a TCP port of the other node, leads on to a third node, or carries a link. Such a link can connect
-//! two nodes over a third node. [`Multiplexer`] keeps the streams of one link.
+//! two nodes over a third node. [`Multiplexer`] keeps the streams of one link. A [`tunnel`] is a forwarded connection that
+//! moves from stream to stream as links come and go.
 
 pub mod forward_spec;
 pub mod forwarder;
@@ -9,6 +10,7 @@ pub mod frame;
 mod multiplexer;
 pub mod offer;
 mod receive_window;
+pub mod tunnel;
 
 pub use frame::{StreamFrame, StreamTarget, TunnelRequest, TunnelStatus};
 pub use multiplexer::{

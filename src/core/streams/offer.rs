@@ -1,6 +1,8 @@
-//! The TCP ports of this machine that other nodes may reach, as people write them in the settings: `22` or
-//! `8080 for laptop, desk`.
+//! The TCP ports that other nodes may reach through this one, as people write them: `22`, `8080 for laptop, desk`,
+//! `printer.lan:631`, or `8631=printer.lan:631` to offer a service under another port number.
 
+use std::fmt;
+use std::net::{Ipv4Addr, Ipv6Addr};
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
@@ -8,13 +10,27 @@ use serde::{Deserialize, Serialize};
 use crate::mesh::NodeId;
 use crate::text::typed::folded;
 
+/// Maximum length of a host name in bytes (RFC 1035).
+const HOST_BYTES_MAX: usize = 253;
+
 /// A port that this node offers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Offer {
+    /// The port that other nodes ask for.
     port: u16,
+    service: Service,
     /// Nodes that may use the port; all nodes if empty.
     to: Vec<Who>,
+}
+
+/// Where an offered port leads. Only the owner chooses it: other nodes name nothing but the offered port.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Service {
+    /// A host name or an IP address; none for this machine.
+    pub host: Option<String>,
+    /// The port of the host.
+    pub port: u16,
 }
 
 /// A node as the settings name it.
@@ -29,8 +45,11 @@ enum Who {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OfferError {
     /// The port is not a number from 1 to 65535.
-    #[error("{0:?} is no port: write 22, or \"8080 for laptop, desk\"")]
+    #[error("{0:?} is no port: write 22, or a host and its port such as printer.lan:631")]
     Port(String),
+    /// The host is neither a host name nor an IP address.
+    #[error("{0:?} is not a host name or an IP address; write an IPv6 address in brackets")]
+    Host(String),
     /// No node is named behind `for`.
     #[error("nobody is named behind \"for\"")]
     Nobody,
@@ -42,6 +61,45 @@ pub enum OfferError {
 }
 
 impl Offer {
+    /// Offers a service, written as in an offer without `for`, to these nodes; to all nodes if there are none.
+    pub fn to_nodes(service: &str, mut nodes: Vec<NodeId>) -> Result<Offer, OfferError> {
+        let port = |text: &str| {
+            let port = text.trim().parse().ok().filter(|port| *port != 0);
+            port.ok_or_else(|| OfferError::Port(service.to_owned()))
+        };
+        let (offered, target) = match service.split_once('=') {
+            Some((offered, target)) => (Some(port(offered)?), target),
+            None => (None, service),
+        };
+        let service = match target.rsplit_once(':') {
+            Some((name, number)) => Service { host: host(name.trim())?, port: port(number)? },
+            None => Service { host: None, port: port(target)? },
+        };
+        nodes.sort_unstable();
+        nodes.dedup();
+        let to = nodes.into_iter().map(Who::Id).collect();
+        Ok(Offer { port: offered.unwrap_or(service.port), service, to })
+    }
+
+    /// The port that other nodes ask for.
+    pub fn port(&self) -> u16 {
+        self.port
+    }
+
+    /// Where the port leads.
+    pub fn service(&self) -> &Service {
+        &self.service
+    }
+
+    /// The nodes that may use the port; empty if all may. `name` says how an id is written.
+    pub fn names(&self, name: impl Fn(&NodeId) -> String) -> Vec<String> {
+        let names = self.to.iter().map(|who| match who {
+            Who::Id(id) => name(id),
+            Who::Label(label) => label.clone(),
+        });
+        names.collect()
+    }
+
     /// Whether the node with this id and label may reach this port.
     pub fn allows(&self, port: u16, id: &NodeId, label: &str) -> bool {
         let fits = |who: &Who| match who {
@@ -56,18 +114,48 @@ impl FromStr for Offer {
     type Err = OfferError;
 
     fn from_str(text: &str) -> Result<Offer, OfferError> {
-        let (port, to) = match text.split_once(" for ") {
-            Some((port, to)) => (port.trim(), Some(to)),
-            None => (text.trim(), None),
+        let (service, to) = match text.split_once(" for ") {
+            Some((service, to)) => (service, Some(to)),
+            None => (text, None),
         };
-        let port = port.parse().ok().filter(|port| *port != 0);
-        let port = port.ok_or_else(|| OfferError::Port(text.to_owned()))?;
+        let offer = Offer::to_nodes(service, Vec::new())?;
         let names = to.into_iter().flat_map(|to| to.split(',')).map(str::trim);
         let to: Vec<Who> =
             names.filter(|name| !name.is_empty()).map(Who::from_text).collect::<Result<_, _>>()?;
         match text.contains(" for ") && to.is_empty() {
             true => Err(OfferError::Nobody),
-            false => Ok(Offer { port, to }),
+            false => Ok(Offer { to, ..offer }),
+        }
+    }
+}
+
+/// Checks the host of a service. `localhost` is this machine.
+fn host(text: &str) -> Result<Option<String>, OfferError> {
+    let invalid = || OfferError::Host(text.to_owned());
+    if let Some(address) = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+        return Ok(Some(address.parse::<Ipv6Addr>().map_err(|_| invalid())?.to_string()));
+    }
+    let is_label = |label: &str| {
+        !label.is_empty() && label.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_".contains(&b))
+    };
+    // The resolver would read a mistyped address such as 192.168.1 as another one.
+    let numeric = text.bytes().all(|b| b.is_ascii_digit() || b == b'.');
+    let valid = if numeric {
+        text.parse::<Ipv4Addr>().is_ok()
+    } else {
+        text.len() <= HOST_BYTES_MAX && text.trim_end_matches('.').split('.').all(is_label)
+    };
+    if !valid {
+        return Err(invalid());
+    }
+    Ok((!text.eq_ignore_ascii_case("localhost")).then(|| text.to_owned()))
+}
+
+impl fmt::Display for Service {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.host.as_deref().unwrap_or("localhost") {
+            host if host.contains(':') => write!(f, "[{host}]:{}", self.port),
+            host => write!(f, "{host}:{}", self.port),
         }
     }
 }
@@ -96,17 +184,15 @@ impl TryFrom<String> for Offer {
 
 impl From<Offer> for String {
     fn from(offer: Offer) -> String {
-        let names: Vec<String> = offer
-            .to
-            .into_iter()
-            .map(|who| match who {
-                Who::Id(id) => id.to_string(),
-                Who::Label(label) => label,
-            })
-            .collect();
-        match names.is_empty() {
-            true => offer.port.to_string(),
-            false => format!("{} for {}", offer.port, names.join(", ")),
+        let Offer { port, service, .. } = &offer;
+        let service = match service.host {
+            _ if service.port != *port => format!("{port}={service}"),
+            Some(_) => service.to_string(),
+            None => port.to_string(),
+        };
+        match &offer.names(NodeId::to_string)[..] {
+            [] => service,
+            names => format!("{service} for {}", names.join(", ")),
         }
     }
 }
@@ -124,6 +210,35 @@ mod tests {
         assert!(some.allows(8080, &id, "laptop") && some.allows(8080, &other, "x"));
         assert!(!some.allows(8080, &id, "desk") && !some.allows(22, &id, "laptop"));
         assert_eq!(String::from(some.clone()).parse(), Ok(some));
+    }
+
+    #[test]
+    fn an_offer_may_lead_to_one_port_of_another_host() {
+        for (text, port, service) in [
+            ("22", 22, "localhost:22"),
+            ("2222=localhost:22", 2222, "localhost:22"),
+            ("printer.lan:631 for desk", 631, "printer.lan:631"),
+            ("8631=192.168.1.9:631", 8631, "192.168.1.9:631"),
+            ("[fd00::9]:80", 80, "[fd00::9]:80"),
+        ] {
+            let offer: Offer = text.parse().expect(text);
+            assert_eq!((offer.port(), offer.service().to_string()), (port, service.into()));
+            assert_eq!(String::from(offer), text);
+        }
+        for host in ["", "192.168.1", "10.0.0.0/8", "*", "fd00::9", "a b", "a..b", "http://a"] {
+            assert_eq!(format!("{host}:80").parse::<Offer>(), Err(OfferError::Host(host.into())));
+        }
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn an_accepted_offer_keeps_its_meaning_when_it_is_saved(
+            text in r"([0-9]{1,5}=)?([a-c0-9.:\[\] ]{0,8}:)?[0-9]{1,5}( for [a-c, ]{0,6})?",
+        ) {
+            if let Ok(offer) = text.parse::<Offer>() {
+                proptest::prop_assert_eq!(String::from(offer.clone()).parse(), Ok(offer));
+            }
+        }
     }
 
     #[test]

@@ -182,6 +182,8 @@ fn who_breaks_a_rule_is_found_out() {
     assert_eq!(end.received(StreamFrame::Finish { stream: 0 }), Err(StreamError::Unknown));
     assert_eq!(end.received_data(5, text(1, 0)), Err(StreamError::Unknown));
     assert_eq!(end.received_data(3, text(256 * 1024 + 1, 0)), Err(StreamError::TooMuch));
+    let status = StreamFrame::Status { stream: 3, status: TunnelStatus::default() };
+    assert_eq!(end.received(status), Err(StreamError::NoTunnel));
     assert!(end.received(StreamFrame::Finish { stream: 3 }).is_ok());
     assert_eq!(end.received_data(3, text(1, 0)), Err(StreamError::TooMuch));
     let mut answered = (5..).step_by(2).map(|stream| {

@@ -96,6 +96,11 @@ impl CarriedLinks {
         self.conns.values().filter(|c| c.is_up()).filter_map(|c| c.peer)
     }
 
+    /// Whether a carried connection runs over the link to this neighbor.
+    pub(super) fn runs_over(&self, neighbor: &NodeId) -> bool {
+        self.conns.values().any(|c| c.carriers.first() == Some(neighbor))
+    }
+
     pub(super) fn measured(&mut self, id: &NodeId, rtt_us: u32) {
         let links = self.conns.values_mut().filter(|c| c.peer == Some(*id));
         links.for_each(|link| link.rtt_us = rtt_us);
@@ -379,11 +384,21 @@ impl Peers {
         match ended.phase {
             Phase::Retired(_) => return,
             Phase::Handshake => {
-                self.known.note(now, id, format!("cannot be reached over others: {text}"));
+                let relays: Vec<String> =
+                    ended.carriers.iter().map(|id| self.known.name(id)).collect();
+                let why = format!("the relay {} failed: {text}", relays.join(", "));
+                self.known.note(now, id, format!("cannot be reached over others: {why}"));
+                out.push(Effect::RelayFailed { peer: id, why });
             }
             Phase::Up { .. } => {
                 self.known.note(now, id, format!("link over others closed: {text}"));
                 self.carried_down(id, out);
+                // A link that was closed as idle has served its request.
+                if matches!(how, ConnectionEnd::Ours | ConnectionEnd::Said(CloseReason::Surplus, _))
+                    && let Some(peer) = self.known.get_mut(&id)
+                {
+                    peer.demand.end_request();
+                }
             }
         }
         if how.is_on_purpose() {

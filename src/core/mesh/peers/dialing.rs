@@ -478,7 +478,7 @@ impl Peers {
         true
     }
 
-    fn dial_limits(&self) -> DialLimits {
+    pub(super) fn dial_limits(&self) -> DialLimits {
         let free = || self.links_max().saturating_sub(self.known.links());
         let free_links = self.status.partial.then(free);
         DialLimits { dials_max: self.policy.outgoing.dials_max, free_links }

@@ -10,6 +10,7 @@ use super::lan::LanEvent;
 use super::meeting::AddressFrame;
 use super::policy::Policy;
 use super::router_port::RouterPort;
+use super::stream_links::LinkUse;
 use crate::mesh::graph::NodeChange;
 use crate::mesh::neighbor_selection::LinkAdvice;
 use crate::mesh::record::{Direction, Record};
@@ -205,6 +206,15 @@ pub enum Event {
         /// Addresses to dial if no better ones are known; at most 8 are used.
         addrs: Vec<SocketAddr>,
     },
+    /// The streams that depend on the link to a peer have changed.
+    LinkUse {
+        /// The peer.
+        peer: NodeId,
+        /// What depends on the link now.
+        usage: LinkUse,
+    },
+    /// An interrupted tunnel waits for the network to return. This event is repeated while it waits.
+    Recover,
     /// A node that cannot dial us asks through other nodes to be dialled.
     DialBackRequested {
         /// The newest verified card of the node.
@@ -368,6 +378,20 @@ pub enum Effect {
     CarriedDown {
         /// The peer.
         peer: NodeId,
+    },
+    /// A relay did not connect this node with a peer.
+    RelayFailed {
+        /// The peer.
+        peer: NodeId,
+        /// The relay and its reason.
+        why: String,
+    },
+    /// The owner of this node or of a peer has decided against a link between the two.
+    LinkDenied {
+        /// The peer.
+        peer: NodeId,
+        /// The decision.
+        why: String,
     },
     /// Have a neighbor ask a node to dial us, because a service needs that node and dials to it fail.
     RequestDialBack(NodeId),

@@ -108,9 +108,12 @@ impl Peers {
     ) -> Result<(), CloseReason> {
         let full = !self.has_room(&id, dir, &addr);
         let me = self.home.me;
+        // Only the dialler can decline in time: the other end of an accepted connection has already switched to it.
+        let pinned = dir == Direction::Out && !requested && self.is_relay_pinned(&id);
         let peer = self.admit(now, id, card, requested)?;
         let new = Contender { dir, epoch: card.ver.epoch };
         match peer.up() {
+            None if pinned => Err(CloseReason::Duplicate),
             None if full => Err(CloseReason::Full),
             None => Ok(()),
             Some(up) => new.replaces(&Contender { dir: up.dir, epoch: up.epoch }, me, id),
@@ -402,6 +405,9 @@ impl Peers {
             matches!(bye, CloseReason::Surplus | CloseReason::Duplicate | CloseReason::Leaving);
         peer.problem = (!harmless).then(|| text.to_owned());
         let before = peer.turned_away.replace(bye);
+        if bye.is_decision() || bye == CloseReason::Disconnected {
+            out.push(Effect::LinkDenied { peer: id, why: text.to_owned() });
+        }
         if bye.is_decision() && before != Some(bye) {
             let name = self.known.name(&id);
             out.push(Effect::Notice(format!("{name} refuses this node: {text}")));
@@ -469,6 +475,10 @@ impl Peers {
         bye: CloseReason,
         out: &mut Vec<Effect>,
     ) {
+        if (bye.is_decision() || bye == CloseReason::Disconnected) && self.carries_streams(&id) {
+            let why = "the other node was banned or disconnected here".into();
+            out.push(Effect::LinkDenied { peer: id, why });
+        }
         self.close_carried(id, bye, out);
         let Some(peer) = self.known.get_mut(&id) else { return };
         peer.dials.next = None;

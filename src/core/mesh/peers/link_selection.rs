@@ -132,7 +132,7 @@ impl Peers {
         for id in ids {
             let free = |peer: &KnownPeer| peer.up().is_some() && !peer.demand.is_used(now);
             let free = self.known.get(id).is_some_and(free) && !self.book.trusted.contains(id);
-            if closed < most && free {
+            if closed < most && free && !self.carries_streams(id) {
                 closed += 1;
                 self.conns.counts.add("links_surplus");
                 self.known.note(now, *id, "link given up: there are links enough");

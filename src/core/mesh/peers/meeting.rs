@@ -111,8 +111,13 @@ impl Peers {
         }
         self.meetings.0.retain(|_, m| !matches!(m.phase, Phase::Resting(until) if until <= now));
         for id in self.meetings.0.keys().copied().collect::<Vec<_>>() {
+            let pinned = self.is_relay_pinned(&id);
             let Some(meeting) = self.meetings.0.get_mut(&id) else { continue };
             match meeting.phase {
+                // The meeting is planned again when the streams have ended.
+                Phase::Planned(_) | Phase::Asked(_) | Phase::Agreed(..) if pinned => {
+                    self.meetings.0.remove(&id);
+                }
                 Phase::Planned(at) if at <= now => self.ask_to_meet(now, id, out),
                 Phase::Asked(at) if at <= now => self.try_again_later(now, id),
                 Phase::Agreed(at, addr) if at <= now => {
@@ -182,6 +187,9 @@ impl Peers {
         out: &mut Vec<Effect>,
     ) {
         let Some(link) = self.carried.link(&id).filter(|_| id < self.home.me) else { return };
+        if self.is_relay_pinned(&id) {
+            return;
+        }
         let before = self.meetings.0.get(&id);
         if before.is_some_and(|m| matches!(m.phase, Phase::Agreed(..) | Phase::Dialling(_))) {
             // The other end has already given up this attempt and asks again. This node has not given it up yet, so it

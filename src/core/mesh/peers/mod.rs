@@ -33,6 +33,7 @@ mod router_port;
 mod rows;
 mod seed_names;
 mod seeds;
+mod stream_links;
 mod successors;
 
 use std::time::Duration;
@@ -65,6 +66,8 @@ use requested_dials::RequestedDials;
 pub use router_port::{ForwardedPort, PortError, PortProtocol, RouterPort};
 pub use rows::{Evidence, LinkPhase, PeerRow};
 use seeds::Seeds;
+pub use stream_links::LinkUse;
+use stream_links::StreamLinks;
 use successors::Successors;
 
 /// The core of the peer registry.
@@ -78,6 +81,7 @@ pub struct Peers {
     conns: Connections,
     carried: CarriedLinks,
     meetings: Meetings,
+    stream_links: StreamLinks,
     public: PublicAddress,
     seeds: Seeds,
     lan: LanPeers,
@@ -112,6 +116,7 @@ impl Peers {
             conns: Connections::new(policy.outgoing.dials_per_second),
             carried: CarriedLinks::default(),
             meetings: Meetings::default(),
+            stream_links: StreamLinks::default(),
             public: PublicAddress::default(),
             seeds,
             lan: LanPeers::new(),
@@ -224,6 +229,8 @@ impl Core for Peers {
                 self.follow_seed_names(now);
             }
             Event::NeedLink { peer, addrs } => self.need_link(now, peer, addrs),
+            Event::LinkUse { peer, usage } => self.set_link_use(now, peer, usage),
+            Event::Recover => self.recover(now, out),
             Event::DialBackRequested { card } => self.dial_back_requested(now, &card),
             Event::Sighted(event) => self.lan_event(now, event),
             Event::LinkAdvice(advice) => {

@@ -17,6 +17,7 @@ mod refusals;
 mod route;
 mod shape;
 mod shortest_path;
+mod stream_links;
 
 use std::net::SocketAddr;
 

@@ -16,7 +16,7 @@ use kith_core::mesh::route::{RouteHop, RoutedMessage, RoutedPayload};
 use kith_core::pieces::FileId;
 use kith_core::pieces::frame::{FilePart, HeldPieces, PieceFrame, Reject};
 use kith_core::pieces::holding::SignedHolding;
-use kith_core::streams::{StreamFrame, StreamTarget};
+use kith_core::streams::{StreamFrame, StreamTarget, TunnelRequest, TunnelStatus};
 use kith_core::wire::{self, BlockHeader, ByeFrame, Frame, Hello, OnionPacket};
 
 use crate::{ALICE, BOB, NOW_MS, blob, check, check_frames, frame_body, list, text, v4, v6};
@@ -237,6 +237,28 @@ fn stream_frames_keep_their_bytes() {
             ("credit", StreamFrame::Credit { stream, bytes: 64_000 }),
             ("finish", StreamFrame::Finish { stream }),
             ("reset", StreamFrame::Reset { stream, why: text("refused") }),
+        ],
+    );
+}
+
+#[test]
+fn tunnel_frames_keep_their_bytes() {
+    let stream = 300;
+    let request = TunnelRequest { id: 1_000, port: 22, attempt: 2, resume: true };
+    let ended = TunnelStatus {
+        received: 300,
+        length: Some(7),
+        eof: true,
+        eof_delivered: true,
+        ..TunnelStatus::default()
+    };
+    check_frames(
+        "tunnel",
+        Frame::Stream,
+        &[
+            ("open", StreamFrame::Open { stream, to: StreamTarget::Tunnel(request) }),
+            ("status", StreamFrame::Status { stream, status: ended }),
+            ("abort", StreamFrame::Status { stream, status: TunnelStatus::abort("no") }),
         ],
     );
 }

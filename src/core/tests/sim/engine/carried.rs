@@ -130,7 +130,7 @@ impl World {
                 }
                 // The simulated hosts offer no ports.
                 Effect::Connect { .. } | Effect::Open { .. } => {}
-                Effect::NeedLink(_) => todo.extend(wiring::forwarder(effect)),
+                effect => todo.extend(wiring::forwarder(effect)),
             }
         }
     }

@@ -91,7 +91,7 @@ impl Default for Policies {
             peers: peers_policy(FULL),
             topology: topology_policy(FULL),
             pulse: failure_detector::Policy { period: Duration::from_secs(1), timeout },
-            forwarder: forwarder::Policy { offers: Vec::new(), carried_max: 64 },
+            forwarder: forwarder::Policy { carried_max: 64, ..Default::default() },
         }
     }
 }

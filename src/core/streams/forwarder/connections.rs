@@ -1,0 +1,367 @@
+//! Forwarded connections: who may open and resume them, which stream they use, and when they are given up.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::{Effect, Forwarder, Ticket};
+use crate::mesh::graph::NodeChange;
+use crate::mesh::view::NodeState;
+use crate::mesh::{NodeId, Time};
+use crate::streams::frame::{StreamTarget, TunnelRequest};
+use crate::streams::offer::Service;
+use crate::streams::tunnel::Role;
+use crate::text::typed::folded;
+
+/// How long a new connection waits for a link.
+pub const LINK_WITHIN: Duration = Duration::from_secs(10);
+/// How long a new connection may take until the other node accepts it, including the wait for a link.
+const ESTABLISH_WITHIN: Duration = Duration::from_secs(60);
+/// An opener resumes its tunnels as soon as it has a link. One that has not done so after this time has forgotten them.
+const ABANDONED_AFTER: Duration = Duration::from_secs(30);
+
+/// A forwarded connection.
+#[derive(Debug)]
+pub struct Connection {
+    /// The node at the other end.
+    pub peer: NodeId,
+    /// The offered port.
+    pub port: u16,
+    /// Whether this node is the client's end or the service's.
+    pub role: Role,
+    /// Where an incoming connection leads.
+    service: Option<Service>,
+    /// The id of the tunnel; none for a plain stream, which ends with its link.
+    tunnel: Option<u64>,
+    /// The number of the latest stream; 0 before the first.
+    attempt: u64,
+    /// The boot of the peer that holds the other end.
+    epoch: u64,
+    /// The label with which the peer was admitted.
+    label: String,
+    opened_at: Time,
+    established: bool,
+    /// Since when the connection has no stream.
+    detached_at: Option<Time>,
+}
+
+impl Connection {
+    /// Whether the connection was established, and waits to be resumed.
+    pub fn is_interrupted(&self) -> bool {
+        self.established && self.detached_at.is_some()
+    }
+
+    /// Whether the connection ends if its link is replaced.
+    pub(super) fn is_plain(&self) -> bool {
+        self.tunnel.is_none()
+    }
+}
+
+/// All forwarded connections.
+#[derive(Debug, Default)]
+pub(super) struct Connections {
+    pub(super) all: BTreeMap<Ticket, Connection>,
+    /// The incoming tunnels. The peer is part of the key, so that no other node can resume a tunnel.
+    incoming: BTreeMap<(NodeId, u64), Ticket>,
+    /// Why the last relay to a peer failed, while connections wait for that peer.
+    relay_failures: BTreeMap<NodeId, String>,
+}
+
+impl Connections {
+    pub(super) fn remove(&mut self, ticket: Ticket) -> bool {
+        let Some(connection) = self.all.remove(&ticket) else { return false };
+        if let (Role::Acceptor, Some(id)) = (connection.role, connection.tunnel) {
+            self.incoming.remove(&(connection.peer, id));
+        }
+        true
+    }
+
+    fn tickets(&self, which: impl Fn(&Connection) -> bool) -> Vec<Ticket> {
+        self.all.iter().filter(|(_, c)| which(c)).map(|(ticket, _)| *ticket).collect()
+    }
+
+    pub(super) fn established(&mut self, ticket: Ticket) {
+        if let Some(connection) = self.all.get_mut(&ticket) {
+            connection.established = true;
+        }
+    }
+
+    pub(super) fn detached(&mut self, now: Time, ticket: Ticket, attempt: u64) {
+        if let Some(connection) = self.all.get_mut(&ticket)
+            && connection.attempt == attempt
+        {
+            connection.detached_at.get_or_insert(now);
+        }
+    }
+
+    pub(super) fn link_down(&mut self, now: Time, peer: NodeId) {
+        for connection in self.all.values_mut().filter(|c| c.peer == peer && !c.is_plain()) {
+            connection.detached_at.get_or_insert(now);
+        }
+    }
+
+    pub(super) fn relay_failed(&mut self, peer: NodeId, why: String) {
+        if self.all.values().any(|c| c.peer == peer && c.detached_at.is_some()) {
+            self.relay_failures.insert(peer, why);
+        }
+    }
+}
+
+impl Forwarder {
+    fn limit_reached(&self) -> Option<String> {
+        let limit = self.policy.connections_max;
+        (self.connections.all.len() >= limit)
+            .then(|| format!("limit of {limit} forwarded connections (forward.connections_max)"))
+    }
+
+    fn offered(&self, port: u16, peer: &NodeId, label: &str) -> Option<&Service> {
+        let offer = self.policy.offers.iter().find(|offer| offer.allows(port, peer, label))?;
+        Some(offer.service())
+    }
+
+    /// Handles a stream to an offered port. Without a request, it is a plain stream.
+    pub(super) fn incoming(
+        &mut self,
+        now: Time,
+        (ticket, peer): (Ticket, NodeId),
+        port: u16,
+        request: Option<TunnelRequest>,
+    ) -> Result<Effect, String> {
+        let (label, epoch) = self
+            .peers
+            .get(&peer)
+            .map(|known| (known.label.clone(), known.epoch))
+            .unwrap_or_default();
+        let service = self.offered(port, &peer, &label).cloned().ok_or_else(|| {
+            format!("port {port} is not offered to this node (there: node offer {port}, or forward.offer)")
+        })?;
+        if let Some(request) = request {
+            if let Some(&connection) = self.connections.incoming.get(&(peer, request.id)) {
+                self.resume(connection, request, &service)?;
+                return Ok(Effect::Resume { ticket, connection });
+            }
+            if request.resume {
+                return Err(
+                    "cannot resume: the other node has restarted, or has closed the connection"
+                        .into(),
+                );
+            }
+        }
+        if let Some(limit) = self.limit_reached() {
+            return Err(format!("the offering node has reached its {limit}"));
+        }
+        if let Some(request) = request {
+            self.connections.incoming.insert((peer, request.id), ticket);
+        }
+        let connection = Connection {
+            peer,
+            port,
+            role: Role::Acceptor,
+            service: Some(service.clone()),
+            tunnel: request.map(|request| request.id),
+            attempt: request.map_or(1, |request| request.attempt),
+            epoch,
+            label,
+            opened_at: now,
+            established: true,
+            detached_at: None,
+        };
+        self.connections.all.insert(ticket, connection);
+        Ok(Effect::Connect { ticket, port, service })
+    }
+
+    fn resume(
+        &mut self,
+        ticket: Ticket,
+        request: TunnelRequest,
+        service: &Service,
+    ) -> Result<(), String> {
+        let matches = |c: &&mut Connection| {
+            c.port == request.port
+                && c.service.as_ref() == Some(service)
+                && c.attempt < request.attempt
+        };
+        let connection = self.connections.all.get_mut(&ticket).filter(matches);
+        let connection = connection.ok_or("cannot resume: the request is stale or invalid")?;
+        connection.attempt = request.attempt;
+        connection.detached_at = None;
+        Ok(())
+    }
+
+    /// Handles a connection of a local client.
+    pub(super) fn outgoing(
+        &mut self,
+        now: Time,
+        ticket: Ticket,
+        (peer, port): (NodeId, u16),
+        out: &mut Vec<Effect>,
+    ) {
+        if peer == self.me {
+            return out.push(Effect::Refuse { ticket, why: "that is this node itself".into() });
+        }
+        if let Some(limit) = self.limit_reached() {
+            let why = format!("this node has reached its {limit}");
+            return out.push(Effect::Refuse { ticket, why });
+        }
+        let connection = Connection {
+            peer,
+            port,
+            role: Role::Opener,
+            service: None,
+            tunnel: Some(ticket),
+            attempt: 0,
+            epoch: 0,
+            label: String::new(),
+            opened_at: now,
+            established: false,
+            detached_at: Some(now),
+        };
+        self.connections.all.insert(ticket, connection);
+        if self.peers.contains_key(&peer) {
+            self.attach(ticket, out);
+        } else {
+            out.push(Effect::NeedLink(peer));
+        }
+    }
+
+    /// Opens a stream for an outgoing connection on the current link to its peer.
+    fn attach(&mut self, ticket: Ticket, out: &mut Vec<Effect>) {
+        let Some(connection) = self.connections.all.get_mut(&ticket) else { return };
+        let Connection { peer, port, .. } = *connection;
+        let Some(known) = self.peers.get(&peer) else { return };
+        let to = if known.tunnels {
+            let attempt = connection.attempt + 1;
+            let resume = connection.established;
+            StreamTarget::Tunnel(TunnelRequest { id: ticket, port, attempt, resume })
+        } else if connection.attempt > 0 {
+            return self.give_up(ticket, "the other node has restarted", out);
+        } else if known.streams {
+            connection.tunnel = None;
+            StreamTarget::Port(port)
+        } else {
+            return self.give_up(
+                ticket,
+                "its version of kith does not support forwarded ports",
+                out,
+            );
+        };
+        connection.attempt += 1;
+        connection.epoch = known.epoch;
+        connection.detached_at = None;
+        let plain = connection.is_plain();
+        self.use_link(peer, plain, out);
+        out.push(Effect::Open { ticket, peer, to });
+    }
+
+    /// Moves the outgoing tunnels to a new link, and checks the access of the incoming ones again.
+    pub(super) fn linked(&mut self, peer: NodeId, label: &str, out: &mut Vec<Effect>) {
+        self.connections.relay_failures.remove(&peer);
+        let moves = |c: &Connection| c.peer == peer && c.role == Role::Opener && !c.is_plain();
+        for ticket in self.connections.tickets(moves) {
+            self.attach(ticket, out);
+        }
+        let mut renamed = false;
+        for connection in self.connections.all.values_mut().filter(|c| c.peer == peer) {
+            renamed |= folded(&connection.label) != folded(label);
+            label.clone_into(&mut connection.label);
+        }
+        if renamed {
+            self.enforce_offers(out);
+        }
+    }
+
+    /// Ends the incoming connections that the offers no longer allow.
+    pub(super) fn enforce_offers(&mut self, out: &mut Vec<Effect>) {
+        let withdrawn = |c: &Connection| {
+            c.role == Role::Acceptor
+                && self.offered(c.port, &c.peer, &c.label) != c.service.as_ref()
+        };
+        for ticket in self.connections.tickets(withdrawn) {
+            self.connections.remove(ticket);
+            out.push(Effect::Refuse { ticket, why: "the offer of this port was withdrawn".into() });
+        }
+    }
+
+    /// Ends all connections with a peer, because one end has decided against a link.
+    pub(super) fn denied(&mut self, peer: NodeId, why: &str, out: &mut Vec<Effect>) {
+        for ticket in self.connections.tickets(|c| c.peer == peer) {
+            self.connections.remove(ticket);
+            out.push(Effect::Refuse { ticket, why: why.to_owned() });
+        }
+    }
+
+    /// Gives up the tunnels whose other end no longer exists.
+    pub(super) fn nodes_changed(&mut self, nodes: &[NodeChange], out: &mut Vec<Effect>) {
+        for node in nodes {
+            let Some(card) = node.card.as_ref().and_then(|record| record.card()) else { continue };
+            let epoch = card.ver.epoch;
+            let is_tunnel = |c: &Connection| c.peer == node.id && c.established && !c.is_plain();
+            if node.state == NodeState::Left {
+                for ticket in self.connections.tickets(|c| is_tunnel(c) && c.epoch <= epoch) {
+                    self.give_up(ticket, "kith was stopped on the other node", out);
+                }
+            }
+            let outdated = |c: &Connection| is_tunnel(c) && c.is_interrupted() && c.epoch < epoch;
+            for ticket in self.connections.tickets(outdated) {
+                self.give_up(ticket, "the other node has restarted", out);
+            }
+        }
+    }
+
+    fn give_up(&mut self, ticket: Ticket, why: &str, out: &mut Vec<Effect>) {
+        self.connections.remove(ticket);
+        out.push(Effect::GiveUp { ticket, why: why.to_owned() });
+    }
+
+    /// Retries or gives up the connections that wait. Returns whether any still waits.
+    pub(super) fn follow_up(&mut self, now: Time, out: &mut Vec<Effect>) -> bool {
+        let waits = |c: &Connection| c.detached_at.is_some() || !c.established;
+        let mut needed = BTreeSet::new();
+        let mut recover = false;
+        for ticket in self.connections.tickets(waits) {
+            let Some(connection) = self.connections.all.get(&ticket) else { continue };
+            let Connection { peer, role, established, detached_at, .. } = *connection;
+            if let Some(effect) = self.expired(now, ticket, connection) {
+                self.connections.remove(ticket);
+                out.push(effect);
+            } else if !self.peers.contains_key(&peer) {
+                recover |= established;
+                if role == Role::Opener {
+                    needed.insert(peer);
+                }
+            } else if role == Role::Opener && detached_at.is_some() {
+                self.attach(ticket, out);
+            }
+        }
+        self.connections.relay_failures.retain(|peer, _| needed.contains(peer));
+        out.extend(needed.into_iter().map(Effect::NeedLink));
+        if recover {
+            out.push(Effect::Recover);
+        }
+        self.connections.all.values().any(waits)
+    }
+
+    /// The effect that ends a connection which has waited too long.
+    fn expired(&self, now: Time, ticket: Ticket, connection: &Connection) -> Option<Effect> {
+        let peer = connection.peer;
+        let linked_at = self.peers.get(&peer).map(|known| known.linked_at);
+        let give_up = |why: String| Some(Effect::GiveUp { ticket, why });
+        if !connection.established {
+            let age = now.since(connection.opened_at);
+            if linked_at.is_none() && age >= LINK_WITHIN {
+                let relay = self.connections.relay_failures.get(&peer).cloned();
+                return Some(Effect::NoLink { ticket, peer, relay });
+            }
+            return give_up("the other node did not answer in time".into())
+                .filter(|_| age >= ESTABLISH_WITHIN);
+        }
+        let detached_at = connection.detached_at?;
+        let timeout = self.policy.resume_timeout;
+        if now.since(detached_at) >= timeout {
+            let seconds = timeout.as_secs();
+            return give_up(format!("not resumed within {seconds} s (forward.resume_timeout)"));
+        }
+        let abandoned = connection.role == Role::Acceptor
+            && linked_at.is_some_and(|at| now.since(at.max(detached_at)) >= ABANDONED_AFTER);
+        give_up("the other node abandoned the connection".into()).filter(|_| abandoned)
+    }
+}

@@ -1,0 +1,222 @@
+//! Tests of the forwarder's decisions.
+
+use super::*;
+use crate::mesh::Ver;
+use crate::mesh::graph::NodeChange;
+use crate::mesh::record::Record;
+use crate::mesh::tests::{id, node, plain_card};
+use crate::mesh::view::NodeState;
+use crate::streams::TunnelRequest;
+use crate::wire::bounded::Text;
+
+const NOW: Time = Time::from_ms(1000);
+const HOUR: Duration = Duration::from_secs(3600);
+const CURRENT: &str = "streams tunnels";
+
+fn card(n: u8, tags: &str, epoch: u64) -> Record {
+    let tags = Text::new(tags).expect("short");
+    let label = Text::new(format!("n{n}")).expect("short");
+    let card = Card { tags, label, ..plain_card(n, Ver { epoch, seq: 1 }) };
+    Record::sign(card.into(), &node(n))
+}
+
+fn up(n: u8, tags: &str, direct: bool) -> Event {
+    Event::LinkUp { peer: id(n), card: card(n, tags, 1), direct }
+}
+
+fn tell_all(forwarder: &mut Forwarder, event: Event) -> Vec<Effect> {
+    let mut out = Vec::new();
+    forwarder.handle(NOW, event, &mut out);
+    out
+}
+
+/// The effects of an event, without those about the use of links.
+fn tell(forwarder: &mut Forwarder, event: Event) -> Vec<Effect> {
+    let mut out = tell_all(forwarder, event);
+    out.retain(|effect| !matches!(effect, Effect::LinkUse { .. }));
+    out
+}
+
+fn wake(forwarder: &mut Forwarder, after: Duration) -> Vec<Effect> {
+    let mut out = Vec::new();
+    forwarder.wake(NOW + after, &mut out);
+    out
+}
+
+fn policy(offers: &[&str], carried_max: usize) -> Policy {
+    let offers = offers.iter().map(|offer| offer.parse().expect("an offer")).collect();
+    Policy { offers, carried_max, connections_max: 3, resume_timeout: HOUR }
+}
+
+fn forwarder(offers: &[&str], carried_max: usize) -> Forwarder {
+    Forwarder::new(id(1), policy(offers, carried_max))
+}
+
+fn carry(ticket: Ticket, path: &[u8]) -> Event {
+    let to = StreamTarget::Carry(List::first_of(path.iter().map(|n| id(*n))));
+    Event::Opened { ticket, peer: id(2), to }
+}
+
+/// Node `n` asks for its tunnel 7 on a stream with ticket `attempt`.
+fn request(n: u8, port: u16, attempt: u64) -> Event {
+    let to = StreamTarget::Tunnel(TunnelRequest { id: 7, port, attempt, resume: attempt > 1 });
+    Event::Opened { ticket: attempt, peer: id(n), to }
+}
+
+/// A node that is linked with nodes 2 and 3, and has accepted a tunnel of node 2 as connection 1.
+fn serving(offers: &[&str]) -> Forwarder {
+    let mut forwarder = forwarder(offers, 0);
+    tell(&mut forwarder, up(2, CURRENT, true));
+    tell(&mut forwarder, up(3, CURRENT, true));
+    let out = tell(&mut forwarder, request(2, 22, 1));
+    assert!(matches!(out[..], [Effect::Connect { ticket: 1, port: 22, .. }]), "{out:?}");
+    forwarder
+}
+
+#[track_caller]
+fn assert_ends(out: &[Effect], expected: Ticket, reason: &str) {
+    let ends = |effect: &Effect| match effect {
+        Effect::Refuse { ticket, why } | Effect::GiveUp { ticket, why } => {
+            *ticket == expected && why.contains(reason)
+        }
+        _ => false,
+    };
+    assert!(out.iter().any(ends), "{out:?}");
+}
+
+#[test]
+fn a_port_is_reached_by_whom_it_is_offered_to_and_a_refusal_names_the_setting() {
+    let mut forwarder = forwarder(&["22 for n2"], 0);
+    tell(&mut forwarder, up(2, STREAMS, true));
+    tell(&mut forwarder, up(3, STREAMS, true));
+    let mut open = |n, port| {
+        let to = StreamTarget::Port(port);
+        tell(&mut forwarder, Event::Opened { ticket: 7, peer: id(n), to })
+    };
+    assert!(matches!(open(2, 22)[..], [Effect::Connect { ticket: 7, port: 22, .. }]));
+    assert_ends(&open(3, 22), 7, "forward.offer");
+    assert_ends(&open(2, 23), 7, "forward.offer");
+}
+
+#[test]
+fn streams_are_carried_to_linked_nodes_that_know_them_and_only_so_many() {
+    let mut forwarder = forwarder(&[], 2);
+    tell(&mut forwarder, up(3, STREAMS, true));
+    tell(&mut forwarder, up(4, "", true));
+    tell(&mut forwarder, up(7, STREAMS, false));
+    let refused = |out: Vec<Effect>| matches!(out[..], [Effect::Refuse { .. }]);
+    let next = id(3);
+    let to = StreamTarget::Link;
+    assert_eq!(tell(&mut forwarder, carry(1, &[3])), [Effect::PassOn { ticket: 1, next, to }]);
+    for path in [&[4][..], &[5], &[1], &[2], &[7], &[]] {
+        assert!(refused(tell(&mut forwarder, carry(9, path))), "{path:?}");
+    }
+    let to = StreamTarget::Carry(List::first_of([id(6)]));
+    let passed = tell(&mut forwarder, carry(2, &[3, 6]));
+    assert_eq!(passed, [Effect::PassOn { ticket: 2, next, to }]);
+    assert_ends(&tell(&mut forwarder, carry(3, &[3])), 3, "full (carry.links_max = 2)");
+    tell(&mut forwarder, Event::Ended { ticket: 1 });
+    assert!(!refused(tell(&mut forwarder, carry(3, &[3]))));
+}
+
+#[test]
+fn a_connection_waits_for_its_link_and_not_for_ever() {
+    let mut forwarder = forwarder(&[], 0);
+    let peer = id(2);
+    let wanted = |ticket| Event::Wanted { ticket, to: peer, port: 80 };
+    assert_eq!(tell(&mut forwarder, wanted(1)), [Effect::NeedLink(peer)]);
+    let open = Effect::Open { ticket: 1, peer, to: StreamTarget::Port(80) };
+    assert_eq!(tell(&mut forwarder, up(2, STREAMS, false)), [open]);
+    tell(&mut forwarder, Event::LinkDown { peer });
+    tell(&mut forwarder, Event::Ended { ticket: 1 });
+    tell(&mut forwarder, wanted(2));
+    assert!(wake(&mut forwarder, RETRY_EVERY).contains(&Effect::NeedLink(peer)));
+    tell(&mut forwarder, Event::RelayFailed { peer, why: "full".into() });
+    let no_link = Effect::NoLink { ticket: 2, peer, relay: Some("full".into()) };
+    assert_eq!(wake(&mut forwarder, LINK_WITHIN), [no_link]);
+    assert_eq!(forwarder.next_wake(), None);
+    tell(&mut forwarder, wanted(3));
+    assert_ends(&tell(&mut forwarder, up(2, "", true)), 3, "does not support");
+}
+
+#[test]
+fn only_the_peer_that_opened_a_tunnel_resumes_it_and_only_with_a_newer_request() {
+    let mut forwarder = serving(&["22", "23"]);
+    assert_ends(&tell(&mut forwarder, request(3, 22, 2)), 2, "cannot resume");
+    assert_ends(&tell(&mut forwarder, request(2, 23, 3)), 3, "cannot resume");
+    let resumed = Effect::Resume { ticket: 5, connection: 1 };
+    assert_eq!(tell(&mut forwarder, request(2, 22, 5)), [resumed]);
+    for stale in [4, 5] {
+        assert_ends(&tell(&mut forwarder, request(2, 22, stale)), stale, "stale");
+    }
+    assert_eq!(tell(&mut forwarder, request(4, 22, 6)), [Effect::Discard(6)], "it has no link");
+    assert_eq!(forwarder.connections().count(), 1);
+}
+
+#[test]
+fn withdrawing_or_redirecting_an_offer_ends_its_tunnels_and_refuses_their_resumes() {
+    for offers in [&[][..], &["22 for n3"], &["22=nas.lan:22"]] {
+        let mut forwarder = serving(&["22 for n2"]);
+        assert_eq!(tell(&mut forwarder, Event::Configure(policy(&["22"], 0))), []);
+        assert_ends(&tell(&mut forwarder, Event::Configure(policy(offers, 0))), 1, "withdrawn");
+        assert_ends(&tell(&mut forwarder, request(2, 22, 2)), 2, "");
+        assert_eq!(forwarder.connections().count(), 0);
+    }
+}
+
+#[test]
+fn an_interrupted_tunnel_waits_for_the_network_until_its_timeout() {
+    let mut forwarder = serving(&["22"]);
+    tell(&mut forwarder, Event::LinkDown { peer: id(2) });
+    assert_eq!(wake(&mut forwarder, HOUR - RETRY_EVERY), [Effect::Recover]);
+    assert_ends(&wake(&mut forwarder, HOUR), 1, "forward.resume_timeout");
+    assert_eq!(forwarder.next_wake(), None);
+}
+
+#[test]
+fn a_tunnel_is_freed_early_when_its_other_end_is_gone() {
+    let graph = |state, epoch| {
+        Event::Nodes(vec![NodeChange { id: id(2), state, card: Some(card(2, CURRENT, epoch)) }])
+    };
+    for (event, reason) in [
+        (graph(NodeState::Left, 1), "stopped"),
+        (graph(NodeState::Alive, 2), "restarted"),
+        (Event::LinkDenied { peer: id(2), why: "banned".into() }, "banned"),
+    ] {
+        let mut forwarder = serving(&["22"]);
+        tell(&mut forwarder, Event::LinkDown { peer: id(2) });
+        assert_eq!(tell(&mut forwarder, graph(NodeState::Failed, 1)), []);
+        assert_eq!(tell(&mut forwarder, graph(NodeState::Left, 0)), [], "an earlier boot left");
+        assert_ends(&tell(&mut forwarder, event), 1, reason);
+    }
+    let mut forwarder = serving(&["22"]);
+    tell(&mut forwarder, Event::Detached { ticket: 1, attempt: 1 });
+    assert_eq!(wake(&mut forwarder, Duration::from_secs(29)), []);
+    assert_ends(&wake(&mut forwarder, Duration::from_secs(30)), 1, "abandoned");
+}
+
+#[test]
+fn connections_past_the_limit_are_refused_by_name_but_resumes_are_not() {
+    let mut forwarder = serving(&["22"]);
+    let wanted = |ticket| Event::Wanted { ticket, to: id(3), port: 80 };
+    for ticket in [10, 11] {
+        assert!(matches!(tell(&mut forwarder, wanted(ticket))[..], [Effect::Open { .. }]));
+    }
+    assert_ends(&tell(&mut forwarder, wanted(12)), 12, "forward.connections_max");
+    let to = StreamTarget::Port(22);
+    let incoming = Event::Opened { ticket: 13, peer: id(3), to };
+    assert_ends(&tell(&mut forwarder, incoming), 13, "forward.connections_max");
+    assert!(matches!(tell(&mut forwarder, request(2, 22, 2))[..], [Effect::Resume { .. }]));
+}
+
+#[test]
+fn the_registry_learns_while_plain_streams_depend_on_a_link() {
+    let mut forwarder = forwarder(&[], 0);
+    let told = |usage| Effect::LinkUse { peer: id(2), usage };
+    assert_eq!(tell_all(&mut forwarder, up(2, STREAMS, false)), [told(LinkUse::PlainStreams)]);
+    tell(&mut forwarder, Event::Wanted { ticket: 1, to: id(2), port: 22 });
+    tell(&mut forwarder, Event::Established { ticket: 1 });
+    assert_eq!(wake(&mut forwarder, HOUR), []);
+    tell(&mut forwarder, Event::Ended { ticket: 1 });
+    assert_eq!(wake(&mut forwarder, HOUR), [told(LinkUse::Unused)]);
+}
