@@ -62,6 +62,9 @@ pub fn effective(flags: &Flags) -> Result<ValidSettings, Problems> {
 /// Runs the daemon in the foreground until it is stopped.
 pub fn run(flags: &Flags) -> Exit {
     let ended = boot(flags).map(|boot| {
+        if let Err(error) = crate::os::limits::raise_open_files() {
+            log::warn!("cannot raise the limit of open files: {error}");
+        }
         let (letters, pieces) = (boot.letters.clone(), boot.store.clone());
         let folders = boot.folders.clone();
         let ended = run_actors(boot);

@@ -1,34 +1,38 @@
 //! The Forwarder: the actor around [`crate::streams::forwarder`]. It connects streams with TCP ports of this machine,
 //! or with streams to other nodes. Streams with carried links go to the PeerRegistry.
 
-mod ports;
+mod connections;
+mod listeners;
+mod relay;
+mod report;
 mod requests;
+mod saved;
 
 use std::collections::BTreeMap;
-use std::io;
-use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::hash::{BuildHasher, RandomState};
+use std::sync::Arc;
 
-use actix::{ActorFutureExt, ArbiterHandle, AsyncContext, Context, Handler, Recipient, WrapFuture};
-use tokio::sync::{oneshot, watch};
+use actix::{ArbiterHandle, AsyncContext, Context, Handler, Recipient};
+use tokio::sync::watch;
 
-use self::ports::{LocalPort, connect_local, copy_both_ways};
+use self::connections::Connections;
+use self::listeners::{Accepting, Listeners};
+use self::relay::CarryRate;
+use self::saved::Saved;
 use super::core_actor::{CoreActor, Driver};
 use super::cores::Cores;
-use super::messages::{CarriedArrived, Refused, StreamOpened};
+use super::messages::{CarriedArrived, StreamOpened};
 use super::policy;
 use super::send::try_send;
 use crate::mesh::NodeId;
-use crate::mesh::token_bucket::TokenBucket;
 use crate::mesh::view::View;
 use crate::net::counters::LinkCounters;
 use crate::net::session::Clock;
-use crate::net::streams::LinkStream;
+use crate::net::tunnel::Attachment;
 use crate::settings::Settings;
-use crate::streams::StreamTarget;
+use crate::store::state_dir::StateDir;
 use crate::streams::forward_spec::ForwardSpec;
-use crate::streams::forwarder::{Effect, Event, Forwarder as ForwarderCore, Ticket};
+use crate::streams::forwarder::{Effect, Event, Forwarder as ForwarderCore, Policy, Ticket};
 use crate::wiring;
 
 /// What the Forwarder uses, and the actors that it informs.
@@ -43,10 +47,9 @@ pub struct Ports {
     pub view: watch::Receiver<Arc<View>>,
     /// Counts the bytes that this node carries for others.
     pub counters: Arc<LinkCounters>,
+    /// Holds the saved offers and forwards; none if state is in memory only.
+    pub state: Option<Arc<StateDir>>,
 }
-
-/// A caller that waits for a stream to a port of another node.
-type Caller = oneshot::Sender<Result<LinkStream, Refused>>;
 
 /// The actor.
 pub type Forwarder = CoreActor<ForwarderDriver>;
@@ -55,13 +58,15 @@ pub type Forwarder = CoreActor<ForwarderDriver>;
 pub struct ForwarderDriver {
     ports: Ports,
     last_ticket: Ticket,
-    /// Streams opened by peers, kept until they are connected.
-    opened: BTreeMap<Ticket, (NodeId, LinkStream)>,
-    callers: BTreeMap<Ticket, Caller>,
-    /// The ports of this machine that lead to other nodes.
-    forwards: BTreeMap<u16, LocalPort>,
-    /// The forwarded ports that the settings name.
-    from_settings: Vec<ForwardSpec>,
+    /// Streams opened by peers, kept until the core has decided about them.
+    opened: BTreeMap<Ticket, (NodeId, Attachment)>,
+    connections: Connections,
+    listeners: Listeners,
+    /// The core's policy according to the settings, without the saved offers.
+    policy: Policy,
+    /// The forwards that the settings name.
+    configured: Vec<ForwardSpec>,
+    saved: Saved,
     carry_rate: Arc<CarryRate>,
 }
 
@@ -69,151 +74,43 @@ impl ForwarderDriver {
     /// A forwarder without streams.
     pub fn new(ports: Ports, clock: Clock, settings: &Settings) -> ForwarderDriver {
         ForwarderDriver {
-            ports,
-            last_ticket: 0,
+            // Tickets are the ids of tunnels, and peers may still hold the tunnels of an earlier run.
+            last_ticket: RandomState::new().hash_one(()) / 2,
             opened: BTreeMap::new(),
-            callers: BTreeMap::new(),
-            forwards: BTreeMap::new(),
-            from_settings: settings.forward.open.clone(),
+            connections: Connections::default(),
+            listeners: Listeners::default(),
+            policy: policy::forwarder(settings),
+            configured: settings.forward.open.clone(),
+            saved: Saved::load(ports.state.clone()),
             carry_rate: Arc::new(CarryRate::new(clock, settings.carry.bytes_per_second)),
-        }
-    }
-}
-
-/// Limits the total speed of the streams that this node carries for others.
-struct CarryRate {
-    clock: Clock,
-    /// Bytes a second; 0: no limit.
-    limit: AtomicU32,
-    bucket: Mutex<TokenBucket>,
-}
-
-impl CarryRate {
-    fn new(clock: Clock, limit: u32) -> CarryRate {
-        let bucket = Mutex::new(TokenBucket::new(limit, limit));
-        CarryRate { clock, limit: AtomicU32::new(limit), bucket }
-    }
-
-    fn set(&self, limit: u32) {
-        if self.limit.swap(limit, Ordering::Relaxed) != limit {
-            *self.bucket.lock().unwrap_or_else(PoisonError::into_inner) =
-                TokenBucket::new(limit, limit);
+            ports,
         }
     }
 
-    /// Waits until this many bytes may be passed on.
-    async fn pace(&self, bytes: usize) {
-        if self.limit.load(Ordering::Relaxed) == 0 {
-            return;
-        }
-        let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
-        loop {
-            let (now, next) = {
-                let now = self.clock.now();
-                let mut bucket = self.bucket.lock().unwrap_or_else(PoisonError::into_inner);
-                if bucket.next_at(bytes) <= now {
-                    bucket.charge(now, bytes);
-                    return;
-                }
-                (now, bucket.next_at(bytes))
-            };
-            tokio::time::sleep(next.since(now) + Duration::from_millis(1)).await;
-        }
-    }
-}
-
-impl Forwarder {
     fn name_ticket(&mut self) -> Ticket {
         self.last_ticket += 1;
         self.last_ticket
     }
 
-    /// Runs a task that moves bytes, and tells the core when the task ends.
-    fn run(
-        &self,
-        ticket: Ticket,
-        task: impl Future<Output = ()> + Send + 'static,
-        ctx: &mut Context<Self>,
-    ) {
-        let (done, ended) = oneshot::channel::<()>();
-        let task = async move {
-            task.await;
-            drop(done);
-        };
+    /// Runs a task on the thread that copies bytes.
+    fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         if !self.ports.net.spawn(task) {
             log::error!("the thread for forwarded connections has ended");
         }
-        ctx.spawn(ended.into_actor(self).map(move |_, actor, ctx| {
-            actor.handle_event(Event::Ended { ticket }, ctx);
-        }));
     }
 
-    /// Connects a stream with a TCP port of this machine.
-    fn connect(&mut self, ticket: Ticket, port: u16, ctx: &mut Context<Self>) {
-        let Some((_, stream)) = self.opened.remove(&ticket) else { return };
-        let task = async move {
-            match connect_local(port).await {
-                Ok(mut tcp) => {
-                    stream.accept();
-                    let mut stream = stream;
-                    copy_both_ways(&mut stream, &mut tcp).await;
-                }
-                Err(error) => stream.refuse(&format!("port {port} there: {error}")),
-            }
-        };
-        self.run(ticket, task, ctx);
+    fn name(&self, peer: &NodeId) -> String {
+        self.ports.view.borrow().name(peer)
     }
+}
 
-    /// Passes a stream on to another node, both ways, until it ends.
-    fn pass_on(&mut self, ticket: Ticket, next: NodeId, to: StreamTarget, ctx: &mut Context<Self>) {
-        let Some((_, from)) = self.opened.remove(&ticket) else { return };
-        let onward = self.links.get(&next).and_then(|link| link.lanes.streams().open(to));
-        let Some(onward) = onward else {
-            from.refuse(&format!("the link to {} is gone", next.short()));
-            return self.later(Event::Ended { ticket }, ctx);
-        };
-        let (rate, counters) = (self.carry_rate.clone(), self.ports.counters.clone());
-        let task = async move {
-            let allowed = async |bytes: usize| {
-                rate.pace(bytes).await;
-                counters.carried_bytes.add(bytes as u64);
-            };
-            let accepted = async {
-                onward.accepted().await?;
-                from.accept();
-                io::Result::Ok(())
-            };
-            // Bytes are passed on at once, even before the far end has accepted the stream.
-            let passed = tokio::try_join!(
-                accepted,
-                from.pass_on(&onward, &allowed),
-                onward.pass_on(&from, &allowed),
-            );
-            if let Err(error) = passed {
-                from.refuse(&error.to_string());
-            }
-        };
-        self.run(ticket, task, ctx);
-    }
-
-    /// Opens a stream to a port of a peer, and hands it to the caller that waits for it.
-    fn open(&mut self, ticket: Ticket, peer: NodeId, port: u16) {
-        let Some(caller) = self.callers.remove(&ticket) else { return };
-        let link = self.links.get(&peer);
-        let stream = link.and_then(|link| link.lanes.streams().open(StreamTarget::Port(port)));
-        let gone = || Refused { why: "the link is gone, or has too many streams".into() };
-        // The caller may have stopped waiting. Then the stream is dropped, which ends it.
-        drop(caller.send(stream.ok_or_else(gone)));
-    }
-
-    fn refuse(&mut self, ticket: Ticket, why: String) {
-        if let Some((peer, stream)) = self.opened.remove(&ticket) {
-            log::debug!(peer:%; "a stream of {} was refused: {why}", peer.short());
-            stream.refuse(&why);
-        }
-        if let Some(caller) = self.callers.remove(&ticket) {
-            drop(caller.send(Err(Refused { why })));
-        }
+impl Forwarder {
+    /// Gives the core the offers of the settings and the saved ones.
+    fn apply_offers(&mut self, ctx: &mut Context<Self>) {
+        let mut policy = self.policy.clone();
+        policy.offers.extend(self.saved.content.offer.iter().cloned());
+        self.connections.forget_offers(|port| policy.offers.iter().all(|o| o.port() != port));
+        self.handle_event(Event::Configure(policy), ctx);
     }
 }
 
@@ -223,29 +120,40 @@ impl Driver for ForwarderDriver {
     const MAILBOX: usize = 256;
 
     fn started(actor: &mut Forwarder, ctx: &mut Context<Forwarder>) {
-        let specs = std::mem::take(&mut actor.from_settings);
-        actor.follow_settings(&specs, ctx);
+        actor.apply_offers(ctx);
+        actor.converge(ctx);
+        ctx.spawn(Accepting);
     }
 
     fn configure(actor: &mut Forwarder, settings: &Settings, ctx: &mut Context<Forwarder>) {
         actor.carry_rate.set(settings.carry.bytes_per_second);
-        actor.handle_event(Event::Configure(policy::forwarder(settings)), ctx);
-        actor.follow_settings(&settings.forward.open, ctx);
+        actor.policy = policy::forwarder(settings);
+        actor.configured.clone_from(&settings.forward.open);
+        actor.apply_offers(ctx);
+        actor.converge(ctx);
     }
 
     fn perform(actor: &mut Forwarder, effect: Effect, ctx: &mut Context<Forwarder>) {
         match effect {
             Effect::HandToAcceptor(ticket) => {
-                if let Some((carrier, stream)) = actor.opened.remove(&ticket) {
-                    let arrived = CarriedArrived { stream, carrier };
-                    try_send(&actor.ports.arrived, arrived);
+                if let Some((carrier, Attachment { stream, .. })) = actor.opened.remove(&ticket) {
+                    try_send(&actor.ports.arrived, CarriedArrived { stream, carrier });
                 }
             }
-            Effect::Connect { ticket, port } => actor.connect(ticket, port, ctx),
+            Effect::Connect { ticket, port, service } => actor.connect(ticket, port, service, ctx),
+            Effect::Resume { ticket, connection } => actor.resume(ticket, connection),
             Effect::PassOn { ticket, next, to } => actor.pass_on(ticket, next, to, ctx),
-            Effect::Open { ticket, peer, port } => actor.open(ticket, peer, port),
-            Effect::Refuse { ticket, why } => actor.refuse(ticket, why),
-            effect @ Effect::NeedLink(_) => actor.ports.cores.tell(wiring::forwarder(effect)),
+            Effect::Open { ticket, peer, to } => actor.open(ticket, peer, to, ctx),
+            Effect::Discard(ticket) => drop(actor.opened.remove(&ticket)),
+            Effect::Refuse { ticket, why } => actor.refuse(ticket, &why),
+            Effect::GiveUp { ticket, why } => actor.connections.give_up(ticket, why),
+            Effect::NoLink { ticket, peer, relay } => {
+                let why = actor.explain_no_link(&peer, relay);
+                actor.connections.give_up(ticket, why);
+            }
+            Effect::NeedLink(_) | Effect::Recover | Effect::LinkUse { .. } => {
+                actor.ports.cores.tell(wiring::forwarder(effect));
+            }
         }
     }
 }
@@ -256,7 +164,7 @@ impl Handler<StreamOpened> for Forwarder {
     fn handle(&mut self, message: StreamOpened, ctx: &mut Context<Self>) {
         let StreamOpened { peer, stream, to } = message;
         let ticket = self.name_ticket();
-        self.opened.insert(ticket, (peer, stream));
+        self.opened.insert(ticket, (peer, Attachment::new(stream, &to)));
         self.handle_event(Event::Opened { ticket, peer, to }, ctx);
     }
 }

@@ -60,6 +60,8 @@ pub struct GenerationConfig<'a> {
     pub book: AddressBook,
     /// The database of the address book.
     pub book_db: BookDb,
+    /// The state directory; none if state is in memory only.
+    pub state: Option<Arc<crate::store::state_dir::StateDir>>,
     /// The addresses of this node, and the configured addresses to dial.
     pub home: LocalNode,
     /// What our card says.
@@ -246,6 +248,7 @@ impl Generation {
             net: config.net,
             view: graph.clone(),
             counters: shared.counters.clone(),
+            state: config.state,
         };
         let core = streams::Forwarder::new(me, policy::forwarder(settings));
         let driver = ForwarderDriver::new(ports, shared.clock, settings);
@@ -328,6 +331,8 @@ impl Generation {
             open_port: to(&self.forwarder),
             open_forward: to(&self.forwarder),
             close_forward: to(&self.forwarder),
+            add_offer: to(&self.forwarder),
+            stop_offer: to(&self.forwarder),
             forwards: to(&self.forwarder),
             add_folder: to(&self.folders),
             leave_folder: to(&self.folders),

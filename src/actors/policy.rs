@@ -8,6 +8,9 @@ use crate::settings::{Loaded, Settings, Trust};
 use crate::store::pieces::Limits;
 use crate::streams::forwarder;
 
+/// Number of file descriptors that forwarded connections leave for everything else.
+const FILES_RESERVED: u64 = 1024;
+
 fn size(n: u32) -> usize {
     usize::try_from(n).unwrap_or(usize::MAX)
 }
@@ -44,8 +47,15 @@ pub fn topology(settings: &Settings) -> topology::Policy {
 
 /// The policy of the Forwarder.
 pub fn forwarder(settings: &Settings) -> forwarder::Policy {
-    let offers = settings.forward.offer.clone();
-    forwarder::Policy { offers, carried_max: size(settings.carry.links_max) }
+    // Each connection takes a file descriptor, and links, databases and folders must not run out of them.
+    let files = crate::os::limits::open_files();
+    let spare = usize::try_from(files - FILES_RESERVED.min(files / 2)).unwrap_or(usize::MAX);
+    forwarder::Policy {
+        offers: settings.forward.offer.clone(),
+        carried_max: size(settings.carry.links_max),
+        connections_max: size(settings.forward.connections_max).min(spare),
+        resume_timeout: settings.forward.resume_timeout,
+    }
 }
 
 /// The policy of the Courier.

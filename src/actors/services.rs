@@ -3,12 +3,12 @@
 use actix::Recipient;
 
 use super::messages::{
-    Acknowledge, AddFolder, ChangeSetting, ClearTransfers, CloseForward, ConfigWanted, Connect,
-    ControlFolder, ConversationWanted, Decide, DeleteLetters, FiguresWanted, FindLetters,
+    Acknowledge, AddFolder, AddOffer, ChangeSetting, ClearTransfers, CloseForward, ConfigWanted,
+    Connect, ControlFolder, ConversationWanted, Decide, DeleteLetters, FiguresWanted, FindLetters,
     FolderLogWanted, FoldersWanted, Forget, ForwardsWanted, GetFile, LeaveFolder, LeftoversWanted,
     LetterWanted, LettersWanted, OpenForward, OpenPort, PeersWanted, PinsWanted, Probe, Pull, Push,
     RelaysWanted, Reload, RestoreFile, SettingsWanted, Share, Shout, Shutdown, StatusWanted,
-    StopTransfer, Trace, UnpinLabel, VersionsWanted, WhyWanted,
+    StopOffer, StopTransfer, Trace, UnpinLabel, VersionsWanted, WhyWanted,
 };
 
 /// The recipients. Each field is named after its request.
@@ -69,7 +69,11 @@ pub struct Services {
     pub open_forward: Recipient<OpenForward>,
     /// Forwarder: closes a forwarded port.
     pub close_forward: Recipient<CloseForward>,
-    /// Forwarder: lists the forwarded ports.
+    /// Forwarder: offers a port.
+    pub add_offer: Recipient<AddOffer>,
+    /// Forwarder: withdraws an offer.
+    pub stop_offer: Recipient<StopOffer>,
+    /// Forwarder: lists the forwarded and the offered ports.
     pub forwards: Recipient<ForwardsWanted>,
     /// Folders: adds or joins a folder.
     pub add_folder: Recipient<AddFolder>,

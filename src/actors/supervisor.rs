@@ -164,6 +164,7 @@ impl Supervisor {
             settings: &boot.loaded.settings,
             book: std::mem::take(&mut boot.book),
             book_db: std::mem::replace(&mut boot.book_db, BookDb::memory()),
+            state: boot.state.clone(),
             home: boot.home.clone(),
             identity: boot.identity.clone(),
             crypto: boot.crypto.clone(),

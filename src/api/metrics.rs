@@ -6,6 +6,7 @@
 mod api;
 mod files;
 mod folders;
+mod forwards;
 mod limits;
 mod mail;
 mod mesh;
@@ -25,8 +26,8 @@ use super::folders::Folder;
 use super::read::folders_now;
 use super::route_group::routes;
 use crate::actors::messages::{
-    ConfigWanted, FiguresWanted, MailFigures, MailView, PeerRow, PeersWanted, PiecesView,
-    RegistryStatus, SettingRow, StatusWanted,
+    ConfigWanted, FiguresWanted, ForwardsReport, ForwardsWanted, MailFigures, MailView, PeerRow,
+    PeersWanted, PiecesView, RegistryStatus, SettingRow, StatusWanted,
 };
 use crate::mesh::view::View;
 
@@ -41,6 +42,7 @@ struct Scrape {
     figures: Option<MailFigures>,
     settings: Option<Vec<SettingRow>>,
     folders: Option<Vec<Folder>>,
+    forwards: Option<ForwardsReport>,
     view: Arc<View>,
     pieces: Arc<PiecesView>,
     mail: Arc<MailView>,
@@ -49,12 +51,13 @@ struct Scrape {
 impl Scrape {
     async fn of(context: &ApiContext) -> Scrape {
         let services = &context.services;
-        let (status, peers, figures, settings, folders) = tokio::join!(
+        let (status, peers, figures, settings, folders, forwards) = tokio::join!(
             ask("registry", &services.status, StatusWanted),
             ask("registry", &services.peers, PeersWanted),
             ask("courier", &services.figures, FiguresWanted),
             ask("supervisor", &services.config, ConfigWanted),
             folders_now(context),
+            ask("forwarder", &services.forwards, ForwardsWanted),
         );
         Scrape {
             status: status.ok(),
@@ -62,6 +65,7 @@ impl Scrape {
             figures: figures.ok(),
             settings: settings.ok(),
             folders,
+            forwards: forwards.ok(),
             view: context.view(),
             pieces: context.pieces(),
             mail: context.mail.borrow().clone(),
@@ -76,6 +80,7 @@ fn text(context: &ApiContext, seen: &Scrape) -> Result<String, std::fmt::Error> 
     mesh::add_to(&mut sheet, context, seen);
     files::add_to(&mut sheet, seen);
     folders::add_to(&mut sheet, seen);
+    forwards::add_to(&mut sheet, seen);
     mail::add_to(&mut sheet, seen);
     api::add_to(&mut sheet, context);
     limits::add_to(&mut sheet, seen);

@@ -48,6 +48,7 @@ mod settings;
 pub mod shapes;
 #[cfg(test)]
 pub(crate) mod tests;
+pub mod tunnel;
 mod uploads;
 
 pub use crate::actors::services::Services;

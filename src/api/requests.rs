@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+pub use super::forwards::shapes::*;
 use super::shapes::{HexFile, HexId, HexLetter};
 use crate::actors::messages;
 use crate::alarms::Topic;
@@ -340,58 +341,4 @@ pub struct Session {
     pub id: HexId,
     /// The label of that node.
     pub label: String,
-}
-
-/// Body of `POST forward`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct AskForward {
-    /// The port on 127.0.0.1 of this machine; 0 means any free port.
-    pub local: u16,
-    /// The other node: id, prefix of an id, or label.
-    pub to: String,
-    /// The port of the other node.
-    #[schema(minimum = 1)]
-    pub port: u16,
-}
-
-/// Body of `POST forward/stop`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub struct AskForwardStop {
-    /// The port on 127.0.0.1 of this machine.
-    pub local: u16,
-}
-
-/// Answer to `forward` and `forward/stop`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct Forwarded {
-    /// The port on 127.0.0.1 of this machine.
-    pub local: u16,
-}
-
-/// Answer to `GET forwards`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct Forwards {
-    /// The ports that lead to other nodes, sorted by number.
-    pub forwards: Vec<Forward>,
-}
-
-/// A port of this machine that leads to another node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-pub struct Forward {
-    /// The port on 127.0.0.1 of this machine.
-    pub local: u16,
-    /// The label or short id of the other node.
-    pub to: String,
-    /// The port of the other node.
-    pub port: u16,
-    /// Number of open connections.
-    pub connections: u32,
-    /// Bytes sent to the other node.
-    pub bytes_sent: u64,
-    /// Bytes received from the other node.
-    pub bytes_received: u64,
-    /// Why the last connection failed, if it did.
-    pub problem: Option<String>,
 }

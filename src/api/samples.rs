@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use super::shapes::{Health, HexId, NatWord, Status};
 use crate::actors::messages::{
-    Amounts, File, ForwardRow, LinkPhase, MailFigures, PeerRow, PiecesView, Receiver, RelayRow,
-    Relays, ShownFolder, TraceReport, Transfer,
+    Amounts, ClientRow, File, ForwardRow, ForwardSource, ForwardUsage, ForwardsReport, LinkPhase,
+    MailFigures, OfferRow, PeerRow, PiecesView, Receiver, RelayRow, Relays, ShownFolder,
+    TraceReport, Transfer,
 };
 use crate::folders::entry::{Content, Kind};
 use crate::folders::index::Totals;
@@ -111,16 +112,34 @@ pub fn linked() -> PeerRow {
     }
 }
 
-/// A port that leads to bob.
-pub fn forward() -> ForwardRow {
-    ForwardRow {
-        local: 2222,
-        to: id(2).to_string(),
-        port: 22,
+/// A port that leads to bob, and a printer that bob uses.
+pub fn forwards() -> ForwardsReport {
+    let usage = ForwardUsage {
         open: 1,
+        interrupted: 0,
         sent: 5_000,
         received: 3_000_000,
         problem: Some("no program listens on it".into()),
+    };
+    let forward = ForwardRow {
+        local: 2222,
+        to: id(2).to_string(),
+        port: 22,
+        source: ForwardSource::Saved,
+        listening: true,
+        usage: usage.clone(),
+    };
+    let offer = OfferRow {
+        offer: format!("printer.lan:631 for {}", id(2)).parse().expect("an offer"),
+        source: ForwardSource::Settings,
+        clients: vec![ClientRow { peer: id(2), open: 1, interrupted: 0 }],
+        usage: usage.clone(),
+    };
+    ForwardsReport {
+        forwards: vec![forward],
+        stdio: vec![(id(2), 22, usage)],
+        offers: vec![offer],
+        ..ForwardsReport::default()
     }
 }
 

@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use super::access::AllowedHosts;
 use super::context::{ApiContext, DaemonInfo, Drain};
 use super::guard::{REQUEST_TIMEOUT, guard};
-use super::{bodies, forwards, page, routes};
+use super::{bodies, page, routes, tunnel};
 use crate::actors::messages::{MailView, PiecesView};
 use crate::actors::services::Services;
 use crate::mesh::view::View;
@@ -119,7 +119,7 @@ pub(super) fn app(
         .app_data(context)
         .configure(bodies::extractors)
         .configure(routes::serve)
-        .configure(forwards::tunnel_route)
+        .configure(tunnel::route)
         .default_service(web::to(page::serve))
         .wrap(from_fn(guard))
         .wrap(from_fn(count))

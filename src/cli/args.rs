@@ -1,6 +1,7 @@
 //! The definition of the command line.
 
 mod folders;
+mod forwards;
 mod help;
 mod letters;
 
@@ -11,6 +12,7 @@ use clap::builder::{OsStringValueParser, TypedValueParser, ValueParser};
 use clap::{Args, Command, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
+pub use self::forwards::{ForwardArgs, OfferArgs};
 pub use folders::{FolderMode, FolderVerb, OneFolder, OnePath, RestoreArgs, WaitArgs};
 pub use letters::{DeleteArgs, LettersArgs, OneLetter, PullArgs, PushArgs, ReadArgs, SendArgs};
 
@@ -464,18 +466,11 @@ pub enum Verb {
     },
     /// Bring a TCP port of another node to this machine
     #[command(after_help = help::FORWARD)]
-    Forward {
-        /// The port here; 0 takes any free one, - connects standard input and output
-        #[arg(value_name = "PORT")]
-        local: String,
-        /// The other node and its port: nas:22
-        #[arg(value_name = "WHO:PORT", required_unless_present = "stop")]
-        to: Option<String>,
-        /// Close this port
-        #[arg(long, conflicts_with = "to")]
-        stop: bool,
-    },
-    /// List the ports here that lead to other nodes
+    Forward(ForwardArgs),
+    /// Let other nodes reach a TCP port of this machine or its network
+    #[command(after_help = help::OFFER)]
+    Offer(OfferArgs),
+    /// List the forwarded and the offered ports, with their connections
     Forwards {
         /// Print JSON
         #[arg(long)]

@@ -87,19 +87,28 @@ impl Client {
         self.finish(request.build().send_json(body))
     }
 
-    /// Opens a connection to a port of another node, such as `nas:22`.
+    /// Opens a connection to a port of another node, such as `nas:22`. It carries [`crate::api::tunnel::frames`].
     pub fn tunnel(&self, to: &str) -> Result<TcpStream, CliError> {
         let addr = self.daemon.addr;
         let failed = |error: std::io::Error| self.silent(&Error::Io(error));
         let mut socket = TcpStream::connect_timeout(&addr, ASK_TIMEOUT).map_err(failed)?;
         socket.set_nodelay(true).map_err(failed)?;
         socket.set_read_timeout(Some(ASK_TIMEOUT)).map_err(failed)?;
-        let path = format!("/api/v1/tunnel/{}", segment(to));
+        let path = format!("/api/v1/tunnel/{}?framed=true", segment(to));
         let auth = self.bearer();
         write!(socket, "CONNECT {path} HTTP/1.1\r\nhost: {addr}\r\nauthorization: {auth}\r\n\r\n")
             .map_err(failed)?;
         let head = read_head(&mut socket).map_err(failed)?;
         if head.starts_with("HTTP/1.1 101 ") {
+            if !head.contains(crate::api::tunnel::frames::FRAMED) {
+                let why = "the running daemon is older than this command".to_owned();
+                return Err(CliError::new(
+                    Exit::Failed,
+                    "cannot forward",
+                    why,
+                    "restart the daemon",
+                ));
+            }
             socket.set_read_timeout(None).map_err(failed)?;
             return Ok(socket);
         }

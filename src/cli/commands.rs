@@ -64,7 +64,8 @@ pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
         | Verb::Init { .. }
         | Verb::Completions { .. }
         | Verb::Man
-        | Verb::Forward { .. }
+        | Verb::Forward(_)
+        | Verb::Offer(_)
         | Verb::Forwards { .. }
         | Verb::Folder { .. }
         | Verb::Folders { .. }

@@ -86,7 +86,8 @@ fn perform(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Result<(), Cl
             conversations::delete(flags, args)
         }
         Verb::Folder { verb } => folders::folder(flags, verb, style),
-        Verb::Forward { local, to, stop } => forward::forward(flags, local, to.as_deref(), *stop),
+        Verb::Forward(args) => forward::forward(flags, args),
+        Verb::Offer(args) => forward::offer(flags, args, style),
         verb => {
             let client = client::Client::to(daemon::find(flags)?);
             match queries::show(&client, verb, style) {

@@ -20,3 +20,4 @@ pub mod stream;
 pub mod streams;
 pub mod tls;
 mod transport;
+pub mod tunnel;

@@ -639,6 +639,10 @@ fn tls_error(error: &io::Error) -> ConnectionEnd {
     }
     match error.kind() {
         io::ErrorKind::InvalidData => ConnectionEnd::Broken(format!("TLS failed: {error}")),
+        // Only the reset of a stream comes with a reason, such as the refusal of a relay.
+        io::ErrorKind::ConnectionReset if error.get_ref().is_some() => {
+            ConnectionEnd::Broken(error.to_string())
+        }
         _ => ConnectionEnd::Lost,
     }
 }

@@ -253,7 +253,10 @@ impl LinkStream {
         let mut state = self.link.state();
         match state.streams.room(self.id) {
             _ if state.closed => Poll::Ready(Err(link_is_gone())),
-            None => Poll::Ready(Err(io::ErrorKind::BrokenPipe.into())),
+            None => Poll::Ready(Err(match state.streams.accepted(self.id) {
+                Err(why) => reset(why),
+                Ok(_) => io::ErrorKind::BrokenPipe.into(),
+            })),
             Some(0) => {
                 state.wait_to_write(self.id, cx);
                 Poll::Pending

@@ -8,9 +8,11 @@ pub mod access;
 mod dir;
 mod faults;
 mod file;
+pub mod limits;
 mod meta;
 pub mod processes;
 pub mod space;
+pub mod stdio;
 pub mod sync;
 pub mod watch;
 

@@ -243,6 +243,11 @@ pub struct ForwardSettings {
     pub offer: Vec<Offer>,
     /// Ports of this machine that are forwarded to other nodes.
     pub open: Vec<ForwardSpec>,
+    /// How long an interrupted connection waits to be resumed.
+    #[serde(with = "crate::seconds")]
+    pub resume_timeout: Duration,
+    /// Maximum number of forwarded connections, incoming and outgoing together.
+    pub connections_max: u32,
 }
 
 /// `[carry]`

@@ -132,6 +132,8 @@ pub(super) const ROWS: &[SettingSpec] = &[
     row("mail.requests_per_day", Whole { least: 0, most: 1_000_000 }, Applied),
     row("forward.offer", ValueType::Offers { most: 256 }, Applied),
     row("forward.open", ValueType::Forwards { most: 256 }, Applied),
+    row("forward.resume_timeout", seconds(1.0, 604_800.0), Applied),
+    row("forward.connections_max", Whole { least: 1, most: 10_000 }, Applied),
     row("carry.links_max", Whole { least: 0, most: 1024 }, Applied),
     row("carry.bytes_per_second", Bytes { least: 0, most: 4_294_967_295 }, Applied),
 ];

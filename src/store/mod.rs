@@ -9,6 +9,7 @@ pub mod certificate;
 pub mod database;
 mod dates;
 pub mod folders;
+pub mod forwards;
 pub mod identity;
 mod key_file;
 pub mod letters;

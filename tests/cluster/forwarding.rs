@@ -8,7 +8,7 @@ use std::thread;
 use crate::common::{Node, node, program, wait_until};
 
 /// Starts a server on a free port of this machine. The server sends back all bytes that it receives. Returns the port.
-fn echo() -> u16 {
+pub fn echo() -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let port = listener.local_addr().expect("bound").port();
     thread::spawn(move || {

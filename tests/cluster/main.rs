@@ -14,3 +14,4 @@ mod restarting;
 mod routing;
 mod steering;
 mod trusting;
+mod tunnels;

@@ -1,119 +1,173 @@
-//! Requests to the Forwarder.
+//! Requests that open and close forwards and offers.
 
-use std::sync::PoisonError;
-use std::sync::atomic::Ordering;
-
-use actix::{AsyncContext, Context, Handler, MessageResult, ResponseFuture};
-use tokio::sync::oneshot;
+use actix::{Context, Handler, ResponseFuture};
 
 use super::super::messages::{
-    CloseForward, ForwardRow, ForwardsWanted, OpenForward, OpenPort, Refused,
+    AddOffer, CloseForward, ForwardSource, OpenForward, OpenPort, Refused, StopOffer,
 };
-use super::super::send::to;
-use super::{Forwarder, LocalPort};
-use crate::mesh::NodeId;
-use crate::net::streams::LinkStream;
+use super::Forwarder;
+use super::connections::Origin;
+use crate::net::tunnel::pipe::{self, PipeReceiver, PipeSender};
 use crate::streams::forward_spec::ForwardSpec;
-use crate::streams::forwarder::Event;
 
-/// Maximum number of ports of this machine that lead to other nodes.
+/// Maximum number of forwards, and of saved offers.
 const FORWARDS_MAX: usize = 256;
+/// Maximum number of connections through the API. The rest of its connections is left for other requests.
+const STDIO_MAX: usize = 96;
+
+type Answer<T> = ResponseFuture<Result<T, Refused>>;
+
+fn refused<T>(why: String) -> Result<T, Refused> {
+    Err(Refused { why })
+}
 
 impl Forwarder {
-    /// Forwards a port of this machine to a port of another node. Returns the number of the port here.
-    fn forward(&mut self, spec: ForwardSpec, ctx: &mut Context<Self>) -> Result<u16, Refused> {
-        let refused = |why: String| Refused { why };
-        if let Some(there) = self.forwards.get(&spec.local) {
-            let why = format!("port {} leads to {} already", spec.local, there.to);
-            return Err(refused(why));
+    /// Answers once the change is saved, if it was made and `save` is set.
+    fn answer<T: 'static>(&mut self, changed: Result<T, Refused>, save: bool) -> Answer<T> {
+        let written = (save && changed.is_ok()).then(|| self.saved.write());
+        Box::pin(async move {
+            if let Some(written) = written {
+                written.await?;
+            }
+            changed
+        })
+    }
+
+    /// Opens a forward, and returns its local port. Saving an open forward keeps its connections.
+    fn open_forward(&mut self, spec: ForwardSpec, save: bool) -> Result<u16, Refused> {
+        if save {
+            self.saved.check()?;
+            if !self.saved.is_persistent() {
+                return refused(
+                    "this node has no state directory to save it in (state.dir)".into(),
+                );
+            }
         }
-        if self.forwards.len() >= FORWARDS_MAX {
-            return Err(refused(format!("{FORWARDS_MAX} ports are forwarded already")));
+        let source = if save { ForwardSource::Saved } else { ForwardSource::Temporary };
+        let existing =
+            self.listeners.all.iter().position(|l| l.local == spec.local && l.local != 0);
+        let listener = match existing {
+            Some(index) => {
+                let listener = &self.listeners.all[index];
+                if !save || listener.spec != spec || listener.source == ForwardSource::Settings {
+                    let to = listener
+                        .spec
+                        .to
+                        .parse()
+                        .map_or(listener.spec.to.clone(), |id| self.name(&id));
+                    let (local, port) = (listener.local, listener.spec.port);
+                    return refused(format!("port {local} already leads to {to}:{port}"));
+                }
+                self.listeners.all.remove(index)
+            }
+            None if self.listeners.all.len() >= FORWARDS_MAX => {
+                return refused(format!("{FORWARDS_MAX} ports are forwarded already"));
+            }
+            None => {
+                let listener = self.listeners.open(spec, source);
+                if let Err(why) = listener.socket {
+                    return refused(why);
+                }
+                listener
+            }
+        };
+        let local = listener.local;
+        // A forward on "any free port" keeps the port that it got.
+        let spec = ForwardSpec { local, ..listener.spec.clone() };
+        if save {
+            self.saved.content.open.retain(|saved| saved.local != local);
+            self.saved.content.open.push(spec.clone());
         }
-        let open = to(&ctx.address());
-        let (local, port, accept) = LocalPort::listen(spec.local, spec.to, spec.port, open)
-            .map_err(|error| refused(error.to_string()))?;
-        self.ports.net.spawn(accept);
-        self.forwards.insert(local, port);
+        self.listeners.all.push(super::listeners::Listener { spec, source, ..listener });
         Ok(local)
     }
 
-    /// Opens the forwarded ports that were added to the settings, and closes the ports that were removed.
-    pub(super) fn follow_settings(&mut self, specs: &[ForwardSpec], ctx: &mut Context<Self>) {
-        let ports = |specs: &[ForwardSpec]| specs.iter().map(|spec| spec.local).collect::<Vec<_>>();
-        let before = std::mem::replace(&mut self.from_settings, specs.to_vec());
-        for gone in ports(&before).into_iter().filter(|port| !ports(specs).contains(port)) {
-            self.forwards.remove(&gone);
+    fn check_not_configured(&self, port: u16) -> Result<(), Refused> {
+        if self.policy.offers.iter().any(|offer| offer.port() == port) {
+            return refused(format!(
+                "the setting forward.offer offers port {port}; change it there (node config --origin shows where), then run node reload"
+            ));
         }
-        for spec in specs.iter().filter(|spec| !before.contains(spec)) {
-            self.forwards.remove(&spec.local);
-            if let Err(refused) = self.forward(spec.clone(), ctx) {
-                log::error!("forward.open, {}: {refused}", String::from(spec.clone()));
-            }
-        }
-    }
-
-    /// Finds a node by its id, or by a label that only one node has.
-    fn find(&self, name: &str) -> Result<NodeId, Refused> {
-        let view = self.ports.view.borrow();
-        view.find(name).map_err(|why| Refused { why })
+        Ok(())
     }
 }
 
 impl Handler<OpenPort> for Forwarder {
-    type Result = ResponseFuture<Result<LinkStream, Refused>>;
+    type Result = Result<(PipeSender, PipeReceiver), Refused>;
 
     fn handle(&mut self, OpenPort { to, port }: OpenPort, ctx: &mut Context<Self>) -> Self::Result {
-        let to = match self.find(&to) {
-            Ok(to) => to,
-            Err(refused) => return Box::pin(async { Err(refused) }),
-        };
-        let ticket = self.name_ticket();
-        let (tx, rx) = oneshot::channel();
-        self.callers.insert(ticket, tx);
-        self.handle_event(Event::Wanted { ticket, to, port }, ctx);
-        Box::pin(async {
-            rx.await.unwrap_or_else(|_| Err(Refused { why: "the daemon stops".into() }))
-        })
+        let running = self.connections.running.values();
+        if running.filter(|running| matches!(running.origin, Origin::Stdio(..))).count()
+            >= STDIO_MAX
+        {
+            return refused(format!(
+                "the limit of {STDIO_MAX} stdio connections is reached; forward a local port instead"
+            ));
+        }
+        let (end, sender, receiver) = pipe::pipe();
+        self.forward(Origin::Stdio(to, port), (to, port), || Ok(end), ctx);
+        Ok((sender, receiver))
     }
 }
 
 impl Handler<OpenForward> for Forwarder {
-    type Result = Result<u16, Refused>;
+    type Result = Answer<u16>;
 
-    fn handle(&mut self, OpenForward(spec): OpenForward, ctx: &mut Context<Self>) -> Self::Result {
-        self.forward(spec, ctx)
+    fn handle(
+        &mut self,
+        OpenForward { spec, save }: OpenForward,
+        _: &mut Context<Self>,
+    ) -> Answer<u16> {
+        let opened = self.open_forward(spec, save);
+        self.answer(opened, save)
     }
 }
 
 impl Handler<CloseForward> for Forwarder {
-    type Result = Result<(), Refused>;
+    type Result = Answer<()>;
 
-    fn handle(&mut self, CloseForward(port): CloseForward, _: &mut Context<Self>) -> Self::Result {
-        match self.forwards.remove(&port) {
-            Some(_) => Ok(()),
-            None => Err(Refused { why: format!("port {port} leads to no other node") }),
-        }
+    fn handle(&mut self, CloseForward(port): CloseForward, _: &mut Context<Self>) -> Answer<()> {
+        let saved = self.saved.content.open.extract_if(.., |spec| spec.local == port).count();
+        let closed = match saved + self.close_ports(|listener| listener.local == port) {
+            0 => refused(format!("port {port} leads to no other node")),
+            _ => Ok(()),
+        };
+        self.answer(closed, saved > 0)
     }
 }
 
-impl Handler<ForwardsWanted> for Forwarder {
-    type Result = MessageResult<ForwardsWanted>;
+impl Handler<AddOffer> for Forwarder {
+    type Result = Answer<bool>;
 
-    fn handle(&mut self, _: ForwardsWanted, _: &mut Context<Self>) -> Self::Result {
-        let row = |(local, forward): (&u16, &LocalPort)| {
-            let traffic = &forward.traffic;
-            let problem = traffic.problem.lock().unwrap_or_else(PoisonError::into_inner).clone();
-            ForwardRow {
-                local: *local,
-                to: forward.to.clone(),
-                port: forward.port,
-                open: traffic.open.load(Ordering::Relaxed),
-                sent: traffic.bytes.bytes_out.now(),
-                received: traffic.bytes.bytes_in.now(),
-                problem: (!problem.is_empty()).then_some(problem),
+    fn handle(&mut self, AddOffer(offer): AddOffer, ctx: &mut Context<Self>) -> Answer<bool> {
+        let port = offer.port();
+        let added = self.saved.check().and(self.check_not_configured(port)).and_then(|()| {
+            let offers = &mut self.saved.content.offer;
+            offers.retain(|saved| saved.port() != port);
+            if offers.len() >= FORWARDS_MAX {
+                return refused(format!("{FORWARDS_MAX} ports are offered already"));
             }
-        };
-        MessageResult(self.forwards.iter().map(row).collect())
+            offers.push(offer);
+            self.apply_offers(ctx);
+            Ok(self.saved.is_persistent())
+        });
+        self.answer(added, true)
+    }
+}
+
+impl Handler<StopOffer> for Forwarder {
+    type Result = Answer<()>;
+
+    fn handle(&mut self, StopOffer(port): StopOffer, ctx: &mut Context<Self>) -> Answer<()> {
+        let removed = self.saved.content.offer.extract_if(.., |offer| offer.port() == port).count();
+        // A port that the settings offer, too, stays reachable, so the caller must not hear of a success.
+        let configured = self.check_not_configured(port);
+        if removed == 0 {
+            return self
+                .answer(configured.and(refused(format!("port {port} is not offered"))), false);
+        }
+        self.apply_offers(ctx);
+        let written = self.saved.write();
+        Box::pin(async move { written.await.and(configured) })
     }
 }

@@ -5,8 +5,10 @@ use actix::Message;
 use super::Refused;
 use crate::mesh::NodeId;
 use crate::net::streams::LinkStream;
+use crate::net::tunnel::pipe::{PipeReceiver, PipeSender};
 use crate::streams::StreamTarget;
 use crate::streams::forward_spec::ForwardSpec;
+use crate::streams::offer::Offer;
 
 /// To the Forwarder: a peer opens a stream. If the message is lost, the stream ends.
 #[derive(Message)]
@@ -30,12 +32,12 @@ pub struct CarriedArrived {
     pub carrier: NodeId,
 }
 
-/// To the Forwarder: open a stream to a TCP port of a node, once there is a link to the node.
+/// To the Forwarder: connect a pipe with a TCP port of a node, once there is a link to the node.
 #[derive(Message)]
-#[rtype(result = "Result<LinkStream, Refused>")]
+#[rtype(result = "Result<(PipeSender, PipeReceiver), Refused>")]
 pub struct OpenPort {
-    /// The node: its id or its label.
-    pub to: String,
+    /// The node.
+    pub to: NodeId,
     /// The port.
     pub port: u16,
 }
@@ -44,17 +46,73 @@ pub struct OpenPort {
 /// here.
 #[derive(Message)]
 #[rtype(result = "Result<u16, Refused>")]
-pub struct OpenForward(pub ForwardSpec);
+pub struct OpenForward {
+    /// The ports.
+    pub spec: ForwardSpec,
+    /// Whether the forward is saved for later runs.
+    pub save: bool,
+}
 
 /// To the Forwarder: close a port of this machine that leads to another node.
 #[derive(Message)]
 #[rtype(result = "Result<(), Refused>")]
 pub struct CloseForward(pub u16);
 
-/// To the Forwarder: list the ports that lead to other nodes.
+/// To the Forwarder: offer a port. The answer is whether the offer was saved for later runs.
 #[derive(Message)]
-#[rtype(result = "Vec<ForwardRow>")]
+#[rtype(result = "Result<bool, Refused>")]
+pub struct AddOffer(pub Offer);
+
+/// To the Forwarder: withdraw the offer of a port.
+#[derive(Message)]
+#[rtype(result = "Result<(), Refused>")]
+pub struct StopOffer(pub u16);
+
+/// To the Forwarder: list the forwards and offers.
+#[derive(Message)]
+#[rtype(result = "ForwardsReport")]
 pub struct ForwardsWanted;
+
+/// The forwards and offers of this node.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ForwardsReport {
+    /// The local ports that lead to other nodes.
+    pub forwards: Vec<ForwardRow>,
+    /// The nodes and ports that clients of the API use, or have failed to use.
+    pub stdio: Vec<(NodeId, u16, ForwardUsage)>,
+    /// The offered ports.
+    pub offers: Vec<OfferRow>,
+    /// The totals.
+    pub figures: ForwardFigures,
+    /// Why the saved forwards and offers cannot be read.
+    pub problem: Option<String>,
+}
+
+/// Where a forward or an offer is defined.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ForwardSource {
+    /// Nowhere: it lasts until the daemon stops.
+    Temporary,
+    /// In the state directory.
+    Saved,
+    /// In the settings.
+    Settings,
+}
+
+/// The connections of a forward or an offer.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ForwardUsage {
+    /// Number of open connections.
+    pub open: u32,
+    /// How many of them wait to be resumed.
+    pub interrupted: u32,
+    /// Bytes sent to other nodes.
+    pub sent: u64,
+    /// Bytes received from other nodes.
+    pub received: u64,
+    /// Why the last connection failed, if it did.
+    pub problem: Option<String>,
+}
 
 /// A port of this machine that leads to another node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,12 +123,63 @@ pub struct ForwardRow {
     pub to: String,
     /// The port of the other node.
     pub port: u16,
+    /// Where the forward is defined.
+    pub source: ForwardSource,
+    /// Whether the local port is open.
+    pub listening: bool,
+    /// Its connections.
+    pub usage: ForwardUsage,
+}
+
+/// A port that this node offers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OfferRow {
+    /// The offer.
+    pub offer: Offer,
+    /// Where the offer is defined.
+    pub source: ForwardSource,
+    /// The nodes that are connected.
+    pub clients: Vec<ClientRow>,
+    /// Its connections.
+    pub usage: ForwardUsage,
+}
+
+/// A node that is connected to an offered port.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClientRow {
+    /// The node.
+    pub peer: NodeId,
     /// Number of open connections.
     pub open: u32,
-    /// Bytes sent to the other node.
+    /// How many of them wait to be resumed.
+    pub interrupted: u32,
+}
+
+/// The totals of the Forwarder, for metrics.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ForwardFigures {
+    /// Open connections to offered ports.
+    pub incoming: usize,
+    /// Open connections to other nodes.
+    pub outgoing: usize,
+    /// Connections that wait to be resumed.
+    pub interrupted: usize,
+    /// Maximum number of connections.
+    pub limit: usize,
+    /// Connections that delivered all data.
+    pub completed: u64,
+    /// Connections that ended in a reset.
+    pub failed: u64,
+    /// Streams of other nodes that were refused.
+    pub refused: u64,
+    /// Moves of a connection to a new stream.
+    pub resumed: u64,
+    /// Bytes sent to other nodes.
     pub sent: u64,
-    /// Bytes received from the other node.
+    /// Bytes received from other nodes.
     pub received: u64,
-    /// Why the last connection failed, if it did.
-    pub problem: Option<String>,
+    /// Bytes in replay buffers.
+    pub buffered: usize,
+    /// Streams that this node relays for others.
+    pub relayed: usize,
 }

@@ -1,72 +1,78 @@
-//! The routes for ports of this machine that lead to ports of other nodes.
+//! The routes for ports of this machine that lead to other nodes, and for ports that this node offers.
 
-use std::sync::Arc;
-use std::time::Duration;
+pub(super) mod shapes;
 
-use actix_web::http::Method;
-use actix_web::{HttpResponse, web};
-use futures_util::{StreamExt, stream};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use actix_web::web;
 
+use self::shapes::{
+    AskForward, AskForwardStop, AskOffer, AskOfferStop, DefinedIn, Forward, Forwarded, Forwards,
+    OfferClient, Offered, OfferedPort, StdioForward,
+};
 use super::answers::{Answer, answer, ask};
 use super::commands::named;
 use super::context::ApiContext;
 use super::failure::{Failure, Refusal};
-use super::requests::{AskForward, AskForwardStop, Forward, Forwarded, Forwards};
 use super::route_group::routes;
 use super::shapes::Shaped;
-use crate::actors::messages::{CloseForward, ForwardsWanted, OpenForward, OpenPort, Refused};
-use crate::mesh::NodeId;
+use crate::actors::messages::{
+    AddOffer, CloseForward, ForwardRow, ForwardSource, ForwardsWanted, OfferRow, OpenForward,
+    StopOffer,
+};
 use crate::mesh::view::View;
-use crate::streams::forward_spec::{ForwardSpec, node_and_port};
+use crate::streams::forward_spec::ForwardSpec;
+use crate::streams::offer::Offer;
 
-/// How long a tunnel may take to reach its port; shorter than the timeout of a request.
-const TUNNEL_WITHIN: Duration = Duration::from_millis(4500);
-/// Maximum number of bytes that are read from a tunnel at once.
-const READ_BYTES: usize = 64 * 1024;
+/// Maximum number of nodes that one offer names.
+const OFFERED_TO_MAX: usize = 256;
 
-routes![forward, forwards, stop_forward];
+routes![forward, forwards, stop_forward, offer, stop_offer];
 
-/// Forwards a port of this machine to a port of another node, until the daemon stops
+/// Forwards a port of this machine to a port of another node
 ///
-/// The other node must offer the port in its setting `forward.offer`.
+/// The other node must offer the port. Without `save`, the forward lasts until the daemon stops.
 #[utoipa::path(post, path = "/api/v1/forward", tag = "steer", request_body = AskForward, responses(
     (status = 200, description = "which port it is here", body = Shaped<Forwarded>),
     (status = 404, description = "nobody fits", body = Refusal),
     (status = 409, description = "several fit, or it was refused", body = Refusal),
 ))]
 async fn forward(context: web::Data<ApiContext>, body: web::Json<AskForward>) -> Answer<Forwarded> {
-    let AskForward { local, to, port } = body.into_inner();
+    let AskForward { local, to, port, save } = body.into_inner();
+    if port == 0 {
+        return Err(Failure::usage("port 0 cannot be offered", "name a port from 1 to 65535"));
+    }
     let peer = named(&context, &to).await?;
     let spec = ForwardSpec { local, to: peer.to_string(), port };
-    let local = ask("forwarder", &context.services.open_forward, OpenForward(spec)).await?;
+    let local =
+        ask("forwarder", &context.services.open_forward, OpenForward { spec, save }).await?;
     let local = local.map_err(|refused| Failure::refused("cannot forward", refused))?;
     answer(Forwarded { local })
 }
 
-/// Lists the ports of this machine that are forwarded to other nodes
+/// Lists the forwarded and the offered ports, with their connections
 #[utoipa::path(get, path = "/api/v1/forwards", tag = "steer", responses(
     (status = 200, description = "the ports, and what has passed", body = Shaped<Forwards>),
 ))]
 async fn forwards(context: web::Data<ApiContext>) -> Answer<Forwards> {
-    let rows = ask("forwarder", &context.services.forwards, ForwardsWanted).await?;
-    let view: Arc<View> = context.view();
-    let forwards = rows.into_iter().map(|row| {
-        let id: Option<NodeId> = row.to.parse().ok();
-        Forward {
-            local: row.local,
-            to: id.map_or(row.to, |id| view.name(&id)),
-            port: row.port,
-            connections: row.open,
-            bytes_sent: row.sent,
-            bytes_received: row.received,
-            problem: row.problem,
-        }
+    let report = ask("forwarder", &context.services.forwards, ForwardsWanted).await?;
+    let view = context.view();
+    let stdio = report.stdio.into_iter().map(|(peer, port, usage)| StdioForward {
+        to: view.name(&peer),
+        port,
+        connections: usage.open,
+        interrupted: usage.interrupted,
+        bytes_sent: usage.sent,
+        bytes_received: usage.received,
+        problem: usage.problem,
     });
-    answer(Forwards { forwards: forwards.collect() })
+    answer(Forwards {
+        forwards: report.forwards.into_iter().map(|row| forward_shape(row, &view)).collect(),
+        stdio: stdio.collect(),
+        offers: report.offers.into_iter().map(|row| offer_shape(row, &view)).collect(),
+        problem: report.problem,
+    })
 }
 
-/// Stops forwarding a port, and closes its connections
+/// Stops forwarding a port, resets its connections, and deletes it if it was saved
 #[utoipa::path(post, path = "/api/v1/forward/stop", tag = "steer", request_body = AskForwardStop, responses(
     (status = 200, description = "it is closed", body = Shaped<Forwarded>),
     (status = 409, description = "it led nowhere", body = Refusal),
@@ -81,52 +87,91 @@ async fn stop_forward(
     answer(Forwarded { local })
 }
 
-/// Registers the tunnel: a `CONNECT` request whose connection then leads to a port of another node. OpenAPI does not
-/// support `CONNECT`, so the documentation lacks this route.
-pub(super) fn tunnel_route(config: &mut web::ServiceConfig) {
-    config.route("/api/v1/tunnel/{to:.+}", web::method(Method::CONNECT).to(tunnel));
+/// Offers a port to other nodes
+///
+/// The offer is saved, and replaces a saved offer of the same port. It binds to the keys of the named nodes.
+#[utoipa::path(post, path = "/api/v1/offer", tag = "steer", request_body = AskOffer, responses(
+    (status = 200, description = "the offer", body = Shaped<Offered>),
+    (status = 404, description = "a node is unknown", body = Refusal),
+    (status = 409, description = "a name is ambiguous, or the offer was refused", body = Refusal),
+))]
+async fn offer(context: web::Data<ApiContext>, body: web::Json<AskOffer>) -> Answer<Offered> {
+    let AskOffer { service, to } = body.into_inner();
+    if to.len() > OFFERED_TO_MAX {
+        let why = format!("an offer names at most {OFFERED_TO_MAX} nodes");
+        return Err(Failure::usage(why, "offer the port to all members"));
+    }
+    let mut peers = Vec::new();
+    for name in &to {
+        peers.push(named(&context, name).await?);
+    }
+    let offer = Offer::to_nodes(&service, peers)
+        .map_err(|error| Failure::usage(error.to_string(), "node offer --help has examples"))?;
+    let saved = ask("forwarder", &context.services.add_offer, AddOffer(offer.clone())).await?;
+    let saved = saved.map_err(|refused| Failure::refused("cannot offer the port", refused))?;
+    let view = context.view();
+    answer(Offered {
+        port: offer.port(),
+        service: offer.service().to_string(),
+        to: offer.names(|id| view.name(id)),
+        node: view.name(&context.facts.id),
+        saved,
+    })
 }
 
-async fn tunnel(
+/// Withdraws a saved offer, and resets its connections
+#[utoipa::path(post, path = "/api/v1/offer/stop", tag = "steer", request_body = AskOfferStop, responses(
+    (status = 200, description = "the port is no longer offered", body = Shaped<AskOfferStop>),
+    (status = 409, description = "it was not offered, or the settings offer it", body = Refusal),
+))]
+async fn stop_offer(
     context: web::Data<ApiContext>,
-    to: web::Path<String>,
-    mut payload: web::Payload,
-) -> Result<HttpResponse, Failure> {
-    let (who, port) = node_and_port(&to)
-        .ok_or_else(|| Failure::usage(format!("{to:?} names no node and port"), "write nas:22"))?;
-    let peer = named(&context, who).await?;
-    let what = format!("cannot reach port {port} of {who}");
-    let wanted = OpenPort { to: peer.to_string(), port };
-    let opened = async {
-        let stream = ask("forwarder", &context.services.open_port, wanted).await?;
-        let stream = stream.map_err(|refused| Failure::refused(&what, refused))?;
-        let accepted = stream.accepted().await;
-        let refused =
-            |error: std::io::Error| Failure::refused(&what, Refused { why: error.to_string() });
-        accepted.map(|()| stream).map_err(refused)
-    };
-    let late = || Failure::refused(&what, Refused { why: "it did not answer in time".into() });
-    let stream =
-        tokio::time::timeout(TUNNEL_WITHIN, opened).await.unwrap_or_else(|_| Err(late()))?;
-    let (rx, mut tx) = tokio::io::split(stream);
-    actix_web::rt::spawn(async move {
-        while let Some(Ok(bytes)) = payload.next().await {
-            if tx.write_all(&bytes).await.is_err() {
-                return;
-            }
+    body: web::Json<AskOfferStop>,
+) -> Answer<AskOfferStop> {
+    let stopped = ask("forwarder", &context.services.stop_offer, StopOffer(body.port)).await?;
+    stopped.map_err(|refused| Failure::refused("cannot withdraw the offer", refused))?;
+    answer(body.into_inner())
+}
+
+impl From<ForwardSource> for DefinedIn {
+    fn from(source: ForwardSource) -> DefinedIn {
+        match source {
+            ForwardSource::Temporary => DefinedIn::Temporary,
+            ForwardSource::Saved => DefinedIn::Saved,
+            ForwardSource::Settings => DefinedIn::Settings,
         }
-        // Fails if the other end is gone, which does no harm.
-        let _ = tx.shutdown().await;
+    }
+}
+
+fn forward_shape(row: ForwardRow, view: &View) -> Forward {
+    Forward {
+        local: row.local,
+        to: row.to.parse().map_or(row.to, |id| view.name(&id)),
+        port: row.port,
+        connections: row.usage.open,
+        bytes_sent: row.usage.sent,
+        bytes_received: row.usage.received,
+        problem: row.usage.problem,
+        interrupted: row.usage.interrupted,
+        source: row.source.into(),
+    }
+}
+
+fn offer_shape(row: OfferRow, view: &View) -> OfferedPort {
+    let clients = row.clients.into_iter().map(|client| OfferClient {
+        id: client.peer.to_string(),
+        name: view.name(&client.peer),
+        connections: client.open,
+        interrupted: client.interrupted,
     });
-    let body = stream::unfold(rx, |mut rx| async {
-        let mut bytes = vec![0; READ_BYTES];
-        match rx.read(&mut bytes).await {
-            Ok(0) => None,
-            read => {
-                bytes.truncate(*read.as_ref().unwrap_or(&0));
-                Some((read.map(|_| web::Bytes::from(bytes)), rx))
-            }
-        }
-    });
-    Ok(HttpResponse::SwitchingProtocols().upgrade("kith-tunnel").streaming(body))
+    OfferedPort {
+        port: row.offer.port(),
+        service: row.offer.service().to_string(),
+        to: row.offer.names(|id| view.name(id)),
+        source: row.source.into(),
+        clients: clients.collect(),
+        bytes_sent: row.usage.sent,
+        bytes_received: row.usage.received,
+        problem: row.usage.problem,
+    }
 }

@@ -24,6 +24,7 @@ pub(super) fn add_to(sheet: &mut MetricSheet, context: &ApiContext, seen: &Scrap
         ("courier", seen.figures.is_some()),
         ("supervisor", seen.settings.is_some()),
         ("folders", seen.folders.is_some()),
+        ("forwarder", seen.forwards.is_some()),
     ];
     sheet.gauges(
         plain("service_up", "Whether this part of the daemon answered this scrape"),

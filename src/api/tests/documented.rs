@@ -184,6 +184,8 @@ fn bodies() -> BTreeMap<&'static str, Value> {
         ("/api/v1/unban", who),
         ("/api/v1/forward", json!({"local": 2222, "to": "bob", "port": 22})),
         ("/api/v1/forward/stop", json!({"local": 2222})),
+        ("/api/v1/offer", json!({"service": "22", "to": ["bob"]})),
+        ("/api/v1/offer/stop", json!({"port": 22})),
         ("/api/v1/session", json!({"key": "used already"})),
         ("/api/v1/shout", json!({"text": "hello"})),
         ("/api/v1/share", json!({"path": "/tmp/x"})),

@@ -223,11 +223,13 @@ answers!(
 );
 answers!(
     OpenForward,
-    |fake, m| format!("forward {} {}:{}", m.0.local, m.0.to, m.0.port),
-    fake.result(m.0.local)
+    |fake, m| format!("forward {} {}:{}", m.spec.local, m.spec.to, m.spec.port),
+    fake.result(m.spec.local)
 );
 answers!(CloseForward, |fake, m| format!("close forward {}", m.0), fake.result(()));
-answers!(ForwardsWanted, |_fake, _m| "forwards".into(), vec![samples::forward()]);
+answers!(ForwardsWanted, |_fake, _m| "forwards".into(), samples::forwards());
+answers!(AddOffer, |fake, m| format!("offer {}", String::from(m.0.clone())), fake.result(true));
+answers!(StopOffer, |fake, m| format!("stop offer {}", m.0), fake.result(()));
 answers!(
     AddFolder,
     |fake, m| format!("add folder {} {} create={}", m.path.display(), m.receive_only, m.create),
@@ -329,6 +331,8 @@ pub fn services(fake: &Fake) -> Services {
         open_port: addr.clone().recipient(),
         open_forward: addr.clone().recipient(),
         close_forward: addr.clone().recipient(),
+        add_offer: addr.clone().recipient(),
+        stop_offer: addr.clone().recipient(),
         forwards: addr.clone().recipient(),
         add_folder: addr.clone().recipient(),
         leave_folder: addr.clone().recipient(),

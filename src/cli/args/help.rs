@@ -134,13 +134,23 @@ Each daemon prints it on its standard output. It is not kept: nodes that are off
 Example:
   node shout 'the disk of the file server is full'";
 
-pub const FORWARD: &str = "\
-The other node must offer its port: there, [forward] offer = [\"22\"] in the settings. The port here leads there until this
-node stops; [forward] open = [\"2222 nas:22\"] in the settings here keeps it. With - ssh needs no port: set its
-ProxyCommand to this line.
+pub const OFFER: &str = "\
+Nothing is reachable unless it is offered. An offer lasts across restarts, and replaces the earlier offer of its port.
+Write PORT=HOST:PORT to offer a service under another port number.
 
 Examples:
-  node forward 2222 nas:22
+  node offer 22 --to laptop,desk
+  node offer printer.lan:631
+  node offer 8080=192.168.1.1:80
+  node offer --stop 22";
+
+pub const FORWARD: &str = "\
+The other node must offer its port first. Connections survive outages, sleep and address changes for up to an hour
+(forward.resume_timeout). Without --save, the forward lasts until this node stops. With -, ssh needs no local port:
+use the command as its ProxyCommand.
+
+Examples:
+  node forward 2222 nas:22 --save
   node forward - nas:22
   node forward --stop 2222";
 

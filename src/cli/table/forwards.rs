@@ -1,10 +1,12 @@
-//! Formats the ports that are forwarded to other nodes.
+//! Formats the forwarded and the offered ports. Reasons go below the tables, where they are never cut.
+
+use std::fmt::Write;
 
 use super::{Column, Table, sentence};
-use crate::api::requests::Forwards;
+use crate::api::requests::{DefinedIn, Forwards, OfferClient};
+use crate::cli::program_name::hint;
 use crate::cli::terminal_style::TerminalStyle;
-use crate::text::escape;
-use crate::text::size;
+use crate::text::{escape, size};
 
 const FORWARDS: [Column; 6] = [
     Column::new("HERE"),
@@ -12,24 +14,104 @@ const FORWARDS: [Column; 6] = [
     Column::new("OPEN").spare(2),
     Column::new("SENT").spare(1),
     Column::new("RECEIVED").spare(1),
-    Column::new("").cut(20).spare(0),
+    Column::new("SOURCE").spare(0),
 ];
 
-/// `node forwards`
-pub fn forwards(all: &Forwards, style: TerminalStyle) -> String {
-    if all.forwards.is_empty() {
-        return "no port leads to another node\n".into();
+const OFFERS: [Column; 7] = [
+    Column::new("OFFERED"),
+    Column::new("SERVICE").cut(12),
+    Column::new("TO").cut(12),
+    Column::new("CONNECTED").cut(12),
+    Column::new("SENT").spare(1),
+    Column::new("RECEIVED").spare(1),
+    Column::new("SOURCE").spare(0),
+];
+
+fn source(source: DefinedIn) -> &'static str {
+    match source {
+        DefinedIn::Temporary => "temporary",
+        DefinedIn::Saved => "saved",
+        DefinedIn::Settings => "settings",
     }
+}
+
+fn open(connections: u32, interrupted: u32) -> String {
+    match interrupted {
+        0 => connections.to_string(),
+        _ => format!("{connections}, {interrupted} interrupted"),
+    }
+}
+
+fn client(client: &OfferClient) -> String {
+    format!("{} ({})", escape(&client.name), open(client.connections, client.interrupted))
+}
+
+fn note(notes: &mut String, subject: &str, problem: Option<&String>) {
+    if let Some(problem) = problem {
+        // Writing to a String cannot fail.
+        let _ = writeln!(notes, "! {subject}: {}", sentence(&hint(problem)));
+    }
+}
+
+/// `kith forwards`
+pub fn forwards(all: &Forwards, style: TerminalStyle) -> String {
     let mut table = Table::new(&FORWARDS, style);
+    let mut notes = String::new();
     for forward in &all.forwards {
+        let here = format!("127.0.0.1:{}", forward.local);
+        note(&mut notes, &here, forward.problem.as_ref());
         table.row([
-            format!("127.0.0.1:{}", forward.local).into(),
+            here.into(),
             format!("{}:{}", escape(&forward.to), forward.port).into(),
-            forward.connections.to_string().into(),
+            open(forward.connections, forward.interrupted).into(),
             size(forward.bytes_sent).into(),
             size(forward.bytes_received).into(),
-            forward.problem.as_deref().map_or(String::new(), sentence).into(),
+            source(forward.source).to_owned().into(),
         ]);
     }
-    table.lines()
+    for forward in &all.stdio {
+        let target = format!("{}:{}", escape(&forward.to), forward.port);
+        note(&mut notes, &format!("stdio to {target}"), forward.problem.as_ref());
+        table.row([
+            "stdio".to_owned().into(),
+            target.into(),
+            open(forward.connections, forward.interrupted).into(),
+            size(forward.bytes_sent).into(),
+            size(forward.bytes_received).into(),
+            source(DefinedIn::Temporary).to_owned().into(),
+        ]);
+    }
+    let mut text = if all.forwards.is_empty() && all.stdio.is_empty() {
+        "no port leads to another node\n".to_owned()
+    } else {
+        table.lines() + &notes
+    };
+    if !all.offers.is_empty() || all.problem.is_some() {
+        text += "\n";
+        text += &offers(all, style);
+    }
+    text
+}
+
+/// `kith offer`
+pub fn offers(all: &Forwards, style: TerminalStyle) -> String {
+    let mut table = Table::new(&OFFERS, style);
+    let mut notes = String::new();
+    for offer in &all.offers {
+        note(&mut notes, &format!("port {}", offer.port), offer.problem.as_ref());
+        let to = if offer.to.is_empty() { "all members".into() } else { offer.to.join(", ") };
+        let clients: Vec<String> = offer.clients.iter().map(client).collect();
+        table.row([
+            offer.port.to_string().into(),
+            escape(&offer.service).into(),
+            escape(&to).into(),
+            if clients.is_empty() { "-".into() } else { clients.join(", ") }.into(),
+            size(offer.bytes_sent).into(),
+            size(offer.bytes_received).into(),
+            source(offer.source).to_owned().into(),
+        ]);
+    }
+    note(&mut notes, "saved forwards and offers", all.problem.as_ref());
+    let table = if all.offers.is_empty() { "no port is offered\n".into() } else { table.lines() };
+    table + &notes
 }

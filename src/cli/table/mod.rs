@@ -16,7 +16,7 @@ pub use files::{
     counted, eta, getting_names, moving_rate, percent, pieces, progress, rate, standing, transfers,
 };
 pub use folders::{folder, folder_details, folder_options, folders};
-pub use forwards::forwards;
+pub use forwards::{forwards, offers};
 #[cfg(test)]
 pub use history::local_time;
 pub use history::{folder_log, restored, versions};

@@ -1,0 +1,280 @@
+//! Starts the tasks of forwarded connections, hands them their streams, and records how they end.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use actix::{AsyncContext, Context, Handler, Message, Recipient};
+
+use super::Forwarder;
+use crate::actors::send::{send_unbounded, to};
+use crate::mesh::NodeId;
+use crate::mesh::view::NodeState;
+use crate::net::tunnel::tcp::TcpEnd;
+use crate::net::tunnel::{
+    self, Attachment, Commands, Control, LocalEnd, Meters, Progress, Totals, Traffic,
+};
+use crate::streams::StreamTarget;
+use crate::streams::forwarder::{Event, Ticket};
+use crate::streams::offer::Service;
+use crate::streams::tunnel::{Outcome, Role};
+use crate::text::escape;
+
+/// Maximum number of failed stdio targets whose reason is kept for `kith forwards`.
+const STDIO_PROBLEMS_MAX: usize = 16;
+
+/// From the task of a connection or a relayed stream. The core limits how many tasks there are.
+#[derive(Message)]
+#[rtype(result = "()")]
+pub(super) enum News {
+    Progress { ticket: Ticket, progress: Progress },
+    Ended { ticket: Ticket, outcome: Outcome },
+}
+
+/// Where a connection belongs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Origin {
+    /// The forward with this listener id.
+    Forward(u64),
+    /// A client of the API that wants this port of this node.
+    Stdio(NodeId, u16),
+    /// The offer of this port.
+    Offer(u16),
+}
+
+/// What has happened to the connections of one origin.
+#[derive(Debug, Default)]
+pub(super) struct Record {
+    pub(super) traffic: Arc<Traffic>,
+    pub(super) open: u32,
+    /// Why the last failed connection failed, until a new connection succeeds.
+    pub(super) problem: Option<String>,
+}
+
+pub(super) struct Running {
+    pub(super) origin: Origin,
+    peer: NodeId,
+    control: Control,
+}
+
+/// The running connections and their statistics.
+#[derive(Default)]
+pub(super) struct Connections {
+    pub(super) running: BTreeMap<Ticket, Running>,
+    pub(super) records: BTreeMap<Origin, Record>,
+    pub(super) totals: Arc<Totals>,
+    pub(super) completed: u64,
+    pub(super) failed: u64,
+    /// Requests of other nodes for a port that were refused.
+    pub(super) refused: u64,
+}
+
+impl Connections {
+    fn add(&mut self, ticket: Ticket, origin: Origin, peer: NodeId) -> (Commands, Meters) {
+        let (control, commands) = tunnel::control();
+        self.running.insert(ticket, Running { origin, peer, control });
+        let record = self.records.entry(origin).or_default();
+        record.open += 1;
+        (commands, Meters { port: record.traffic.clone(), node: self.totals.clone() })
+    }
+
+    pub(super) fn give_up(&self, ticket: Ticket, why: String) {
+        if let Some(running) = self.running.get(&ticket) {
+            running.control.give_up(why);
+        }
+    }
+
+    /// Records why a connection could not begin.
+    pub(super) fn not_started(&mut self, origin: Origin, why: String) {
+        self.failed += 1;
+        self.records.entry(origin).or_default().problem = Some(why);
+    }
+
+    /// Resets the connections of a forward that was closed.
+    pub(super) fn close(&mut self, origin: Origin) {
+        self.records.remove(&origin);
+        for running in self.running.values().filter(|running| running.origin == origin) {
+            running.control.abort("the forward was closed");
+        }
+    }
+
+    pub(super) fn forget_offers(&mut self, withdrawn: impl Fn(u16) -> bool) {
+        self.records.retain(|origin, _| !matches!(origin, Origin::Offer(port) if withdrawn(*port)));
+    }
+
+    fn ended(&mut self, origin: Origin, outcome: Outcome) {
+        self.completed += u64::from(outcome.is_ok());
+        self.failed += u64::from(outcome.is_err());
+        let Some(record) = self.records.get_mut(&origin) else { return };
+        record.open = record.open.saturating_sub(1);
+        record.problem = outcome.err().or(record.problem.take());
+        if matches!(origin, Origin::Stdio(..)) {
+            let mut room = STDIO_PROBLEMS_MAX;
+            self.records.retain(|other, record| {
+                if !matches!(other, Origin::Stdio(..)) || record.open > 0 {
+                    return true;
+                }
+                room = room.saturating_sub(1);
+                record.problem.is_some() && (room > 0 || *other == origin)
+            });
+        }
+    }
+}
+
+fn reporter(news: Recipient<News>, ticket: Ticket) -> impl Fn(Progress) + Send + Sync {
+    move |progress| send_unbounded(&news, News::Progress { ticket, progress })
+}
+
+impl Forwarder {
+    /// Forwards a local client to a port of another node. `end` runs on the thread that copies bytes.
+    pub(super) fn forward<E: LocalEnd + 'static>(
+        &mut self,
+        origin: Origin,
+        (peer, port): (NodeId, u16),
+        end: impl FnOnce() -> std::io::Result<E> + Send + 'static,
+        ctx: &mut Context<Self>,
+    ) {
+        let ticket = self.name_ticket();
+        let (commands, meters) = self.connections.add(ticket, origin, peer);
+        let news = to(&ctx.address());
+        self.spawn(async move {
+            let report = reporter(news.clone(), ticket);
+            let outcome = match end() {
+                Ok(end) => tunnel::run(end, Role::Opener, commands, meters, report).await,
+                Err(error) => Err(format!("the connection to the client failed: {error}")),
+            };
+            send_unbounded(&news, News::Ended { ticket, outcome });
+        });
+        self.handle_event(Event::Wanted { ticket, to: peer, port }, ctx);
+    }
+
+    /// Connects the stream of a peer with an offered service.
+    pub(super) fn connect(
+        &mut self,
+        ticket: Ticket,
+        port: u16,
+        service: Service,
+        ctx: &mut Context<Self>,
+    ) {
+        let Some((peer, attachment)) = self.opened.remove(&ticket) else { return };
+        log::info!(peer:%; "{} connected to offered port {port}", self.describe(&peer));
+        let (commands, meters) = self.connections.add(ticket, Origin::Offer(port), peer);
+        self.attach(ticket, attachment);
+        let news = to(&ctx.address());
+        self.spawn(async move {
+            let report = reporter(news.clone(), ticket);
+            // Boxed, so that an idle connection does not keep the memory of this step.
+            let outcome = match Box::pin(TcpEnd::connect(&service)).await {
+                Ok(end) => tunnel::run(end, Role::Acceptor, commands, meters, report).await,
+                Err(error) => {
+                    let why = format!("port {port} there: {error}");
+                    commands.refuse(&why);
+                    Err(format!("cannot connect to {service}: {error}"))
+                }
+            };
+            send_unbounded(&news, News::Ended { ticket, outcome });
+        });
+    }
+
+    /// Hands the new stream of a peer to the connection that it resumes.
+    pub(super) fn resume(&mut self, ticket: Ticket, connection: Ticket) {
+        if let Some((_, attachment)) = self.opened.remove(&ticket) {
+            self.attach(connection, attachment);
+        }
+    }
+
+    /// Opens a stream for an outgoing connection.
+    pub(super) fn open(
+        &mut self,
+        ticket: Ticket,
+        peer: NodeId,
+        to: StreamTarget,
+        ctx: &mut Context<Self>,
+    ) {
+        let stream = self.links.get(&peer).and_then(|link| link.lanes.streams().open(to.clone()));
+        match (stream, &to) {
+            (Some(stream), _) => self.attach(ticket, Attachment::new(stream, &to)),
+            (None, StreamTarget::Tunnel(request)) => {
+                self.later(Event::Detached { ticket, attempt: request.attempt }, ctx);
+            }
+            (None, _) => self.refuse(ticket, "the link is gone, or has too many streams"),
+        }
+    }
+
+    fn attach(&self, ticket: Ticket, attachment: Attachment) {
+        if let Some(running) = self.connections.running.get(&ticket) {
+            running.control.attach(attachment);
+        }
+    }
+
+    pub(super) fn refuse(&mut self, ticket: Ticket, why: &str) {
+        if let Some((peer, attachment)) = self.opened.remove(&ticket) {
+            log::debug!(peer:%; "a stream of {} was refused: {why}", peer.short());
+            self.connections.refused += 1;
+            attachment.refuse(why);
+        }
+        if let Some(running) = self.connections.running.get(&ticket) {
+            running.control.abort(why);
+        }
+    }
+
+    /// Why no link to a node came up.
+    pub(super) fn explain_no_link(&self, peer: &NodeId, relay: Option<String>) -> String {
+        let name = self.name(peer);
+        let state = self.ports.view.borrow().node(peer).map(|node| node.state);
+        match (state, relay) {
+            (Some(NodeState::Alive | NodeState::Suspect), Some(relay)) => {
+                format!("no direct link to {name}, and {relay}")
+            }
+            (Some(NodeState::Alive | NodeState::Suspect), None) => {
+                format!("{name} is online, but neither a direct link nor a relay reaches it")
+            }
+            _ if self.links.is_empty() => format!("{name} is offline, or this node has no network"),
+            _ => format!("{name} is offline"),
+        }
+    }
+
+    /// The label and short id of a node, for the log.
+    fn describe(&self, peer: &NodeId) -> String {
+        format!("{} ({})", escape(&self.name(peer)), peer.short())
+    }
+
+    fn ended(&mut self, ticket: Ticket, outcome: Outcome) {
+        let Some(Running { origin, peer, .. }) = self.connections.running.remove(&ticket) else {
+            return;
+        };
+        let why = outcome.as_ref().err().map_or(String::new(), |why| format!(": {}", escape(why)));
+        let who = self.describe(&peer);
+        match origin {
+            Origin::Offer(port) => {
+                log::info!(peer:%; "{who} disconnected from offered port {port}{why}");
+            }
+            _ => log::debug!(peer:%; "a forwarded connection to {who} ended{why}"),
+        }
+        self.connections.ended(origin, outcome);
+    }
+}
+
+impl Handler<News> for Forwarder {
+    type Result = ();
+
+    fn handle(&mut self, news: News, ctx: &mut Context<Self>) {
+        let event = match news {
+            News::Progress { ticket, progress: Progress::Established } => {
+                let Connections { running, records, .. } = &mut self.connections;
+                if let Some(record) = running.get(&ticket).and_then(|r| records.get_mut(&r.origin))
+                {
+                    record.problem = None;
+                }
+                Event::Established { ticket }
+            }
+            News::Progress { ticket, progress: Progress::Detached(attempt) } => {
+                Event::Detached { ticket, attempt }
+            }
+            News::Ended { ticket, outcome } => {
+                self.ended(ticket, outcome);
+                Event::Ended { ticket }
+            }
+        };
+        self.handle_event(event, ctx);
+    }
+}

@@ -1,0 +1,139 @@
+//! A channel within the daemon as the local end of a forwarded connection. The control API uses it for clients that
+//! need the reason when a connection fails.
+
+use std::io::{self, ErrorKind};
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+
+use bytes::{Bytes, BytesMut};
+use tokio::io::{AsyncReadExt, AsyncWrite, DuplexStream};
+use tokio::sync::{mpsc, oneshot};
+
+use super::LocalEnd;
+use crate::streams::tunnel::Outcome;
+use crate::wire::FILLING_BYTES;
+
+/// The connection's side of a pipe.
+#[derive(Debug)]
+pub struct PipeEnd {
+    input: mpsc::Receiver<Option<Bytes>>,
+    output: DuplexStream,
+    established: Option<oneshot::Sender<()>>,
+    eof: Option<oneshot::Sender<()>>,
+    outcome: oneshot::Sender<Outcome>,
+}
+
+/// The client's side of a pipe, for sending. Dropping it before the outcome is known resets the connection.
+#[derive(Debug)]
+pub struct PipeSender(mpsc::Sender<Option<Bytes>>);
+
+/// The client's side of a pipe, for receiving.
+#[derive(Debug)]
+pub struct PipeReceiver {
+    output: DuplexStream,
+    established: oneshot::Receiver<()>,
+    eof: Option<oneshot::Receiver<()>>,
+    outcome: oneshot::Receiver<Outcome>,
+}
+
+/// What a client receives.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Received {
+    /// The next bytes.
+    Bytes(Bytes),
+    /// The service sends no more.
+    Eof,
+    /// The connection is over. Nothing may be received after this.
+    Closed(Outcome),
+}
+
+/// Makes a pipe.
+pub fn pipe() -> (PipeEnd, PipeSender, PipeReceiver) {
+    let (input_tx, input) = mpsc::channel(2);
+    let (output_tx, output) = tokio::io::duplex(2 * FILLING_BYTES);
+    let (established_tx, established) = oneshot::channel();
+    let (eof_tx, eof) = oneshot::channel();
+    let (outcome_tx, outcome) = oneshot::channel();
+    let end = PipeEnd {
+        input,
+        output: output_tx,
+        established: Some(established_tx),
+        eof: Some(eof_tx),
+        outcome: outcome_tx,
+    };
+    (end, PipeSender(input_tx), PipeReceiver { output, established, eof: Some(eof), outcome })
+}
+
+impl PipeSender {
+    /// Sends bytes, or the EOF for `None`. Fails once the connection is over.
+    pub async fn send(&self, bytes: Option<Bytes>) -> io::Result<()> {
+        self.0.send(bytes).await.map_err(|_| ErrorKind::BrokenPipe.into())
+    }
+
+    /// Waits until the connection is over.
+    pub async fn closed(&self) {
+        self.0.closed().await;
+    }
+}
+
+impl PipeReceiver {
+    /// Waits until the other node has accepted the connection. Call it once, before [`PipeReceiver::receive`].
+    pub async fn established(&mut self) -> Outcome {
+        match (&mut self.established).await {
+            Ok(()) => Ok(()),
+            Err(_) => self.outcome().await,
+        }
+    }
+
+    /// Waits for what comes next.
+    pub async fn receive(&mut self) -> Received {
+        let mut bytes = BytesMut::with_capacity(FILLING_BYTES);
+        if self.output.read_buf(&mut bytes).await.is_ok_and(|count| count > 0) {
+            return Received::Bytes(bytes.freeze());
+        }
+        if let Some(eof) = self.eof.take()
+            && eof.await.is_ok()
+        {
+            return Received::Eof;
+        }
+        Received::Closed(self.outcome().await)
+    }
+
+    async fn outcome(&mut self) -> Outcome {
+        (&mut self.outcome).await.unwrap_or_else(|_| Err("kith is stopping".into()))
+    }
+}
+
+/// Tells the client of a step, unless the client is gone.
+fn signal(step: &mut Option<oneshot::Sender<()>>) -> io::Result<()> {
+    step.take().map_or(Ok(()), |step| step.send(())).map_err(|()| ErrorKind::BrokenPipe.into())
+}
+
+impl LocalEnd for PipeEnd {
+    fn poll_read(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Option<Bytes>>> {
+        self.input.poll_recv(cx).map(|next| next.ok_or_else(|| ErrorKind::ConnectionReset.into()))
+    }
+
+    fn poll_write(&mut self, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.output).poll_write(cx, bytes)
+    }
+
+    fn poll_shutdown(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(Pin::new(&mut self.output).poll_shutdown(cx))?;
+        Poll::Ready(signal(&mut self.eof))
+    }
+
+    fn poll_failed(&mut self, cx: &mut Context<'_>) -> Poll<io::Error> {
+        self.input.poll_recv(cx).map(|_| ErrorKind::ConnectionReset.into())
+    }
+
+    fn established(&mut self) {
+        // If the client is gone, the next read says so.
+        drop(signal(&mut self.established));
+    }
+
+    async fn close(self, outcome: &Outcome, _flush: bool) {
+        // The client may be gone.
+        drop(self.outcome.send(outcome.clone()));
+    }
+}

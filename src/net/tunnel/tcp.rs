@@ -1,0 +1,136 @@
+//! A TCP connection as the local end of a forwarded connection.
+
+use std::io::{self, ErrorKind};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::pin::{Pin, pin};
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+use socket2::{SockRef, TcpKeepalive};
+use tokio::io::{AsyncReadExt, AsyncWrite};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::time::Interval;
+
+use super::{DRAIN_WITHIN, LocalEnd};
+use crate::streams::offer::Service;
+use crate::streams::tunnel::Outcome;
+use crate::wire::FILLING_BYTES;
+
+/// How long the connection to an offered service may take, including the lookup of its name.
+const CONNECT_WITHIN: Duration = Duration::from_secs(10);
+/// Idle time before a keepalive probe. The probes find programs that have closed both directions, and hosts that are
+/// gone.
+const KEEPALIVE_AFTER: Duration = Duration::from_secs(30);
+/// How often a socket is checked for errors after its EOF, when it is no longer read.
+const CHECK_EVERY: Duration = Duration::from_secs(5);
+/// Maximum number of connections that wait to be accepted on a forwarded port.
+const BACKLOG: u32 = 4096;
+
+/// Listens on a port of the loopback interface; 0 means any free one.
+pub fn listen(port: u16) -> io::Result<TcpListener> {
+    let socket = TcpSocket::new_v4()?;
+    socket.set_reuseaddr(true)?;
+    socket.bind((Ipv4Addr::LOCALHOST, port).into())?;
+    socket.listen(BACKLOG)
+}
+
+/// A TCP connection to a client or a service.
+#[derive(Debug)]
+pub struct TcpEnd {
+    socket: TcpStream,
+    checks: Option<Interval>,
+    eof_written: bool,
+}
+
+impl TcpEnd {
+    /// Takes a connected socket. Until the connection has ended cleanly, closing the socket resets it, so that even a
+    /// crash of the daemon cannot look like an EOF.
+    pub fn new(socket: TcpStream) -> io::Result<TcpEnd> {
+        let options = SockRef::from(&socket);
+        options.set_linger(Some(Duration::ZERO))?;
+        options.set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE_AFTER))?;
+        socket.set_nodelay(true)?;
+        Ok(TcpEnd { socket, checks: None, eof_written: false })
+    }
+
+    /// Connects to an offered service. One on this machine may listen on IPv4 or IPv6.
+    pub async fn connect(service: &Service) -> io::Result<TcpEnd> {
+        let connect = async {
+            match &service.host {
+                Some(host) => TcpStream::connect((host.as_str(), service.port)).await,
+                None => {
+                    let v6 = SocketAddr::from((Ipv6Addr::LOCALHOST, service.port));
+                    match TcpStream::connect((Ipv4Addr::LOCALHOST, service.port)).await {
+                        // The error of IPv4 is the useful one on a machine without IPv6.
+                        Err(error) => TcpStream::connect(v6).await.map_err(|_| error),
+                        connected => connected,
+                    }
+                }
+            }
+        };
+        let connected = tokio::time::timeout(CONNECT_WITHIN, connect).await;
+        match connected.unwrap_or_else(|_| Err(ErrorKind::TimedOut.into())) {
+            Err(error) if error.kind() == ErrorKind::ConnectionRefused => {
+                Err(io::Error::new(error.kind(), "no program listens on it"))
+            }
+            connected => TcpEnd::new(connected?),
+        }
+    }
+
+    /// Waits until the kernel has sent all written bytes, because a reset discards the unsent ones.
+    async fn flush(self) -> io::Result<()> {
+        // With this limit, the socket is writable only while nothing is unsent. Registering it again forgets that it
+        // was writable before.
+        SockRef::from(&self.socket).set_tcp_notsent_lowat(1)?;
+        let socket = TcpStream::from_std(self.socket.into_std()?)?;
+        tokio::time::timeout(DRAIN_WITHIN, socket.writable()).await?
+    }
+}
+
+impl LocalEnd for TcpEnd {
+    fn poll_read(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<Option<Bytes>>> {
+        // An idle connection holds no buffer.
+        ready!(self.socket.poll_read_ready(cx))?;
+        let mut buffer = BytesMut::with_capacity(FILLING_BYTES);
+        Poll::Ready(Ok(match ready!(pin!(self.socket.read_buf(&mut buffer)).poll(cx))? {
+            0 => None,
+            // The bytes stay in the replay buffer for a while, so a short read must not keep a large allocation.
+            count if count < FILLING_BYTES * 3 / 4 => Some(Bytes::copy_from_slice(&buffer)),
+            _ => Some(buffer.freeze()),
+        }))
+    }
+
+    fn poll_write(&mut self, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.socket).poll_write(cx, bytes)
+    }
+
+    fn poll_shutdown(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        SockRef::from(&self.socket).shutdown(std::net::Shutdown::Write)?;
+        self.eof_written = true;
+        // The program has all data now, and nothing may discard what the kernel has yet to send.
+        Poll::Ready(SockRef::from(&self.socket).set_linger(None))
+    }
+
+    fn poll_failed(&mut self, cx: &mut Context<'_>) -> Poll<io::Error> {
+        let checks = self.checks.get_or_insert_with(|| tokio::time::interval(CHECK_EVERY));
+        loop {
+            ready!(checks.poll_tick(cx));
+            if let Ok(Some(error)) | Err(error) = self.socket.take_error() {
+                return Poll::Ready(error);
+            }
+        }
+    }
+
+    async fn close(self, outcome: &Outcome, flush: bool) {
+        if outcome.is_err()
+            && flush
+            && !self.eof_written
+            && let Err(error) = self.flush().await
+        {
+            log::debug!(
+                "a forwarded connection was reset before its last bytes were sent: {error}"
+            );
+        }
+    }
+}
