@@ -366,7 +366,7 @@ impl AsyncWrite for LinkStream {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use std::time::Duration;
 
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -378,7 +378,7 @@ mod tests {
 
     /// Two ends of a link, tasks that carry frames between them, and the streams that the first end opens at the
     /// second.
-    fn linked() -> ([Arc<LinkStreams>; 2], Opened) {
+    pub(in crate::net) fn linked() -> ([Arc<LinkStreams>; 2], Opened) {
         let changed = [Arc::new(Notify::new()), Arc::new(Notify::new())];
         let ends = [0, 1].map(|i| Arc::new(LinkStreams::new(i == 0, changed[i].clone())));
         let (tx, opened) = mpsc::unbounded_channel();

@@ -24,6 +24,8 @@ const CONNECT_WITHIN: Duration = Duration::from_secs(10);
 const KEEPALIVE_AFTER: Duration = Duration::from_secs(30);
 /// How often a socket is checked for errors after its EOF, when it is no longer read.
 const CHECK_EVERY: Duration = Duration::from_secs(5);
+/// How long a reset waits for unsent bytes if the kernel cannot report when they are sent.
+const BLIND_FLUSH: Duration = Duration::from_secs(5);
 /// Maximum number of connections that wait to be accepted on a forwarded port.
 const BACKLOG: u32 = 4096;
 
@@ -49,8 +51,10 @@ impl TcpEnd {
     pub fn new(socket: TcpStream) -> io::Result<TcpEnd> {
         let options = SockRef::from(&socket);
         options.set_linger(Some(Duration::ZERO))?;
-        options.set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE_AFTER))?;
-        socket.set_nodelay(true)?;
+        let keepalive = options.set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE_AFTER));
+        if let Err(error) = keepalive.and(socket.set_nodelay(true)) {
+            log::debug!("cannot tune the socket of a forwarded connection: {error}");
+        }
         Ok(TcpEnd { socket, checks: None, eof_written: false })
     }
 
@@ -82,7 +86,10 @@ impl TcpEnd {
     async fn flush(self) -> io::Result<()> {
         // With this limit, the socket is writable only while nothing is unsent. Registering it again forgets that it
         // was writable before.
-        SockRef::from(&self.socket).set_tcp_notsent_lowat(1)?;
+        if let Err(error) = SockRef::from(&self.socket).set_tcp_notsent_lowat(1) {
+            tokio::time::sleep(BLIND_FLUSH).await;
+            return Err(error);
+        }
         let socket = TcpStream::from_std(self.socket.into_std()?)?;
         tokio::time::timeout(DRAIN_WITHIN, socket.writable()).await?
     }

@@ -133,7 +133,8 @@ fn a_connection_waits_for_its_link_and_not_for_ever() {
     assert!(wake(&mut forwarder, RETRY_EVERY).contains(&Effect::NeedLink(peer)));
     tell(&mut forwarder, Event::RelayFailed { peer, why: "full".into() });
     let no_link = Effect::NoLink { ticket: 2, peer, relay: Some("full".into()) };
-    assert_eq!(wake(&mut forwarder, LINK_WITHIN), [no_link]);
+    let unused = Effect::LinkUse { peer, usage: LinkUse::Unused };
+    assert_eq!(wake(&mut forwarder, LINK_WITHIN), [no_link, unused]);
     assert_eq!(forwarder.next_wake(), None);
     tell(&mut forwarder, wanted(3));
     assert_ends(&tell(&mut forwarder, up(2, "", true)), 3, "does not support");

@@ -74,7 +74,7 @@ impl End {
         events: &mut Vec<Event>,
     ) -> bool {
         let Some(Stream { id, attempt, .. }) = self.stream else { return false };
-        let status = streams.take_status(id);
+        let status = streams.take_status(id).filter(|_| self.tunnel.outcome().is_none());
         let mut moved = status.is_some();
         status.into_iter().for_each(|status| self.tunnel.status_received(status));
         if self.tunnel.is_synchronised() && !std::mem::replace(&mut self.established, true) {

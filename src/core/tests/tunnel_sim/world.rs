@@ -157,9 +157,10 @@ impl World {
         let ends = || self.nodes.iter().flat_map(|node| &node.finished);
         let mut complete = 0;
         for client in ends().filter(|end| end.role == Role::Opener) {
-            // A request that is repeated can reach the service twice. Only the last connection carries data.
-            let serves = |end: &&End| end.role == Role::Acceptor && end.port == client.port;
-            match ends().rfind(|end| serves(end) && end.established).or(ends().rfind(serves)) {
+            // A delayed first request can reach the service after a later one, and makes a connection without data.
+            let services =
+                ends().filter(|end| end.role == Role::Acceptor && end.port == client.port);
+            match services.max_by_key(|end| end.stream.map(|stream| stream.attempt)) {
                 Some(service) => self.check_pair(client, service),
                 None => assert!(client.read == 0 && !client.eof_read, "seed {seed}"),
             }
@@ -183,8 +184,12 @@ impl World {
             }
             if survives && !receiver.resets {
                 assert!(all_arrived, "lost data; {at}");
-                assert_eq!(receiver.outcome == Some(Ok(())), !sender.resets, "{at}");
+                assert_eq!(receiver.eof_read, !sender.resets, "wrong ending; {at}");
             }
+        }
+        // The last acknowledgement goes to the service's node and can be lost, so only the client's outcome is certain.
+        if survives {
+            assert_eq!(client.outcome == Some(Ok(())), !client.resets && !service.resets, "{at}");
         }
     }
 }
