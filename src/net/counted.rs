@@ -20,6 +20,11 @@ impl<S> Counted<S> {
     pub fn new(transport: S, tally: Arc<LinkCounters>) -> Counted<S> {
         Counted { transport, counters: tally }
     }
+
+    /// The wrapped transport.
+    pub fn get_ref(&self) -> &S {
+        &self.transport
+    }
 }
 
 fn counted(count: &Count, done: io::Result<usize>) -> Poll<io::Result<usize>> {

@@ -1,10 +1,10 @@
 //! The outgoing queues of a link, bounded in bytes.
 //!
-//! The writer always takes the next frame of the highest lane. So a heartbeat waits at most for three things: the rest
-//! of one block, 80 KiB of encrypted data, and 64 KiB of unsent data in the kernel. On a slow path this can take
-//! seconds. Meanwhile, the arriving blocks show that the peer is alive.
+//! The writer always takes the next frame of the highest lane. So a heartbeat waits only for the rest of one frame and
+//! for the unsent data in the kernel. The link's [`Quantum`] sizes both to the measured rate.
 //!
 //! Streams have no lane. The bytes of a stream wait in the stream itself, and take turns with the blocks of files.
+//! Interactive streams, which have little to send, go ahead of the normal and bulk lanes.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -19,10 +19,9 @@ use super::streams::LinkStreams;
 use crate::mesh::gossip::HeartbeatMessage;
 use crate::mesh::peers::CloseReason;
 use crate::mesh::{ConnId, NodeId};
+use crate::streams::pacing::{PriorityBudget, Quantum};
 use crate::streams::{Outgoing, StreamId};
-use crate::wire::{
-    BLOCK_BYTES_MIN, BlockHeader, ByeFrame, FILLING_BYTES, Frame, Lane, LaneLimits, encode,
-};
+use crate::wire::{BlockHeader, ByeFrame, Frame, Lane, LaneLimits, encode};
 
 /// Maximum number of bytes in the urgent lane. Its frames, such as heartbeats, are small.
 const URGENT_BYTES_MAX: usize = 64 * 1024;
@@ -93,6 +92,9 @@ struct Queues {
     stuck_since: Option<Instant>,
     /// Whether bytes of streams are written next, before blocks of files.
     streams_first: bool,
+    quantum: Quantum,
+    /// Limits how much interactive streams send ahead of the lanes.
+    priority: PriorityBudget,
 }
 
 /// The lanes of one link, shared by all senders and its writer.
@@ -117,6 +119,8 @@ impl Lanes {
                 closing_since: None,
                 stuck_since: None,
                 streams_first: false,
+                quantum: Quantum::MAX,
+                priority: PriorityBudget::default(),
             }),
             streams: Arc::new(LinkStreams::new(dialled, changed.clone())),
             changed,
@@ -132,6 +136,12 @@ impl Lanes {
     /// The streams of the link.
     pub fn streams(&self) -> &Arc<LinkStreams> {
         &self.streams
+    }
+
+    /// Sets the size of blocks, and of the frames and queues of streams.
+    pub(super) fn set_quantum(&self, quantum: Quantum) {
+        self.queues().quantum = quantum;
+        self.streams.set_quantum(quantum);
     }
 
     fn push(&self, lane: Lane, item: Item) -> Result<(), SendError> {
@@ -263,23 +273,33 @@ impl Lanes {
     /// Takes the next item. `None` if there is no item now, `Some(None)` if there will be no more.
     fn pop(&self) -> Option<Option<Item>> {
         let mut queues = self.queues();
+        let quantum = queues.quantum;
         for lane in [Lane::Urgent, Lane::Normal, Lane::Bulk] {
             let i = lane as usize;
+            if lane == Lane::Normal
+                && queues.closing_since.is_none()
+                && queues.priority.allows(quantum)
+                && self.streams.has_interactive()
+                && let Some(item) = self.pop_stream()
+            {
+                queues.priority.spend(item.as_ref().map_or(0, Item::len));
+                return Some(item);
+            }
             if lane == Lane::Bulk
                 && queues.closing_since.is_none()
                 && (queues.streams_first || queues.lanes[i].is_empty())
                 && let Some(item) = self.pop_stream()
             {
                 queues.streams_first = false;
+                queues.priority.reset();
                 return Some(item);
             }
             let item = match queues.lanes[i].front_mut() {
                 None => continue,
-                Some(Item::Chunk(rest)) if rest.bytes.len() > FILLING_BYTES => {
-                    // At least `BLOCK_BYTES_MIN` bytes stay for the next block. The receiver refuses smaller blocks,
-                    // except at the end of a request.
-                    let most = rest.bytes.len() - BLOCK_BYTES_MIN;
-                    let bytes = rest.bytes.split_to(FILLING_BYTES.min(most));
+                Some(Item::Chunk(rest))
+                    if quantum.next_block(rest.bytes.len()) < rest.bytes.len() =>
+                {
+                    let bytes = rest.bytes.split_to(quantum.next_block(rest.bytes.len()));
                     let give = rest.header;
                     rest.header.offset += bytes.len() as u32;
                     Some(Item::Chunk(Chunk { header: give, bytes, total: None }))
@@ -292,6 +312,9 @@ impl Lanes {
             let len = item.as_ref().map_or(0, Item::len);
             queues.bytes[i] = queues.bytes[i].saturating_sub(len);
             queues.streams_first = true;
+            if lane != Lane::Urgent {
+                queues.priority.reset();
+            }
             queues.stuck_since = None;
             self.counters.frames_out.of(lane).add(1);
             return Some(item);
@@ -308,11 +331,6 @@ impl Lanes {
         };
         self.counters.frames_out.of(Lane::Bulk).add(1);
         Some(Some(item))
-    }
-
-    /// Whether nothing is queued.
-    pub(super) fn is_empty(&self) -> bool {
-        self.queues().lanes.iter().all(VecDeque::is_empty) && !self.streams.has_next()
     }
 }
 
@@ -343,11 +361,15 @@ impl Link {
 
 #[cfg(test)]
 mod tests {
+    use tokio::io::AsyncWriteExt;
+
     use super::*;
     use crate::mesh::gossip::{BucketSet, Gossip};
     use crate::mesh::record::{RecordKind, SignedRecord};
     use crate::net::counters::ByLane;
+    use crate::streams::StreamTarget;
     use crate::wire::bounded::List;
+    use crate::wire::{BLOCK_BYTES_MIN, FILLING_BYTES};
 
     fn lanes(normal: usize) -> Lanes {
         Lanes::new(LaneLimits { normal, bulk: 1 << 20 }, Arc::default(), true)
@@ -389,7 +411,7 @@ mod tests {
         lanes.send(&gossip()).expect("room");
         let large = Bytes::from_static(&[0; 9]);
         assert_eq!(lanes.fill_packet(large.clone()), large, "it fits no packet");
-        assert!(!lanes.is_empty());
+        assert!(matches!(lanes.pop(), Some(Some(_))), "the large frame is still queued");
     }
 
     #[test]
@@ -477,6 +499,41 @@ mod tests {
             }
             assert_eq!((at, lanes.queues().bytes), (FILLING_BYTES + over, [0; 3]));
         }
+    }
+
+    /// Regression test for the symptom of rust-libp2p issue 5387: pongs waited a minute behind the data of a stream.
+    #[tokio::test]
+    async fn on_a_slow_link_a_heartbeat_and_a_keystroke_overtake_all_other_traffic() {
+        let lanes = lanes(1 << 18);
+        lanes.set_quantum(Quantum::MIN);
+        let mut upload = lanes.streams().open(StreamTarget::Port(1)).expect("room");
+        let mut shell = lanes.streams().open(StreamTarget::Port(2)).expect("room");
+        while lanes.pop().is_some() {}
+        let written = upload.write(&[0; FILLING_BYTES]).await.expect("open");
+        assert_eq!(written, Quantum::MIN.frame_bytes());
+        let chunk = Bytes::from(vec![1; FILLING_BYTES]);
+        lanes.send_block(BlockHeader { request: 3, offset: 0 }, chunk).expect("room");
+        lanes.send(&gossip()).expect("room");
+        shell.write_all(b"x").await.expect("open");
+        lanes.send(&ASK).expect("room");
+        let sizes: Vec<usize> = std::iter::from_fn(|| lanes.pop()?).map(|i| i.len()).collect();
+        let [ask, gossip] = [ASK, gossip()].map(|frame| encode(&frame).expect("encodes").len());
+        assert_eq!(sizes[..5], [ask, 1, gossip, written, BLOCK_BYTES_MIN]);
+    }
+
+    #[tokio::test]
+    async fn interactive_streams_do_not_starve_the_lanes() {
+        let lanes = lanes(1 << 18);
+        lanes.set_quantum(Quantum::MIN);
+        let mut shell = lanes.streams().open(StreamTarget::Port(2)).expect("room");
+        let chunk = Bytes::from(vec![1; FILLING_BYTES]);
+        lanes.send_block(BlockHeader { request: 3, offset: 0 }, chunk).expect("room");
+        lanes.send(&gossip()).expect("room");
+        for _ in 0..1000 {
+            shell.write_all(b"x").await.expect("open");
+            lanes.pop().expect("an item");
+        }
+        assert_eq!(lanes.queues().bytes, [0; 3]);
     }
 
     #[test]

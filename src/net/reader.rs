@@ -45,6 +45,11 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
         FrameReader { stream, buffer: Vec::new(), taken: 0, filled: 0, max }
     }
 
+    /// The stream that the frames are read from.
+    pub(super) fn stream(&self) -> &R {
+        &self.stream
+    }
+
     /// Reads the next frame. Blocks and bytes of streams are errors here.
     pub(super) async fn next(&mut self) -> Result<Frame, ConnectionEnd> {
         match self.head().await? {
@@ -58,9 +63,8 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
         }
     }
 
-    /// Reads the header of a frame. The caller must then read the rest: a frame with [`FrameReader::frame`], bytes of a
-    /// stream with [`FrameReader::read_all`], and a block with [`FrameReader::read_some`] or
-    /// [`FrameReader::skip_some`].
+    /// Reads the header of a frame. The caller must then read the rest: a frame with [`FrameReader::frame`], and a
+    /// block or bytes of a stream with [`FrameReader::read_some`] or [`FrameReader::skip_some`].
     ///
     /// Cancel safe: nothing is consumed before the last `await`.
     pub(super) async fn head(&mut self) -> Result<Head, ConnectionEnd> {
@@ -89,22 +93,14 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
         Ok(Head::Block { give, bytes })
     }
 
-    /// Reads the frame of `len` bytes (kind and payload) whose header was read.
+    /// Reads the frame of `len` bytes (kind and payload) whose header was read. If this is cancelled, the next call of
+    /// [`FrameReader::head`] returns the same header again.
     pub(super) async fn frame(&mut self, len: usize) -> Result<Frame, ConnectionEnd> {
         let end = LENGTH_BYTES + len;
         self.fill(end).await?;
         let frame = decode(&self.ahead()[LENGTH_BYTES..end]).map_err(broken);
         self.consume(end);
         frame
-    }
-
-    /// Reads the next bytes until `room` is full. Not cancel safe.
-    pub(super) async fn read_all(&mut self, mut room: &mut [u8]) -> Result<(), ConnectionEnd> {
-        while !room.is_empty() {
-            let read = self.read_some(room).await?;
-            room = &mut room[read..];
-        }
-        Ok(())
     }
 
     /// Reads some of the next bytes into `room`: buffered bytes first, else bytes from the stream. Returns how many, at

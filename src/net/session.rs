@@ -3,46 +3,44 @@
 //! Everything is bounded: the time of the handshake, the size of frames, the bytes in each lane. Pings are
 //! answered here, so that a busy actor cannot make a live node look dead.
 
-use std::io::{self, IoSlice};
+mod link_reader;
+mod link_writer;
+mod shared_stream;
+mod tuning;
+
+use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
 use rustix::io::Errno;
 use socket2::{Domain, SockRef, Socket, Type};
-use tokio::io::{AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf};
+use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpSocket, TcpStream};
 
+pub use self::link_reader::LinkReader;
+pub use self::link_writer::LinkWriter;
+use self::shared_stream::SharedStream;
+use self::tuning::configure;
 use super::buffers::Buffer;
 use super::counted::Counted;
 use super::counters::LinkCounters;
 use super::goodbye::{read_bye, send_bye};
-use super::lanes::{Item, Lanes, Link};
-use super::pending_requests::{IncomingBlock, UnexpectedBlock};
 use super::proof::{Role, proof, proof_fits};
-use super::reader::{FrameReader, Head};
+use super::reader::FrameReader;
 use super::stream::Stream;
 use super::streams::LinkStream;
 use super::tls::{Tls, identity_mismatch};
 use super::transport::Transport;
-use crate::folders::frame::FolderFrame;
-use crate::mesh::gossip::HeartbeatMessage;
 use crate::mesh::peers::{CloseReason, ConnectionEnd};
 use crate::mesh::record::{Crypto, Record};
 use crate::mesh::{NodeId, Time};
-use crate::pieces::frame::PieceFrame;
-use crate::streams::{StreamError, StreamTarget};
+use crate::streams::StreamTarget;
 use crate::wire::bounded::Text;
-use crate::wire::{
-    ByeFrame, Frame, Hello, LINK_BYTES_MAX, Lane, UNTRUSTED_BYTES_MAX, VERSION, encode,
-    stream_data_head,
-};
+use crate::wire::{ByeFrame, Frame, Hello, UNTRUSTED_BYTES_MAX, VERSION, encode};
 
-/// Maximum number of unsent bytes in the kernel. It is low, because heartbeats wait behind these bytes.
-const NOTSENT_LOWAT: u32 = 64 * 1024;
 /// How long a closing link may go on writing its queued frames.
 pub(super) const FLUSH: Duration = Duration::from_secs(2);
 /// How long a handshake with packets of full size runs alone. After this time, a second handshake with small packets
@@ -56,8 +54,6 @@ const SMALL_SEGMENT: u32 = 1024;
 const MEET_FOR: Duration = Duration::from_secs(4);
 /// Interval between two calls of `connect` while two nodes dial each other.
 const MEET_EVERY: Duration = Duration::from_millis(3);
-/// Minimum interval between two [`Incoming::Alive`] events.
-const SIGN_EVERY: Duration = Duration::from_millis(250);
 
 /// The daemon's clock: microseconds since its start.
 #[derive(Clone, Copy, Debug)]
@@ -146,8 +142,8 @@ pub struct Session {
     pub rtt_us: u32,
     /// The local address; none if other nodes carry the connection.
     pub local: Option<SocketAddr>,
-    reader: FrameReader<ReadHalf<Encrypted>>,
-    writer: WriteHalf<Encrypted>,
+    reader: FrameReader<SharedStream>,
+    writer: SharedStream,
 }
 
 /// What a link has received.
@@ -162,7 +158,8 @@ pub enum Incoming {
         /// Whether the peer's root digest differs from ours.
         differs: bool,
     },
-    /// Bytes of a file or a stream. They show that the peer is alive while its heartbeats wait behind them.
+    /// Bytes have arrived, perhaps only part of a frame or of a TLS record. They show that the peer is alive while its
+    /// heartbeats wait behind them.
     Alive {
         /// When the bytes were read.
         at: Time,
@@ -351,7 +348,8 @@ async fn exchange_hellos(
         card: (**card.signed()).clone(),
     };
     let hello = encode(&Frame::Hello(Box::new(hello))).map_err(|e| broken(&e))?;
-    let (reader, mut writer) = tokio::io::split(stream);
+    let reader = SharedStream::new(stream);
+    let mut writer = reader.clone();
     writer.write_all(&hello).await.map_err(|_| ConnectionEnd::Lost)?;
     writer.flush().await.map_err(|_| ConnectionEnd::Lost)?;
     let mut reader = FrameReader::new(reader, UNTRUSTED_BYTES_MAX);
@@ -424,204 +422,8 @@ impl Session {
 
     /// Splits the session into its reading and writing halves.
     pub fn split(self) -> (LinkReader, LinkWriter) {
-        let mut reader = self.reader;
-        reader.max = LINK_BYTES_MAX;
-        let reader = LinkReader { reader, rtt_us: 0, block: None, alive_reported_at: Time(0) };
-        (reader, LinkWriter { writer: self.writer })
+        (LinkReader::new(self.reader), LinkWriter::new(self.writer))
     }
-}
-
-/// The reading half of a link.
-pub struct LinkReader {
-    reader: FrameReader<ReadHalf<Encrypted>>,
-    rtt_us: u32,
-    /// The block that is being read.
-    block: Option<IncomingBlock>,
-    /// When the last [`Incoming::Alive`] was reported.
-    alive_reported_at: Time,
-}
-
-impl LinkReader {
-    /// Reads the next event. This function also answers pings, and reads blocks into their buffers. The caller must
-    /// repeat the call until it fails, because only this reader knows the progress of the current block.
-    pub async fn next(
-        &mut self,
-        shared: &LinkContext,
-        link: &Link,
-        crypto: &(dyn Crypto + Send + Sync),
-    ) -> Result<Incoming, ConnectionEnd> {
-        let frame = loop {
-            if let Some(landing) = &mut self.block {
-                let read = match landing.room() {
-                    Some(room) => self.reader.read_some(room).await?,
-                    None => self.reader.skip_some(landing.rest()).await?,
-                };
-                landing.advance(read);
-                if landing.rest() == 0
-                    && let Some(landing) = self.block.take()
-                    && let Some((request, buffer)) = link.requests.finish_block(landing)
-                {
-                    return Ok(Incoming::Complete { request, buffer });
-                }
-            } else {
-                match self.reader.head().await? {
-                    Head::Block { give, bytes } => {
-                        shared.counters.frames_in.of(Lane::Bulk).add(1);
-                        let unasked = |e: UnexpectedBlock| ConnectionEnd::Broken(e.to_string());
-                        self.block = Some(link.requests.begin_block(give, bytes).map_err(unasked)?);
-                        continue;
-                    }
-                    Head::Stream { stream, bytes } => {
-                        shared.counters.frames_in.of(Lane::Bulk).add(1);
-                        let streams = link.lanes.streams();
-                        let mut buffer = streams.buffer(bytes);
-                        self.reader.read_all(&mut buffer).await?;
-                        let bytes = Bytes::from_owner(buffer);
-                        streams.received_data(stream, bytes).map_err(wrong)?;
-                    }
-                    Head::Frame { len } => {
-                        let frame = self.reader.frame(len).await?;
-                        shared.counters.frames_in.of(frame.lane()).add(1);
-                        let Frame::Stream(frame) = frame else { break frame };
-                        let opened = link.lanes.streams().received(frame).map_err(wrong)?;
-                        if let Some((stream, to)) = opened {
-                            return Ok(Incoming::Opened { stream, to });
-                        }
-                    }
-                }
-            }
-            let at = shared.clock.now();
-            if at.since(self.alive_reported_at) >= SIGN_EVERY {
-                self.alive_reported_at = at;
-                return Ok(Incoming::Alive { at });
-            }
-        };
-        let at = shared.clock.now();
-        let ours = shared.root.load(Ordering::Relaxed);
-        match frame {
-            Frame::Beat(HeartbeatMessage::Ping { sent_us, rtt_us, root }) => {
-                // A full urgent lane means that the peer does not read, so the pong would not reach it.
-                let _ = link.try_send(&Frame::Beat(HeartbeatMessage::Pong { sent_us, root: ours }));
-                let news = rtt_us != 0 && rtt_us != self.rtt_us;
-                self.rtt_us = rtt_us;
-                Ok(Incoming::Heartbeat {
-                    at,
-                    rtt_us: news.then_some(rtt_us),
-                    differs: root != ours,
-                })
-            }
-            Frame::Beat(HeartbeatMessage::Pong { sent_us, root }) => {
-                let rtt = at.0.checked_sub(sent_us).and_then(|us| u32::try_from(us).ok());
-                Ok(Incoming::Heartbeat { at, rtt_us: rtt, differs: root != ours })
-            }
-            Frame::Bye(bye) => Err(read_bye(bye, crypto, at.0)),
-            Frame::Hello(_) | Frame::Ready => Err(ConnectionEnd::Broken("it greeted twice".into())),
-            Frame::Pieces(PieceFrame::Nope { request, .. })
-            | Frame::Folders(FolderFrame::Nope { request, .. }) => {
-                link.requests.remove(request);
-                Ok(Incoming::Frame(frame))
-            }
-            frame => Ok(Incoming::Frame(frame)),
-        }
-    }
-}
-
-/// The writing half of a link.
-pub struct LinkWriter {
-    writer: WriteHalf<Encrypted>,
-}
-
-impl LinkWriter {
-    /// Writes the queued items until the lanes are closed and empty, or the stream fails. If a write hangs, this
-    /// function gives up once a lane has been full for `stalled`, or once the link has been closing for `FLUSH`. Calls
-    /// `sent` with the request and size of each chunk that is written completely.
-    pub async fn run(
-        mut self,
-        shared: &LinkContext,
-        lanes: &Lanes,
-        stalled: Duration,
-        sent: impl Fn(u64, u32),
-    ) -> ConnectionEnd {
-        while let Some(item) = lanes.next().await {
-            let mut chunk_ends = None;
-            let (head, bytes) = match item {
-                Item::Bytes(bytes) => (None, bytes),
-                Item::Chunk(chunk) => {
-                    chunk_ends = chunk.total.map(|bytes| (chunk.header.request, bytes));
-                    let head = Bytes::copy_from_slice(&chunk.header.head(chunk.bytes.len()));
-                    (Some(head), chunk.bytes)
-                }
-                Item::Stream(stream, bytes) => {
-                    let head = stream_data_head(stream, bytes.len());
-                    (Some(Bytes::copy_from_slice(&head)), bytes)
-                }
-                Item::Ping { rtt_us } => {
-                    let root = shared.root.load(Ordering::Relaxed);
-                    let sent_us = shared.clock.now().0;
-                    match encode(&Frame::Beat(HeartbeatMessage::Ping { sent_us, rtt_us, root })) {
-                        Ok(bytes) => (None, bytes),
-                        Err(e) => return ConnectionEnd::Broken(e.to_string()),
-                    }
-                }
-            };
-            let bytes = if head.is_none() { lanes.fill_packet(bytes) } else { bytes };
-            let write = async {
-                match &head {
-                    Some(head) => write_both(&mut self.writer, head, &bytes).await?,
-                    None => self.writer.write_all(&bytes).await?,
-                }
-                // A long frame fills one packet. What the kernel does not take yet must not be mixed with the next one.
-                if head.is_some() || lanes.is_empty() { self.writer.flush().await } else { Ok(()) }
-            };
-            tokio::pin!(write);
-            loop {
-                match tokio::time::timeout(stalled.min(FLUSH / 4), &mut write).await {
-                    Ok(Ok(())) => break,
-                    Ok(Err(_)) => return ConnectionEnd::Lost,
-                    Err(_) if lanes.closing_for() >= FLUSH => return ConnectionEnd::Ours,
-                    Err(_) if lanes.stuck_for() >= stalled => return ConnectionEnd::Stalled,
-                    Err(_) => {}
-                }
-            }
-            if let Some((request, bytes)) = chunk_ends {
-                sent(request, bytes);
-            }
-        }
-        // Everything is written; a lost close_notify does not matter.
-        let _ = tokio::time::timeout(FLUSH, self.writer.shutdown()).await;
-        ConnectionEnd::Ours
-    }
-}
-
-/// Writes both slices, in one call if possible: two calls would cost two TLS records and two system calls.
-async fn write_both<W: AsyncWrite + Unpin>(
-    writer: &mut W,
-    head: &[u8],
-    bytes: &[u8],
-) -> io::Result<()> {
-    let mut written = 0;
-    while written < head.len() {
-        let slices = [IoSlice::new(&head[written..]), IoSlice::new(bytes)];
-        match writer.write_vectored(&slices).await? {
-            0 => return Err(io::ErrorKind::WriteZero.into()),
-            n => written += n,
-        }
-    }
-    writer.write_all(&bytes[written - head.len()..]).await
-}
-
-/// Configures the socket for low latency. Returns the local address.
-fn configure(tcp: &TcpStream) -> Result<SocketAddr, ConnectionEnd> {
-    let set = || {
-        tcp.set_nodelay(true)?;
-        SockRef::from(tcp).set_tcp_notsent_lowat(NOTSENT_LOWAT)?;
-        tcp.local_addr()
-    };
-    set().map_err(|e: io::Error| ConnectionEnd::Broken(e.to_string()))
-}
-
-fn wrong(error: StreamError) -> ConnectionEnd {
-    ConnectionEnd::Broken(error.to_string())
 }
 
 fn dial_error(error: &io::Error) -> ConnectionEnd {
@@ -649,8 +451,6 @@ fn tls_error(error: &io::Error) -> ConnectionEnd {
 
 #[cfg(test)]
 mod tests {
-    use tokio::io::AsyncReadExt;
-
     use super::*;
 
     #[tokio::test]
@@ -675,22 +475,6 @@ mod tests {
         for end in [SockRef::from(&dialled), SockRef::from(&accepted)] {
             let size = end.tcp_mss().expect("it has one");
             assert!(size <= SMALL_SEGMENT, "{size} bytes");
-        }
-    }
-
-    #[tokio::test]
-    async fn a_head_and_its_block_arrive_as_one_however_they_are_taken() {
-        for room in [1, 3, 17, 18, 64, 1000] {
-            let (mut tx, mut rx) = tokio::io::duplex(room);
-            let (head, block) = ([1; 17], [2; 100]);
-            let write = async {
-                write_both(&mut tx, &head, &block).await.expect("written");
-                drop(tx);
-            };
-            let mut got = Vec::new();
-            let (_, read) = tokio::join!(write, rx.read_to_end(&mut got));
-            assert_eq!(read.expect("read"), 117);
-            assert_eq!(got, [&head[..], &block[..]].concat());
         }
     }
 }

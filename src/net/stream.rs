@@ -56,6 +56,16 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Stream<S> {
 }
 
 impl<S> Stream<S> {
+    /// The connection below TLS.
+    pub fn transport(&self) -> &S {
+        &self.tls.get_ref().0.transport
+    }
+
+    /// Number of encrypted bytes that were read from the transport, including those of an incomplete record.
+    pub fn bytes_received(&self) -> u64 {
+        self.tls.get_ref().0.received
+    }
+
     /// The id and key of the peer; see [`super::tls::peer_id`].
     pub fn peer_id(&self) -> Result<(NodeId, [u8; 32]), TlsError> {
         peer_id(self.tls.get_ref().1)
@@ -118,11 +128,13 @@ struct Buffered<S> {
     taken: usize,
     /// Size of the next read: doubled after a full read, halved after a pause.
     room: usize,
+    /// Number of bytes that were read from the transport.
+    received: u64,
 }
 
 impl<S> Buffered<S> {
     fn new(transport: S) -> Buffered<S> {
-        Buffered { transport, bytes: Vec::new(), taken: 0, room: ROOM_MIN }
+        Buffered { transport, bytes: Vec::new(), taken: 0, room: ROOM_MIN, received: 0 }
     }
 }
 
@@ -135,6 +147,7 @@ impl<S: AsyncRead + Unpin> Buffered<S> {
             self.bytes = Vec::with_capacity(self.room);
         }
         let read = pin!(self.transport.read_buf(&mut self.bytes)).poll(cx);
+        self.received += self.bytes.len() as u64;
         if self.bytes.is_empty() {
             // No data yet, or end of stream.
             self.bytes = Vec::new();

@@ -6,15 +6,18 @@ use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker, ready};
+use std::time::Instant;
 
 use bytes::Bytes;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::Notify;
 
 use super::buffers::{Buffer, BufferPool};
+use crate::mesh::Time;
+use crate::streams::pacing::Quantum;
 use crate::streams::{
-    DATA_BYTES_MAX, Multiplexer, Outgoing, Read, StreamError, StreamEvent, StreamFrame, StreamId,
-    StreamTarget, TunnelStatus,
+    Multiplexer, Outgoing, Read, StreamError, StreamEvent, StreamFrame, StreamId, StreamTarget,
+    TunnelStatus,
 };
 
 /// All streams of one link.
@@ -105,9 +108,14 @@ impl LinkStreams {
         Some(next)
     }
 
-    /// Whether [`LinkStreams::next`] would return an item.
-    pub(super) fn has_next(&self) -> bool {
-        self.state().streams.has_next()
+    /// Whether a message or an interactive stream waits.
+    pub(super) fn has_interactive(&self) -> bool {
+        self.state().streams.has_interactive()
+    }
+
+    /// Sets the size of frames, and of the queue of each stream.
+    pub(super) fn set_quantum(&self, quantum: Quantum) {
+        self.state().streams.set_quantum(quantum);
     }
 
     /// Ends all streams, because the link is gone.
@@ -228,8 +236,16 @@ impl LinkStream {
         cx: &Context<'_>,
         most: usize,
     ) -> Poll<io::Result<Option<Bytes>>> {
+        self.poll_read_with(cx, |streams| streams.read(self.id, most))
+    }
+
+    fn poll_read_with(
+        &self,
+        cx: &Context<'_>,
+        read: impl FnOnce(&mut Multiplexer) -> Read,
+    ) -> Poll<io::Result<Option<Bytes>>> {
         let mut state = self.link.state();
-        let read = match state.streams.read(self.id, most) {
+        let read = match read(&mut state.streams) {
             Read::Bytes(bytes) => Ok(Some(bytes)),
             Read::End => Ok(None),
             Read::Reset(why) => Err(reset(why)),
@@ -248,7 +264,8 @@ impl LinkStream {
         Poll::Ready(read)
     }
 
-    /// How many bytes can be written now; at least one.
+    /// How many bytes can be written now. A stream that is nearly full still takes a whole frame, because two short
+    /// frames would cost twice as much.
     pub(super) fn poll_room(&self, cx: &Context<'_>) -> Poll<io::Result<usize>> {
         let mut state = self.link.state();
         match state.streams.room(self.id) {
@@ -261,7 +278,7 @@ impl LinkStream {
                 state.wait_to_write(self.id, cx);
                 Poll::Pending
             }
-            Some(room) => Poll::Ready(Ok(room)),
+            Some(room) => Poll::Ready(Ok(room.max(state.streams.frame_bytes()))),
         }
     }
 
@@ -282,9 +299,13 @@ impl LinkStream {
         to: &LinkStream,
         allowed: impl Fn(usize) -> F,
     ) -> io::Result<()> {
+        let started = Instant::now();
         loop {
-            std::future::poll_fn(|cx| to.poll_room(cx)).await?;
-            let next = std::future::poll_fn(|cx| self.poll_bytes(cx, usize::MAX)).await?;
+            let most = std::future::poll_fn(|cx| to.poll_room(cx)).await?;
+            let read = |streams: &mut Multiplexer| {
+                streams.read_to_relay(Time(0) + started.elapsed(), self.id, most)
+            };
+            let next = std::future::poll_fn(|cx| self.poll_read_with(cx, read)).await?;
             let Some(bytes) = next else {
                 to.finish();
                 return Ok(());
@@ -336,9 +357,7 @@ impl AsyncWrite for LinkStream {
         cx: &mut Context<'_>,
         from: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let room = ready!(self.poll_room(cx))?;
-        // A stream that is nearly full still takes a whole frame. Two short frames would cost twice as much.
-        let most = room.max(DATA_BYTES_MAX);
+        let most = ready!(self.poll_room(cx))?;
         let length = from.iter().map(|slice| slice.len()).sum::<usize>().min(most);
         let mut buffer = self.link.buffer(length);
         let mut rest = &mut buffer[..];

@@ -1,13 +1,23 @@
 //! What a link runs over: TCP, or a stream that other nodes carry.
 
 use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::pin::Pin;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use socket2::SockRef;
+use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
 
 use super::streams::LinkStream;
+use crate::wire::FILLING_BYTES;
+
+/// Linux's flag for `sendmsg` that keeps later writes out of the kernel buffer of this write.
+const MSG_EOR: i32 = 0x80;
+/// Writes of these sizes get [`MSG_EOR`]. Linux checks `TCP_NOTSENT_LOWAT` only when it starts a new buffer, and a
+/// buffer holds 64 KiB. Without the flag, that much would wait in the kernel however low the limit is. Shorter writes
+/// may share a packet, and longer ones fill a buffer anyway.
+const SEPARATE_WRITES: Range<usize> = 1024..FILLING_BYTES;
 
 /// The connection below TLS.
 pub(super) enum Transport {
@@ -34,10 +44,7 @@ impl AsyncWrite for Transport {
         cx: &mut Context<'_>,
         from: &[u8],
     ) -> Poll<io::Result<usize>> {
-        match self.get_mut() {
-            Transport::Tcp(tcp) => Pin::new(tcp).poll_write(cx, from),
-            Transport::Carried(stream) => Pin::new(stream).poll_write(cx, from),
-        }
+        self.poll_write_vectored(cx, &[IoSlice::new(from)])
     }
 
     fn poll_write_vectored(
@@ -46,7 +53,7 @@ impl AsyncWrite for Transport {
         from: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         match self.get_mut() {
-            Transport::Tcp(tcp) => Pin::new(tcp).poll_write_vectored(cx, from),
+            Transport::Tcp(tcp) => poll_send(tcp, cx, from),
             Transport::Carried(stream) => Pin::new(stream).poll_write_vectored(cx, from),
         }
     }
@@ -68,4 +75,27 @@ impl AsyncWrite for Transport {
             Transport::Carried(stream) => Pin::new(stream).poll_shutdown(cx),
         }
     }
+}
+
+fn poll_send(
+    tcp: &mut TcpStream,
+    cx: &mut Context<'_>,
+    from: &[IoSlice<'_>],
+) -> Poll<io::Result<usize>> {
+    let length: usize = from.iter().map(|slice| slice.len()).sum();
+    while SEPARATE_WRITES.contains(&length) {
+        ready!(tcp.poll_write_ready(cx))?;
+        let socket = SockRef::from(&*tcp);
+        match tcp.try_io(Interest::WRITABLE, || socket.send_vectored_with_flags(from, MSG_EOR)) {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+            // The flag only tunes, so a kernel that refuses it gets a plain write.
+            Err(error) if is_unsupported(&error) => break,
+            sent => return Poll::Ready(sent),
+        }
+    }
+    Pin::new(tcp).poll_write_vectored(cx, from)
+}
+
+fn is_unsupported(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::Unsupported | io::ErrorKind::InvalidInput)
 }

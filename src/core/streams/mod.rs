@@ -9,7 +9,9 @@ pub mod forwarder;
 pub mod frame;
 mod multiplexer;
 pub mod offer;
+pub mod pacing;
 mod receive_window;
+mod relay_queue;
 pub mod tunnel;
 
 pub use frame::{StreamFrame, StreamTarget, TunnelRequest, TunnelStatus};

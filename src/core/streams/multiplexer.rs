@@ -5,13 +5,15 @@ use std::collections::{BTreeMap, VecDeque};
 use bytes::Bytes;
 
 use super::frame::{StreamFrame, StreamTarget, TunnelStatus};
+use super::pacing::{PriorityBudget, Quantum};
 use super::receive_window::{FIRST, ReceiveWindow};
+use crate::mesh::Time;
 use crate::wire::bounded::Text;
 
 /// Maximum number of streams that each end of a link may have open.
 pub const STREAMS_MAX: usize = 10_000;
-/// Maximum number of bytes of one stream that wait to be sent.
-const UNSENT_MAX: usize = 256 * 1024;
+/// A stream with at most this many bytes to send counts as interactive. Bulk streams write more than this at once.
+const INTERACTIVE_BYTES_MAX: usize = 1024;
 /// Maximum number of bytes of a stream in one frame. With its header, such a frame fills four TLS records.
 pub const DATA_BYTES_MAX: usize = 64 * 1024 - 16;
 /// Maximum total growth of all windows of a link, bytes. It limits the memory for streams that were read fast at first
@@ -93,7 +95,7 @@ struct Stream {
     /// The other end has finished the stream.
     ended: bool,
     reset: Option<String>,
-    /// The stream is in `turns`, the queue of streams that can send.
+    /// The stream is in `turns` or `interactive`, the queues of streams that can send.
     queued: bool,
     /// Nobody at this end reads or writes the stream any more.
     released: bool,
@@ -151,6 +153,10 @@ pub struct Multiplexer {
     statuses: BTreeMap<StreamId, Option<TunnelStatus>>,
     /// Streams that can send, the next one first.
     turns: VecDeque<StreamId>,
+    /// Streams that have little to send. They go ahead of `turns`, as far as `priority` allows.
+    interactive: VecDeque<StreamId>,
+    priority: PriorityBudget,
+    quantum: Quantum,
     spare: u32,
 }
 
@@ -167,8 +173,21 @@ impl Multiplexer {
             messages: VecDeque::new(),
             statuses: BTreeMap::new(),
             turns: VecDeque::new(),
+            interactive: VecDeque::new(),
+            priority: PriorityBudget::default(),
+            quantum: Quantum::MAX,
             spare: SPARE,
         }
+    }
+
+    /// Sets the size of frames, and of the queue of each stream.
+    pub fn set_quantum(&mut self, quantum: Quantum) {
+        self.quantum = quantum;
+    }
+
+    /// Maximum number of bytes in the next frame.
+    pub fn frame_bytes(&self) -> usize {
+        self.quantum.frame_bytes()
     }
 
     /// Whether no stream is open.
@@ -209,7 +228,7 @@ impl Multiplexer {
     pub fn room(&self, stream: StreamId) -> Option<usize> {
         let stream = self.streams.get(&stream)?;
         let open = stream.reset.is_none() && stream.finished.is_none();
-        open.then(|| UNSENT_MAX.saturating_sub(stream.unsent_bytes))
+        open.then(|| self.quantum.stream_unsent_bytes().saturating_sub(stream.unsent_bytes))
     }
 
     /// Whether written bytes of the stream still wait to be sent.
@@ -240,6 +259,22 @@ impl Multiplexer {
 
     /// The next bytes for the reader of a stream, at most `most`.
     pub fn read(&mut self, stream: StreamId, most: usize) -> Read {
+        self.read_with(stream, most, ReceiveWindow::taken)
+    }
+
+    /// Like [`Multiplexer::read`], for a stream that this node relays. Its window is kept as small as the onward rate
+    /// allows.
+    pub fn read_to_relay(&mut self, now: Time, stream: StreamId, most: usize) -> Read {
+        self.read_with(stream, most, |window, bytes, spare| window.forwarded(now, bytes, spare))
+    }
+
+    /// Reads from a stream. `credit_for` counts the bytes in its window, and returns the credit that is due.
+    fn read_with(
+        &mut self,
+        stream: StreamId,
+        most: usize,
+        credit_for: impl FnOnce(&mut ReceiveWindow, u32, &mut u32) -> Option<u32>,
+    ) -> Read {
         let Some(known) = self.streams.get_mut(&stream) else { return Read::End };
         let Some(first) = known.unread.front_mut() else {
             return match &known.reset {
@@ -253,7 +288,7 @@ impl Multiplexer {
             known.unread.pop_front();
         }
         let count = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
-        let credit = known.window.taken(count, &mut self.spare);
+        let credit = credit_for(&mut known.window, count, &mut self.spare);
         if let Some(bytes) = credit
             && !known.ended
             && known.reset.is_none()
@@ -356,8 +391,8 @@ impl Multiplexer {
         Ok(Some(StreamEvent::Changed(stream)))
     }
 
-    /// What is sent next: messages first, then the streams in turn. If it is bytes of a stream, the second value names
-    /// this stream, because its writer has more room now.
+    /// What is sent next: messages first, then interactive streams, then the other streams in turn. If it is bytes of
+    /// a stream, the second value names this stream, because its writer has more room now.
     pub fn take_next(&mut self) -> Option<(Outgoing, Option<StreamId>)> {
         if let Some(mut message) = self.messages.pop_front() {
             if let StreamFrame::Status { stream, status } = &mut message
@@ -367,11 +402,16 @@ impl Multiplexer {
             }
             return Some((Outgoing::Message(message), None));
         }
-        while let Some(stream) = self.turns.pop_front() {
+        while let Some((stream, interactive)) = self.next_turn() {
             let Some(known) = self.streams.get_mut(&stream) else { continue };
             known.queued = false;
             if !known.can_send() || known.reset.is_some() {
                 continue;
+            }
+            if interactive {
+                self.priority.spend(known.unsent_bytes);
+            } else {
+                self.priority.reset();
             }
             let Some(first) = known.unsent.front_mut() else {
                 known.finished = Some(true);
@@ -379,7 +419,7 @@ impl Multiplexer {
                 return Some((Outgoing::Message(StreamFrame::Finish { stream }), None));
             };
             let credit = usize::try_from(known.credit).unwrap_or(usize::MAX);
-            let bytes = first.split_to(first.len().min(DATA_BYTES_MAX).min(credit));
+            let bytes = first.split_to(first.len().min(self.quantum.frame_bytes()).min(credit));
             if first.is_empty() {
                 known.unsent.pop_front();
             }
@@ -394,7 +434,25 @@ impl Multiplexer {
     /// Whether [`Multiplexer::take_next`] may return something.
     pub fn has_next(&self) -> bool {
         let sends = |stream| self.streams.get(stream).is_some_and(|s| s.can_send());
-        !self.messages.is_empty() || self.turns.iter().any(sends)
+        !self.messages.is_empty() || self.interactive.iter().chain(&self.turns).any(sends)
+    }
+
+    /// Whether a message or an interactive stream waits.
+    pub fn has_interactive(&self) -> bool {
+        !self.messages.is_empty() || !self.interactive.is_empty()
+    }
+
+    /// Takes the stream that sends next from its queue. The second value tells whether it is interactive.
+    fn next_turn(&mut self) -> Option<(StreamId, bool)> {
+        if self.turns.is_empty() {
+            self.priority.reset();
+        }
+        if self.priority.allows(self.quantum)
+            && let Some(stream) = self.interactive.pop_front()
+        {
+            return Some((stream, true));
+        }
+        self.turns.pop_front().map(|stream| (stream, false))
     }
 
     fn opened(
@@ -443,7 +501,11 @@ impl Multiplexer {
             && known.can_send()
             && !std::mem::replace(&mut known.queued, true)
         {
-            self.turns.push_back(stream);
+            if known.unsent_bytes <= INTERACTIVE_BYTES_MAX {
+                self.interactive.push_back(stream);
+            } else {
+                self.turns.push_back(stream);
+            }
         }
     }
 

@@ -1,10 +1,15 @@
 //! How many bytes the other end may send on one stream.
 
+use super::relay_queue::RelayQueue;
+use crate::mesh::Time;
+
 /// Number of bytes that the other end may send on a new stream before any are read. Until the first read, a stream
 /// takes no more memory than this.
 pub(super) const FIRST: u32 = 256 * 1024;
 /// The largest window. It is large enough for 80 MiB/s over a round trip of 100 ms.
 const LARGEST: u32 = 8 * 1024 * 1024;
+/// The smallest window of a relayed stream.
+const SMALLEST: u32 = 4 * 1024;
 
 /// The window of one stream, as the receiving end counts it.
 #[derive(Debug)]
@@ -16,16 +21,18 @@ pub(super) struct ReceiveWindow {
     read: u32,
     /// The reader was waiting when less than half of the window was left, so a larger window would be faster.
     too_small: bool,
+    /// Present if this node relays the stream.
+    relay: Option<Box<RelayQueue>>,
 }
 
 impl ReceiveWindow {
     pub(super) fn new() -> ReceiveWindow {
-        ReceiveWindow { size: FIRST, left: FIRST, read: 0, too_small: false }
+        ReceiveWindow { size: FIRST, left: FIRST, read: 0, too_small: false, relay: None }
     }
 
     /// Number of bytes by which the window has grown. All windows of a link share a limit for this growth.
     pub(super) fn extra(&self) -> u32 {
-        self.size - FIRST
+        self.size.saturating_sub(FIRST)
     }
 
     /// Counts bytes that came in. Returns false if they were more than allowed. `waited`: the reader had already taken
@@ -45,15 +52,37 @@ impl ReceiveWindow {
         if self.read < self.size / 2 {
             return None;
         }
-        let mut credit = std::mem::take(&mut self.read);
-        let growth = self.size.min(LARGEST - self.size);
-        if std::mem::take(&mut self.too_small) && growth > 0 && growth <= *spare {
-            *spare -= growth;
-            self.size += growth;
-            credit += growth;
+        let larger = (2 * self.size).min(LARGEST);
+        let grows = std::mem::take(&mut self.too_small)
+            && larger.saturating_sub(FIRST) - self.extra() <= *spare
+            && self.relay.as_ref().is_none_or(|queue| queue.allows_growth(self.size));
+        Some(self.credit(if grows { larger } else { self.size }, spare))
+    }
+
+    /// Like [`ReceiveWindow::taken`], for bytes that this node relays. While they have a standing queue, credit is
+    /// returned in small steps, and a part of it is withheld to shrink the window.
+    pub(super) fn forwarded(&mut self, now: Time, bytes: u32, spare: &mut u32) -> Option<u32> {
+        let queue = self.relay.get_or_insert_default();
+        queue.forwarded(now, bytes, self.size - self.left - self.read - bytes);
+        let Some(step) = queue.credit_step() else { return self.taken(bytes, spare) };
+        self.too_small = false;
+        self.read += bytes;
+        if self.read < step.min(self.size / 2) {
+            return None;
         }
+        // Some credit is always returned, so that the sender does not take the link for stalled.
+        let withheld = queue.withhold((self.read / 8 * 7).min(self.size - SMALLEST));
+        Some(self.credit(self.size - withheld, spare))
+    }
+
+    /// Resizes the window. Returns the credit for the bytes that were read, adjusted by the change in size.
+    fn credit(&mut self, size: u32, spare: &mut u32) -> u32 {
+        let credit = std::mem::take(&mut self.read) + size - self.size;
+        *spare += self.extra();
+        self.size = size;
+        *spare -= self.extra();
         self.left += credit;
-        Some(credit)
+        credit
     }
 }
 
@@ -83,5 +112,20 @@ mod tests {
         assert!(window.received(FIRST, true));
         assert_eq!(window.taken(FIRST, &mut spare), Some(FIRST));
         assert_eq!((window.extra(), spare), (0, FIRST - 1));
+    }
+
+    #[test]
+    fn a_window_that_shrinks_returns_its_growth_to_the_link() {
+        let mut window = ReceiveWindow::new();
+        let mut spare = FIRST;
+        assert!(window.received(FIRST, true));
+        assert_eq!(window.taken(FIRST, &mut spare), Some(2 * FIRST));
+        assert_eq!(spare, 0);
+        for ms in (0..20_000).step_by(10) {
+            assert!(window.received(window.left, false));
+            assert_ne!(window.forwarded(Time::from_ms(ms), 1_250, &mut spare), Some(0));
+        }
+        assert!((SMALLEST..10_000).contains(&window.size), "{}", window.size);
+        assert_eq!((window.extra(), spare), (0, FIRST));
     }
 }

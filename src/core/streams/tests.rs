@@ -1,5 +1,7 @@
 //! Tests of streams: two ends of a link that write, send, deliver and read in any order.
 
+mod latency;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::LazyLock;
 

@@ -1,0 +1,162 @@
+//! The writing half of a link: writes the frames of the lanes, and measures how fast they leave.
+
+use std::io::{self, IoSlice};
+use std::pin::pin;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::io::{AsyncWrite, AsyncWriteExt};
+
+use super::shared_stream::SharedStream;
+use super::tuning::limit_unsent;
+use super::{FLUSH, LinkContext};
+use crate::mesh::gossip::HeartbeatMessage;
+use crate::mesh::peers::ConnectionEnd;
+use crate::net::lanes::{Item, Lanes};
+use crate::net::transport::Transport;
+use crate::streams::pacing::{DrainRate, Quantum};
+use crate::wire::{Frame, encode, stream_data_head};
+
+/// The writing half of a link.
+pub struct LinkWriter {
+    writer: SharedStream,
+    rate: DrainRate,
+    /// The quantum that the lanes and the socket are set to.
+    quantum: Quantum,
+    /// False once the kernel has refused to limit the unsent bytes of the socket.
+    tunable: bool,
+}
+
+impl LinkWriter {
+    pub(super) fn new(writer: SharedStream) -> LinkWriter {
+        LinkWriter { writer, rate: DrainRate::default(), quantum: Quantum::MAX, tunable: true }
+    }
+
+    /// Writes the queued items until the lanes are closed and empty, or the stream fails. If a write hangs, this
+    /// function gives up once a lane has been full for `stalled`, or once the link has been closing for `FLUSH`. Calls
+    /// `sent` with the request and size of each chunk that is written completely.
+    pub async fn run(
+        mut self,
+        shared: &LinkContext,
+        lanes: &Lanes,
+        stalled: Duration,
+        sent: impl Fn(u64, u32),
+    ) -> ConnectionEnd {
+        self.adapt(lanes);
+        while let Some(item) = lanes.next().await {
+            let mut chunk_ends = None;
+            let (head, bytes) = match item {
+                Item::Bytes(bytes) => (None, bytes),
+                Item::Chunk(chunk) => {
+                    chunk_ends = chunk.total.map(|bytes| (chunk.header.request, bytes));
+                    let head = Bytes::copy_from_slice(&chunk.header.head(chunk.bytes.len()));
+                    (Some(head), chunk.bytes)
+                }
+                Item::Stream(stream, bytes) => {
+                    let head = stream_data_head(stream, bytes.len());
+                    (Some(Bytes::copy_from_slice(&head)), bytes)
+                }
+                Item::Ping { rtt_us } => {
+                    let root = shared.root.load(Ordering::Relaxed);
+                    let sent_us = shared.clock.now().0;
+                    match encode(&Frame::Beat(HeartbeatMessage::Ping { sent_us, rtt_us, root })) {
+                        Ok(bytes) => (None, bytes),
+                        Err(e) => return ConnectionEnd::Broken(e.to_string()),
+                    }
+                }
+            };
+            let bytes = if head.is_none() { lanes.fill_packet(bytes) } else { bytes };
+            if let Err(end) = self.write(head.as_deref(), &bytes, lanes, stalled).await {
+                return end;
+            }
+            self.rate.record(shared.clock.now(), bytes.len());
+            self.adapt(lanes);
+            if let Some((request, bytes)) = chunk_ends {
+                sent(request, bytes);
+            }
+        }
+        // Everything is written; a lost close_notify does not matter.
+        let _ = tokio::time::timeout(FLUSH, self.writer.shutdown()).await;
+        ConnectionEnd::Ours
+    }
+
+    /// Writes one frame, and waits until the transport has taken all of it. So no frames queue up in TLS, where an
+    /// urgent frame could not overtake them.
+    async fn write(
+        &mut self,
+        head: Option<&[u8]>,
+        bytes: &[u8],
+        lanes: &Lanes,
+        stalled: Duration,
+    ) -> Result<(), ConnectionEnd> {
+        let mut write = pin!(async {
+            write_both(&mut self.writer, head.unwrap_or_default(), bytes).await?;
+            self.writer.flush().await
+        });
+        loop {
+            match tokio::time::timeout(stalled.min(FLUSH / 4), &mut write).await {
+                Ok(Ok(())) => return Ok(()),
+                Ok(Err(_)) => return Err(ConnectionEnd::Lost),
+                Err(_) if lanes.closing_for() >= FLUSH => return Err(ConnectionEnd::Ours),
+                Err(_) if lanes.stuck_for() >= stalled => return Err(ConnectionEnd::Stalled),
+                Err(_) => {}
+            }
+        }
+    }
+
+    /// Sizes frames and queues to the measured rate.
+    fn adapt(&mut self, lanes: &Lanes) {
+        let quantum = self.rate.quantum();
+        if std::mem::replace(&mut self.quantum, quantum) == quantum {
+            return;
+        }
+        self.writer.with_transport(|transport| match transport {
+            Transport::Tcp(tcp) => {
+                lanes.set_quantum(quantum);
+                self.tunable = self.tunable && limit_unsent(tcp, quantum);
+            }
+            Transport::Carried(_) => lanes.set_quantum(quantum.relayed()),
+        });
+    }
+}
+
+/// Writes both slices, in one call if possible: two calls would cost two TLS records and two system calls.
+async fn write_both<W: AsyncWrite + Unpin>(
+    writer: &mut W,
+    head: &[u8],
+    bytes: &[u8],
+) -> io::Result<()> {
+    let mut written = 0;
+    while written < head.len() {
+        let slices = [IoSlice::new(&head[written..]), IoSlice::new(bytes)];
+        match writer.write_vectored(&slices).await? {
+            0 => return Err(io::ErrorKind::WriteZero.into()),
+            n => written += n,
+        }
+    }
+    writer.write_all(&bytes[written - head.len()..]).await
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::AsyncReadExt;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_head_and_its_block_arrive_as_one_however_they_are_taken() {
+        for room in [1, 3, 17, 18, 64, 1000] {
+            let (mut tx, mut rx) = tokio::io::duplex(room);
+            let (head, block) = ([1; 17], [2; 100]);
+            let write = async {
+                write_both(&mut tx, &head, &block).await.expect("written");
+                drop(tx);
+            };
+            let mut got = Vec::new();
+            let (_, read) = tokio::join!(write, rx.read_to_end(&mut got));
+            assert_eq!(read.expect("read"), 117);
+            assert_eq!(got, [&head[..], &block[..]].concat());
+        }
+    }
+}

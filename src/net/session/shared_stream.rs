@@ -1,0 +1,77 @@
+//! The encrypted stream of a link, shared by its reading and writing halves. Unlike [`tokio::io::split`], it leaves
+//! the transport accessible.
+
+use std::io::{self, IoSlice};
+use std::pin::Pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll};
+
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+use super::Encrypted;
+use crate::net::transport::Transport;
+
+/// A handle to the stream. One handle may read while another writes.
+#[derive(Clone)]
+pub(super) struct SharedStream(Arc<Mutex<Encrypted>>);
+
+impl SharedStream {
+    pub(super) fn new(stream: Encrypted) -> SharedStream {
+        SharedStream(Arc::new(Mutex::new(stream)))
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Encrypted> {
+        // All handles belong to one task, which a panic ends.
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Number of encrypted bytes that were received.
+    pub(super) fn bytes_received(&self) -> u64 {
+        self.lock().bytes_received()
+    }
+
+    /// Calls `visit` with the connection below TLS.
+    pub(super) fn with_transport(&self, visit: impl FnOnce(&Transport)) {
+        visit(self.lock().transport().get_ref());
+    }
+}
+
+impl AsyncRead for SharedStream {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        into: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        Pin::new(&mut *self.lock()).poll_read(cx, into)
+    }
+}
+
+impl AsyncWrite for SharedStream {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        from: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut *self.lock()).poll_write(cx, from)
+    }
+
+    fn poll_write_vectored(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        from: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut *self.lock()).poll_write_vectored(cx, from)
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        self.lock().is_write_vectored()
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut *self.lock()).poll_flush(cx)
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut *self.lock()).poll_shutdown(cx)
+    }
+}
