@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Compares kith with other systems in alternating runs: meshes (bench_mesh/), files and forwarded ports
-# (bench_pieces/), folders (bench_folders/), letters (bench_mail/), hashing (bench_hash/).
+# (bench_pieces/), folders (bench_folders/), letters (bench_mail/), hashing (bench_hash/), tunnels (bench_tunnels/).
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -16,6 +16,7 @@ usage: scripts/bench.sh mesh [N...] [--rounds R] [--trials T] [--idle SECONDS]
        scripts/bench.sh path [--rounds R]          a file over a path with delay and loss
        scripts/bench.sh start [--stock N]          a daemon with N letters and N files (100,000)
        scripts/bench.sh folders [--help for more]   folders that stay the same
+       scripts/bench.sh tunnels [--help for more]   forwarded ports: latency, throughput, memory, outages
        scripts/bench.sh hash [--help for more]
        scripts/bench.sh mail [--help for more]
 
@@ -99,6 +100,18 @@ if [[ $1 == folders ]]; then
         die 'syncthing is missing: apt-get install syncthing, or --only kith'
     build
     in_own_network python3 "$ROOT/scripts/bench_folders" "$@"
+fi
+
+if [[ $1 == tunnels ]]; then
+    shift
+    command -v python3 >/dev/null || die 'python3 is missing'
+    [[ "$*" != *--help* ]] || exec python3 "$ROOT/scripts/bench_tunnels" --help
+    ((EUID == 0)) || die 'the tunnel benchmarks need root, for network namespaces and sshd'
+    build
+    # A private /run keeps the names of the network namespaces from the rest of the machine.
+    # shellcheck disable=SC2016 # the inner shell expands it
+    in_own_network bash -c 'mount -t tmpfs -o mode=755 none /run && exec "$@"' bench \
+        python3 "$ROOT/scripts/bench_tunnels" "$@"
 fi
 
 # LXMF in a virtual environment, which is created if necessary.
