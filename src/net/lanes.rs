@@ -509,7 +509,7 @@ mod tests {
         let mut upload = lanes.streams().open(StreamTarget::Port(1)).expect("room");
         let mut shell = lanes.streams().open(StreamTarget::Port(2)).expect("room");
         while lanes.pop().is_some() {}
-        let written = upload.write(&[0; FILLING_BYTES]).await.expect("open");
+        let written = AsyncWriteExt::write(&mut upload, &[0; FILLING_BYTES]).await.expect("open");
         assert_eq!(written, Quantum::MIN.frame_bytes());
         let chunk = Bytes::from(vec![1; FILLING_BYTES]);
         lanes.send_block(BlockHeader { request: 3, offset: 0 }, chunk).expect("room");

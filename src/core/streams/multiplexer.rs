@@ -265,7 +265,14 @@ impl Multiplexer {
     /// Like [`Multiplexer::read`], for a stream that this node relays. Its window is kept as small as the onward rate
     /// allows.
     pub fn read_to_relay(&mut self, now: Time, stream: StreamId, most: usize) -> Read {
-        self.read_with(stream, most, |window, bytes, spare| window.forwarded(now, bytes, spare))
+        let read = self
+            .read_with(stream, most, |window, bytes, spare| window.forwarded(now, bytes, spare));
+        if read == Read::Nothing
+            && let Some(known) = self.streams.get_mut(&stream)
+        {
+            known.window.starved(now);
+        }
+        read
     }
 
     /// Reads from a stream. `credit_for` counts the bytes in its window, and returns the credit that is due.

@@ -59,20 +59,29 @@ impl ReceiveWindow {
         Some(self.credit(if grows { larger } else { self.size }, spare))
     }
 
-    /// Like [`ReceiveWindow::taken`], for bytes that this node relays. While they have a standing queue, credit is
-    /// returned in small steps, and a part of it is withheld to shrink the window.
+    /// Like [`ReceiveWindow::taken`], for bytes that this node relays. While they have a standing queue, or the window
+    /// is below its first size, credit is returned in small steps, and [`RelayQueue`] adjusts the size.
     pub(super) fn forwarded(&mut self, now: Time, bytes: u32, spare: &mut u32) -> Option<u32> {
         let queue = self.relay.get_or_insert_default();
-        queue.forwarded(now, bytes, self.size - self.left - self.read - bytes);
-        let Some(step) = queue.credit_step() else { return self.taken(bytes, spare) };
+        queue.forwarded(now, bytes, self.size - self.left - self.read - bytes, self.size);
+        if self.size >= FIRST && !queue.is_standing() {
+            self.too_small |= queue.take_growth(self.size) > 0;
+            return self.taken(bytes, spare);
+        }
         self.too_small = false;
         self.read += bytes;
-        if self.read < step.min(self.size / 2) {
+        if self.read < queue.credit_step().min(self.size / 2) {
             return None;
         }
         // Some credit is always returned, so that the sender does not take the link for stalled.
         let withheld = queue.withhold((self.read / 8 * 7).min(self.size - SMALLEST));
-        Some(self.credit(self.size - withheld, spare))
+        let growth = queue.take_growth(self.size).min(FIRST.saturating_sub(self.size));
+        Some(self.credit(self.size + growth - withheld, spare))
+    }
+
+    /// Notes that this node could relay more bytes, but has none.
+    pub(super) fn starved(&mut self, now: Time) {
+        self.relay.get_or_insert_default().starved(now);
     }
 
     /// Resizes the window. Returns the credit for the bytes that were read, adjusted by the change in size.

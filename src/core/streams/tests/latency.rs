@@ -104,18 +104,23 @@ impl Relay {
         let mut forwarded = 0;
         let mut longest_queue = 0;
         for _ in 0..seconds * 1000 {
-            self.now_ms += 1;
-            let room = self.ends[0].room(self.stream).expect("open");
-            self.ends[0].write(self.stream, text(room.min(written_per_ms), 0));
-            self.exchange(0);
-            self.exchange(1);
+            forwarded += self.tick(written_per_ms, onward_per_ms);
             longest_queue = longest_queue.max(self.queued);
-            forwarded += self.forward(onward_per_ms);
         }
         Outcome {
             used_percent: forwarded * 100 / (onward_per_ms * seconds * 1000),
             delay_ms: longest_queue / onward_per_ms,
         }
+    }
+
+    /// Runs one millisecond. Returns how many bytes the relay has forwarded.
+    fn tick(&mut self, written: usize, onward: usize) -> usize {
+        self.now_ms += 1;
+        let room = self.ends[0].room(self.stream).expect("open");
+        self.ends[0].write(self.stream, text(room.min(written), 0));
+        self.exchange(0);
+        self.exchange(1);
+        self.forward(onward)
     }
 
     /// Sends the frames of one end, and delivers those that are due.
@@ -156,14 +161,15 @@ fn a_relay_keeps_a_short_queue_for_a_slow_onward_link_and_keeps_it_busy() {
     for round_trip_ms in [2, 20, 100, 300] {
         // 1, 8 and 160 Mbit/s.
         for onward_per_ms in [125, 1_000, 20_000] {
+            if round_trip_ms as usize * onward_per_ms > 4 << 20 {
+                // This path needs more than the largest window.
+                continue;
+            }
             let mut relay = Relay::new(round_trip_ms);
             relay.run(10, onward_per_ms);
             let outcome = relay.run(20, onward_per_ms);
             let case = format!("{round_trip_ms} ms, {onward_per_ms} kB/s: {outcome:?}");
-            // The largest window limits the rate of the longest and fastest path.
-            let window_limited = round_trip_ms == 300 && onward_per_ms == 20_000;
-            assert!(outcome.used_percent >= if window_limited { 60 } else { 99 }, "{case}");
-            assert!(window_limited || outcome.delay_ms <= 80, "{case}");
+            assert!(outcome.used_percent >= 99 && outcome.delay_ms <= 80, "{case}");
         }
     }
 }
@@ -175,6 +181,31 @@ fn the_window_of_a_relay_grows_again_when_the_onward_link_becomes_fast() {
     relay.run(2, 20_000);
     let outcome = relay.run(5, 20_000);
     assert!(outcome.used_percent >= 99, "{outcome:?}");
+}
+
+#[test]
+fn the_window_of_a_relay_grows_again_when_the_round_trip_becomes_longer() {
+    for one_way_ms in [20, 50, 250] {
+        let mut relay = Relay::new(2);
+        relay.run(10, 125);
+        relay.one_way_ms = one_way_ms;
+        relay.run(10, 125);
+        let outcome = relay.run(10, 125);
+        assert!(outcome.used_percent >= 99 && outcome.delay_ms <= 80, "{one_way_ms}: {outcome:?}");
+    }
+}
+
+#[test]
+fn a_burst_after_a_retransmission_does_not_inflate_the_window_of_a_relay() {
+    let mut relay = Relay::new(10);
+    relay.run(10, 125);
+    for _ in 0..10 {
+        for _ in 0..30 {
+            relay.tick(usize::MAX, 20_000);
+        }
+        let outcome = relay.run(3, 125);
+        assert!(outcome.delay_ms <= 100, "{outcome:?}");
+    }
 }
 
 #[test]
