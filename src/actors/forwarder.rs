@@ -33,6 +33,7 @@ use crate::settings::Settings;
 use crate::store::state_dir::StateDir;
 use crate::streams::forward_spec::ForwardSpec;
 use crate::streams::forwarder::{Effect, Event, Forwarder as ForwarderCore, Policy, Ticket};
+use crate::text::typed::folded;
 use crate::wiring;
 
 /// What the Forwarder uses, and the actors that it informs.
@@ -49,6 +50,8 @@ pub struct Ports {
     pub counters: Arc<LinkCounters>,
     /// Holds the saved offers and forwards; none if state is in memory only.
     pub state: Option<Arc<StateDir>>,
+    /// The labels in the address book, for nodes that have been offline since the start.
+    pub remembered: BTreeMap<NodeId, String>,
 }
 
 /// The actor.
@@ -100,7 +103,25 @@ impl ForwarderDriver {
     }
 
     fn name(&self, peer: &NodeId) -> String {
-        self.ports.view.borrow().name(peer)
+        let view = self.ports.view.borrow();
+        let remembered = self.ports.remembered.get(peer).filter(|_| view.node(peer).is_none());
+        remembered.cloned().unwrap_or_else(|| view.name(peer))
+    }
+
+    /// Finds a node by its id, or by a label that only one node has.
+    fn find(&self, name: &str) -> Result<NodeId, String> {
+        let view = self.ports.view.borrow();
+        view.find(name).or_else(|why| {
+            let is_named = |label: &str| folded(label) == folded(name);
+            let ambiguous = view.nodes.iter().any(|node| is_named(&node.card.label));
+            let remembered = self.ports.remembered.iter();
+            let mut matches =
+                remembered.filter(|(id, label)| view.node(id).is_none() && is_named(label));
+            match (matches.next(), matches.next()) {
+                (Some((id, _)), None) if !ambiguous => Ok(*id),
+                _ => Err(why),
+            }
+        })
     }
 }
 

@@ -147,6 +147,8 @@ impl Generation {
         disk: &Arbiter,
     ) -> Generation {
         let GenerationConfig { generation, settings, shared, crypto, .. } = config;
+        let entries = config.book.entries.iter().filter(|(_, entry)| !entry.label.is_empty());
+        let remembered = entries.map(|(id, entry)| (*id, entry.label.clone())).collect();
         let lifelines = |child| {
             let exited = supervisor.exited.clone();
             move || Lifeline::new(exited.clone(), child, generation)
@@ -249,6 +251,7 @@ impl Generation {
             view: graph.clone(),
             counters: shared.counters.clone(),
             state: config.state,
+            remembered,
         };
         let core = streams::Forwarder::new(me, policy::forwarder(settings));
         let driver = ForwarderDriver::new(ports, shared.clock, settings);

@@ -38,6 +38,9 @@ use crate::wiring::{self, Signal};
 const URGENT: Duration = Duration::from_millis(50);
 /// How often this machine's addresses are read.
 const INTERFACES_EVERY: Duration = Duration::from_secs(5);
+/// How often, and how many times, they are read after the failure detector has suspected a peer.
+const QUICK_LOOK_EVERY: Duration = Duration::from_millis(500);
+const QUICK_LOOKS: u32 = 20;
 /// Wait before the log mentions a new link to a peer that has refused this node.
 const LASTS: Duration = Duration::from_secs(2);
 /// Maximum number of requested dials whose callers wait for the outcome.
@@ -91,6 +94,8 @@ pub struct RegistryDriver {
     banned: BTreeSet<NodeId>,
     /// This machine's addresses, as they were last read.
     interfaces: Option<BTreeSet<IpAddr>>,
+    /// How many more times the addresses are read at the short interval.
+    quick_looks: u32,
     /// New links to peers that refused this node before. Each is logged once it has lasted [`LASTS`].
     unmentioned: BTreeMap<NodeId, ConnId>,
     notices: Notices,
@@ -113,6 +118,7 @@ impl RegistryDriver {
             save_planned: None,
             banned: BTreeSet::new(),
             interfaces: None,
+            quick_looks: 0,
             unmentioned: BTreeMap::new(),
             notices: Notices::default(),
             alarms,
@@ -147,8 +153,23 @@ impl PeerRegistry {
         }
     }
 
-    /// Reads this machine's addresses periodically, and tells the core if they have changed.
+    /// Reads this machine's addresses periodically.
     fn look_at_interfaces(&mut self, ctx: &mut Context<Self>) {
+        self.read_interfaces(ctx);
+        ctx.run_later(INTERFACES_EVERY, Self::look_at_interfaces);
+    }
+
+    /// Reads this machine's addresses more often while a peer is silent, because the machine may have moved.
+    fn watch_interfaces(&mut self, ctx: &mut Context<Self>) {
+        self.read_interfaces(ctx);
+        self.quick_looks -= 1;
+        if self.quick_looks > 0 {
+            ctx.run_later(QUICK_LOOK_EVERY, Self::watch_interfaces);
+        }
+    }
+
+    /// Tells the core if this machine's addresses have changed.
+    fn read_interfaces(&mut self, ctx: &mut Context<Self>) {
         match interfaces::addresses() {
             Ok(addrs) if self.interfaces.as_ref() != Some(&addrs) => {
                 self.interfaces = Some(addrs.clone());
@@ -158,7 +179,6 @@ impl PeerRegistry {
             // The core keeps using the addresses that were read last.
             Err(error) => log::debug!("cannot read the addresses of this machine: {error}"),
         }
-        ctx.run_later(INTERFACES_EVERY, Self::look_at_interfaces);
     }
 
     /// Logs that a link is up. A peer that refuses this node closes each link at once, so a link to such a peer is
@@ -231,6 +251,14 @@ impl Driver for RegistryDriver {
         actor.tell_banned();
         // The epoch of this start must be saved. If the disk takes no writes, this save raises an alarm immediately.
         actor.plan_save(URGENT, ctx);
+    }
+
+    fn receive(actor: &mut PeerRegistry, event: Event, ctx: &mut Context<PeerRegistry>) {
+        let suspects = matches!(event, Event::Note { .. });
+        actor.handle_event(event, ctx);
+        if suspects && std::mem::replace(&mut actor.quick_looks, QUICK_LOOKS) == 0 {
+            actor.watch_interfaces(ctx);
+        }
     }
 
     fn configure(actor: &mut PeerRegistry, settings: &Settings, ctx: &mut Context<PeerRegistry>) {

@@ -128,8 +128,10 @@ fn saved_offers_and_forwards_return_after_a_crash_and_stopped_ones_do_not() {
     let saved = forward(&laptop, 631, &["--save"]);
     forward(&laptop, 631, &[]);
     laptop.tell(&["forward", "--stop", &forward(&laptop, 631, &["--save"]).to_string()]);
-    let nas = node("nas").at(nas.kill()).start();
-    let laptop = node("laptop").at(laptop.kill()).joins(nas.addr).start();
+    let nas_home = nas.kill();
+    let laptop = node("laptop").at(laptop.kill()).start();
+    assert_eq!(row(&laptop, "forwards")["to"], "nas", "an offline node keeps its name");
+    let nas = node("nas").at(nas_home).joins(laptop.addr).start();
     wait_until("the saved forward works", || works(saved));
     assert_eq!(laptop.json("forwards")["forwards"].as_array().unwrap().len(), 1);
     assert_eq!(nas.json("forwards")["offers"].as_array().unwrap().len(), 1);

@@ -136,7 +136,7 @@ impl Forwarder {
     ) -> io::Result<()> {
         let Listener { id, spec, .. } = &self.listeners.all[index];
         let (origin, port) = (Origin::Forward(*id), spec.port);
-        let found = self.ports.view.borrow().find(&spec.to);
+        let found = self.find(&spec.to);
         // A client that is turned away gets a reset, not an EOF.
         SockRef::from(&socket).set_linger(Some(Duration::ZERO))?;
         match found {

@@ -2,6 +2,8 @@
 
 pub(super) mod shapes;
 
+use std::collections::BTreeMap;
+
 use actix_web::web;
 
 use self::shapes::{
@@ -12,13 +14,14 @@ use super::answers::{Answer, answer, ask};
 use super::commands::named;
 use super::context::ApiContext;
 use super::failure::{Failure, Refusal};
+use super::resolve_node;
 use super::route_group::routes;
 use super::shapes::Shaped;
 use crate::actors::messages::{
     AddOffer, CloseForward, ForwardRow, ForwardSource, ForwardsWanted, OfferRow, OpenForward,
-    StopOffer,
+    PeersWanted, StopOffer,
 };
-use crate::mesh::view::View;
+use crate::mesh::NodeId;
 use crate::streams::forward_spec::ForwardSpec;
 use crate::streams::offer::Offer;
 
@@ -54,9 +57,9 @@ async fn forward(context: web::Data<ApiContext>, body: web::Json<AskForward>) ->
 ))]
 async fn forwards(context: web::Data<ApiContext>) -> Answer<Forwards> {
     let report = ask("forwarder", &context.services.forwards, ForwardsWanted).await?;
-    let view = context.view();
+    let names = Names::of(&context).await?;
     let stdio = report.stdio.into_iter().map(|(peer, port, usage)| StdioForward {
-        to: view.name(&peer),
+        to: names.get(&peer),
         port,
         connections: usage.open,
         interrupted: usage.interrupted,
@@ -65,9 +68,9 @@ async fn forwards(context: web::Data<ApiContext>) -> Answer<Forwards> {
         problem: usage.problem,
     });
     answer(Forwards {
-        forwards: report.forwards.into_iter().map(|row| forward_shape(row, &view)).collect(),
+        forwards: report.forwards.into_iter().map(|row| forward_shape(row, &names)).collect(),
         stdio: stdio.collect(),
-        offers: report.offers.into_iter().map(|row| offer_shape(row, &view)).collect(),
+        offers: report.offers.into_iter().map(|row| offer_shape(row, &names)).collect(),
         problem: report.problem,
     })
 }
@@ -109,12 +112,12 @@ async fn offer(context: web::Data<ApiContext>, body: web::Json<AskOffer>) -> Ans
         .map_err(|error| Failure::usage(error.to_string(), "node offer --help has examples"))?;
     let saved = ask("forwarder", &context.services.add_offer, AddOffer(offer.clone())).await?;
     let saved = saved.map_err(|refused| Failure::refused("cannot offer the port", refused))?;
-    let view = context.view();
+    let names = Names::of(&context).await?;
     answer(Offered {
         port: offer.port(),
         service: offer.service().to_string(),
-        to: offer.names(|id| view.name(id)),
-        node: view.name(&context.facts.id),
+        to: offer.names(|id| names.get(id)),
+        node: names.get(&context.facts.id),
         saved,
     })
 }
@@ -133,6 +136,21 @@ async fn stop_offer(
     answer(body.into_inner())
 }
 
+/// The labels of all known nodes, including those that have been offline since this daemon started.
+struct Names(BTreeMap<NodeId, String>);
+
+impl Names {
+    async fn of(context: &ApiContext) -> Result<Names, Failure> {
+        let rows = ask("registry", &context.services.peers, PeersWanted).await?;
+        let known = resolve_node::known(&context.view(), &rows);
+        Ok(Names(known.into_iter().map(|node| (node.id, node.label)).collect()))
+    }
+
+    fn get(&self, id: &NodeId) -> String {
+        self.0.get(id).filter(|label| !label.is_empty()).cloned().unwrap_or_else(|| id.short())
+    }
+}
+
 impl From<ForwardSource> for DefinedIn {
     fn from(source: ForwardSource) -> DefinedIn {
         match source {
@@ -143,10 +161,10 @@ impl From<ForwardSource> for DefinedIn {
     }
 }
 
-fn forward_shape(row: ForwardRow, view: &View) -> Forward {
+fn forward_shape(row: ForwardRow, names: &Names) -> Forward {
     Forward {
         local: row.local,
-        to: row.to.parse().map_or(row.to, |id| view.name(&id)),
+        to: row.to.parse().map_or(row.to, |id| names.get(&id)),
         port: row.port,
         connections: row.usage.open,
         bytes_sent: row.usage.sent,
@@ -157,17 +175,17 @@ fn forward_shape(row: ForwardRow, view: &View) -> Forward {
     }
 }
 
-fn offer_shape(row: OfferRow, view: &View) -> OfferedPort {
+fn offer_shape(row: OfferRow, names: &Names) -> OfferedPort {
     let clients = row.clients.into_iter().map(|client| OfferClient {
         id: client.peer.to_string(),
-        name: view.name(&client.peer),
+        name: names.get(&client.peer),
         connections: client.open,
         interrupted: client.interrupted,
     });
     OfferedPort {
         port: row.offer.port(),
         service: row.offer.service().to_string(),
-        to: row.offer.names(|id| view.name(id)),
+        to: row.offer.names(|id| names.get(id)),
         source: row.source.into(),
         clients: clients.collect(),
         bytes_sent: row.usage.sent,

@@ -201,7 +201,8 @@ impl Peers {
         addrs: BTreeSet<IpAddr>,
         out: &mut Vec<Effect>,
     ) {
-        if self.local_addrs.set_interfaces(addrs) {
+        if self.local_addrs.set_interfaces(addrs.clone()) {
+            self.close_stranded_links(now, &addrs, out);
             self.public.forget();
             self.forget_answers();
             if self.known.links() == 0 {

@@ -1,11 +1,12 @@
 //! Keeps the links that streams depend on, and restores the way into the network for interrupted tunnels.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::time::Duration;
 
 use super::known_peers::{KnownPeer, LinkState};
-use super::{Effect, Peers};
+use super::{CloseReason, Effect, LinkDownReason, Peers};
 use crate::mesh::{ConnId, NodeId, Time, trust};
 
 /// How many lost neighbors are redialled for interrupted tunnels. The most recently lost ones are chosen.
@@ -57,6 +58,30 @@ impl Peers {
     pub(super) fn is_relay_pinned(&self, id: &NodeId) -> bool {
         self.stream_links.usage.get(id) == Some(&LinkUse::PlainStreams)
             && self.carried.link(id).is_some()
+    }
+
+    /// Closes the links from addresses that this machine no longer has, after it has moved to another network. The
+    /// failure detector would wait longest in this case, because all peers fall silent at once.
+    pub(super) fn close_stranded_links(
+        &mut self,
+        now: Time,
+        addrs: &BTreeSet<IpAddr>,
+        out: &mut Vec<Effect>,
+    ) {
+        let is_stranded = |peer: &KnownPeer| {
+            let local = peer.up().and_then(|link| self.conns.get(link.conn)?.local);
+            let ip = local.map(|local| local.ip().to_canonical());
+            ip.is_some_and(|ip| !ip.is_loopback() && !addrs.contains(&ip))
+        };
+        for id in self.known.ids(is_stranded) {
+            let Some(peer) = self.known.get_mut(&id) else { continue };
+            let Some(link) = peer.take_link() else { continue };
+            peer.since = now;
+            self.known.note(now, id, "link closed: this machine has changed its address");
+            self.conns.close(link.conn, CloseReason::Silent, out);
+            self.retry_later(now, id, self.policy.peers.delay);
+            self.down(id, LinkDownReason::Closed, out);
+        }
     }
 
     /// Dials the neighbors that were lost last, regardless of their backoff. Each round makes new dials, because the

@@ -87,3 +87,20 @@ fn a_ban_ends_the_tunnels_of_a_node_and_it_is_not_dialled_for_others() {
     assert!(out.iter().any(|effect| matches!(effect, Effect::LinkDenied { .. })), "{out:?}");
     assert_eq!(dialled(&tell(&mut peers, START, Event::Recover)), []);
 }
+
+#[test]
+fn a_link_from_a_lost_address_is_closed_once_the_machine_has_another() {
+    let mut peers = registry(1, &[], AddressBook::default());
+    let has = |hosts: &[u8]| Event::Interfaces(hosts.iter().map(|n| addr(*n).ip()).collect());
+    tell(&mut peers, START, has(&[1]));
+    let conn = peers.name_conn();
+    tell(&mut peers, START, Event::Arrived { conn, from: addr(2) });
+    let local = Some(addr(1));
+    tell(&mut peers, START, Event::Handshaken { conn, card: card(2, 1), rtt_us: 0, local });
+    // Neither a second address nor a short loss of the first one ends the link.
+    for hosts in [&[1, 50][..], &[], &[1]] {
+        assert_eq!(closed_with(&tell(&mut peers, START, has(hosts))), None);
+    }
+    let out = tell(&mut peers, START, has(&[60]));
+    assert!(closed_with(&out).is_some() && dialled(&out).len() == 1, "{out:?}");
+}
