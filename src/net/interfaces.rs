@@ -5,6 +5,9 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::{fs, io};
 
+use crate::mesh::ip_scope::is_link_local;
+pub use crate::mesh::ip_scope::is_public;
+
 /// Maximum number of addresses shown to a user who wants to join from another machine.
 const SHOWN_MAX: usize = 4;
 
@@ -12,6 +15,13 @@ const SHOWN_MAX: usize = 4;
 pub fn addresses() -> io::Result<BTreeSet<IpAddr>> {
     let up = if_addrs::get_if_addrs()?.into_iter().filter(|interface| interface.is_oper_up());
     Ok(up.map(|interface| interface.ip()).collect())
+}
+
+/// The indexes of the interfaces that are up and have a link-local IPv6 address.
+pub fn link_local_zones() -> io::Result<BTreeSet<u32>> {
+    let up = if_addrs::get_if_addrs()?.into_iter().filter(|interface| interface.is_oper_up());
+    let scoped = up.filter(|interface| interface.ip().is_ipv6() && is_link_local(interface.ip()));
+    Ok(scoped.filter_map(|interface| interface.index).collect())
 }
 
 /// The addresses at which other machines can dial a node that listens at `listen`, best first: the advertised
@@ -47,21 +57,7 @@ struct LocalAddress {
 
 /// Whether other machines can dial the address: neither loopback nor link-local.
 fn is_dialable(ip: IpAddr) -> bool {
-    !ip.is_loopback()
-        && match ip {
-            IpAddr::V4(v4) => !v4.is_link_local(),
-            IpAddr::V6(v6) => !v6.is_unicast_link_local(),
-        }
-}
-
-/// Whether the address is public: neither local nor of a private network.
-pub fn is_public(ip: IpAddr) -> bool {
-    is_dialable(ip)
-        && match ip {
-            // 100.64.0.0/10 is used by carrier-grade NAT and by private overlay networks (RFC 6598).
-            IpAddr::V4(v4) => !v4.is_private() && !matches!(v4.octets(), [100, 64..=127, ..]),
-            IpAddr::V6(v6) => !v6.is_unique_local(),
-        }
+    !ip.is_loopback() && !is_link_local(ip)
 }
 
 /// Sorts the addresses: the default route's address first, then IPv4 before IPv6. Bridges without the default route are

@@ -13,6 +13,7 @@ use data_encoding::{BASE32_NOPAD, HEXLOWER};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use super::ip_scope::is_public;
 use crate::text::typed::joined;
 use crate::wire::bounded::{Blob, List, Text};
 
@@ -47,6 +48,20 @@ pub enum Place {
     Addr(SocketAddr),
     /// `host:port`. The text is not checked.
     Host(Text<HOST_BYTES_MAX>),
+}
+
+impl Place {
+    /// Whether the place may be reachable from the internet. Names without a dot and names in `.local` are not.
+    pub fn may_be_public(&self) -> bool {
+        match self {
+            Place::Addr(addr) => is_public(addr.ip()),
+            Place::Host(host) => {
+                let name = host.rsplit_once(':').map_or(&**host, |(name, _)| name);
+                let domain = name.trim_end_matches('.').rsplit_once('.');
+                domain.is_some_and(|(_, top)| !top.eq_ignore_ascii_case("local"))
+            }
+        }
+    }
 }
 
 impl fmt::Display for Place {
