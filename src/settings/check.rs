@@ -7,6 +7,7 @@ use toml::Value;
 use super::levels;
 use super::problem::{shown, shown_text};
 use super::table::nearest_of;
+use super::values::ProxySetting;
 use crate::mesh::NodeId;
 use crate::streams::forward_spec::ForwardSpec;
 use crate::streams::offer::Offer;
@@ -31,6 +32,8 @@ pub(super) enum ValueType {
     Text { least: usize, most: usize },
     /// A text that is never shown; bound in bytes.
     Secret { most: usize },
+    /// The URL of a proxy, or an empty text. Its credentials are never shown.
+    Proxy,
     /// Log levels, global and for single modules; bound in bytes.
     Levels { most: usize },
     /// One of these words.
@@ -55,6 +58,8 @@ pub(super) enum ValueType {
 
 /// Maximum length of a path, bytes: Linux's PATH_MAX.
 const PATH_BYTES_MAX: usize = 4096;
+/// Maximum length of a proxy URL, bytes: enough for fully escaped credentials.
+const PROXY_BYTES_MAX: usize = 2048;
 
 impl ValueType {
     /// Whether an unquoted value from the environment or `-s` is taken as text, even if it is valid TOML.
@@ -63,15 +68,16 @@ impl ValueType {
             self,
             ValueType::Text { .. }
                 | ValueType::Secret { .. }
+                | ValueType::Proxy
                 | ValueType::Levels { .. }
                 | ValueType::Path
                 | ValueType::Choice(_)
         )
     }
 
-    /// Whether the value must never be shown.
+    /// Whether the value must never be shown as it was written.
     pub fn is_secret(&self) -> bool {
-        matches!(self, ValueType::Secret { .. })
+        matches!(self, ValueType::Secret { .. } | ValueType::Proxy)
     }
 
     /// Describes the type and range, to follow the word "expected".
@@ -90,6 +96,9 @@ impl ValueType {
             }
             ValueType::Secret { most } => {
                 format!("a text of 0 to {most} bytes without control characters")
+            }
+            ValueType::Proxy => {
+                "a URL such as \"http://HOST:3128\" or \"socks5://USER:PASSWORD@HOST:1080\"".into()
             }
             ValueType::Levels { most } => format!(
                 "levels such as \"info\" or \"warn,kith::net=debug\" (off, error, warn, info, debug, \
@@ -142,6 +151,7 @@ impl ValueType {
             }
             ValueType::Text { least, most } => plain(value, *least, *most),
             ValueType::Secret { most } => plain(value, 0, *most),
+            ValueType::Proxy => proxy(value),
             ValueType::Path => plain(value, 0, PATH_BYTES_MAX),
             ValueType::Levels { most } => {
                 let text = plain(value, 0, *most)?;
@@ -243,6 +253,12 @@ fn plain(value: &Value, least: usize, most: usize) -> Result<Value, Option<Strin
         }
         _ => Err(None),
     }
+}
+
+fn proxy(value: &Value) -> Result<Value, Option<String>> {
+    let url = plain(value, 0, PROXY_BYTES_MAX)?;
+    let text = url.as_str().unwrap_or_default().to_owned();
+    ProxySetting::try_from(text).map(|_| url).map_err(|error| Some(error.to_string()))
 }
 
 fn choice(text: &str, words: &[&'static str]) -> Result<Value, Option<String>> {

@@ -133,14 +133,15 @@ fn without_strings(line: &str) -> String {
 /// The entry of a `-s key=value`. The key may be quoted.
 pub(super) fn from_set(text: &str) -> Result<RawSetting, SettingProblem> {
     let wrong = || {
-        // The text may contain a secret.
-        let secret = text.to_lowercase().contains("secret");
+        // The text may contain a secret, or a URL with a password.
+        let secret = text.to_lowercase().contains("secret") || text.contains('@');
         let text = if secret { super::values::REDACTED.to_string() } else { shown_text(text) };
         SettingProblem::NotAssignment { text }
     };
     let (key, value) = text.split_once('=').ok_or_else(wrong)?;
     let key = word(key);
-    if key.is_empty() {
+    // If the key holds a URL, the `=` is missing and the one found is part of a password.
+    if key.is_empty() || key.contains("://") {
         return Err(wrong());
     }
     Ok(RawSetting { value: from_plain_text(&key, value.trim()), key, layer: "-s".into() })

@@ -35,6 +35,10 @@ impl Default for Settings {
 pub(super) fn redacted(kind: &ValueType, value: &Value) -> Value {
     match value {
         Value::String(text) if kind.is_secret() && text.is_empty() => value.clone(),
+        Value::String(url) if matches!(kind, ValueType::Proxy) => {
+            let proxy = super::ProxySetting::try_from(url.clone());
+            Value::from(proxy.map_or_else(|_| REDACTED.into(), String::from))
+        }
         _ if kind.is_secret() => Value::from(REDACTED),
         _ => value.clone(),
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::values::{Period, Secret, hex_ids};
+use super::values::{Period, ProxySetting, Secret, hex_ids};
 use crate::mail::event::{LetterPolicy, RelayPolicy};
 use crate::mail::rows::{KeptMailLimits, OwnMailLimits};
 use crate::mesh::graph::GraphLimits;
@@ -69,6 +69,8 @@ pub struct NetworkSettings {
     pub key: PathBuf,
     /// PEM file with the certificate of `key`. If empty, a certificate is made from the key.
     pub cert: PathBuf,
+    /// The proxy for outgoing links. Its credentials are never shown.
+    pub proxy: ProxySetting,
     /// Connections, peers and addresses. The program area-net has settings with the same keys.
     pub controller: ControllerSettings,
     /// How nodes are found on the local network.

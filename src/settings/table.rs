@@ -60,6 +60,7 @@ pub(super) const ROWS: &[SettingSpec] = &[
     row("network.deny", Ids { most: 4096 }, Applied),
     row("network.key", Path, Restart),
     row("network.cert", Path, Restart),
+    row("network.proxy", ValueType::Proxy, Applied),
     row("network.controller.d2", Flag, Restart),
     row("network.controller.peer_file_dump_interval", seconds(0.1, 3600.0), Applied),
     row("network.controller.incoming.max_conn_count", count(LINKS_MAX as i64), Applied),

@@ -1,9 +1,12 @@
-//! Value types of settings: durations, the ping period, the secret.
+//! Value types of settings: durations, the ping period, the secret, the proxy.
 
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize, Serializer};
+
+use crate::mesh::proxy::{Proxy, ProxyUrlError};
 
 /// Interval of pings (`network.period`): `"auto"` or seconds.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -89,6 +92,39 @@ impl fmt::Debug for Secret {
 impl Serialize for Secret {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_str(if self.is_empty() { "" } else { REDACTED })
+    }
+}
+
+/// The proxy for outgoing links (`network.proxy`); an empty text means none. It is serialised without credentials.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct ProxySetting(Option<Arc<Proxy>>);
+
+impl ProxySetting {
+    /// The proxy, if one is set.
+    pub fn get(&self) -> Option<&Arc<Proxy>> {
+        self.0.as_ref()
+    }
+}
+
+impl TryFrom<String> for ProxySetting {
+    type Error = ProxyUrlError;
+
+    fn try_from(text: String) -> Result<ProxySetting, ProxyUrlError> {
+        if text.trim().is_empty() {
+            return Ok(ProxySetting(None));
+        }
+        Ok(ProxySetting(Some(Arc::new(text.parse()?))))
+    }
+}
+
+impl From<ProxySetting> for String {
+    fn from(setting: ProxySetting) -> String {
+        let Some(proxy) = setting.0 else { return String::new() };
+        match proxy.credentials {
+            Some(_) => proxy.to_string().replacen("://", &format!("://{REDACTED}:{REDACTED}@"), 1),
+            None => proxy.to_string(),
+        }
     }
 }
 

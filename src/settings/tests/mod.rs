@@ -224,6 +224,38 @@ fn an_address_without_a_port_means_the_default_one() {
 }
 
 /// The dotted keys of all leaves.
+#[test]
+fn the_credentials_of_a_proxy_are_never_shown() {
+    let loaded =
+        load(&with_sets(&["network.proxy=socks5://hunter1:hunter2@proxy.example"])).unwrap();
+    let proxy = loaded.settings.network.proxy.get().unwrap();
+    assert_eq!(proxy.credentials.as_ref().unwrap().password, "hunter2");
+    let changes = diff(&load(&Sources::default()).unwrap(), &loaded);
+    assert_eq!(
+        changes.applied[0].new,
+        Value::from("socks5://(secret):(secret)@proxy.example:1080")
+    );
+    let lines: Vec<String> =
+        loaded.describe(true).iter().map(|line| line.value.to_string()).collect();
+    let json = serde_json::to_string(&loaded.settings).unwrap();
+    let mut shown = format!("{lines:?} {json} {:?} {:?}", loaded.settings, loaded.explain());
+    for set in [
+        "network.proxy=https://hunter1:hunter2@proxy.example",
+        "network.proxy=http://hunter1:hunter2",
+        "network.proxi=http://hunter1:hunter2@proxy.example",
+        "network.proxy http://hunter1:hunter2@proxy.example",
+        "network.proxy http://hunter1:hunter2=@proxy.example",
+    ] {
+        shown += &wrong(&with_sets(&[set])).concat();
+    }
+    for value in ["http://hunter1:hunter2@proxy.example", "\"http://hunter1:hunter2@proxy.example"]
+    {
+        let dir = directory(&[("bob.toml", &format!("[network]\nproxy = {value}\n"))]);
+        shown += &wrong(&with_profile(&dir, "bob")).concat();
+    }
+    assert!(!shown.contains("hunter"), "{shown}");
+}
+
 fn leaves(prefix: &str, table: &toml::Table, keys: &mut Vec<String>) {
     for (name, value) in table {
         let key = if prefix.is_empty() { name.clone() } else { format!("{prefix}.{name}") };
