@@ -16,7 +16,8 @@ use super::lifeline::Lifeline;
 use super::mesh::{Mesh, MeshConfig, MeshOutputs};
 use super::messages::{
     Arrived, AskRouter, ChangeSetting, Child, Close, Closed, ConfigWanted, Configure, Exited,
-    Goodbye, MailView, Open, PiecesView, Reload, SettingsWanted, Shutdown, Stop, Tell,
+    Goodbye, MailView, Open, PiecesView, RefreshRouterPort, Reload, SettingsWanted, Shutdown, Stop,
+    Tell,
 };
 use super::peer_registry::PeerRegistry;
 use super::policy;
@@ -108,6 +109,8 @@ pub struct SupervisorPorts {
     pub close: actix::Recipient<Close>,
     /// Asks the router to forward our port.
     pub ask_router: actix::Recipient<AskRouter>,
+    /// Asks the router to forward our port, and returns its answer.
+    pub refresh_router_port: actix::Recipient<RefreshRouterPort>,
     /// Lists the settings in force.
     pub config: actix::Recipient<ConfigWanted>,
     /// Reads the settings again.
@@ -349,6 +352,7 @@ impl Generation {
             reload: supervisor.reload.clone(),
             settings: supervisor.settings.clone(),
             change_setting: supervisor.change_setting.clone(),
+            refresh_router_port: supervisor.refresh_router_port.clone(),
             shutdown: supervisor.shutdown.clone(),
         }
     }

@@ -180,7 +180,10 @@ pub struct Closed {
 /// port. Never lost.
 #[derive(Message)]
 #[rtype(result = "()")]
-pub struct AskRouter;
+pub struct AskRouter {
+    /// The external port that a router last granted.
+    pub previous: Option<std::num::NonZeroU16>,
+}
 
 // ---- events of cores ----
 

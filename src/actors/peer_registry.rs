@@ -269,7 +269,9 @@ impl Driver for RegistryDriver {
 
     fn perform(actor: &mut PeerRegistry, effect: Effect, ctx: &mut Context<PeerRegistry>) {
         match effect {
-            Effect::Dial { conn, addr, expect } => actor.open(conn, Origin::Dial { addr, expect }),
+            Effect::Dial { conn, addr, expect, proxy } => {
+                actor.open(conn, Origin::Dial { addr, expect, proxy });
+            }
             Effect::Admit(conn) => {
                 if let Some(origin) = actor.arrived.remove(&conn) {
                     actor.open(conn, origin);
@@ -371,7 +373,10 @@ impl Driver for RegistryDriver {
                 let now = actor.now();
                 actor.notices.tell(now, &text);
             }
-            Effect::AskRouter => send_unbounded(&actor.ports.ask_router, AskRouter),
+            Effect::AskRouter => {
+                let previous = actor.core.book().forwarded_port;
+                send_unbounded(&actor.ports.ask_router, AskRouter { previous });
+            }
             effect => actor.ports.cores.tell(wiring::peers(effect)),
         }
     }

@@ -29,6 +29,7 @@ pub fn peers(settings: &Settings) -> peers::Policy {
         outgoing: network.controller.outgoing,
         peers: network.controller.peers.known,
         plan: network.topology,
+        proxy: network.proxy.get().cloned(),
     }
 }
 

@@ -1,32 +1,31 @@
 //! The PortMapper keeps the node's port open on the router, and tells the PeerRegistry the outcome.
 //!
-//! The Supervisor starts the PortMapper once the PeerRegistry says that a router may be asked.
-
-use std::net::SocketAddr;
-use std::sync::Arc;
+//! The Supervisor starts the PortMapper once the PeerRegistry says that a router may be asked, or for an invitation.
 
 use actix::{
     Actor, ActorContext, ActorFutureExt, AsyncContext, Context, Handler, Recipient, ResponseFuture,
     WrapFuture,
 };
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::{mpsc, oneshot};
 
 use super::lifeline::Lifeline;
-use super::messages::{AskRouter, Stop, Tell};
+use super::messages::{RefreshRouterPort, Stop, Tell};
 use super::send::try_send;
 use crate::mesh::peers::{Event, Peers, RouterPort};
-use crate::net::port_mapping::{Nonce, keep_open};
+use crate::net::port_mapping::{PortRequest, Refresh, keep_open};
 use crate::text::escape_to;
 
 /// Maximum width of a router's error in the log, in columns.
 const ERROR_COLUMNS_MAX: usize = 200;
+/// Maximum number of refreshes that wait for the router.
+const REFRESHES_MAX: usize = 16;
 
 /// The actor.
 pub struct PortMapper {
-    listen: SocketAddr,
-    nonce: Nonce,
+    request: PortRequest,
     told: Recipient<Tell<Peers>>,
-    again: Arc<Notify>,
+    /// Set when the actor starts.
+    refreshes: Option<mpsc::Sender<Refresh>>,
     /// Dropping this sender closes the port.
     open: Option<oneshot::Sender<()>>,
     /// Dropping this sender answers [`Stop`]. This happens when the actor ends.
@@ -35,15 +34,13 @@ pub struct PortMapper {
 }
 
 impl PortMapper {
-    /// Opens the port of `listen`, and tells `told` what the router says. `nonce` must be the same after a restart.
+    /// Opens the port, and tells `told` what the router says.
     pub fn new(
-        listen: SocketAddr,
-        nonce: Nonce,
+        request: PortRequest,
         told: Recipient<Tell<Peers>>,
         lifeline: Lifeline,
     ) -> PortMapper {
-        let again = Arc::default();
-        PortMapper { listen, nonce, told, again, open: None, stopping: None, lifeline }
+        PortMapper { request, told, refreshes: None, open: None, stopping: None, lifeline }
     }
 }
 
@@ -68,8 +65,10 @@ impl Actor for PortMapper {
     fn started(&mut self, ctx: &mut Context<Self>) {
         let (open, closed) = oneshot::channel();
         self.open = Some(open);
-        let (listen, nonce) = (self.listen, self.nonce);
-        let (told, again) = (self.told.clone(), self.again.clone());
+        let (refresh, refreshes) = mpsc::channel(REFRESHES_MAX);
+        self.refreshes = Some(refresh);
+        let request = self.request;
+        let told = self.told.clone();
         let keep = async move {
             let last = std::cell::RefCell::new(None);
             let tell = |port: Option<RouterPort>| {
@@ -80,7 +79,7 @@ impl Actor for PortMapper {
                 // If this message is lost, the next renewal reports the state again.
                 try_send(&told, Tell::new(Event::Router(port)));
             };
-            keep_open(listen, nonce, tell, &again, closed).await;
+            keep_open(request, tell, refreshes, closed).await;
         };
         ctx.spawn(keep.into_actor(self).map(|(), _, ctx| ctx.stop()));
     }
@@ -90,11 +89,14 @@ impl Actor for PortMapper {
     }
 }
 
-impl Handler<AskRouter> for PortMapper {
-    type Result = ();
+impl Handler<RefreshRouterPort> for PortMapper {
+    type Result = ResponseFuture<Option<RouterPort>>;
 
-    fn handle(&mut self, _: AskRouter, _: &mut Context<Self>) {
-        self.again.notify_one();
+    fn handle(&mut self, _: RefreshRouterPort, _: &mut Context<Self>) -> Self::Result {
+        let (refresh, answer) = oneshot::channel();
+        let queued = self.refreshes.as_ref().is_some_and(|queue| queue.try_send(refresh).is_ok());
+        // If the queue is full, a refresh is due anyway.
+        Box::pin(async move { if queued { answer.await.ok().flatten() } else { None } })
     }
 }
 

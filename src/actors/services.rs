@@ -7,8 +7,8 @@ use super::messages::{
     Connect, ControlFolder, ConversationWanted, Decide, DeleteLetters, FiguresWanted, FindLetters,
     FolderLogWanted, FoldersWanted, Forget, ForwardsWanted, GetFile, LeaveFolder, LeftoversWanted,
     LetterWanted, LettersWanted, OpenForward, OpenPort, PeersWanted, PinsWanted, Probe, Pull, Push,
-    RelaysWanted, Reload, RestoreFile, SettingsWanted, Share, Shout, Shutdown, StatusWanted,
-    StopOffer, StopTransfer, Trace, UnpinLabel, VersionsWanted, WhyWanted,
+    RefreshRouterPort, RelaysWanted, Reload, RestoreFile, SettingsWanted, Share, Shout, Shutdown,
+    StatusWanted, StopOffer, StopTransfer, Trace, UnpinLabel, VersionsWanted, WhyWanted,
 };
 
 /// The recipients. Each field is named after its request.
@@ -99,6 +99,8 @@ pub struct Services {
     pub settings: Recipient<SettingsWanted>,
     /// Supervisor: changes a setting.
     pub change_setting: Recipient<ChangeSetting>,
+    /// Supervisor: asks the router to forward our port.
+    pub refresh_router_port: Recipient<RefreshRouterPort>,
     /// Supervisor: stops the daemon.
     pub shutdown: Recipient<Shutdown>,
 }

@@ -10,6 +10,7 @@ mod settings;
 mod systemd;
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU16;
 use std::time::{Duration, Instant};
 
 use actix::{
@@ -23,7 +24,7 @@ use super::discovery::Discovery;
 use super::generation::{Generation, GenerationConfig, SupervisorPorts};
 use super::lifeline::Lifeline;
 use super::listener::Listener;
-use super::messages::{AskRouter, Child, Close, Closed, Exited, Hangup, Open, Shutdown, Stop};
+use super::messages::{Child, Close, Closed, Exited, Hangup, Open, Shutdown, Stop};
 use super::port_mapper::PortMapper;
 use super::send::{send_unbounded, to};
 use super::signals::signals;
@@ -82,8 +83,10 @@ pub struct Supervisor {
     listener: Option<Addr<Listener>>,
     discovery: Option<Addr<Discovery>>,
     port_mapper: Option<Addr<PortMapper>>,
-    /// Set by the first link with another machine. Before that, the router is not asked to forward a port.
+    /// Set by the PeerRegistry or by an invitation. Before that, the router is not asked to forward a port.
     may_ask_router: bool,
+    /// The external port to request first.
+    previous_port: Option<NonZeroU16>,
     control: Option<ControlHandle>,
     connections: BTreeMap<ConnId, Addr<Connection>>,
     failures: Vec<Instant>,
@@ -130,6 +133,7 @@ impl Supervisor {
             discovery: None,
             port_mapper: None,
             may_ask_router: false,
+            previous_port: None,
             control: None,
             connections: BTreeMap::new(),
             failures: Vec::new(),
@@ -147,6 +151,7 @@ impl Supervisor {
             open: to(&me),
             close: to(&me),
             ask_router: to(&me),
+            refresh_router_port: to(&me),
             config: to(&me),
             settings: to(&me),
             change_setting: to(&me),
@@ -437,18 +442,6 @@ impl Handler<Close> for Supervisor {
     fn handle(&mut self, Close { conn, bye }: Close, _: &mut Context<Self>) {
         if let Some(connection) = self.connections.get(&conn) {
             send_unbounded(&to(connection), Hangup { bye });
-        }
-    }
-}
-
-impl Handler<AskRouter> for Supervisor {
-    type Result = ();
-
-    fn handle(&mut self, _: AskRouter, ctx: &mut Context<Self>) {
-        self.may_ask_router = true;
-        match &self.port_mapper {
-            Some(running) => send_unbounded(&to(running), AskRouter),
-            None => self.settle_port_mapper(ctx),
         }
     }
 }

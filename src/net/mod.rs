@@ -14,6 +14,7 @@ pub mod names;
 pub mod pending_requests;
 pub mod port_mapping;
 pub mod proof;
+mod proxy;
 mod reader;
 pub mod session;
 pub mod stream;

@@ -3,23 +3,22 @@
 //! Everything is bounded: the time of the handshake, the size of frames, the bytes in each lane. Pings are
 //! answered here, so that a busy actor cannot make a live node look dead.
 
+mod dial;
 mod link_reader;
 mod link_writer;
 mod shared_stream;
 mod tuning;
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::pin::pin;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
-use rustix::io::Errno;
-use socket2::{Domain, SockRef, Socket, Type};
 use tokio::io::AsyncWriteExt;
-use tokio::net::{TcpSocket, TcpStream};
+use tokio::net::TcpStream;
 
+use self::dial::{Dialled, dial, meet};
 pub use self::link_reader::LinkReader;
 pub use self::link_writer::LinkWriter;
 use self::shared_stream::SharedStream;
@@ -35,6 +34,7 @@ use super::streams::LinkStream;
 use super::tls::{Tls, identity_mismatch};
 use super::transport::Transport;
 use crate::mesh::peers::{CloseReason, ConnectionEnd};
+use crate::mesh::proxy::Proxy;
 use crate::mesh::record::{Crypto, Record};
 use crate::mesh::{NodeId, Time};
 use crate::streams::StreamTarget;
@@ -43,17 +43,6 @@ use crate::wire::{ByeFrame, Frame, Hello, UNTRUSTED_BYTES_MAX, VERSION, encode};
 
 /// How long a closing link may go on writing its queued frames.
 pub(super) const FLUSH: Duration = Duration::from_secs(2);
-/// How long a handshake with packets of full size runs alone. After this time, a second handshake with small packets
-/// starts beside it. Some routers silently drop large packets: the connection opens, and the handshake hangs.
-const FULL_SIZE_FOR: Duration = Duration::from_secs(3);
-/// Once both handshakes run, one of them must succeed within this time.
-const SMALL_SIZE_FOR: Duration = Duration::from_secs(5);
-/// Bytes in a small packet, without its headers: what Linux itself falls back to (`tcp_base_mss`).
-const SMALL_SEGMENT: u32 = 1024;
-/// How long two nodes go on dialling each other at the same time.
-const MEET_FOR: Duration = Duration::from_secs(4);
-/// Interval between two calls of `connect` while two nodes dial each other.
-const MEET_EVERY: Duration = Duration::from_millis(3);
 
 /// The daemon's clock: microseconds since its start.
 #[derive(Clone, Copy, Debug)]
@@ -97,6 +86,8 @@ pub enum Origin {
         addr: SocketAddr,
         /// The node that must answer; `None` accepts any.
         expect: Option<NodeId>,
+        /// The proxy to connect through; `None` connects directly.
+        proxy: Option<Arc<Proxy>>,
     },
     /// The peer dialled.
     Accepted(std::net::TcpStream),
@@ -190,20 +181,9 @@ pub async fn establish(
     crypto: &(dyn Crypto + Send + Sync),
 ) -> Result<Session, ConnectionEnd> {
     let (stream, role, local, rtt_us) = match origin {
-        Origin::Dial { addr, expect } => {
-            let begun = Instant::now();
-            let tcp = TcpStream::connect(addr).await.map_err(|e| dial_error(&e))?;
-            let rtt_us = u32::try_from(begun.elapsed().as_micros()).unwrap_or(u32::MAX).max(1);
-            let full = pin!(encrypt(shared, tcp, expect));
-            let small = async || {
-                let tcp = connect_small(addr).await.map_err(|e| dial_error(&e))?;
-                let done = encrypt(shared, tcp, expect).await?;
-                log::info!(
-                    "{addr} is reached with small packets only: a router on the way drops large ones"
-                );
-                Ok(done)
-            };
-            let (stream, local) = full_or_small(FULL_SIZE_FOR, full, small).await?;
+        Origin::Dial { addr, expect, proxy } => {
+            let Dialled { stream, local, rtt_us } =
+                dial(shared, addr, expect, proxy.as_deref()).await?;
             (stream, Role::Dialler, Some(local), rtt_us)
         }
         Origin::Accepted(socket) => {
@@ -224,7 +204,7 @@ pub async fn establish(
             (tls, role, None, 0)
         }
         Origin::Met { port, addr, dialled } => {
-            let tcp = meet(port, addr).await.map_err(|e| dial_error(&e))?;
+            let tcp = meet(port, addr).await?;
             let local = configure(&tcp)?;
             let tcp = Counted::new(Transport::Tcp(tcp), shared.counters.clone());
             let (tls, role) = either_end(shared, tcp, dialled).await?;
@@ -232,18 +212,6 @@ pub async fn establish(
         }
     };
     exchange_hellos(shared, stream, role, local, rtt_us, card, crypto).await
-}
-
-/// The dialler's TLS handshake over an open connection. Returns the stream and the local address.
-async fn encrypt(
-    shared: &LinkContext,
-    tcp: TcpStream,
-    expect: Option<NodeId>,
-) -> Result<(Encrypted, SocketAddr), ConnectionEnd> {
-    let local = configure(&tcp)?;
-    let tcp = Counted::new(Transport::Tcp(tcp), shared.counters.clone());
-    let stream = Stream::dial(shared.tls.client(expect), tcp).await.map_err(|e| tls_error(&e))?;
-    Ok((stream, local))
 }
 
 /// The TLS handshake over a connection without a clear dialler: both ends have dialled, or other nodes carry the
@@ -258,72 +226,6 @@ async fn either_end(
         None => (Stream::accept(shared.tls.server(), transport).await, Role::Acceptor),
     };
     Ok((tls.map_err(|e| tls_error(&e))?, role))
-}
-
-/// Dials a peer that dials us at the same moment. The routers of both nodes then let the packets in, and the kernel
-/// joins the two dials into one connection.
-async fn meet(port: u16, addr: SocketAddr) -> io::Result<TcpStream> {
-    let begun = Instant::now();
-    let mut socket = meeting_socket(port, addr)?;
-    while begun.elapsed() < MEET_FOR {
-        // This loop polls, because the kernel wakes no task when two dials cross.
-        let state = socket.connect(&addr.into());
-        match state.as_ref().err().and_then(io::Error::raw_os_error).map(Errno::from_raw_os_error) {
-            None | Some(Errno::ISCONN) => return TcpStream::from_std(socket.into()),
-            Some(Errno::INPROGRESS | Errno::ALREADY) => {}
-            // A router that has not seen the other dial yet may answer with a reset.
-            Some(Errno::CONNREFUSED) => socket = meeting_socket(port, addr)?,
-            Some(error) => return Err(error.into()),
-        }
-        tokio::time::sleep(MEET_EVERY).await;
-    }
-    Err(io::ErrorKind::TimedOut.into())
-}
-
-fn meeting_socket(port: u16, addr: SocketAddr) -> io::Result<Socket> {
-    let any: IpAddr = match addr.is_ipv4() {
-        true => Ipv4Addr::UNSPECIFIED.into(),
-        false => Ipv6Addr::UNSPECIFIED.into(),
-    };
-    let socket = Socket::new(Domain::for_address(addr), Type::STREAM, None)?;
-    socket.set_nonblocking(true)?;
-    socket.set_reuse_address(true)?;
-    socket.bind(&SocketAddr::new(any, port).into())?;
-    Ok(socket)
-}
-
-/// Connects with a small segment size. The kernel announces this size to the peer, so it limits the packets in both
-/// directions.
-async fn connect_small(addr: SocketAddr) -> io::Result<TcpStream> {
-    let socket = if addr.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-    SockRef::from(&socket).set_tcp_mss(SMALL_SEGMENT)?;
-    socket.connect(addr).await
-}
-
-/// Returns the result of `full` if it comes within `patience`. After that `small` runs, too, and the first success
-/// counts.
-async fn full_or_small<T>(
-    patience: Duration,
-    mut full: impl Future<Output = Result<T, ConnectionEnd>> + Unpin,
-    small: impl AsyncFnOnce() -> Result<T, ConnectionEnd>,
-) -> Result<T, ConnectionEnd> {
-    if let Ok(done) = tokio::time::timeout(patience, &mut full).await {
-        return done;
-    }
-    // It is rare, so its memory is not reserved in each handshake.
-    let mut small = Box::pin(small());
-    let either = async {
-        tokio::select! {
-            done = &mut full => if done.is_ok() { done } else { (&mut small).await },
-            done = &mut small => if done.is_ok() { done } else { (&mut full).await },
-        }
-    };
-    let done = tokio::time::timeout(SMALL_SIZE_FOR, either).await;
-    done.unwrap_or_else(|_| {
-        let text = "it takes connections and does not go on, neither with packets of full size nor with small ones: \
-                    is it a kith node, and does a firewall on the way let it answer?";
-        Err(ConnectionEnd::Broken(text.into()))
-    })
 }
 
 /// Exchanges hellos over a finished TLS handshake.
@@ -426,15 +328,6 @@ impl Session {
     }
 }
 
-fn dial_error(error: &io::Error) -> ConnectionEnd {
-    match error.kind() {
-        io::ErrorKind::ConnectionRefused => ConnectionEnd::Refused,
-        io::ErrorKind::TimedOut => ConnectionEnd::TimedOut,
-        io::ErrorKind::ConnectionReset => ConnectionEnd::Lost,
-        _ => ConnectionEnd::Broken(format!("cannot connect: {error}")),
-    }
-}
-
 fn tls_error(error: &io::Error) -> ConnectionEnd {
     if let Some((_, found)) = identity_mismatch(error) {
         return ConnectionEnd::WrongIdentity { found };
@@ -446,35 +339,5 @@ fn tls_error(error: &io::Error) -> ConnectionEnd {
             ConnectionEnd::Broken(error.to_string())
         }
         _ => ConnectionEnd::Lost,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn a_handshake_that_hangs_is_begun_anew_with_small_packets() {
-        let hangs = std::future::pending::<Result<u8, ConnectionEnd>>;
-        let ends = |how: Result<u8, ConnectionEnd>| std::future::ready(how);
-        let (now, later) = (Duration::ZERO, Duration::from_secs(3600));
-        assert_eq!(full_or_small(now, hangs(), || ends(Ok(2))).await, Ok(2));
-        assert_eq!(full_or_small(later, ends(Ok(1)), hangs).await, Ok(1));
-        assert_eq!(
-            full_or_small(later, ends(Err(ConnectionEnd::Lost)), || ends(Ok(2))).await,
-            Err(ConnectionEnd::Lost)
-        );
-    }
-
-    #[tokio::test]
-    async fn both_ends_of_a_connection_with_small_packets_send_small_ones() {
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let addr = listener.local_addr().expect("bound");
-        let (dialled, accepted) = tokio::join!(connect_small(addr), listener.accept());
-        let (dialled, (accepted, _)) = (dialled.expect("connected"), accepted.expect("accepted"));
-        for end in [SockRef::from(&dialled), SockRef::from(&accepted)] {
-            let size = end.tcp_mss().expect("it has one");
-            assert!(size <= SMALL_SEGMENT, "{size} bytes");
-        }
     }
 }

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
+use std::num::NonZeroU16;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 
@@ -36,6 +37,8 @@ const TABLES: [Table; 6] = [META, ENTRIES, LABEL_PINS, ADDR_PINS, TRUSTED, BANNE
 /// The key in [`META`] whose value is the highest epoch that this node has used. Each start of the daemon has a higher
 /// epoch than the one before.
 const EPOCH: &str = "epoch";
+/// The key in [`META`] of [`AddressBook::forwarded_port`]. Versions that do not know a key leave its row alone.
+const FORWARDED_PORT: &str = "forwarded-port";
 
 /// Saves an [`AddressBook`]. Remembers the last saved state, so that it writes only the differences.
 #[derive(Debug)]
@@ -124,8 +127,11 @@ pub(super) fn loss(dir: &Path) -> Option<String> {
 
 fn load_book(read: &ReadTransaction) -> Result<AddressBook, Unreadable> {
     let entries = load::<NodeId, StoredEntry>(read, ENTRIES)?;
+    let meta = load::<String, u64>(read, META)?;
+    let port = meta.get(FORWARDED_PORT).and_then(|port| u16::try_from(*port).ok());
     Ok(AddressBook {
-        epoch: load::<String, u64>(read, META)?.remove(EPOCH).unwrap_or(0),
+        epoch: meta.get(EPOCH).copied().unwrap_or(0),
+        forwarded_port: port.and_then(NonZeroU16::new),
         entries: entries.into_iter().map(|(id, stored)| (id, entry(stored))).collect(),
         label_pins: load(read, LABEL_PINS)?,
         addr_pins: load(read, ADDR_PINS)?,
@@ -142,11 +148,16 @@ fn entry((label, addrs, seen_ms, anchor): StoredEntry) -> AddressBookEntry {
     AddressBookEntry { label, addrs, seen_ms, anchor }
 }
 
+/// The rows of [`META`].
+fn meta(book: &AddressBook) -> BTreeMap<&'static str, u64> {
+    let port = book.forwarded_port.map(|port| (FORWARDED_PORT, port.get().into()));
+    [(EPOCH, book.epoch)].into_iter().chain(port).collect()
+}
+
 fn differences(old: &AddressBook, new: &AddressBook) -> Vec<RowChange> {
     let mut out = Vec::new();
-    let epoch = |book: &AddressBook| BTreeMap::from([(EPOCH, book.epoch)]);
     let set = |ids: &BTreeSet<NodeId>| ids.iter().map(|id| (*id, ())).collect();
-    compare(&mut out, META, &epoch(old), &epoch(new), encode);
+    compare(&mut out, META, &meta(old), &meta(new), encode);
     compare(&mut out, ENTRIES, &old.entries, &new.entries, |e| {
         encode(&(&e.label, &e.addrs, e.seen_ms, e.anchor))
     });

@@ -136,6 +136,12 @@ pub struct Shutdown {
     pub why: &'static str,
 }
 
+/// To the Supervisor, and from there to the PortMapper: open or renew the port on the router now. The answer is `None`
+/// if no router is asked, and may take as long as the router does.
+#[derive(Message)]
+#[rtype(result = "Option<RouterPort>")]
+pub struct RefreshRouterPort;
+
 /// To the Supervisor: list the settings in force, in the order of `default.toml`, with secrets redacted.
 #[derive(Message)]
 #[rtype(result = "Vec<SettingRow>")]

@@ -3,18 +3,19 @@
 use std::future::Future;
 use std::time::Duration;
 
-use actix::{Actor, AsyncContext, Context};
+use actix::{Actor, AsyncContext, Context, Handler, ResponseFuture};
 use sha2::{Digest, Sha256};
 
 use super::super::discovery::Discovery;
 use super::super::lifeline::Lifeline;
-use super::super::messages::{Child, Stop};
+use super::super::messages::{AskRouter, Child, RefreshRouterPort, Stop};
 use super::super::port_mapper::PortMapper;
 use super::super::send::{send_unbounded, to};
 use super::Supervisor;
+use crate::mesh::peers::RouterPort;
 use crate::mesh::record::domain_separated;
 use crate::net::discovery::Announcement;
-use crate::net::port_mapping::Nonce;
+use crate::net::port_mapping::{Nonce, PortRequest};
 
 /// Maximum time that a stopping daemon waits for the router.
 const CLOSE_PORT: Duration = Duration::from_secs(1);
@@ -66,9 +67,10 @@ impl Supervisor {
         };
         let exited = to(&ctx.address());
         let lifeline = Lifeline::new(exited, Child::PortMapper, self.generation);
-        let (listen, nonce, told) = (home.listen, self.nonce(), actors.sightings());
-        let start =
-            move |_: &mut Context<PortMapper>| PortMapper::new(listen, nonce, told, lifeline);
+        let request =
+            PortRequest { listen: home.listen, nonce: self.nonce(), previous: self.previous_port };
+        let told = actors.sightings();
+        let start = move |_: &mut Context<PortMapper>| PortMapper::new(request, told, lifeline);
         self.port_mapper = Some(PortMapper::start_in_arbiter(&self.threads.net[0].handle(), start));
     }
 
@@ -99,5 +101,30 @@ impl Supervisor {
             hash[4 * n..4 * n + 4].iter().fold(0, |all, byte| all << 8 | u32::from(*byte))
         };
         [part(0), part(1), part(2)]
+    }
+}
+
+impl Handler<AskRouter> for Supervisor {
+    type Result = ();
+
+    fn handle(&mut self, AskRouter { previous }: AskRouter, ctx: &mut Context<Self>) {
+        self.may_ask_router = true;
+        self.previous_port = previous;
+        match &self.port_mapper {
+            Some(running) => send_unbounded(&to(running), RefreshRouterPort),
+            None => self.settle_port_mapper(ctx),
+        }
+    }
+}
+
+impl Handler<RefreshRouterPort> for Supervisor {
+    type Result = ResponseFuture<Option<RouterPort>>;
+
+    fn handle(&mut self, message: RefreshRouterPort, ctx: &mut Context<Self>) -> Self::Result {
+        self.may_ask_router = true;
+        self.settle_port_mapper(ctx);
+        let asked = self.port_mapper.as_ref().map(|running| running.send(message));
+        // A PortMapper that ends before it answers has no open port.
+        Box::pin(async move { asked?.await.ok().flatten() })
     }
 }

@@ -170,6 +170,12 @@ answers!(
         needs_restart: vec!["control.listen".into()],
     })
 );
+answers!(RefreshRouterPort, |_fake, _m| "refresh router port".into(), {
+    use crate::mesh::peers::{ForwardedPort, PortProtocol, RouterPort};
+    let port =
+        ForwardedPort { public: ([203, 0, 113, 9], 8100).into(), protocol: PortProtocol::Pcp };
+    Some(RouterPort { router: [192, 168, 1, 1].into(), result: Ok(port) })
+});
 answers!(SettingsWanted, |_fake, _m| "settings".into(), Ok(samples::settings()));
 answers!(
     ChangeSetting,
@@ -346,6 +352,7 @@ pub fn services(fake: &Fake) -> Services {
         reload: addr.clone().recipient(),
         settings: addr.clone().recipient(),
         change_setting: addr.clone().recipient(),
+        refresh_router_port: addr.clone().recipient(),
         shutdown: addr.recipient(),
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
+use std::num::NonZeroU16;
 
 use super::NodeId;
 
@@ -33,6 +34,9 @@ pub struct AddressBook {
     pub trusted: BTreeSet<NodeId>,
     /// Banned ids, with the time of the ban (unix milliseconds).
     pub banned: BTreeMap<NodeId, u64>,
+    /// The external port that a router last forwarded to this node. Peers and invitations may name it, so it is
+    /// requested again after a restart.
+    pub forwarded_port: Option<NonZeroU16>,
 }
 
 impl AddressBook {

@@ -1,153 +1,147 @@
 //! Has the router in front of this machine forward the node's port, so that nodes elsewhere can dial it.
 //!
-//! PCP and NAT-PMP are tried before UPnP, because they only need one packet each way. The caller of [`keep_open`] must
-//! make sure that the router may be asked.
+//! [`PortLease`] decides when requests are sent. The caller of [`keep_open`] must make sure that the router may be
+//! asked.
 
 mod gateway;
+mod mapping;
 mod pcp;
 mod upnp;
+mod upnp_services;
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
+use std::num::NonZeroU16;
 use std::time::Duration;
 
-use tokio::sync::{Notify, oneshot};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{sleep, timeout};
 
-use crate::mesh::peers::{ForwardedPort, PortError, PortProtocol, RouterPort};
-use crate::net::interfaces::is_public;
+use crate::mesh::Time;
+use crate::mesh::peers::{PortError, RouterPort};
+use crate::mesh::port_lease::PortLease;
+use crate::store::boot_ms;
 use gateway::Gateway;
+use mapping::Mapping;
 pub use pcp::Nonce;
 
-/// How long the router keeps the port open without a renewal, for example after a crash.
+/// The lease that is requested: how long the router keeps the port open without a renewal, for example after a crash.
 const LEASE: Duration = Duration::from_secs(3600);
-/// Time between two renewals. A router that restarts forgets its ports and may have another address.
-const RENEW_EVERY: Duration = Duration::from_secs(120);
-/// Minimum time between two requests, whatever the router or the network does.
-const REST: Duration = Duration::from_secs(10);
-/// Wait after a refusal; doubles up to the second value.
-const RETRY: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(1800));
 /// How often the route to the router is read.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
+/// Maximum duration of one request, over all protocols.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long the router may take to close the port at the end.
 const CLOSE: Duration = Duration::from_secs(1);
 
-/// An open port, and how to renew and close it.
-#[derive(Debug)]
-enum Opened {
-    Pcp(pcp::Opened),
-    Upnp(upnp::Opened),
+/// The port to map.
+#[derive(Clone, Copy, Debug)]
+pub struct PortRequest {
+    /// The address that the node listens on.
+    pub listen: SocketAddr,
+    /// Proves to the router that the port is ours. It must be the same after a restart.
+    pub nonce: Nonce,
+    /// The external port that was last granted, which is requested first.
+    pub previous: Option<NonZeroU16>,
 }
 
-/// Keeps the port of `listen` open on the router until `stop` resolves, and then closes it. `tell` is called with the
-/// outcome of each request, and with `None` at the end or when there is no router. A notification of `again` renews the
-/// port early. `nonce` proves to the router that the port is ours, also after a restart.
+/// Asks for an early renewal. Receives the router's latest answer, or `None` if there is no router to ask.
+pub type Refresh = oneshot::Sender<Option<RouterPort>>;
+
+/// Keeps the port open on the router until `stop` resolves, and then closes it. `tell` is called with the state after
+/// each request, and with `None` at the end or when the router changes.
 pub async fn keep_open(
-    listen: SocketAddr,
-    nonce: Nonce,
+    request: PortRequest,
     tell: impl Fn(Option<RouterPort>),
-    again: &Notify,
-    mut stop: oneshot::Receiver<()>,
+    refreshes: mpsc::Receiver<Refresh>,
+    stop: oneshot::Receiver<()>,
 ) {
-    let mut gateway = None;
-    let mut opened: Option<Opened> = None;
-    let (mut asked, mut next, mut retry) = (None, Instant::now(), RETRY.0);
-    loop {
-        let there = Gateway::of(listen);
-        if there != gateway {
-            // The port on the old router cannot be closed from here. It closes when its lease ends.
-            (gateway, opened, next, retry) = (there, None, Instant::now(), RETRY.0);
-            if there.is_none() {
-                tell(None);
-            }
-        }
-        if let Some(gateway) = gateway
-            && Instant::now() >= next
-        {
-            let result = open(gateway, nonce, &mut opened).await;
-            asked = Some(Instant::now());
-            let wait = match &result {
-                Ok((_, lease)) => {
-                    retry = RETRY.0;
-                    (*lease / 2).clamp(REST, RENEW_EVERY)
-                }
-                Err(_) => {
-                    close(opened.take()).await;
-                    let wait = retry;
-                    retry = (retry * 2).min(RETRY.1);
-                    wait
-                }
-            };
-            next = Instant::now() + wait;
-            let result = result.map(|(port, _)| port);
-            tell(Some(RouterPort { router: gateway.router.into(), result }));
-        }
-        tokio::select! {
-            biased;
-            _ = &mut stop => break,
-            () = again.notified() => {
-                next = next.min(asked.map_or_else(Instant::now, |asked| asked + REST));
-            }
-            () = sleep(LOOK_EVERY) => {}
-        }
+    let mut keeper = Keeper { request, router: None };
+    // A request under way is cancelled, so that a slow router cannot use up the time for closing the port.
+    tokio::select! {
+        biased;
+        _ = stop => {}
+        () = keeper.run(&tell, refreshes) => {}
     }
     tell(None);
-    // The router may be gone, and the lease ends anyway.
-    let _ = timeout(CLOSE, close(opened)).await;
-}
-
-/// Opens or renews the port. Returns the port and the length of its lease.
-async fn open(
-    gateway: Gateway,
-    nonce: Nonce,
-    opened: &mut Option<Opened>,
-) -> Result<(ForwardedPort, Duration), PortError> {
-    if let Some(Opened::Upnp(port)) = opened
-        && let Ok(public) = port.renew().await
+    if let Some((mut mapping, _)) = keeper.router
+        && timeout(CLOSE, mapping.close()).await.is_err()
     {
-        return usable(public, PortProtocol::Upnp, LEASE);
-    }
-    let before = match opened.take() {
-        Some(Opened::Pcp(port)) => Some(port),
-        _ => None,
-    };
-    let refused = match pcp::open(gateway, nonce, before.as_ref()).await {
-        Ok(port) => {
-            let (public, protocol, lease) = (port.public, port.protocol, port.lease);
-            *opened = Some(Opened::Pcp(port));
-            return usable(public, protocol, lease);
-        }
-        Err(error) => error,
-    };
-    match upnp::open(gateway).await {
-        Ok((port, public)) => {
-            *opened = Some(Opened::Upnp(port));
-            usable(public, PortProtocol::Upnp, LEASE)
-        }
-        Err(PortError::Silent) => Err(refused),
-        Err(error) => Err(error),
+        log::debug!("the router did not confirm in time that the port is closed");
     }
 }
 
-/// Returns the port if its address is public. Other ports cannot be dialled from the internet.
-fn usable(
-    public: SocketAddr,
-    protocol: PortProtocol,
-    lease: Duration,
-) -> Result<(ForwardedPort, Duration), PortError> {
-    let ip: IpAddr = public.ip().to_canonical();
-    if ip.is_unspecified() {
-        return Err(PortError::Refused("it has no address of its own: is it online?".into()));
+/// The mapping on the current router.
+struct Keeper {
+    request: PortRequest,
+    router: Option<(Mapping, PortLease)>,
+}
+
+impl Keeper {
+    async fn run(
+        &mut self,
+        tell: &impl Fn(Option<RouterPort>),
+        mut refreshes: mpsc::Receiver<Refresh>,
+    ) {
+        let mut refresh: Option<Refresh> = None;
+        loop {
+            if self.follow_route() {
+                tell(None);
+            }
+            if self.request_if_due().await {
+                tell(self.state());
+            }
+            if let Some(refresh) = refresh.take() {
+                // The caller may have stopped waiting.
+                drop(refresh.send(self.state()));
+            }
+            let due_in = self.router.as_ref().map(|(_, lease)| lease.next_request().since(now()));
+            tokio::select! {
+                Some(received) = refreshes.recv() => refresh = Some(received),
+                () = sleep(due_in.map_or(LOOK_EVERY, |wait| wait.min(LOOK_EVERY))) => {}
+            }
+            if let (Some(_), Some((_, lease))) = (&refresh, &mut self.router) {
+                lease.hurry();
+            }
+        }
     }
-    match is_public(ip) {
-        true => Ok((ForwardedPort { public, protocol }, lease)),
-        false => Err(PortError::Private(ip)),
+
+    /// Switches to the gateway of the default route. Returns whether it has changed.
+    fn follow_route(&mut self) -> bool {
+        let gateway = Gateway::of(self.request.listen);
+        if gateway == self.router.as_ref().map(|(mapping, _)| mapping.gateway) {
+            return false;
+        }
+        // The port on the old router cannot be closed from here. It closes when its lease ends.
+        let PortRequest { nonce, previous, .. } = self.request;
+        self.router = gateway
+            .map(|gateway| (Mapping::new(gateway, nonce), PortLease::new(previous.is_some())));
+        true
+    }
+
+    /// Opens or renews the port if that is due. Returns whether it was.
+    async fn request_if_due(&mut self) -> bool {
+        let sent = now();
+        let Some((mapping, lease)) = &mut self.router else { return false };
+        if sent < lease.next_request() {
+            return false;
+        }
+        let result = timeout(REQUEST_TIMEOUT, mapping.request(self.request.previous)).await;
+        lease.record(sent, now(), result.unwrap_or(Err(PortError::Silent)));
+        match lease.state() {
+            Some(Ok(port)) => self.request.previous = NonZeroU16::new(port.public.port()),
+            Some(Err(PortError::Silent)) => mapping.expire(),
+            Some(Err(_)) | None => mapping.close().await,
+        }
+        true
+    }
+
+    fn state(&self) -> Option<RouterPort> {
+        let (mapping, lease) = self.router.as_ref()?;
+        Some(RouterPort { router: mapping.gateway.router.into(), result: lease.state()?.clone() })
     }
 }
 
-async fn close(opened: Option<Opened>) {
-    match opened {
-        Some(Opened::Pcp(port)) => port.close().await,
-        Some(Opened::Upnp(port)) => port.close().await,
-        None => {}
-    }
+/// The time since boot. Like a lease, it goes on while this machine is suspended.
+fn now() -> Time {
+    Time::from_ms(boot_ms())
 }

@@ -9,8 +9,11 @@ use crab_nat::{
     InternetProtocol, PortMapping, PortMappingOptions, PortMappingType, TimeoutConfig, natpmp,
 };
 
+use super::LEASE;
 use super::gateway::Gateway;
-use super::{LEASE, PortError, PortProtocol};
+use super::mapping::check_external;
+use crate::mesh::peers::{ForwardedPort, PortError, PortProtocol};
+use crate::mesh::port_lease::Grant;
 
 /// Identifies this node to the router. The router changes or closes a port only if the request has the nonce that
 /// opened it.
@@ -26,17 +29,26 @@ const PATIENCE: TimeoutConfig = TimeoutConfig {
 /// A port that the router has opened.
 #[derive(Debug)]
 pub(super) struct Opened {
-    pub public: SocketAddr,
-    pub protocol: PortProtocol,
-    pub lease: Duration,
+    public: SocketAddr,
+    protocol: PortProtocol,
     mapping: PortMapping,
 }
 
 impl Opened {
     fn new(mapping: PortMapping, ip: IpAddr, protocol: PortProtocol) -> Opened {
-        let public = SocketAddr::new(ip, mapping.external_port().get());
-        let lease = Duration::from_secs(mapping.lifetime().into());
-        Opened { public, protocol, lease, mapping }
+        let public = SocketAddr::new(ip.to_canonical(), mapping.external_port().get());
+        Opened { public, protocol, mapping }
+    }
+
+    /// The port and its lease, if the port is of use.
+    pub fn grant(&self) -> Result<Grant, PortError> {
+        let Opened { public, protocol, .. } = *self;
+        check_external(public.ip())?;
+        let lifetime = Duration::from_secs(self.mapping.lifetime().into());
+        if lifetime.is_zero() {
+            return Err(PortError::Refused(format!("{}: the lease is empty", protocol.as_str())));
+        }
+        Ok(Grant { port: ForwardedPort { public, protocol }, lifetime: lifetime.min(LEASE) })
     }
 
     /// Closes the port. If that fails, the port closes at the end of its lease.
@@ -47,14 +59,13 @@ impl Opened {
     }
 }
 
-/// Opens the port, or renews it if it is open: `before` is the port that the last request has opened.
+/// Opens the port, or renews it if it is open. `wanted` is the external port to prefer.
 pub(super) async fn open(
     gateway: Gateway,
     nonce: Nonce,
-    before: Option<&Opened>,
+    wanted: NonZeroU16,
 ) -> Result<Opened, PortError> {
     let Gateway { router, local, port } = gateway;
-    let wanted = before.map_or(port, |before| before.mapping.external_port());
     let options = options(wanted);
     let request = BaseMapRequest::new(router.into(), local.into(), InternetProtocol::Tcp, port);
     let refused = match pcp::port_mapping(request, Some(nonce), None, options).await {
@@ -71,9 +82,10 @@ pub(super) async fn open(
         Err(error) => Some(refusal(PortProtocol::Pcp, &error)),
     };
     let opened = async {
+        // The address is requested first, so that no failure can leave a port open.
+        let ip = natpmp::external_address(router.into(), Some(PATIENCE)).await?;
         let mapping =
             natpmp::port_mapping(router.into(), InternetProtocol::Tcp, port, options).await?;
-        let ip = natpmp::external_address(router.into(), Some(PATIENCE)).await?;
         Ok(Opened::new(mapping, ip.into(), PortProtocol::NatPmp))
     };
     opened.await.map_err(|error| match (refused, error) {

@@ -33,6 +33,7 @@ fn sample(nodes: u8) -> AddressBook {
         addr_pins: (0..nodes).map(|n| (addr(n), id(n))).collect(),
         trusted: (0..nodes / 2).map(id).collect(),
         banned: BTreeMap::from([(id(250), 7), (id(251), 8)]),
+        forwarded_port: None,
     }
 }
 
@@ -76,6 +77,17 @@ fn only_differences_are_written() {
     assert!(db.save(&AddressBook::default()).unwrap() > 30);
     drop(db);
     assert_eq!(BookDb::open(&dir).unwrap().1, AddressBook::default());
+}
+
+#[test]
+fn the_forwarded_port_is_saved_and_removed() {
+    let tmp = tempfile::tempdir().unwrap();
+    let dir = StateDir::open(tmp.path()).unwrap();
+    for forwarded_port in [NonZeroU16::new(50_123), None] {
+        let book = AddressBook { forwarded_port, ..sample(2) };
+        saved(&dir, &book);
+        assert_eq!(BookDb::open(&dir).unwrap().1, book);
+    }
 }
 
 #[test]

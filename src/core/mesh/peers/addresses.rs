@@ -1,15 +1,19 @@
 //! The addresses of a peer. Those that led to a link are preferred to those on the peer's card, because the card may
 //! lack a port that a router forwards. Until the peer has linked with a node, its card may have no addresses at all.
+//! A card may also lose an address for a while, for example after a restart, so an address that worked is kept.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use crate::mesh::Time;
+use crate::mesh::ip_scope::is_public;
 use crate::mesh::record::ADDRS_MAX;
 
-/// Maximum number of addresses kept because they led to a link.
+/// Maximum number of addresses that are preferred because they led to a link.
 const PROVEN_MAX: usize = 2;
+/// Maximum number of addresses that are kept because a dial to them succeeded.
+const WORKED_MAX: usize = 4;
 /// If a peer answers at an address of another node, the peer is dialled there, but at most once in this time.
 const FOUND_EVERY: Duration = Duration::from_secs(10);
 
@@ -18,11 +22,19 @@ pub(super) fn is_dialable(addr: &SocketAddr) -> bool {
     addr.port() != 0 && !addr.ip().is_unspecified() && !addr.ip().is_multicast()
 }
 
+/// Whether two addresses are equal apart from their IPv6 zone, which the address book does not store.
+fn is_same(a: &SocketAddr, b: &SocketAddr) -> bool {
+    a.ip() == b.ip() && a.port() == b.port()
+}
+
 /// The addresses of one peer.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PeerAddresses {
     /// Addresses that led to a link, newest first.
     proven: Vec<SocketAddr>,
+    /// Addresses at which a dial reached the peer, newest first. Those that are neither in `proven` nor on the card are
+    /// dialled last.
+    worked: Vec<SocketAddr>,
     /// The addresses on the peer's card, in the order of the card.
     told: Vec<SocketAddr>,
     /// The IP address from which the peer last dialled us. The port is left out, because the peer does not listen on
@@ -35,12 +47,19 @@ pub(super) struct PeerAddresses {
 }
 
 impl PeerAddresses {
-    /// The addresses from the address book. The first one counts as proven, so it stays even if the peer's card does
-    /// not have it.
-    pub(super) fn recalled(addrs: &[SocketAddr]) -> PeerAddresses {
+    /// The addresses from the address book. The first one, and those for which `has_worked` is true, stay even if the
+    /// peer's card does not have them.
+    pub(super) fn recalled(
+        addrs: &[SocketAddr],
+        has_worked: impl Fn(&SocketAddr) -> bool,
+    ) -> PeerAddresses {
         let proven = addrs.iter().take(1).copied().collect();
         let told = addrs.iter().skip(1).take(ADDRS_MAX).copied().collect();
-        PeerAddresses { proven, told, ..PeerAddresses::default() }
+        let mut recalled = PeerAddresses { proven, told, ..PeerAddresses::default() };
+        for addr in addrs.iter().rev().filter(|addr| has_worked(addr)) {
+            recalled.answered_at(*addr);
+        }
+        recalled
     }
 
     /// Stores addresses from a third party if no other address is known.
@@ -53,7 +72,7 @@ impl PeerAddresses {
     }
 
     /// Stores the addresses on the card, and returns whether they changed. An address that was removed from the card is
-    /// forgotten even if it led to a link: the peer has moved.
+    /// no longer preferred: the peer has probably moved.
     pub(super) fn learn(&mut self, told: &[SocketAddr]) -> bool {
         if told.is_empty() || self.told == told {
             return false;
@@ -67,7 +86,23 @@ impl PeerAddresses {
 
     /// Records that a dial to this address made a link.
     pub(super) fn dialled(&mut self, addr: SocketAddr) {
-        self.proven.retain(|proven| *proven != addr);
+        self.prefer(addr);
+        self.answered_at(addr);
+    }
+
+    /// Records that the peer answered a dial to this address. If there are too many such addresses, the oldest private
+    /// one is forgotten first: private addresses change whenever a laptop moves.
+    pub(super) fn answered_at(&mut self, addr: SocketAddr) {
+        self.worked.retain(|worked| !is_same(worked, &addr));
+        if self.worked.len() >= WORKED_MAX {
+            let private = self.worked.iter().rposition(|worked| !is_public(worked.ip()));
+            self.worked.remove(private.unwrap_or(WORKED_MAX - 1));
+        }
+        self.worked.insert(0, addr);
+    }
+
+    fn prefer(&mut self, addr: SocketAddr) {
+        self.proven.retain(|proven| !is_same(proven, &addr));
         self.proven.insert(0, addr);
         self.proven.truncate(PROVEN_MAX);
     }
@@ -83,7 +118,7 @@ impl PeerAddresses {
     fn confirm_seen(&mut self) {
         let here = |addr: &&SocketAddr| Some(addr.ip().to_canonical()) == self.seen;
         if let Some(addr) = self.told.iter().find(here).copied() {
-            self.dialled(addr);
+            self.prefer(addr);
         }
     }
 
@@ -92,8 +127,8 @@ impl PeerAddresses {
     /// forwards that port.
     pub(super) fn list(&self) -> Vec<SocketAddr> {
         let mut list: Vec<SocketAddr> = Vec::new();
-        for addr in self.proven.iter().chain(&self.told) {
-            if is_dialable(addr) && !list.contains(addr) {
+        for addr in self.proven.iter().chain(&self.told).chain(&self.worked) {
+            if is_dialable(addr) && !list.iter().any(|listed| is_same(listed, addr)) {
                 list.push(*addr);
             }
         }
@@ -101,7 +136,10 @@ impl PeerAddresses {
         let guess = self.seen.zip(port).map(|(ip, port)| SocketAddr::new(ip, port));
         let known = |ip: IpAddr| list.iter().any(|addr| addr.ip().to_canonical() == ip);
         let guess = guess.filter(|guess| is_dialable(guess) && !known(guess.ip()));
-        list.truncate(ADDRS_MAX - usize::from(guess.is_some()));
+        while list.len() > ADDRS_MAX - usize::from(guess.is_some()) {
+            let untested = list.iter().rposition(|addr| !self.worked.contains(addr));
+            list.remove(untested.unwrap_or(list.len() - 1));
+        }
         list.extend(guess);
         list
     }
@@ -171,10 +209,28 @@ mod tests {
         assert_eq!(places.list(), [old, new]);
         places.dialled(forwarded);
         assert!(places.learn(&[new]));
-        assert_eq!(places.list(), [forwarded, new], "no card ever named the forwarded one");
-        let mut recalled = PeerAddresses::recalled(&places.list());
+        assert_eq!(places.list(), [forwarded, new, old], "no card ever named the forwarded one");
+        let mut recalled = PeerAddresses::recalled(&places.list(), |addr| *addr != new);
         recalled.learn(&[new]);
-        assert_eq!(recalled.list(), [forwarded, new], "also after a restart");
+        assert_eq!(recalled.list(), [forwarded, new, old], "also after a restart");
+    }
+
+    #[test]
+    fn a_forwarded_port_outlasts_many_private_addresses_and_a_full_card() {
+        let forwarded = addr("198.51.100.1:9000");
+        let many: Vec<SocketAddr> = (1..=8).map(|n| addr(&format!("10.0.0.{n}:8100"))).collect();
+        let mut places = PeerAddresses::default();
+        places.dialled(forwarded);
+        places.learn(&many);
+        many.iter().for_each(|addr| places.dialled(*addr));
+        assert_eq!((places.list().len(), places.list()[7]), (ADDRS_MAX, forwarded));
+    }
+
+    #[test]
+    fn a_scoped_address_replaces_its_stored_form() {
+        let mut places = PeerAddresses::recalled(&[addr("[fe80::1]:8100")], |_| true);
+        places.dialled(addr("[fe80::1%2]:8100"));
+        assert_eq!(places.list(), [addr("[fe80::1%2]:8100")]);
     }
 
     #[test]

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::admission::{Admission, Admitted};
 use super::counts::EventCounts;
 use super::{CloseReason, Effect, Policy};
+use crate::mesh::proxy::Proxy;
 use crate::mesh::record::Direction;
 use crate::mesh::seeded_rng::SeededRng;
 use crate::mesh::token_bucket::TokenBucket;
@@ -32,6 +34,8 @@ pub(super) struct Connection {
     pub(super) local: Option<SocketAddr>,
     /// The ticket of the request, if a person asked for this dial.
     pub(super) ticket: Option<u64>,
+    /// The proxy that the connection goes through.
+    pub(super) proxy: Option<Arc<Proxy>>,
 }
 
 /// How many dials may be under way.
@@ -59,6 +63,8 @@ pub(super) struct Connections {
     /// Limits how many dials begin in a second.
     dial_rate: TokenBucket,
     admission: Admission,
+    /// The proxy for new dials.
+    proxy: Option<Arc<Proxy>>,
     /// Counts what happened to connections and links.
     pub(super) counts: EventCounts,
 }
@@ -70,12 +76,17 @@ impl Connections {
             next_id: 1,
             dial_rate: TokenBucket::new(dials_per_second, dials_per_second),
             admission: Admission::default(),
+            proxy: None,
             counts: EventCounts::default(),
         }
     }
 
     pub(super) fn set_dials_per_second(&mut self, dials: u32) {
         self.dial_rate = TokenBucket::new(dials, dials);
+    }
+
+    pub(super) fn set_proxy(&mut self, proxy: Option<Arc<Proxy>>) {
+        self.proxy = proxy;
     }
 
     /// A new id for a connection.
@@ -108,8 +119,9 @@ impl Connections {
     ) -> ConnId {
         let conn = self.new_id();
         self.counts.add("dials_begun");
-        self.insert(now, conn, Direction::Out, addr, expect, ticket);
-        out.push(Effect::Dial { conn, addr, expect });
+        let proxy = self.proxy.clone().filter(|proxy| proxy.applies_to(addr));
+        self.insert(now, conn, Direction::Out, addr, expect, ticket).proxy.clone_from(&proxy);
+        out.push(Effect::Dial { conn, addr, expect, proxy });
         conn
     }
 
@@ -134,9 +146,10 @@ impl Connections {
         addr: SocketAddr,
         peer: Option<NodeId>,
         ticket: Option<u64>,
-    ) {
-        let new = Connection { dir, addr, since, peer, greeted: false, local: None, ticket };
-        self.by_id.insert(conn, new);
+    ) -> &mut Connection {
+        let new =
+            Connection { dir, addr, since, peer, greeted: false, local: None, ticket, proxy: None };
+        self.by_id.entry(conn).or_insert(new)
     }
 
     /// Takes in an incoming connection, unless there are too many from its address.

@@ -118,7 +118,9 @@ impl Peers {
             }
             if node.state == NodeState::Left {
                 peer.left = true;
-                peer.dials.next = None;
+                if !peer.awaited {
+                    peer.dials.next = None;
+                }
             }
             if peer.alive != alive {
                 peer.alive = alive;
@@ -317,6 +319,8 @@ impl Peers {
         peer.dials.rebuffed = how.is_on_purpose();
         peer.problem = match how {
             ConnectionEnd::Said(CloseReason::Duplicate | CloseReason::Leaving, _) => None,
+            // A peer that said goodbye is expected not to answer.
+            _ if peer.left && !how.is_on_purpose() => None,
             _ => Some(text.clone()),
         };
         let broken = peer.broken_until().is_some();
@@ -371,8 +375,9 @@ impl Peers {
         let persists = self.persists(now, &id);
         let Some(peer) = self.known.get_mut(&id) else { return };
         let backoff = &mut peer.dials.backoff;
-        let next = now + backoff.next_for_node(&self.policy, pinned, at_least, &mut self.rng);
-        let dial = persists && !peer.held && !peer.left && !self.status.leaving;
+        let urgent = pinned || peer.awaited;
+        let next = now + backoff.next_for_node(&self.policy, urgent, at_least, &mut self.rng);
+        let dial = persists && !peer.held && (!peer.left || peer.awaited) && !self.status.leaving;
         peer.dials.next = dial.then_some(next);
         peer.dials.rests_until = peer.dials.rests_until.max(Some(next));
     }
@@ -572,7 +577,9 @@ impl Peers {
         let carried = self.carried.next_due();
         let dial = self.next_dial();
         let meeting = self.meetings.next_due();
-        let all = [broken, heal, requests, dial, dial_back, lookup, ways, carried, meeting];
+        let contact = self.no_contact_due();
+        let all =
+            [broken, heal, requests, dial, dial_back, lookup, ways, carried, meeting, contact];
         all.into_iter().flatten().min()
     }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -13,6 +14,7 @@ use super::router_port::RouterPort;
 use super::stream_links::LinkUse;
 use crate::mesh::graph::NodeChange;
 use crate::mesh::neighbor_selection::LinkAdvice;
+use crate::mesh::proxy::Proxy;
 use crate::mesh::record::{Direction, Record};
 use crate::mesh::{ConnId, NodeId};
 use crate::wire::bounded::Text;
@@ -298,6 +300,8 @@ pub enum Effect {
         addr: SocketAddr,
         /// The node that must answer. If none, any node may answer.
         expect: Option<NodeId>,
+        /// The proxy to connect through; none for a direct connection.
+        proxy: Option<Arc<Proxy>>,
     },
     /// Find ways to a peer over nodes that carry streams. [`Event::Ways`] answers.
     FindWays(NodeId),
@@ -424,8 +428,9 @@ pub enum Effect {
     },
     /// Something a person should know.
     Notice(String),
-    /// The router may be asked to forward our port, because there is a link with another machine. The effect is
-    /// repeated when such a link comes up after all links were lost: the router may have restarted.
+    /// The router may be asked to forward our port, because this node has or had a link with another machine, or had a
+    /// forwarded port. The effect is repeated when such a link comes up after all links were lost: the router may have
+    /// restarted.
     AskRouter,
 }
 

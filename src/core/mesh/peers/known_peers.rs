@@ -26,6 +26,9 @@ pub(super) struct EstablishedLink {
     pub(super) since: Time,
     /// The epoch of the peer. A later boot has a higher one.
     pub(super) epoch: u64,
+    /// The peer probably cannot dial this node: NAT, a proxy or a link-local address is involved, or a person had to
+    /// give the address.
+    pub(super) one_way: bool,
 }
 
 /// Whether there is a link to a peer.
@@ -55,6 +58,8 @@ pub(super) struct KnownPeer {
     pub(super) alive: bool,
     /// The peer said goodbye.
     pub(super) left: bool,
+    /// The peer is dialled although it said goodbye, because it may be unable to dial this node when it comes back.
+    pub(super) awaited: bool,
     /// A person closed the link, so the link stays closed.
     pub(super) held: bool,
     /// The reason with which the peer closed the last link.
@@ -247,6 +252,7 @@ impl KnownPeer {
             demand: LinkDemand::default(),
             alive: false,
             left: false,
+            awaited: false,
             held: false,
             turned_away: None,
             problem: None,

@@ -7,6 +7,7 @@ use super::known_peers::{EstablishedLink, KnownPeer, LinkState};
 use super::reasons::refused_here;
 use super::{AddressFrame, CloseReason, ConnectionEnd, Effect, LinkDownReason, Peers};
 use crate::mesh::address_book::AddressBookEntry;
+use crate::mesh::ip_scope::is_link_local;
 use crate::mesh::neighbor_selection::prefix;
 use crate::mesh::record::{Card, Direction, Record, STREAMS};
 use crate::mesh::trust::{self, DenialReason};
@@ -65,6 +66,7 @@ impl Peers {
         let Some(connection) = self.conns.greeted(now, conn, id, local) else { return };
         let (dir, addr) = (connection.dir, connection.addr);
         let ticket = connection.ticket.take();
+        let proxied = connection.proxy.is_some();
         let Some(card) = record.card().cloned() else { return };
         self.seeds.answered(now, conn, id, self.home.me, &mut self.rng);
         self.lan.dial_ended(now, conn, None, &self.policy, &mut self.rng);
@@ -89,12 +91,29 @@ impl Peers {
                 // From this card the newer daemon learns that another one runs with its key.
                 out.push(Effect::Learned(record));
             }
+            if bye == CloseReason::Duplicate && dir == Direction::Out && !self.meetings.made(conn) {
+                self.remember_other_address(id, addr, out);
+            }
             return self.refuse(now, conn, &card, addr, bye, out);
         }
         out.push(Effect::Keep(conn));
+        // A connection to a proxy on this machine says nothing about where others can dial this node.
+        let local = local.filter(|local| !(proxied && local.ip().to_canonical().is_loopback()));
         self.update_local_addrs(local, out);
-        let link = EstablishedLink { conn, dir, addr, rtt_us, since: now, epoch: card.ver.epoch };
+        let one_way = proxied || ticket.is_some() || is_link_local(addr.ip());
+        let epoch = card.ver.epoch;
+        let link = EstablishedLink { conn, dir, addr, rtt_us, since: now, epoch, one_way };
         self.link_up(now, link, record, out);
+    }
+
+    /// Records that a linked peer has also answered at `addr`.
+    fn remember_other_address(&mut self, id: NodeId, addr: SocketAddr, out: &mut Vec<Effect>) {
+        let Some(peer) = self.known.get_mut(&id) else { return };
+        peer.addrs.answered_at(addr);
+        if trust::pin(&mut self.book, id, &peer.label, Some(addr)) {
+            out.push(Effect::Remember { urgent: true });
+        }
+        self.remember_addrs(&id, out);
     }
 
     /// Whether a connection may be the link to `id`. `requested` means that a person asked for it.
@@ -206,6 +225,7 @@ impl Peers {
         peer.since = now;
         peer.label = card.label.to_string();
         peer.left = false;
+        peer.awaited = false;
         peer.problem = None;
         peer.demand.end_request();
         peer.dials.race.finish();
@@ -281,6 +301,12 @@ impl Peers {
         if c.dir == Direction::Out && !c.greeted {
             self.conns.counts.failed_dial(&how);
         }
+        let how = match (&c.proxy, how) {
+            (Some(proxy), ConnectionEnd::TimedOut) if !c.greeted => {
+                ConnectionEnd::Broken(format!("no answer in time through the proxy {proxy}"))
+            }
+            (_, how) => how,
+        };
         if let Some(ticket) = c.ticket {
             let text = self.explain(&how, c.addr);
             let named = text.contains(&c.addr.to_string());
@@ -337,6 +363,7 @@ impl Peers {
             }
         }
         let shortest = self.policy.peers.delay;
+        let last_link = self.known.links() == 1;
         let Some(peer) = self.known.get_mut(&id) else { return };
         let Some(up) = peer.take_link() else { return };
         peer.since = now;
@@ -347,7 +374,11 @@ impl Peers {
             ConnectionEnd::Said(CloseReason::Leaving, _) => {
                 // If a newer boot of the peer is known, this is a late goodbye of the earlier one.
                 peer.left = peer.epoch <= up.epoch;
-                if !peer.left {
+                // A peer that comes back normally dials us, or we hear of it over other links. If neither can be
+                // relied on, we keep dialling. Seeds are dialled in any case.
+                let is_seed = self.seeds.addrs().any(|seed| seed == up.addr);
+                peer.awaited = up.dir == Direction::Out && (up.one_way || last_link) && !is_seed;
+                if !peer.left || peer.awaited {
                     self.retry_later(now, id, shortest);
                 }
                 self.down(id, LinkDownReason::Left, out);

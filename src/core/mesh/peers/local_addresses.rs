@@ -5,6 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use super::router_port::{RouterPort, may_ask_router};
 use super::{Effect, LocalNode};
+use crate::mesh::address_book::AddressBook;
 use crate::mesh::record::ADDRS_MAX;
 
 /// The addresses on our card, and those of this machine.
@@ -96,6 +97,19 @@ impl LocalAddresses {
     ) {
         let may = may_ask_router(home.listen.ip(), peer.ip(), self.interfaces.as_ref());
         if may && (first || !self.may_ask_router) {
+            self.may_ask_router = true;
+            out.push(Effect::AskRouter);
+        }
+    }
+
+    /// Allows the actors to ask a router at the start, if this node had a forwarded port or knows a node on another
+    /// machine. Waiting for a link is not enough, because the forwarded port may be the only way to get one.
+    pub(super) fn started(&mut self, home: &LocalNode, book: &AddressBook, out: &mut Vec<Effect>) {
+        let listen = home.listen.ip();
+        let mut peers = book.entries.values().filter_map(|entry| entry.addrs.first());
+        let had_port = book.forwarded_port.is_some() && !listen.to_canonical().is_loopback();
+        if had_port || peers.any(|peer| may_ask_router(listen, peer.ip(), self.interfaces.as_ref()))
+        {
             self.may_ask_router = true;
             out.push(Effect::AskRouter);
         }

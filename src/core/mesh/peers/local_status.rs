@@ -29,6 +29,8 @@ pub(super) struct LocalStatus {
     pub(super) health: u32,
     /// When the first link came up.
     pub(super) first_link: Option<Time>,
+    /// Whether it has been checked that a first link came up soon after the start.
+    pub(super) contact_checked: bool,
     /// Cards of nodes that have room for more links.
     pub(super) roomy: Vec<Record>,
     turned_partial: Option<Time>,
@@ -44,6 +46,7 @@ impl LocalStatus {
             partial,
             health: 0,
             first_link: None,
+            contact_checked: false,
             roomy: Vec::new(),
             turned_partial: None,
             woken: None,

@@ -11,6 +11,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::addresses::is_dialable;
+use super::known_peers::LinkState;
 use super::{Effect, Nat, Peers};
 use crate::mesh::neighbor_selection::prefix;
 use crate::mesh::record::Direction;
@@ -30,8 +31,10 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 /// The first and the last port that a node may dial from to meet a peer. Programs do not usually listen on these ports.
 const PORTS: (u64, u64) = (49_152, 65_535);
 /// What `node why` says if two nodes cannot meet.
-const IMPOSSIBLE: &str = "no direct link is possible: a router gives each connection another port, or one end has IPv4 \
-                          only and the other IPv6 only";
+const IMPOSSIBLE: &str = "no direct link is possible: a router gives each connection another port, one end has IPv4 \
+                          only and the other IPv6 only, or the peer uses a proxy";
+/// What `node why` says if this node uses a proxy. Hole punching would bypass it.
+const PROXIED: &str = "no hole punching, because outgoing links use a proxy";
 
 /// Messages with which two nodes find a direct way to each other.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -140,6 +143,9 @@ impl Peers {
             self.meetings.0.remove(&id);
             return;
         }
+        if self.policy.proxy.is_some() {
+            return self.give_up_meeting(now, id, PROXIED);
+        }
         if at.is_empty() {
             return match self.public.nat() {
                 Nat::ChangesPorts => self.give_up_meeting(now, id, IMPOSSIBLE),
@@ -167,16 +173,24 @@ impl Peers {
         out: &mut Vec<Effect>,
     ) {
         match frame {
-            AddressFrame::Seen(seen) => {
-                let Some(link) = self.known.link(&id) else { return };
-                let Some(local) = self.conns.get(link.conn).and_then(|c| c.local) else { return };
-                let is_linked = |id: &NodeId| self.known.is_linked(id);
-                self.public.seen(id, &link.addr, local, seen, is_linked);
-                self.update_local_addrs(None, out);
-            }
+            AddressFrame::Seen(seen) => self.seen_at(id, seen, out),
             AddressFrame::Meet { at, answer: false } => self.asked_to_meet(now, id, &at, out),
             AddressFrame::Meet { at, answer: true } => self.agreed_to_meet(now, id, &at),
         }
+    }
+
+    /// Records the address at which the neighbor `id` sees our link with it.
+    fn seen_at(&mut self, id: NodeId, seen: SocketAddr, out: &mut Vec<Effect>) {
+        let Some(peer) = self.known.get_mut(&id) else { return };
+        let LinkState::Up(link) = &mut peer.link else { return };
+        // Through a proxy, the neighbor sees the proxy's address instead of ours.
+        let direct = self.conns.get(link.conn).filter(|c| c.proxy.is_none());
+        let Some(local) = direct.and_then(|c| c.local) else { return };
+        link.one_way |= seen.ip().to_canonical() != local.ip().to_canonical();
+        link.one_way |= seen.port() != local.port();
+        let at = link.addr;
+        self.public.seen(id, &at, local, seen, |id| self.known.is_linked(id));
+        self.update_local_addrs(None, out);
     }
 
     fn asked_to_meet(
@@ -189,6 +203,10 @@ impl Peers {
         let Some(link) = self.carried.link(&id).filter(|_| id < self.home.me) else { return };
         if self.is_relay_pinned(&id) {
             return;
+        }
+        if self.policy.proxy.is_some() {
+            let frame = AddressFrame::Meet { at: List::default(), answer: true };
+            return out.push(Effect::Tell { peer: id, frame });
         }
         let before = self.meetings.0.get(&id);
         if before.is_some_and(|m| matches!(m.phase, Phase::Agreed(..) | Phase::Dialling(_))) {

@@ -14,6 +14,7 @@ mod counts;
 mod dialing;
 mod duplicate_identity;
 mod events;
+mod first_contact;
 mod known_peers;
 mod lan;
 mod link_demand;
@@ -36,6 +37,7 @@ mod seeds;
 mod stream_links;
 mod successors;
 
+use std::num::NonZeroU16;
 use std::time::Duration;
 
 use super::address_book::AddressBook;
@@ -105,15 +107,18 @@ impl Peers {
             let later = rng.between(Duration::from_secs(10), Duration::from_secs(40));
             let Some(peer) = known.get_or_add(Time(0), *id, &policy, partial) else { continue };
             peer.label.clone_from(&entry.label);
-            peer.addrs = PeerAddresses::recalled(&entry.addrs);
+            peer.addrs =
+                PeerAddresses::recalled(&entry.addrs, |at| book.addr_pins.contains_key(at));
             peer.dials.next = Some(if entry.anchor { Time(0) } else { Time(0) + later });
         }
         let mut seeds = Seeds::new(&home, policy.peers.delays());
         seeds.pin(&book.addr_pins);
+        let mut conns = Connections::new(policy.outgoing.dials_per_second);
+        conns.set_proxy(policy.proxy.clone());
         let mut peers = Peers {
             status: LocalStatus::new(partial),
             known,
-            conns: Connections::new(policy.outgoing.dials_per_second),
+            conns,
             carried: CarriedLinks::default(),
             meetings: Meetings::default(),
             stream_links: StreamLinks::default(),
@@ -150,6 +155,18 @@ impl Peers {
         self.conns.new_id()
     }
 
+    /// Announces the port that the router forwards, and saves it for the next start.
+    fn router_answered(&mut self, port: Option<RouterPort>, out: &mut Vec<Effect>) {
+        let public = port.as_ref().and_then(RouterPort::public);
+        let forwarded = public.and_then(|public| NonZeroU16::new(public.port()));
+        if forwarded.is_some() && forwarded != self.book.forwarded_port && !self.status.leaving {
+            self.book.forwarded_port = forwarded;
+            out.push(Effect::Remember { urgent: true });
+        }
+        self.local_addrs.set_router(port);
+        self.update_local_addrs(None, out);
+    }
+
     /// Begins all lookups, dials and requests that are due.
     fn begin_due(&mut self, now: Time, out: &mut Vec<Effect>) {
         self.conns.admit(now, &self.policy, &mut self.rng, out);
@@ -171,7 +188,10 @@ impl Core for Peers {
     fn handle(&mut self, now: Time, event: Event, out: &mut Vec<Effect>) {
         self.status.now = now;
         match event {
-            Event::Start => self.update_local_addrs(None, out),
+            Event::Start => {
+                self.update_local_addrs(None, out);
+                self.local_addrs.started(&self.home, &self.book, out);
+            }
             Event::Arrived { conn, .. } if self.status.leaving => self.conns.refuse(conn, out),
             Event::Arrived { conn, from } => {
                 self.conns.accept(now, (conn, from), &self.policy, &mut self.rng, out);
@@ -239,6 +259,7 @@ impl Core for Peers {
             }
             Event::Configure(policy) => {
                 self.conns.set_dials_per_second(policy.outgoing.dials_per_second);
+                self.conns.set_proxy(policy.proxy.clone());
                 self.seeds.set_delay(policy.peers.delays());
                 self.policy = policy;
                 self.enforce_rules(now, out);
@@ -248,16 +269,14 @@ impl Core for Peers {
                 self.status.leaving = true;
                 if forget {
                     self.book.entries.clear();
+                    self.book.forwarded_port = None;
                 }
                 for (id, entry) in &mut self.book.entries {
                     entry.anchor = self.known.is_linked(id);
                 }
                 out.push(Effect::Remember { urgent: true });
             }
-            Event::Router(port) => {
-                self.local_addrs.set_router(port);
-                self.update_local_addrs(None, out);
-            }
+            Event::Router(port) => self.router_answered(port, out),
         }
         self.begin_due(now, out);
         let unqueried = self.known.take_unqueried();
@@ -281,6 +300,7 @@ impl Core for Peers {
         self.duplicate.expire(now, out);
         self.refusals.expire(now);
         self.heal(now);
+        self.report_no_contact(now, out);
         self.begin_due(now, out);
         self.due = self.next_due();
     }

@@ -1,10 +1,12 @@
 //! The settings of the core. The parts of [`Policy`] are sections of the settings files.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
 use crate::mesh::neighbor_selection::NeighborPolicy;
+use crate::mesh::proxy::Proxy;
 use crate::mesh::trust::TrustRules;
 
 /// The settings of the core. They may change while it runs.
@@ -20,6 +22,8 @@ pub struct Policy {
     pub peers: PeerPolicy,
     /// How many links there should be.
     pub plan: NeighborPolicy,
+    /// The proxy for dials to public addresses, if there is one.
+    pub proxy: Option<Arc<Proxy>>,
 }
 
 /// The section `[network.controller.incoming]` of the settings.

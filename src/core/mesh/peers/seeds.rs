@@ -369,6 +369,11 @@ impl Seeds {
         self.seeds.iter().any(|seed| seed.id == Some(*id))
     }
 
+    /// Whether a node at a seed's address has refused this node or was refused by it.
+    pub(super) fn any_refused(&self) -> bool {
+        self.seeds.iter().any(|seed| seed.refusals > 0)
+    }
+
     pub(super) fn addrs(&self) -> impl Iterator<Item = SocketAddr> {
         self.seeds.iter().map(|seed| seed.addr)
     }

@@ -6,6 +6,7 @@ mod carried;
 mod dial_back;
 mod dialing;
 mod failure_detector;
+mod first_contact;
 mod graph;
 mod lan;
 mod link_demand;

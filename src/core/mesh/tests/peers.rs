@@ -26,6 +26,7 @@ pub(super) fn policy() -> Policy {
             banned_max: 10,
         },
         plan: FULL,
+        proxy: None,
     }
 }
 
@@ -665,7 +666,9 @@ fn dials_answered(
     let mut places = Vec::new();
     loop {
         while let Some(at) = out.iter().position(|e| matches!(e, Effect::Dial { .. })) {
-            let Effect::Dial { conn, addr: to, expect } = out.remove(at) else { panic!("a dial") };
+            let Effect::Dial { conn, addr: to, expect, .. } = out.remove(at) else {
+                panic!("a dial")
+            };
             places.push(to);
             now = now + Duration::from_millis(1);
             out.extend(tell(peers, now, answer(conn, to, expect)));

@@ -21,6 +21,7 @@ fn book() -> AddressBook {
         addr_pins: BTreeMap::from([(v4, id(0xa1)), (v6, id(0xb0))]),
         trusted: BTreeSet::from([id(0xb0)]),
         banned: BTreeMap::from([(id(0xc0), 1_800_000_000_002)]),
+        forwarded_port: None,
     }
 }
 

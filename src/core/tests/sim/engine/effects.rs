@@ -60,7 +60,7 @@ impl World {
                 _ => {}
             }
             match effect {
-                Effect::Dial { conn, addr, expect } => self.dial(host, conn, addr, expect),
+                Effect::Dial { conn, addr, expect, .. } => self.dial(host, conn, addr, expect),
                 Effect::DialOver { conn, peer, carriers } => {
                     self.dial_over(host, conn, peer, &carriers, todo);
                 }

@@ -128,6 +128,7 @@ pub fn peers_policy(plan: NeighborPolicy) -> peers::Policy {
         rules: TrustRules::default(),
         incoming: IncomingPolicy { links_max: 128, pending_max: 64, per_address_max: 16 },
         outgoing: OutgoingPolicy { dials_max: 16, dials_per_second: 64 },
+        proxy: None,
         peers: PeerPolicy {
             attempts_max: 4,
             delay: Duration::from_millis(250),
