@@ -103,6 +103,8 @@ impl Shell {
             .env("PATH", format!("{}:/usr/local/bin:/usr/bin:/bin", bin.display()))
             .env("HOME", home)
             .env("XDG_RUNTIME_DIR", home.join("run"))
+            // `invite` must not open a port on the router of whoever runs the tests.
+            .env("KITH__NETWORK__CONTROLLER__LISTEN__ROUTER", "false")
             .current_dir(home)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())

@@ -51,7 +51,7 @@ fn every_verb_that_shows_something_has_json() {
             &["status"][..],
             "id label version uptime_s listen state_dir nodes_alive links handshakes joined health problems counters nat",
         ),
-        (&["invite"], "line network has_secret addrs reachable known_only"),
+        (&["invite"], "line network has_secret addrs reachable known_only private_only"),
         (&["peers"], "peers"),
         (&["graph"], "self nodes links changed_ms"),
         (&["graph", "--format", "json"], "self nodes links changed_ms"),

@@ -20,7 +20,7 @@ use super::{folders, page, save};
 
 /// The path of the route that accepts letters.
 const LETTERS: &str = "/api/v1/letters";
-/// Maximum time from the header of a request to its answer, unless the request waits for a folder.
+/// Maximum time from the header of a request to its answer, unless the request waits for a folder or the router.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The API paths that need no token. `POST` to [`SESSION`], which begins a browser session, needs none either.
 const OPEN: [&str; 2] = ["/healthz", "/readyz"];
@@ -42,7 +42,9 @@ pub async fn guard(
     };
     let stranger = !shown.token && shown.session.is_none();
     req.extensions_mut().insert(shown);
-    let mut response = if folders::may_take_long(req.method(), req.path()) {
+    let takes_long = folders::may_take_long(req.method(), req.path())
+        || super::invitation::may_take_long(req.method(), req.path());
+    let mut response = if takes_long {
         next.call(req).await?
     } else {
         let answer = actix_web::rt::time::timeout(REQUEST_TIMEOUT, next.call(req)).await;

@@ -1,8 +1,9 @@
-//! `GET invitation`: the line with which another machine joins this network.
+//! `GET invitation` and `POST invitation`: the line with which another machine joins this network.
 
 use std::net::{Ipv4Addr, SocketAddr};
+use std::time::Duration;
 
-use actix_web::http::StatusCode;
+use actix_web::http::{Method, StatusCode};
 use actix_web::web;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -11,14 +12,17 @@ use super::answers::{Answer, answer, ask};
 use super::context::ApiContext;
 use super::failure::{Code, Failure};
 use super::route_group::routes;
-use super::shapes::Shaped;
-use crate::actors::messages::{ConfigWanted, SettingRow, StatusWanted};
+use super::shapes::{Router, Shaped};
+use crate::actors::messages::{ConfigWanted, RefreshRouterPort, SettingRow, StatusWanted};
 use crate::mesh::invitation::{self, Place};
 use crate::mesh::peers::RouterPort;
 use crate::net::interfaces;
 use crate::wire::bounded::{List, Text};
 
-/// Answer to `GET invitation`.
+/// Maximum wait for the router. A router that ignores all three protocols takes 7.5 s to rule out.
+const ROUTER_WAIT: Duration = Duration::from_secs(10);
+
+/// Answer to `GET invitation` and `POST invitation`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Invitation {
     /// The line for `node join` on another machine. It contains addresses, the network's name, and its secret. Anyone
@@ -36,9 +40,20 @@ pub struct Invitation {
     /// Whether the settings (`network.trust`, `network.allow`) admit only known nodes. If so, an unknown node cannot
     /// join with the line alone.
     pub known_only: bool,
+    /// Whether all addresses are private, so that the line does not work across the internet.
+    #[serde(default)]
+    pub private_only: bool,
+    /// The router's answer to the request for a forwarded port; absent if no router was asked or it has not answered yet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub router: Option<Router>,
 }
 
-routes![invitation];
+routes![invitation, invite];
+
+/// Whether the request waits for the router, which may take longer than other requests are allowed to.
+pub(super) fn may_take_long(method: &Method, path: &str) -> bool {
+    method == Method::POST && path == "/api/v1/invitation"
+}
 
 /// Returns the line with which another machine can join
 ///
@@ -47,6 +62,29 @@ routes![invitation];
     (status = 200, description = "the line, and its content", body = Shaped<Invitation>),
 ))]
 async fn invitation(context: web::Data<ApiContext>) -> Answer<Invitation> {
+    write(&context, None).await
+}
+
+/// Asks the router to forward a port, then returns the line with which another machine can join
+///
+/// Waits up to 10 seconds for the router. The line contains the network's secret, so show it only to people who may
+/// join.
+#[utoipa::path(post, path = "/api/v1/invitation", tag = "steer", responses(
+    (status = 200, description = "the line, and its content", body = Shaped<Invitation>),
+))]
+async fn invite(context: web::Data<ApiContext>) -> Answer<Invitation> {
+    let asked = context.services.refresh_router_port.send(RefreshRouterPort);
+    let router = match asked.timeout(ROUTER_WAIT).await {
+        Ok(router) => router,
+        // The line still works in the local network, and the answer says so.
+        Err(actix::MailboxError::Timeout) => None,
+        Err(error) => return Err(Failure::mailbox("supervisor", error)),
+    };
+    write(&context, router).await
+}
+
+/// Writes the invitation. Without a fresh answer of the router, its last known answer is used.
+async fn write(context: &ApiContext, router: Option<RouterPort>) -> Answer<Invitation> {
     let settings = ask("supervisor", &context.services.config, ConfigWanted).await?;
     let cannot = |why: String| {
         let status = StatusCode::INTERNAL_SERVER_ERROR;
@@ -58,7 +96,8 @@ async fn invitation(context: web::Data<ApiContext>) -> Answer<Invitation> {
     let own = interfaces::dialable(listen, &entrance.advertise);
     let own = own.map_err(|error| cannot(format!("the addresses of this machine: {error}")))?;
     let registry = ask("registry", &context.services.status, StatusWanted).await?;
-    let forwarded = registry.router.as_ref().and_then(RouterPort::public);
+    let router = router.or(registry.router);
+    let forwarded = router.as_ref().and_then(RouterPort::public);
     let mut places = entrance.places(own.into_iter().chain(forwarded), &context.view());
     let reachable = !places.is_empty();
     if !reachable {
@@ -77,6 +116,8 @@ async fn invitation(context: web::Data<ApiContext>) -> Answer<Invitation> {
         line: line.to_string(),
         reachable,
         known_only: settings.iter().any(admits_known_only),
+        private_only: !line.places.iter().any(Place::may_be_public),
+        router: router.as_ref().map(Router::from),
     })
 }
 
@@ -91,7 +132,7 @@ fn admits_known_only(row: &SettingRow) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::tests::{Fake, get};
+    use crate::api::tests::{Fake, get, post};
 
     #[actix::test]
     async fn an_invitation_says_what_its_line_says() {
@@ -103,5 +144,18 @@ mod tests {
         assert_eq!((told.body.network.as_str(), told.body.has_secret), ("home", true));
         let addrs: Vec<String> = line.places.iter().map(ToString::to_string).collect();
         assert_eq!(told.body.addrs, addrs);
+    }
+
+    #[actix::test]
+    async fn only_a_post_asks_the_router_and_its_port_is_in_the_line() {
+        let forwarded = "203.0.113.9:8100".to_owned();
+        let (_, body) = get(&Fake::default(), "/api/v1/invitation").await;
+        let told: Shaped<Invitation> = serde_json::from_value(body).unwrap();
+        assert!(!told.body.addrs.contains(&forwarded) && told.body.router.is_none());
+        let (status, body) =
+            post(&Fake::default(), "/api/v1/invitation", serde_json::json!({})).await;
+        assert_eq!(status, 200, "{body}");
+        let told: Shaped<Invitation> = serde_json::from_value(body).unwrap();
+        assert!(told.body.addrs.contains(&forwarded) && !told.body.private_only);
     }
 }

@@ -64,6 +64,17 @@ impl Client {
         self.finish(request.send_json(body))
     }
 
+    /// Like [`post_text`](Self::post_text), for a request that may take up to `timeout`.
+    pub fn post_within(
+        &self,
+        path: &str,
+        body: &impl Serialize,
+        timeout: Duration,
+    ) -> Result<String, CliError> {
+        let request = self.agent.post(self.url(path)).header("authorization", self.bearer());
+        self.finish(request.config().timeout_global(Some(timeout)).build().send_json(body))
+    }
+
     /// Sends a POST and parses the answer.
     pub fn post<T: DeserializeOwned>(
         &self,

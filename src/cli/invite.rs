@@ -1,6 +1,8 @@
 //! `node invite`: prints a line that lets another machine join, also as a QR code.
 
 use std::io::{IsTerminal, Write};
+use std::net::SocketAddr;
+use std::time::Duration;
 
 use qrcode::render::unicode::Dense1x2;
 use qrcode::{EcLevel, QrCode};
@@ -9,20 +11,23 @@ use ratatui::crossterm::terminal;
 use super::args::{Flags, InviteArgs};
 use super::client::{Client, parse};
 use super::daemon;
-use super::error::CliError;
+use super::error::{CliError, Exit};
 use super::program_name::hint;
 use super::queries::pretty;
 use super::terminal_style::{TerminalStyle, print};
 use crate::api::invitation::Invitation;
 use crate::api::shapes::Shaped;
+use crate::mesh::ip_scope::is_public;
 use crate::text::escape;
 
 /// Black on white from the fixed part of the 256 colors, independent of the terminal's theme.
 const BLACK_ON_WHITE: &str = "\x1b[38;5;16;48;5;231m";
+/// Timeout of the request; longer than the daemon waits for the router.
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Prints the line to stdout and the explanation to stderr, so that a pipe only gets the line.
 pub fn invite(flags: &Flags, args: &InviteArgs, style: TerminalStyle) -> Result<(), CliError> {
-    let text = Client::to(daemon::find(flags)?).text("invitation")?;
+    let text = request(&Client::to(daemon::find(flags)?))?;
     if args.json {
         return print(&pretty(&parse(&text)?));
     }
@@ -36,6 +41,44 @@ pub fn invite(flags: &Flags, args: &InviteArgs, style: TerminalStyle) -> Result<
     // A closed stderr must not prevent the output.
     let _ = std::io::stderr().write_all(beside.as_bytes());
     print(&format!("{}\n", invitation.line))
+}
+
+/// Requests an invitation, for which the daemon asks the router to forward a port.
+fn request(client: &Client) -> Result<String, CliError> {
+    match client.post_within("invitation", &serde_json::json!({}), TIMEOUT) {
+        // Daemons up to version 0.3 only answer GET.
+        Err(error) if error.words().0 == Exit::Usage => client.text("invitation"),
+        answer => answer,
+    }
+}
+
+/// Warns if machines in other networks probably cannot use the line.
+fn reach_warning(invitation: &Invitation) -> Option<String> {
+    let problem =
+        invitation.router.as_ref().and_then(|router| Some((router.addr, router.why.as_ref()?)));
+    let needs_no_router = |addr: &String| match addr.parse::<SocketAddr>() {
+        Ok(addr) => addr.is_ipv4() && is_public(addr.ip()),
+        Err(_) => true,
+    };
+    let mut text = if invitation.private_only {
+        format!(
+            "Warning: this invitation only has private addresses ({}), so it only works in this local network or VPN.\n",
+            escape(&invitation.addrs.join(", "))
+        )
+    } else if problem.is_some() && !invitation.addrs.iter().any(needs_no_router) {
+        "Warning: the only public addresses in this invitation are IPv6, which home routers often block.\n".into()
+    } else {
+        return None;
+    };
+    if let Some((router, why)) = problem {
+        text += &format!(
+            "The router {router} forwards no port: {}.\n",
+            escape(why).trim_end_matches('.')
+        );
+    }
+    text += "To invite a machine elsewhere, enable UPnP or PCP on the router, forward the port and set \
+             network.controller.listen.advertise, or invite from a machine with a public address.\n";
+    Some(text)
 }
 
 /// Explains the invitation.
@@ -54,6 +97,8 @@ fn about(invitation: &Invitation) -> String {
              advertise say where this node can be dialled.\n",
             escape(&invitation.addrs.join(", "))
         );
+    } else if let Some(warning) = reach_warning(invitation) {
+        text += &warning;
     }
     if invitation.known_only {
         text += "The settings let in known nodes only: also name the new one's id here, in network.allow or with \
@@ -96,6 +141,8 @@ mod tests {
             addrs: vec!["127.0.0.1:8100".into()],
             reachable: true,
             known_only: false,
+            private_only: false,
+            router: None,
         }
     }
 
@@ -114,6 +161,26 @@ mod tests {
         It works on this machine only: others cannot dial 127.0.0.1:8100. The settings network.controller.listen.addr and advertise say where this node can be dialled.
         The settings let in known nodes only: also name the new one's id here, in network.allow or with node pin ID.
         ");
+    }
+
+    #[test]
+    fn an_invitation_that_other_homes_cannot_use_comes_with_a_warning() {
+        use crate::mesh::peers::{PortError, RouterPort};
+
+        let silent = RouterPort { router: [192, 168, 1, 1].into(), result: Err(PortError::Silent) };
+        let with = |addr: &str, private_only| Invitation {
+            addrs: vec![addr.into()],
+            private_only,
+            router: Some((&silent).into()),
+            ..invitation()
+        };
+        let private = about(&with("192.168.1.5:8100", true));
+        assert!(private.contains("only has private addresses (192.168.1.5:8100)"), "{private}");
+        assert!(private.contains("The router 192.168.1.1 forwards no port: it answers neither"));
+        assert!(about(&with("[2001:db8::5]:8100", false)).contains("are IPv6"));
+        for public in ["203.0.113.7:8100", "home.example:8100"] {
+            assert_eq!(reach_warning(&with(public, false)), None);
+        }
     }
 
     #[test]

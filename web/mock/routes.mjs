@@ -51,7 +51,6 @@ export async function answer(world, method, path, asked, query) {
     if (head === "conversation") return [200, conversation(world, arg, label)];
     if (head === "inbox") return [200, inbox(world, query, label)];
     if (head === "relays") return [200, relays(world)];
-    if (head === "invitation") return [200, { line: `kithjoin1${"bkq4z2ypa7m".repeat(12)}`, network: "home", has_secret: true, addrs: ["192.0.2.1:8010"], reachable: true, known_only: false }];
     if (path === "folders/leftovers") return [200, leftovers(world, query.get("folder"))];
     if (path === "folders/versions") return [200, { versions: [0, 1].map(version), more: false, unasked: [] }];
     if (path === "folders/log") return [200, { changes: [{ at_ms: Date.now() - 60_000, path: "chapter 1.tex", action: "deleted", by: "alice", bytes: 0 }] }];
@@ -66,6 +65,7 @@ export async function answer(world, method, path, asked, query) {
   }
   if (head === "uploads" && method === "DELETE") return [204, {}];
   if (method === "POST") {
+    if (head === "invitation") return [200, { line: `kithjoin1${"bkq4z2ypa7m".repeat(12)}`, network: "home", has_secret: true, addrs: ["192.0.2.1:8010"], reachable: true, known_only: false, private_only: false }];
     if (path === "uploads") {
       const upload = Object.keys((world.uploads ??= {})).length + 1;
       world.uploads[upload] = { upload, received: 0, part_bytes_max: 1 << 20, name: asked.name };

@@ -2,7 +2,7 @@
 
 import { encode } from "uqr";
 import { connectForm } from "./actions";
-import { get } from "./api";
+import { post } from "./api";
 import { sheet } from "./dialog";
 import { h, s } from "./dom";
 import { failureOf } from "./failure";
@@ -19,15 +19,16 @@ export const modulesOf = (line: string): boolean[][] => encode(line.toUpperCase(
 export function addMachine(): void {
   const box = h("div", { class: "invitation" }, h("p", { class: "muted" }, "Writing the invitation…"));
   const dialog = sheet("Add a machine", box, h("hr"), connectForm(() => dialog.close()));
-  get<Invitation>("invitation").then((invitation) => show(box, invitation), (error) => box.replaceChildren(failureOf(error)));
+  post<Invitation>("invitation").then((invitation) => show(box, invitation), (error) => box.replaceChildren(failureOf(error)));
 }
 
-function show(box: HTMLElement, { line, has_secret, reachable, known_only }: Invitation): void {
+function show(box: HTMLElement, { line, has_secret, reachable, known_only, private_only }: Invitation): void {
   const warnings = [
     has_secret
       ? "Whoever has this line can join your network: send it only to people you trust."
       : "This network has no secret: whoever reaches one of its addresses can join, even without this line.",
     !reachable && "It works on this machine only, because no other machine can dial this node. The setting network.controller.listen.addr changes that.",
+    reachable && private_only === true && "It only has private addresses, so it only works in this local network or VPN. Enable UPnP or PCP on the router to invite a machine elsewhere.",
     known_only && "The settings admit known nodes only: pin the new one here, too.",
   ];
   const command = `${PROGRAM} join ${line}`;
