@@ -172,6 +172,8 @@ fn secrets(flags: &Flags, facts: &Facts) -> Vec<String> {
     let sources = flags.sources();
     if let Ok(loaded) = load(&sources) {
         found.push(loaded.settings.network.secret.expose().to_owned());
+        let proxy = loaded.settings.network.proxy.get();
+        found.extend(proxy.and_then(|proxy| Some(proxy.credentials.as_ref()?.password.clone())));
     }
     // Secrets in the environment and in flags can be read even if the settings have errors.
     let env = sources.env.into_iter().filter(|(name, _)| name.to_lowercase().ends_with("secret"));

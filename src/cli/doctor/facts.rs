@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use crate::api::folders::Folder;
 use crate::api::shapes::{Peers, Status};
+use crate::mesh::proxy::Proxy;
 
 use super::super::error::Exit;
 
@@ -33,6 +34,10 @@ pub struct Facts {
     pub seeds: Vec<SeedResult>,
     /// The number of initial addresses that were not dialled.
     pub seeds_untried: usize,
+    /// The result of dialling the configured proxy, if there is one.
+    pub proxy: Option<DialResult>,
+    /// The names of the proxy variables that are set in the environment. Their values may contain passwords.
+    pub proxy_variables: Vec<&'static str>,
     /// The machine.
     pub machine: Machine,
 }
@@ -67,6 +72,8 @@ pub struct CheckedValues {
     pub allowed: usize,
     /// Whether the node searches the local network for other nodes.
     pub mdns: bool,
+    /// The proxy for outgoing links. Its credentials are placeholders.
+    pub proxy: Option<Proxy>,
     /// Maximum number of accepted links.
     pub links_max: u64,
     /// Maximum number of concurrent handshakes and dials, including the connections that wait for a handshake.
@@ -203,6 +210,8 @@ pub enum DialResult {
     Answered,
     /// The address is that of this node.
     Myself,
+    /// The address was not dialled, because the daemon reaches it through the proxy.
+    Proxied,
     /// The name cannot be resolved, with the reason.
     Unknown(String),
     /// The connection failed, with the reason.

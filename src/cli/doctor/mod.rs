@@ -10,6 +10,7 @@ pub mod facts;
 mod gather;
 mod values;
 
+pub use gather::probe;
 use serde::Serialize;
 use serde_json::Value;
 

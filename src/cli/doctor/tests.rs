@@ -61,6 +61,8 @@ fn well() -> Facts {
         mdns: Vec::new(),
         seeds: vec![SeedResult { target: "192.0.2.7:8100".into(), end: DialResult::Answered }],
         seeds_untried: 0,
+        proxy: None,
+        proxy_variables: Vec::new(),
         machine: Machine {
             synchronised: Some(true),
             files: Some((1024, 524_288)),

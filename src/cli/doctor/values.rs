@@ -30,6 +30,7 @@ impl CheckedValues {
             secret: read::<String>(rows, "network.secret").is_some_and(|secret| !secret.is_empty()),
             allowed: read::<Vec<String>>(rows, "network.allow").map_or(0, |ids| ids.len()),
             mdns: read(rows, "network.discovery.mdns").unwrap_or(false),
+            proxy: read::<String>(rows, "network.proxy").and_then(|url| url.parse().ok()),
             links_max: number(&format!("{incoming}.max_conn_count"), 128),
             // For each handshake under way, up to four more connections may wait.
             handshakes_max: number(&format!("{incoming}.{attempts}"), 64).saturating_mul(5)
@@ -72,6 +73,7 @@ mod tests {
             "network.trust=pinned-only",
             "network.secret=hunter2",
             "network.discovery.mdns=true",
+            "network.proxy=http://bob:hunter2@proxy.example:3128",
             "network.controller.incoming.max_conn_count=1",
             "network.controller.incoming.max_simultaneous_conn_attempts=2",
             "network.controller.outgoing.max_simultaneous_conn_attempts=3",
@@ -93,6 +95,7 @@ mod tests {
             secret: true,
             allowed: 1,
             mdns: true,
+            proxy: "http://(secret):(secret)@proxy.example:3128".parse().ok(),
             links_max: 1,
             handshakes_max: 13,
             transfers_max: 4,

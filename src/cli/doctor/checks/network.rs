@@ -2,10 +2,10 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use super::super::Check;
 use super::super::facts::{
     DaemonAnswer, DialResult, Facts, ListeningSocket, SeedResult, SocketOwner,
 };
+use super::super::{Check, Outcome};
 use super::{TOLD_MAX, failed, ok, warning};
 use crate::api::shapes::{NatWord, PortProblem, Router};
 
@@ -14,6 +14,7 @@ pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
     reach(facts, out);
     nat(facts, out);
     trust(facts, out);
+    proxy(facts, out);
     seeds(facts, out);
     ipv6(facts, out);
     mdns(facts, out);
@@ -169,9 +170,46 @@ fn trust(facts: &Facts, out: &mut Vec<Check>) {
     });
 }
 
+fn is_linked(facts: &Facts) -> bool {
+    matches!(&facts.daemon, DaemonAnswer::Answers(answers) if answers.status.links > 0)
+}
+
+/// Whether the configured proxy answers, or whether the environment suggests that one is needed.
+fn proxy(facts: &Facts, out: &mut Vec<Check>) {
+    if let Some(proxy) = &facts.values.proxy {
+        out.push(match &facts.proxy {
+            Some(DialResult::Unknown(why) | DialResult::Failed(why)) => failed(
+                "proxy",
+                format!("{proxy} cannot be reached: {why}"),
+                "start the proxy, or correct network.proxy",
+            ),
+            _ => ok("proxy", format!("links to public addresses go through {proxy}")),
+        });
+    } else if let Some(variable) = facts.proxy_variables.first() {
+        let check = warning(
+            "proxy",
+            format!("{variable} is set, but kith does not use proxy variables and dials directly"),
+            format!(
+                "if this network requires the proxy, set network.proxy to its URL, or start with \
+                 KITH__NETWORK__PROXY=\"${variable}\""
+            ),
+        );
+        out.push(if is_linked(facts) { Check { result: Outcome::Ok, ..check } } else { check });
+    }
+}
+
 fn seeds(facts: &Facts, out: &mut Vec<Check>) {
-    let tried: Vec<&SeedResult> =
-        facts.seeds.iter().filter(|s| s.end != DialResult::Myself).collect();
+    let proxied = facts.seeds.iter().filter(|seed| seed.end == DialResult::Proxied).count();
+    let was_dialled =
+        |seed: &&SeedResult| !matches!(seed.end, DialResult::Myself | DialResult::Proxied);
+    let tried: Vec<&SeedResult> = facts.seeds.iter().filter(was_dialled).collect();
+    if proxied > 0 {
+        let what = format!("{proxied} not tried, because only the daemon dials through the proxy");
+        out.push(ok("seeds", what));
+        if tried.is_empty() {
+            return;
+        }
+    }
     if tried.is_empty() {
         let waits = if facts.values.mdns { ", and searches the local network" } else { "" };
         out.push(ok(
@@ -185,11 +223,10 @@ fn seeds(facts: &Facts, out: &mut Vec<Check>) {
         0 => String::new(),
         n => format!(" ({n} more were not tried)"),
     };
-    let linked = matches!(&facts.daemon, DaemonAnswer::Answers(a) if a.status.links > 0);
     let remedy =
         "check that the other node runs, that the address is right, and that no firewall blocks it";
     let (all, one) = (tried.len(), tried.len() == 1);
-    if answered == 0 && !linked {
+    if answered == 0 && proxied == 0 && !is_linked(facts) {
         let what = match one {
             true => "the seed address does not answer".into(),
             false => format!("none of {all} seed addresses answers{untried}"),
@@ -203,7 +240,7 @@ fn seeds(facts: &Facts, out: &mut Vec<Check>) {
     let silent = tried.iter().filter_map(|seed| match &seed.end {
         DialResult::Unknown(why) => Some(format!("{} cannot be looked up: {why}", seed.target)),
         DialResult::Failed(why) => Some(format!("{}: {why}", seed.target)),
-        DialResult::Answered | DialResult::Myself => None,
+        DialResult::Answered | DialResult::Myself | DialResult::Proxied => None,
     });
     out.extend(silent.take(TOLD_MAX).map(|what| warning("seeds", what, "")));
 }

@@ -7,6 +7,7 @@ mod sockets;
 mod state;
 
 pub use process::content;
+pub use seeds::probe;
 
 use std::collections::BTreeSet;
 use std::path::{PathBuf, absolute};
@@ -64,7 +65,8 @@ pub fn gather(flags: &Flags) -> (Facts, Option<Client>) {
         DaemonAnswer::Answers(answers) => answers.status.listen.clone(),
         DaemonAnswer::Silent { .. } => vec![values.listen],
     };
-    let (seeds, seeds_untried) = seeds::dial(targets, &listens);
+    let (seeds, seeds_untried) = seeds::dial(targets, &listens, values.proxy.as_ref());
+    let proxy = values.proxy.as_ref().map(seeds::dial_proxy);
     let downloads = values.downloads.clone().or_else(|| Some(state.as_ref()?.dir.join("received")));
     let machine = machine::look(pid, downloads);
     let facts = Facts {
@@ -79,9 +81,19 @@ pub fn gather(flags: &Flags) -> (Facts, Option<Client>) {
         mdns: sockets::udp(5353),
         seeds,
         seeds_untried,
+        proxy,
+        proxy_variables: proxy_variables(),
         machine,
     };
     (facts, client.map(|(client, _)| client))
+}
+
+/// The names of the usual proxy variables that are set, the most suitable one first.
+fn proxy_variables() -> Vec<&'static str> {
+    ["ALL_PROXY", "all_proxy", "HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy"]
+        .into_iter()
+        .filter(|name| std::env::var_os(name).is_some_and(|value| !value.is_empty()))
+        .collect()
 }
 
 /// The initial addresses of the daemon. Includes those in its peer file if the file is readable.

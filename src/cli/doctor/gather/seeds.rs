@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::super::facts::{DialResult, SeedResult};
 use super::within;
+use crate::mesh::proxy::Proxy;
 use crate::text::address::look_up;
 
 /// Maximum number of addresses that are dialled.
@@ -14,17 +15,37 @@ const DIAL: Duration = Duration::from_secs(2);
 /// Timeout for resolving a name and dialling all its addresses.
 const ALL: Duration = Duration::from_secs(6);
 
+/// Checks whether anything listens at the targets. Those that are reached through `proxy` are not dialled.
+pub fn probe(targets: Vec<String>, proxy: Option<&Proxy>) -> Vec<SeedResult> {
+    dial(targets, &[], proxy).0
+}
+
+/// Checks whether anything listens at the proxy's address.
+pub fn dial_proxy(proxy: &Proxy) -> DialResult {
+    let server = proxy.server.clone();
+    let dial = move || match look_up(&server) {
+        Ok(addrs) => connect(addrs, ToString::to_string),
+        Err(error) => DialResult::Unknown(error.to_string()),
+    };
+    within(ALL, dial).unwrap_or_else(|| DialResult::Failed("no answer in time".into()))
+}
+
 /// Dials the targets, but at most `TRIED_MAX` of them. Returns the results in the order of the targets, and the number
 /// of targets that were not dialled. `listens` has the addresses of this node.
-pub fn dial(mut targets: Vec<String>, listens: &[SocketAddr]) -> (Vec<SeedResult>, usize) {
+pub fn dial(
+    mut targets: Vec<String>,
+    listens: &[SocketAddr],
+    proxy: Option<&Proxy>,
+) -> (Vec<SeedResult>, usize) {
     let untried = targets.len().saturating_sub(TRIED_MAX);
     targets.truncate(TRIED_MAX);
     let dials: Vec<_> = targets
         .into_iter()
         .map(|target| {
             let (name, listens) = (target.clone(), listens.to_vec());
+            let proxy = proxy.cloned();
             let dial = std::thread::Builder::new().spawn(move || {
-                within(ALL, move || one(&name, &listens))
+                within(ALL, move || one(&name, &listens, proxy.as_ref()))
                     .unwrap_or_else(|| DialResult::Failed("no answer in time".into()))
             });
             (target, dial)
@@ -41,7 +62,7 @@ pub fn dial(mut targets: Vec<String>, listens: &[SocketAddr]) -> (Vec<SeedResult
     )
 }
 
-fn one(target: &str, listens: &[SocketAddr]) -> DialResult {
+fn one(target: &str, listens: &[SocketAddr], proxy: Option<&Proxy>) -> DialResult {
     let addrs: Vec<SocketAddr> = match look_up(target) {
         Ok(addrs) => addrs.into_iter().take(4).collect(),
         Err(error) => return DialResult::Unknown(error.to_string()),
@@ -55,11 +76,19 @@ fn one(target: &str, listens: &[SocketAddr]) -> DialResult {
     if addrs.iter().any(is_mine) {
         return DialResult::Myself;
     }
+    if proxy.is_some_and(|proxy| addrs.iter().any(|addr| proxy.applies_to(*addr))) {
+        return DialResult::Proxied;
+    }
+    connect(addrs, in_words)
+}
+
+/// Tries the addresses in turn. `explain` words the error of the last one.
+fn connect(addrs: Vec<SocketAddr>, explain: fn(&std::io::Error) -> String) -> DialResult {
     let mut why = "the name leads to no address".to_owned();
     for addr in addrs {
         match TcpStream::connect_timeout(&addr, DIAL) {
             Ok(_) => return DialResult::Answered,
-            Err(error) => why = in_words(&error),
+            Err(error) => why = explain(&error),
         }
     }
     DialResult::Failed(why)
@@ -91,7 +120,7 @@ mod tests {
             "127.0.0.1:8100".into(),
         ];
         let many = std::iter::repeat_n("127.0.0.1:8100".to_owned(), 20);
-        let (seeds, untried) = dial(targets.into_iter().chain(many).collect(), &[mine]);
+        let (seeds, untried) = dial(targets.into_iter().chain(many).collect(), &[mine], None);
         assert_eq!((seeds.len(), untried), (16, 8));
         assert_eq!(seeds[0].end, DialResult::Answered);
         assert_eq!(seeds[1].end, DialResult::Failed("kith isn't running there".into()));
