@@ -3,6 +3,7 @@
 //! The settings of another network are replaced only with `--replace`, or if this node knows no other nodes. The new
 //! settings are loaded as a test. If they have no effect, the old settings are restored.
 
+mod contact;
 mod edit;
 
 use std::fs::{self, DirBuilder, OpenOptions, Permissions};
@@ -18,8 +19,7 @@ use super::daemon::{self, start_line, user_service};
 use super::error::{CliError, Exit};
 use super::program_name::hint;
 use super::terminal_style::print;
-use crate::api::requests::{AskConnect, Connected};
-use crate::api::shapes::{Peers, Shaped, Status};
+use crate::api::shapes::{Peers, Shaped};
 use crate::mesh::invitation::{BadInvitation, Invitation};
 use crate::settings::{Loaded, Sources, config_home, load, process_environment};
 use crate::store::book_db::{BOOK_FILE, BookDb};
@@ -64,17 +64,28 @@ pub fn join(flags: &Flags, args: &JoinArgs) -> Result<(), CliError> {
         escape(&addrs(&invitation).join(", "))
     ))?;
     let start = start_line(&node.flags);
+    // A daemon that this command does not start reports only to its own log that nobody answers.
+    let warn_if_unanswered = || {
+        if !args.no_run {
+            let proxy = before.settings.network.proxy.get();
+            contact::warn_if_unanswered(addrs(&invitation), proxy.map(AsRef::as_ref));
+        }
+    };
     if let Some(client) = node.running() {
         if same {
-            return connect(&client, &invitation);
+            return contact::connect(&client, &addrs(&invitation));
         }
+        warn_if_unanswered();
         let restart = node.service().unwrap_or_else(|| format!("{start} stop, then {start}"));
         return print(&format!(
             "the node that runs is in its old network until it is restarted: {restart}\n"
         ));
     }
     match node.service() {
-        Some(restart) => print(&format!("start it with: {restart}\n")),
+        Some(restart) => {
+            warn_if_unanswered();
+            print(&format!("start it with: {restart}\n"))
+        }
         None if args.no_run => print(&format!("start it with: {start}\n")),
         None => {
             let always = match (&node.flags.config, user_service()) {
@@ -165,26 +176,6 @@ fn addrs(invitation: &Invitation) -> Vec<String> {
 fn is_of(loaded: &Loaded, invitation: &Invitation) -> bool {
     let network = &loaded.settings.network;
     network.name == *invitation.network && network.secret.expose() == &*invitation.secret
-}
-
-/// Makes the running node dial the addresses of the invitation. If that node already has links, only a note is printed.
-fn connect(client: &Client, invitation: &Invitation) -> Result<(), CliError> {
-    let status: Shaped<Status> = client.get("status")?;
-    if status.body.links > 0 {
-        return print("this node runs, and is linked in that network\n");
-    }
-    let mut last = None;
-    for addr in addrs(invitation) {
-        match client.post::<Connected>("connect", &AskConnect { addr }) {
-            Ok(made) => {
-                return print(&format!("linked with {} at {}\n", made.id.0.short(), made.addr));
-            }
-            Err(trouble) => last = Some(trouble),
-        }
-    }
-    let alone =
-        "this node runs in that network and has no link yet: the invitation names no address\n";
-    last.map_or_else(|| print(alone), Err)
 }
 
 /// The node on this machine that joins the network.

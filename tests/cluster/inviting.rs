@@ -85,3 +85,23 @@ fn the_secret_of_a_service_is_written_where_it_reads_it() {
     assert!(settings.starts_with("# Mine."), "{settings}");
     assert!(environment.ends_with("\nKITH__NETWORK__SECRET=hush\n"), "{environment}");
 }
+
+#[test]
+fn joining_a_service_warns_if_nobody_answers() {
+    let alice = node("alice").start();
+    let line = invitation(&alice);
+    let home = tempfile::tempdir().expect("a directory");
+    let dir = home.path().join("kith");
+    fs::create_dir_all(dir.join("network")).expect("ours");
+    let settings = format!("[state]\ndir = \"{}\"\n", home.path().join("state").display());
+    fs::write(dir.join("network/default.toml"), settings).expect("ours");
+    fs::write(dir.join("environment"), "").expect("ours");
+    let done = run(home.path(), &["-c", "kith", "join", &line]);
+    assert_eq!((done.code, done.stderr.as_str()), (Some(0), ""), "{done:?}");
+    let addr = alice.addr.to_string();
+    alice.kill();
+    let done = run(home.path(), &["-c", "kith", "join", &line]);
+    assert_eq!(done.code, Some(0), "{done:?}");
+    assert!(done.stderr.contains("no address of the invitation answers"), "{done:?}");
+    assert!(done.stderr.contains(&addr), "{done:?}");
+}

@@ -1,0 +1,66 @@
+//! Tries the addresses of an invitation, and reports if nobody answers.
+
+use std::io::Write;
+
+use super::super::client::Client;
+use super::super::doctor::facts::{DialResult, SeedResult};
+use super::super::doctor::probe;
+use super::super::error::CliError;
+use super::super::terminal_style::print;
+use crate::api::requests::{AskConnect, Connected};
+use crate::api::shapes::{Shaped, Status};
+use crate::mesh::proxy::Proxy;
+use crate::text::escape;
+
+/// What to do if nobody answers.
+const REMEDY: &str = "check that kith runs on the other machine and that its port is open; a private address only \
+                      works inside its own network";
+
+/// Makes the running node dial the addresses. If that node already has links, only a note is printed.
+pub fn connect(client: &Client, addrs: &[String]) -> Result<(), CliError> {
+    let status: Shaped<Status> = client.get("status")?;
+    if status.body.links > 0 {
+        return print("this node runs, and is linked in that network\n");
+    }
+    let mut exit = None;
+    let mut reasons = Vec::new();
+    for addr in addrs {
+        match client.post::<Connected>("connect", &AskConnect { addr: addr.clone() }) {
+            Ok(made) => {
+                return print(&format!("linked with {} at {}\n", made.id.0.short(), made.addr));
+            }
+            Err(error) => {
+                let (status, why, _) = error.words();
+                exit = Some(status);
+                reasons.push(if why.contains(addr) { why } else { format!("{addr}: {why}") });
+            }
+        }
+    }
+    match exit {
+        Some(exit) => {
+            let what = "no address of the invitation leads to a link";
+            Err(CliError::new(exit, what, reasons.join("; "), REMEDY))
+        }
+        None => print(
+            "this node runs in that network and has no link yet: the invitation names no address\n",
+        ),
+    }
+}
+
+/// Warns on stderr if nothing listens at any of the addresses. Takes a few seconds at most.
+pub fn warn_if_unanswered(addrs: Vec<String>, proxy: Option<&Proxy>) {
+    if let Some(warning) = warning(&probe(addrs, proxy)) {
+        // A closed stderr does not make the join fail.
+        let _ = std::io::stderr().write_all(warning.as_bytes());
+    }
+}
+
+fn warning(results: &[SeedResult]) -> Option<String> {
+    let mut lines = String::new();
+    for SeedResult { target, end } in results {
+        let (DialResult::Unknown(why) | DialResult::Failed(why)) = end else { return None };
+        lines += &format!("  {}: {}\n", escape(target), escape(why));
+    }
+    let what = "warning: no address of the invitation answers";
+    (!lines.is_empty()).then(|| format!("{what}\n{lines}  try: {REMEDY}\n"))
+}
