@@ -20,6 +20,10 @@ pub enum Speaks {
     Upnp,
     /// UPnP. All ports stay open until they are closed, as at some old routers.
     UpnpForever,
+    /// UPnP. Reports a conflict for every port that is open, even to the host that opened it.
+    UpnpStrict,
+    /// UPnP with an IP service that is offline and a PPP service that is connected, as at DSL routers.
+    UpnpTwoServices,
     /// Receives requests of all three protocols, and answers none.
     Nothing,
     /// Answers PCP with "not authorized".
@@ -50,6 +54,10 @@ pub struct State {
     pub ports: BTreeMap<u16, OpenPort>,
     /// Number of received requests, whether understood or not.
     pub heard: u32,
+    /// Number of mappings that UPnP requests have added or renewed.
+    pub added: u32,
+    /// Whether PCP and NAT-PMP requests are ignored.
+    pub deaf: bool,
     begun: Instant,
 }
 
@@ -63,7 +71,14 @@ pub struct Gateway {
 impl Gateway {
     /// Starts the service on a router. `lan` is the router's address in its local network.
     pub fn start(router: &Machine, lan: Ipv4Addr, public: Ipv4Addr, speaks: Speaks) -> Gateway {
-        let state = State { public, ports: BTreeMap::new(), heard: 0, begun: Instant::now() };
+        let state = State {
+            public,
+            ports: BTreeMap::new(),
+            heard: 0,
+            added: 0,
+            deaf: false,
+            begun: Instant::now(),
+        };
         let (state, ended) = (Arc::new(Mutex::new(state)), Arc::new(AtomicBool::new(false)));
         let begin = |serve: fn(&Service)| {
             let service = Service { state: state.clone(), ended: ended.clone(), lan, speaks };
@@ -105,6 +120,8 @@ struct Service {
 
 const NONSENSE: &[u8] = &[0xff; 61];
 const DEVICE: &str = "urn:schemas-upnp-org:service:WANIPConnection:1";
+const PPP_SERVICE: &str = "<service><serviceType>urn:schemas-upnp-org:service:WANPPPConnection:1</serviceType>\
+                           <SCPDURL>/actions</SCPDURL><controlURL>/ppp</controlURL></service>";
 
 impl Service {
     fn runs(&self) -> bool {
@@ -161,6 +178,9 @@ impl Service {
         while self.runs() {
             let Some((request, SocketAddr::V4(from))) = receive(&socket) else { continue };
             let mut state = self.hear();
+            if state.deaf {
+                continue;
+            }
             if let Some(answer) = self.answer(&mut state, &request, *from.ip()) {
                 socket.send_to(&answer, from).expect("it was reached a moment ago");
             }
@@ -206,7 +226,10 @@ impl Service {
             drop(self.hear());
             let found = format!("HTTP/1.1 200 OK\r\nLOCATION: http://{}:5000/\r\n\r\n", self.lan);
             match self.speaks {
-                Speaks::Upnp | Speaks::UpnpForever => drop(socket.send_to(found.as_bytes(), from)),
+                Speaks::Upnp
+                | Speaks::UpnpForever
+                | Speaks::UpnpStrict
+                | Speaks::UpnpTwoServices => drop(socket.send_to(found.as_bytes(), from)),
                 Speaks::Nonsense => drop(socket.send_to(NONSENSE, from)),
                 _ => {}
             }
@@ -255,10 +278,14 @@ impl Service {
                  <errorDescription>no</errorDescription></UPnPError></detail></Fault></Body></Envelope>"
             )
         };
+        let two_services = self.speaks == Speaks::UpnpTwoServices;
+        let online =
+            !state.public.is_unspecified() && two_services == request.starts_with("POST /ppp ");
         let body = if request.starts_with("GET / ") {
+            let ppp = if two_services { PPP_SERVICE } else { "" };
             format!(
                 "<root><device><serviceList><service><serviceType>{DEVICE}</serviceType><SCPDURL>/actions</SCPDURL>\
-                 <controlURL>/control</controlURL></service></serviceList></device></root>"
+                 <controlURL>/control</controlURL></service>{ppp}</serviceList></device></root>"
             )
         } else if request.starts_with("GET") {
             let actions = [
@@ -286,7 +313,8 @@ impl Service {
             let actions: String = actions.iter().map(action).collect();
             format!("<scpd><actionList>{actions}</actionList></scpd>")
         } else if request.contains("#GetExternalIPAddress") {
-            let address = format!("<NewExternalIPAddress>{}</NewExternalIPAddress>", state.public);
+            let ip = if online { state.public.to_string() } else { String::new() };
+            let address = format!("<NewExternalIPAddress>{ip}</NewExternalIPAddress>");
             done("GetExternalIPAddress", &address)
         } else if request.contains("#AddPortMapping") {
             let client = field("NewInternalClient").and_then(|ip| ip.parse().ok());
@@ -294,13 +322,16 @@ impl Service {
             assert_eq!(from.ip(), host.0, "a host opens ports for itself only");
             let (wanted, lease) = (port("NewExternalPort"), number("NewLeaseDuration"));
             assert_eq!(field("NewPortMappingDescription").as_deref(), Some("kith"));
-            if state.ports.get(&wanted).is_some_and(|open| open.host != host) {
+            assert!(online, "a port was requested from a service that is offline");
+            let strict = self.speaks == Speaks::UpnpStrict;
+            if state.ports.get(&wanted).is_some_and(|open| strict || open.host != host) {
                 refused(718)
             } else if lease > 0 && self.speaks == Speaks::UpnpForever {
                 refused(725)
             } else {
                 let open = OpenPort { host, nonce: Vec::new(), lease };
                 Self::forward(&mut state, wanted, Some(open));
+                state.added += 1;
                 done("AddPortMapping", "")
             }
         } else if request.contains("#GetGenericPortMappingEntry") {

@@ -5,4 +5,6 @@ mod common;
 mod gateway;
 mod lab;
 mod matrix;
+mod proxy;
+mod restarts;
 mod router;

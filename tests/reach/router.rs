@@ -41,11 +41,16 @@ fn a_port_is_opened_by_any_protocol_announced_and_closed_at_the_end() {
     let outside = internet.host(Place::Open);
     let meeting = outside.machine.node("meeting").start();
     let seed = SocketAddr::new(outside.public.into(), meeting.addr.port());
-    for (speaks, protocol) in
-        [(Speaks::Pcp, "pcp"), (Speaks::NatPmp, "nat-pmp"), (Speaks::Upnp, "upnp")]
-    {
+    for (speaks, protocol) in [
+        (Speaks::Pcp, "pcp"),
+        (Speaks::NatPmp, "nat-pmp"),
+        (Speaks::Upnp, "upnp"),
+        (Speaks::UpnpStrict, "upnp"),
+        (Speaks::UpnpTwoServices, "upnp"),
+    ] {
         let (host, gateway) = home(&mut internet, speaks);
-        let mut inside = host.machine.node(protocol).joins(seed).start();
+        let label = format!("{speaks:?}");
+        let mut inside = host.machine.node(&label).joins(seed).start();
         let port = inside.addr.port();
         let said = wait_for_router(&inside, "an open port", |said| !said["public"].is_null());
         let public = format!("{}:{port}", host.public);
@@ -71,7 +76,7 @@ fn a_port_is_opened_by_any_protocol_announced_and_closed_at_the_end() {
         // A crash leaves the port open. The next start must be allowed to take it over.
         let left = inside.kill();
         let again = format!("network.controller.listen.port={port}");
-        inside = host.machine.node(protocol).set(&again).at(left).joins(seed).start();
+        inside = host.machine.node(&label).set(&again).at(left).joins(seed).start();
         wait_for_router(&inside, "the port again", |said| said["public"] == *public);
         inside.tell(&["stop"]);
         inside.end();
@@ -212,4 +217,104 @@ fn nodes_of_one_machine_never_speak_to_its_router_and_a_reload_switches_it_on_an
     switch(true);
     one.tell(&["reload"]);
     wait_for_router(&one, "an open port", |said| !said["public"].is_null());
+}
+
+/// The answer of `invite`, which has the router asked unless that was done a moment ago.
+fn invite(node: &Node) -> Value {
+    node.json("invite")
+}
+
+/// Has the node send another request to its router, and waits for the outcome.
+fn renew(node: &Node, gateway: &Gateway) -> Value {
+    let before = gateway.state().heard;
+    let asked = || invite(node).is_object() && gateway.state().heard > before;
+    wait_or_say("another request", asked, || node.stderr());
+    invite(node)["router"].clone()
+}
+
+#[test]
+fn two_homes_start_a_network_and_the_invitation_outlives_restarts() {
+    let Some(mut internet) = Internet::new() else { return };
+    let (host, gateway) = home(&mut internet, Speaks::Upnp);
+    // Another host has the port, so the external port is random and must be remembered.
+    let neighbor = (Ipv4Addr::new(10, host.public.octets()[3], 0, 99), 8100);
+    gateway.state().ports.insert(8100, OpenPort::of(neighbor));
+    let setup = || host.machine.node("first").set("network.controller.listen.port=8100");
+    let restart = |mut node: Node| {
+        node.tell(&["stop"]);
+        node.end();
+        assert_eq!(gateway.state().ports.len(), 1, "{}", node.stderr());
+        setup().at(node.home.clone()).start()
+    };
+    let first = setup().start();
+    assert_eq!(gateway.state().heard, 0);
+    let done = first.ask(&["invite"]);
+    assert!(done.code == Some(0) && !done.stderr.contains("Warning"), "{done:?}");
+    wait_for_router(&first, "an open port", |said| !said["public"].is_null());
+
+    let first = restart(first);
+    let elsewhere = internet.host(Place::Home);
+    let second = elsewhere.machine.node("second").joins_by(&done.stdout).start();
+    wait_or_say("a link", || first.linked(&second.id), || second.stderr());
+    let first = restart(first);
+    wait_or_say("a link after a restart", || first.linked(&second.id), || second.stderr());
+}
+
+#[test]
+fn invite_and_join_both_report_that_private_addresses_lead_nowhere() {
+    let Some(mut internet) = Internet::new() else { return };
+    let (host, _gateway) = home(&mut internet, Speaks::Nothing);
+    let first = host.machine.node("first").start();
+    let done = first.ask(&["invite"]);
+    assert!(done.code == Some(0) && done.stderr.contains("only has private addresses"), "{done:?}");
+    assert_eq!(invite(&first)["private_only"], true);
+    let elsewhere = internet.host(Place::Home);
+    let second = elsewhere.machine.node("second").joins_by(&done.stdout).start();
+    let warned = || second.stderr().contains("no peer answers (10.");
+    wait_or_say("a warning", warned, || second.stderr());
+}
+
+#[test]
+fn a_port_outlives_an_unanswered_renewal_and_is_closed_at_the_end() {
+    let Some(mut internet) = Internet::new() else { return };
+    let (host, gateway) = home(&mut internet, Speaks::Pcp);
+    let mut node = host.machine.node("home").start();
+    let open = invite(&node)["router"].clone();
+    assert!(open["public"].is_string(), "{open}");
+    gateway.state().deaf = true;
+    assert_eq!(renew(&node, &gateway), open);
+    gateway.state().deaf = false;
+    node.tell(&["stop"]);
+    node.end();
+    assert!(gateway.state().ports.is_empty(), "{}", node.stderr());
+}
+
+/// Syncthing filled a router's table with a new port at each renewal (syncthing/syncthing#2648), and Tailscale renewed
+/// with the wrong internal port (tailscale/tailscale#18348).
+#[test]
+fn a_router_that_adds_no_port_twice_keeps_one_mapping_with_a_fresh_lease() {
+    let Some(mut internet) = Internet::new() else { return };
+    let (host, gateway) = home(&mut internet, Speaks::UpnpStrict);
+    let node = host.machine.node("home").start();
+    let neighbor = (Ipv4Addr::new(10, host.public.octets()[3], 0, 99), 8100);
+    gateway.state().ports.insert(node.addr.port(), OpenPort::of(neighbor));
+    let open = invite(&node)["router"].clone();
+    let ports = gateway.state().ports.clone();
+    assert_eq!(renew(&node, &gateway), open);
+    let state = gateway.state();
+    assert_eq!((&state.ports, ports.len()), (&ports, 2));
+    assert!(state.added >= 2, "the lease was not renewed");
+}
+
+/// Tailscale leaked a permanent mapping whenever it could not get the external address (tailscale/tailscale#20781).
+#[test]
+fn a_router_that_is_offline_is_asked_for_no_port_until_it_is_back() {
+    let Some(mut internet) = Internet::new() else { return };
+    let (host, gateway) = home(&mut internet, Speaks::UpnpForever);
+    gateway.state().public = Ipv4Addr::UNSPECIFIED;
+    let node = host.machine.node("home").start();
+    assert_eq!(invite(&node)["router"]["why"], "it has no external address: is it online?");
+    assert!(gateway.state().ports.is_empty());
+    gateway.state().public = host.public;
+    assert!(renew(&node, &gateway)["public"].is_string());
 }
