@@ -88,7 +88,7 @@ fn the_secret_of_a_service_is_written_where_it_reads_it() {
 
 #[test]
 fn joining_a_service_warns_if_nobody_answers() {
-    let alice = node("alice").start();
+    let alice = node("alice").set("network.secret=hush").start();
     let line = invitation(&alice);
     let home = tempfile::tempdir().expect("a directory");
     let dir = home.path().join("kith");

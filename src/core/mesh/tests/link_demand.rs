@@ -253,9 +253,10 @@ fn who_is_held_banned_gone_unknown_or_ourselves_is_not_dialled_for_the_asking() 
     tell(&mut peers, START, Event::Leave { forget: false });
     assert_eq!(asked(&mut peers, card(2, 1)), (0, 0), "we leave");
 
-    // The link with node 2 ended with a goodbye.
+    // The link with node 2 ended with a goodbye. Another link remains, so no redial is planned.
     let mut peers = registry(1, &[], AddressBook::default());
     let conn = dialling(&mut peers);
+    comes_in(&mut peers, START, card(3, 1));
     let up = Event::Handshaken { conn, card: card(2, 1), rtt_us: 1, local: Some(addr(1)) };
     tell(&mut peers, START, up);
     let how = ConnectionEnd::Said(CloseReason::Leaving, Vec::new());
