@@ -1,11 +1,11 @@
 //! A Connection is an actor that runs one session with a peer, from the dial or accept to the end. It is never
 //! restarted. Instead, the PeerRegistry dials again.
 
-use std::cell::Cell;
+use std::cell::RefCell;
 use std::convert::Infallible;
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use actix::{
     Actor, ActorContext, ActorFutureExt, AsyncContext, Context, Handler, Recipient, WrapFuture,
@@ -20,8 +20,10 @@ use super::messages::{
 use super::send::{send_unbounded, try_send};
 use crate::folders::FOLDER_REQUEST;
 use crate::folders::event::Event as FoldersEvent;
+use crate::folders::frame::FolderFrame;
 use crate::mail::event::Event as CourierEvent;
 use crate::mesh::failure_detector::Event as HeartbeatEvent;
+use crate::mesh::link_usage::LinkUsage;
 use crate::mesh::peers::{CloseReason, ConnectionEnd, Event as PeersEvent};
 use crate::mesh::record::{Crypto, Record};
 use crate::mesh::token_bucket::TokenBucket;
@@ -32,14 +34,15 @@ use crate::net::session::{
     Clock, Incoming, LinkContext, LinkReader, LinkWriter, Origin, Session, establish,
 };
 use crate::pieces::event::Event as ExchangeEvent;
+use crate::pieces::frame::PieceFrame;
 use crate::wire::bounded::List;
 use crate::wire::{ByeFrame, Frame, LaneLimits, OnionPacket};
 use crate::wiring::Signal;
 
 /// Maximum time for the last step of a link that ends: to send our last frame, or to read what the peer still sends.
 const FAREWELL: Duration = Duration::from_secs(1);
-/// A carried link without streams ends when no bytes of files have passed for this long.
-const IDLE_FOR: Duration = Duration::from_secs(60);
+/// Interval at which a relayed link is checked for being idle.
+const IDLE_CHECK_EVERY: Duration = Duration::from_secs(5);
 /// Gossip from a peer shows that the peer is alive. This is reported to the failure detector at most once in this time.
 const SIGN_EVERY: Duration = Duration::from_millis(250);
 /// Maximum number of heartbeats read from one link: in a burst, and per second. A correct peer sends a handful. If a
@@ -196,8 +199,8 @@ async fn linked(
     if dialled && let Err(how) = session.say_ready().await {
         return how;
     }
-    let used_at = Cell::new(Instant::now());
-    let talk = Talk { dialled, carried, ports, link, used_at };
+    let usage = RefCell::new(LinkUsage::new(ports.shared.clock.now()));
+    let talk = Talk { dialled, carried, ports, link, usage };
     let (mut reader, writer) = session.split();
     let how = talk.until_the_end(&mut reader, writer).await;
     lanes.streams().close();
@@ -211,8 +214,7 @@ struct Talk<'a> {
     carried: bool,
     ports: &'a Ports,
     link: Link,
-    /// When bytes of files were last sent or received, or a folder frame was received.
-    used_at: Cell<Instant>,
+    usage: RefCell<LinkUsage>,
 }
 
 impl Talk<'_> {
@@ -221,7 +223,7 @@ impl Talk<'_> {
         let sent = |request, bytes| {
             // Each sent chunk causes one message to an actor. These messages are sent without a limit, because the
             // Exchange and Folders limit the chunks in a lane.
-            self.used_at.set(Instant::now());
+            self.note_transfer(request);
             if request & FOLDER_REQUEST != 0 {
                 let sent = FoldersEvent::Sent { peer: *peer, request, bytes };
                 return send_unbounded(&self.ports.cores.folders, self.of_link(sent));
@@ -258,10 +260,50 @@ impl Talk<'_> {
             return std::future::pending().await;
         }
         loop {
-            tokio::time::sleep(IDLE_FOR / 4).await;
-            if self.link.lanes.streams().is_empty() && self.used_at.get().elapsed() >= IDLE_FOR {
+            tokio::time::sleep(IDLE_CHECK_EVERY).await;
+            self.note_streams();
+            if self.usage.borrow().is_idle(self.ports.shared.clock.now()) {
                 self.link.close(CloseReason::Surplus);
             }
+        }
+    }
+
+    /// Counts open streams as use of the link. Returns whether there are any.
+    fn note_streams(&self) -> bool {
+        let open = !self.link.lanes.streams().is_empty();
+        if open {
+            self.usage.borrow_mut().reserve(self.ports.shared.clock.now());
+        }
+        open
+    }
+
+    /// Counts the bytes of a request as use of the link.
+    fn note_transfer(&self, request: u64) {
+        let now = self.ports.shared.clock.now();
+        match request & FOLDER_REQUEST {
+            0 => self.usage.borrow_mut().reserve(now),
+            _ => self.usage.borrow_mut().active(now),
+        }
+    }
+
+    /// Counts what has arrived as use of a relayed link. Everything that this end uses the link for gets an answer, so
+    /// both ends see the same use.
+    fn note_arrival(&self, incoming: &Incoming) {
+        if !self.carried || self.note_streams() {
+            return;
+        }
+        let now = self.ports.shared.clock.now();
+        match incoming {
+            Incoming::Complete { request, .. } => self.note_transfer(*request),
+            Incoming::Opened { .. }
+            | Incoming::Frame(Frame::Pieces(
+                PieceFrame::Have { .. } | PieceFrame::More { .. } | PieceFrame::Ask { .. },
+            )) => self.usage.borrow_mut().reserve(now),
+            Incoming::Frame(Frame::Folders(FolderFrame::Release)) => {}
+            Incoming::Alive { .. } | Incoming::Frame(Frame::Pieces(_) | Frame::Folders(_)) => {
+                self.usage.borrow_mut().active(now);
+            }
+            Incoming::Heartbeat { .. } | Incoming::Frame(_) => {}
         }
     }
 
@@ -286,6 +328,7 @@ impl Talk<'_> {
             if std::mem::take(&mut unconfirmed) {
                 try_send(&ports.confirmed, Confirmed { conn });
             }
+            self.note_arrival(&next);
             let budget = match next {
                 Incoming::Heartbeat { .. }
                 | Incoming::Frame(Frame::Beat(_) | Frame::Address(_)) => Some(&mut beats),
@@ -343,8 +386,11 @@ impl Talk<'_> {
                     }
                 }
                 Incoming::Frame(Frame::Folders(frame)) => {
-                    self.used_at.set(Instant::now());
-                    let tell = self.of_link(FoldersEvent::FromPeer { peer, frame });
+                    let reserved = self.usage.borrow().is_reserved(ports.shared.clock.now());
+                    let tell = self.of_link(match frame {
+                        FolderFrame::Release if reserved => FoldersEvent::ReleasedInUse { peer },
+                        frame => FoldersEvent::FromPeer { peer, frame },
+                    });
                     if ports.cores.folders.send(tell).await.is_err() {
                         return ConnectionEnd::Ours;
                     }
@@ -364,7 +410,6 @@ impl Talk<'_> {
                     }
                 }
                 Incoming::Complete { request, buffer } => {
-                    self.used_at.set(Instant::now());
                     let whole = WholeFrom { peer, conn, request, buffer };
                     let wholes = match request & FOLDER_REQUEST {
                         0 => &ports.wholes,

@@ -8,7 +8,7 @@ mod scans;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use actix::Context;
+use actix::{ActorFutureExt, AsyncContext, Context, fut};
 use tokio::sync::watch;
 
 use self::commands::Reply;
@@ -23,6 +23,7 @@ use crate::folders::frame::FolderFrame;
 use crate::folders::layout::Part;
 use crate::folders::{FolderId, Folders as FoldersCore};
 use crate::mesh::NodeId;
+use crate::mesh::peers::CloseReason;
 use crate::mesh::view::View;
 use crate::pieces::event as exchange;
 use crate::pieces::frame::Reject;
@@ -45,7 +46,7 @@ pub struct Ports {
     pub large: Workers<FolderStore>,
     /// The other cores.
     pub cores: Cores,
-    /// The graph, for the addresses in tickets.
+    /// The graph: which members are reachable, and their addresses for tickets.
     pub graph: watch::Receiver<Arc<View>>,
 }
 
@@ -95,6 +96,20 @@ impl FoldersDriver {
 }
 
 impl Folders {
+    /// Hands the core the graph, now and after each change.
+    fn follow_graph(&mut self, ctx: &mut Context<Self>) {
+        let graph = self.ports.graph.borrow_and_update().clone();
+        self.handle_event(Event::Graph(graph), ctx);
+        let mut graph = self.ports.graph.clone();
+        let changed = async move { graph.changed().await };
+        ctx.spawn(fut::wrap_future::<_, Self>(changed).map(|changed, actor, ctx| {
+            // An error means that the daemon stops.
+            if changed.is_ok() {
+                actor.follow_graph(ctx);
+            }
+        }));
+    }
+
     /// Reserves a buffer and sends the request.
     fn request(&mut self, peer: NodeId, frame: FolderFrame, bytes: u32, ctx: &mut Context<Self>) {
         let FolderFrame::Ask { request, .. } = frame else { return };
@@ -156,6 +171,7 @@ impl Driver for FoldersDriver {
 
     fn started(actor: &mut Folders, ctx: &mut Context<Folders>) {
         actor.watch(ctx);
+        actor.follow_graph(ctx);
         for folder in actor.store.folders() {
             actor.open(folder.key.id(), ctx);
         }
@@ -190,6 +206,13 @@ impl Driver for FoldersDriver {
                 actor.read((peer, request), (file, part), (offset, bytes), ctx);
             }
             effect @ Effect::NeedLink { .. } => actor.ports.cores.tell(wiring::folders(effect)),
+            Effect::CloseLink { peer } => {
+                // A stream may have been opened since the peer released the link.
+                let link = actor.links.get(&peer).filter(|link| link.lanes.streams().is_empty());
+                if let Some(link) = link {
+                    link.close(CloseReason::Surplus);
+                }
+            }
             Effect::Remember { folder, member } => {
                 let call = move |store: &FolderStore| store.remember(&folder, &[member]);
                 actor.ports.writer.run(ctx, call, |_, saved, _| {

@@ -68,12 +68,13 @@ impl Signal {
 
 /// The signal that tells the folders core of a new link. The peer's card says whether the peer understands frames about
 /// folders.
-fn folders_link_up(peer: NodeId, card: &Record) -> Signal {
+fn folders_link_up(peer: NodeId, card: &Record, relayed: bool) -> Signal {
     let speaks = |capability: &str| card.card().is_some_and(|card| card.speaks(capability));
     Signal::Folders(folders::Event::LinkUp {
         peer,
         speaks: speaks(FOLDERS),
         history: speaks(HISTORY),
+        relayed,
     })
 }
 
@@ -83,7 +84,7 @@ pub fn peers(effect: peers::Effect) -> Vec<Signal> {
     match effect {
         Effect::Up { peer, dir, rtt_us, addr, card, .. } => vec![
             Signal::FailureDetector(failure_detector::Event::LinkUp { peer, dir, rtt_us }),
-            folders_link_up(peer, &card),
+            folders_link_up(peer, &card, false),
             Signal::Forwarder(forwarder::Event::LinkUp { peer, card: card.clone(), direct: true }),
             Signal::Topology(topology::Event::LinkUp { peer, dir, rtt_us, addr, card }),
             Signal::Exchange(exchange::Event::LinkUp { peer, rtt_us }),
@@ -107,7 +108,7 @@ pub fn peers(effect: peers::Effect) -> Vec<Signal> {
         Effect::CarriedUp { peer, dir, card, .. } => vec![
             Signal::FailureDetector(failure_detector::Event::LinkUp { peer, dir, rtt_us: 0 }),
             Signal::Exchange(exchange::Event::LinkUp { peer, rtt_us: 0 }),
-            folders_link_up(peer, &card),
+            folders_link_up(peer, &card, true),
             Signal::Forwarder(forwarder::Event::LinkUp { peer, card, direct: false }),
         ],
         Effect::CarriedDown { peer } => vec![

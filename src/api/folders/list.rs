@@ -147,6 +147,7 @@ fn progress(member: &MemberStatus, view: &View, peers: &[PeerRow]) -> MemberProg
             Presence::Online => MemberPresence::Online,
             Presence::Paused => MemberPresence::Paused,
             Presence::Stopped => MemberPresence::Stopped,
+            Presence::Connecting => MemberPresence::Connecting,
         },
         writer: member.writer,
         last_contact_ms: member.last_contact_ms,

@@ -281,7 +281,7 @@ fn coverage(folder: &Folder, all: &mut Vec<FolderNotice>) {
 
 /// How a member's copy differs from this one; none if the member has confirmed that it is the same.
 pub(super) fn lag(member: &MemberProgress) -> Option<String> {
-    let offline = member.presence == MemberPresence::Offline;
+    let offline = matches!(member.presence, MemberPresence::Offline | MemberPresence::Connecting);
     let mut parts = Vec::new();
     match member.backlog {
         Some(0) => {}

@@ -176,14 +176,16 @@ pub struct MemberProgress {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum MemberPresence {
-    /// There is no link to it.
+    /// It is not reachable, or does not answer for this folder.
     Offline,
-    /// It is connected.
+    /// It is syncing: it is connected, or it is reachable and a connection is opened for each change.
     Online,
     /// Its user has paused the folder.
     Paused,
     /// The folder has stopped there.
     Stopped,
+    /// Its node is reachable, but the two copies have yet to be compared.
+    Connecting,
 }
 
 impl MemberPresence {
@@ -194,6 +196,7 @@ impl MemberPresence {
             MemberPresence::Online => "online",
             MemberPresence::Paused => "paused",
             MemberPresence::Stopped => "stopped",
+            MemberPresence::Connecting => "connecting",
         }
     }
 }

@@ -120,8 +120,9 @@ pub(super) fn command(text: &str) -> String {
 fn members(folder: &Folder, now_ms: u64, style: TerminalStyle) -> String {
     let mut table = Table::new(&MEMBERS, style);
     for member in &folder.members {
+        let apart = matches!(member.presence, MemberPresence::Offline | MemberPresence::Connecting);
         let contact = match member.last_contact_ms {
-            _ if member.presence != MemberPresence::Offline => "now".into(),
+            _ if !apart => "now".into(),
             Some(ms) => format!("{} ago", ago(ms, now_ms)),
             None => "never".into(),
         };

@@ -16,6 +16,7 @@ use super::scan::{Conditions, Notice, ScanReport, Scope};
 use super::state::FolderState;
 use super::status::{HistoryUsage, Hold, MassChange, Stop};
 use crate::mesh::NodeId;
+use crate::mesh::view::View;
 use crate::pieces::event::Policy;
 use crate::pieces::frame::Reject;
 
@@ -158,8 +159,17 @@ pub enum Event {
         peer: NodeId,
         /// Whether the peer's card says that the peer understands frames about folders.
         speaks: bool,
-        /// Whether it also understands progress reports and history queries.
+        /// Whether it also understands the frames from [`FolderFrame::Status`] on.
         history: bool,
+        /// Whether a relay carries the link.
+        relayed: bool,
+    },
+    /// The graph has changed. It shows which members are reachable.
+    Graph(Arc<View>),
+    /// A peer has sent [`FolderFrame::Release`] on a link that streams or file transfers use, so the link must stay.
+    ReleasedInUse {
+        /// The peer.
+        peer: NodeId,
     },
     /// A link is down. All its requests are void.
     LinkDown {
@@ -397,6 +407,11 @@ pub enum Effect {
     /// A link to another member is needed.
     NeedLink {
         /// The member.
+        peer: NodeId,
+    },
+    /// Close a relayed link, because neither end needs it. `LinkDown` follows.
+    CloseLink {
+        /// The peer.
         peer: NodeId,
     },
     /// Remember that another node may change the folder.

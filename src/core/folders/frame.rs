@@ -140,6 +140,17 @@ pub enum FolderFrame {
         /// The page; none if the sender refuses or cannot read it.
         page: Option<Page>,
     },
+    /// Members that have confirmed every entry of the sender's index.
+    Synced {
+        /// The folder.
+        folder: FolderId,
+        /// [`Index::digest`](super::index::Index::digest) of that index.
+        digest: u64,
+        /// The ids of these members.
+        members: List<NodeId, MEMBERS_MAX>,
+    },
+    /// The sender's folders do not need this relayed link. The receiver closes it, unless it uses the link.
+    Release,
 }
 
 /// What a member still has to do.

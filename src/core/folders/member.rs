@@ -24,8 +24,6 @@ const COMPARE_EVERY: Duration = Duration::from_secs(300);
 const REPORT_EVERY: Duration = Duration::from_secs(1);
 /// How often a member that has not confirmed everything is asked again, in case a report was lost.
 const PROBE_EVERY: Duration = Duration::from_secs(10);
-/// Maximum interval of progress reports. A relayed link is closed after a minute without use.
-const KEEPALIVE: Duration = Duration::from_secs(40);
 /// How long a node that has just joined waits for a member's ignore rules before it names its own files.
 const RULES_AWAITED: Duration = Duration::from_secs(3);
 
@@ -78,6 +76,13 @@ pub(super) struct Member {
     /// Paths at which the member's entry wins a conflict that this node has yet to settle. Until then, the member lacks
     /// this node's side of it.
     pub contested: BTreeSet<FolderPath>,
+    /// Whether wants depend on the member, and whether those of a restore do.
+    pub supplies: bool,
+    pub restores: bool,
+    /// When the wants were last searched for that.
+    pub searched_at: Time,
+    /// The folder's counts of changes and confirmations when the member was last sent [`FolderFrame::Synced`].
+    pub informed: Option<(u64, u64)>,
     sent: VecDeque<(u32, Time, Batch)>,
     number: u32,
     compare_at: Time,
@@ -115,6 +120,10 @@ impl Member {
             unverified: false,
             news: BTreeSet::new(),
             contested: BTreeSet::new(),
+            supplies: true,
+            restores: false,
+            searched_at: now,
+            informed: None,
             sent: VecDeque::new(),
             number: 0,
             compare_at: now,
@@ -208,6 +217,18 @@ impl Member {
         self.compared
             && !self.unprobed
             && self.progress.is_some_and(|theirs| theirs.compared && theirs.echo == self.probe)
+    }
+
+    /// Whether each side has received all entries of the other. It may still have to apply them.
+    pub fn has_exchanged(&self) -> bool {
+        self.has_answered()
+            && self.unsent() == 0
+            && self.progress.is_some_and(|theirs| theirs.unsent == 0)
+    }
+
+    /// The number of unpublished changes, and whether paths are excluded, in our last report.
+    pub fn reported_status(&self) -> (u32, bool) {
+        self.reported.map_or((0, false), |(ours, _)| (ours.differing, ours.partial))
     }
 
     /// Whether the member has yet to say what this node lacks. One that never reports is not waited for; its backlog
@@ -305,7 +326,7 @@ impl Member {
             ..outlook.progress
         };
         self.report_at = None;
-        if let Some((last, at)) = self.reported.filter(|(_, at)| now < *at + KEEPALIVE) {
+        if let Some((last, at)) = self.reported {
             if last == progress {
                 return None;
             }
@@ -322,8 +343,7 @@ impl Member {
     pub fn next_wake(&self) -> Time {
         let lost = self.sent.front().map(|(_, at, _)| *at + LOST_AFTER);
         let probe = (self.modern && self.backlog() != Some(0)).then_some(self.probe_at);
-        let keepalive = self.reported.map(|(_, at)| at + KEEPALIVE);
-        [lost, probe, keepalive, self.report_at, self.repeat_at, self.quiet_until]
+        [lost, probe, self.report_at, self.repeat_at, self.quiet_until]
             .into_iter()
             .flatten()
             .fold(self.compare_at, Time::min)
@@ -339,37 +359,4 @@ fn milestones(progress: &Progress) -> impl Eq {
 fn size(path: &str, entry: &Entry) -> usize {
     let target = if let Kind::Link { target } = &entry.kind { target.len() } else { 0 };
     64 + path.len() + entry.by.len() + target + 20 * entry.version.authors()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_idle_member_hears_from_this_node_before_a_relayed_link_would_close() {
-        let index = Index::default();
-        let outlook = Outlook {
-            folder: FolderId([1; 16]),
-            index: &index,
-            progress: Progress::default(),
-            awaits_rules: false,
-        };
-        let mut member = Member::new(true, false, Time(0));
-        member.digest(&index, index.digests(), Time(0));
-        let (mut now, mut heard) = (Time(0), Time(0));
-        while now.since(Time(0)) < 2 * COMPARE_EVERY {
-            let mut out = Vec::new();
-            member.send(NodeId([2; 32]), &outlook, now, &mut out);
-            member.reported(
-                Progress { echo: member.probe, compared: true, ..Progress::default() },
-                now,
-            );
-            assert_eq!(member.backlog(), Some(0));
-            assert!(now.since(heard) < Duration::from_secs(60));
-            if !out.is_empty() {
-                heard = now;
-            }
-            now = member.next_wake();
-        }
-    }
 }

@@ -10,8 +10,10 @@
 pub mod anchors;
 mod burst;
 mod conflict;
+mod contact;
 pub mod entry;
 pub mod event;
+mod farewells;
 pub mod filter;
 mod folder;
 pub mod frame;
@@ -19,6 +21,7 @@ pub mod history;
 pub mod index;
 mod key;
 pub mod layout;
+mod link_budget;
 mod member;
 mod requests;
 pub mod restore;
@@ -31,11 +34,14 @@ pub mod ticket;
 mod uploads;
 mod version;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 pub use self::conflict::{conflict_path, is_conflict, winner_of};
+use self::contact::{Sighting, Urgency};
 use self::entry::Content;
 use self::event::{Effect, Event, FileState, Limits, OpenFolder, Reader};
+use self::farewells::Farewells;
 pub use self::filter::OWN_DIRECTORY;
 pub use self::folder::{CONFLICT_COPIES_MAX, PATHS_MAX, TOMBSTONES_MAX};
 use self::folder::{Folder, Miss, Peers, Turn};
@@ -44,6 +50,7 @@ use self::history::Page;
 use self::index::{Index, Row};
 pub use self::key::{FolderId, FolderKey};
 use self::layout::Part;
+use self::link_budget::LinkBudget;
 pub use self::requests::FOLDER_REQUEST;
 use self::requests::{Request, Requests};
 use self::restore::Refusal;
@@ -52,6 +59,7 @@ use self::uploads::{Uploads, nope};
 pub use self::version::{Author, Version};
 use crate::mesh::record::LABEL_BYTES_MAX;
 use crate::mesh::seeded_rng::SeededRng;
+use crate::mesh::view::View;
 use crate::mesh::{Calendar, ClockReading, Core, NodeId, Time};
 use crate::pieces::frame::Reject;
 use crate::wire::bounded::Text;
@@ -85,6 +93,11 @@ pub struct Folders {
     /// Signs this node's changes. It is replaced whenever the node may have forgotten changes that it has made.
     author: Author,
     peers: Peers,
+    /// The peers whose link no relay carries.
+    direct: BTreeSet<NodeId>,
+    graph: Arc<View>,
+    links: LinkBudget,
+    farewells: Farewells,
     folders: BTreeMap<FolderId, Folder>,
     requests: Requests,
     uploads: Uploads,
@@ -104,6 +117,10 @@ impl Folders {
             home,
             now: Time(0),
             peers: Peers::new(),
+            direct: BTreeSet::new(),
+            graph: Arc::new(View::nothing()),
+            links: LinkBudget::default(),
+            farewells: Farewells::default(),
             folders: BTreeMap::new(),
             requests: Requests::new(limits.download),
             uploads: Uploads::new(&limits),
@@ -122,12 +139,10 @@ impl Folders {
         self.requests.are_open()
     }
 
-    /// Linked members that may change a folder.
+    /// Members that are online and may change a folder.
     pub fn writers(&self, folder: &FolderId) -> Vec<NodeId> {
         let folder = self.folders.get(folder).into_iter();
-        let writers = folder.flat_map(|folder| {
-            folder.members.keys().copied().filter(|member| folder.may_write(member))
-        });
+        let writers = folder.flat_map(|folder| folder.online().filter(|id| folder.may_write(id)));
         writers.collect()
     }
 
@@ -151,6 +166,10 @@ impl Folders {
             unix_ms: self.calendar.unix_ms(self.now),
             now: self.now,
             peers: &self.peers,
+            direct: &self.direct,
+            graph: &self.graph,
+            farewells: &mut self.farewells,
+            rng: &mut self.rng,
             requests: &mut self.requests,
             numbers: &mut self.numbers,
             out,
@@ -176,13 +195,26 @@ impl Folders {
 
     fn route(&mut self, event: Event, out: &mut Vec<Effect>) {
         match event {
-            Event::LinkUp { peer, speaks, history } => {
+            Event::LinkUp { peer, speaks, history, relayed } => {
                 self.link_down(&peer, out);
+                self.links.link_up(peer, speaks && history && relayed, self.now);
+                if !relayed {
+                    self.direct.insert(peer);
+                    // The new neighbor may relay to members that were out of reach.
+                    self.links.forget_failures(|_| self.direct.len() == 1);
+                }
                 if speaks {
                     self.peers.insert(peer, history);
-                    self.on_all(out, |folder, turn| folder.greet(peer, false, turn));
+                    self.on_all(out, |folder, turn| folder.linked(peer, turn));
                 }
             }
+            Event::Graph(graph) => {
+                let old = std::mem::replace(&mut self.graph, graph);
+                let new = &self.graph;
+                self.links.forget_failures(|id| Sighting::of(&old, id) != Sighting::of(new, id));
+                self.on_all(out, Folder::graph_changed);
+            }
+            Event::ReleasedInUse { peer } => self.links.released(peer, true, self.now, out),
             Event::LinkDown { peer } => self.link_down(&peer, out),
             Event::FromPeer { peer, frame } => self.handle_frame(peer, frame, out),
             Event::Received { peer, request: number } => {
@@ -281,10 +313,14 @@ impl Folders {
     fn open(&mut self, opened: OpenFolder, out: &mut Vec<Effect>) {
         let id = opened.key.id();
         self.tell(id, out, |folder, turn| folder.halt(Absence::Stopped, turn));
+        if !opened.paused {
+            self.farewells.cancel(&id);
+        }
         if self.folders.contains_key(&id) || self.folders.len() < FOLDERS_MAX {
             // The index may be older than changes that this run has made in the same folder.
             self.renew_author(0);
             self.folders.insert(id, Folder::new(opened, self.now, self.calendar.unix_ms(self.now)));
+            self.tell(id, out, Folder::graph_changed);
         }
     }
 
@@ -304,7 +340,9 @@ impl Folders {
         for request in self.requests.take_all(peer) {
             self.missed(&request, peer, Miss::Lacks);
         }
-        self.on_all(out, |folder, turn| folder.parted(peer, None, turn));
+        self.on_all(out, |folder, turn| folder.unlinked(peer, turn));
+        self.direct.remove(peer);
+        self.links.link_down(peer, self.now);
     }
 
     /// The folder, if the peer is a member of it. Until a peer proves that it has the ticket, it learns nothing about
@@ -316,6 +354,9 @@ impl Folders {
     fn handle_frame(&mut self, peer: NodeId, frame: FolderFrame, out: &mut Vec<Effect>) {
         if !self.peers.contains_key(&peer) {
             return;
+        }
+        if matches!(frame, FolderFrame::Entries { .. } | FolderFrame::Taken { .. }) {
+            self.links.progress(&peer, self.now);
         }
         match frame {
             FolderFrame::Join { folder, proof, known, writer } => {
@@ -409,6 +450,14 @@ impl Folders {
                     folder.page(Reader { peer: Some(peer), query }, now_ms, page, turn)
                 });
             }
+            FolderFrame::Synced { folder, digest, members } => {
+                self.tell(folder, out, |folder, turn| folder.synced(&peer, digest, &members, turn));
+            }
+            FolderFrame::Release => {
+                // A new link may have just become old enough to need a slot.
+                self.settle_links(out);
+                self.links.released(peer, false, self.now, out);
+            }
             FolderFrame::Entries { .. } | FolderFrame::Members { .. } => {}
         }
     }
@@ -480,6 +529,33 @@ impl Folders {
         }
         self.on_all(out, Folder::settle);
         self.uploads.read(self.now, out);
+        self.farewells.send(&self.peers, self.now, out);
+        self.settle_links(out);
+    }
+
+    /// Tells the budget which links the folders need.
+    fn settle_links(&mut self, out: &mut Vec<Effect>) {
+        let now = self.now;
+        for peer in self.links.peers() {
+            let need = self.folders.values_mut().filter_map(|folder| folder.need(&peer, now)).max();
+            self.links.set_need(&peer, need, now);
+            if self.requests.is_delivering(&peer) {
+                self.links.progress(&peer, now);
+            }
+        }
+        let farewells =
+            self.farewells.members().filter(|id| Sighting::of(&self.graph, id).is_some());
+        let farewells = farewells.map(|member| (member, Urgency::Change));
+        let contacts = self.folders.values().flat_map(|folder| folder.demands(self.home.me, now));
+        let mut demands = BTreeMap::new();
+        for (peer, urgency) in contacts.chain(farewells) {
+            if !self.peers.contains_key(&peer) {
+                let known = demands.entry(peer).or_insert(urgency);
+                *known = urgency.min(*known);
+            }
+        }
+        let members: BTreeSet<NodeId> = self.folders.values().flat_map(Folder::reachable).collect();
+        self.links.settle(&demands, members.len() + 1, now, out);
     }
 }
 
@@ -496,7 +572,8 @@ impl Core for Folders {
     fn next_wake(&self) -> Option<Time> {
         let folders = self.folders.values().filter_map(|folder| folder.next_wake(self.now));
         let limits = self.uploads.next_wake().filter(|at| *at > self.now);
-        folders.chain(self.requests.next_wake(self.now)).chain(limits).min()
+        let links = self.links.next_wake(self.now);
+        folders.chain(self.requests.next_wake(self.now)).chain(limits).chain(links).min()
     }
 
     fn wake(&mut self, now: Time, out: &mut Vec<Effect>) {

@@ -108,6 +108,11 @@ impl Requests {
         peers.iter().all(|id| self.peers.get(id).is_some_and(|peer| peer.timeouts > 0))
     }
 
+    /// Whether a peer has open requests and has not timed out.
+    pub fn is_delivering(&self, peer: &NodeId) -> bool {
+        self.peers.get(peer).is_some_and(|peer| !peer.open.is_empty() && peer.timeouts == 0)
+    }
+
     /// Whether nothing more may be requested now, from any peer.
     pub fn is_full(&self, now: Time) -> bool {
         self.open + self.received >= BYTES_MAX || !self.limit.ready(now)

@@ -29,7 +29,7 @@ pub struct FolderRow {
     pub totals: Totals,
     /// Number of remote changes that are not on this disk yet, including those that members have only announced.
     pub wanted: usize,
-    /// Connected members.
+    /// Members that are online.
     pub with: Vec<NodeId>,
     /// All known members, connected or not.
     pub members: Vec<MemberStatus>,
@@ -187,15 +187,17 @@ pub struct HistoryUsage {
 /// Whether a member is syncing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Presence {
-    /// There is no link to it.
+    /// It is not reachable, or does not answer for this folder.
     #[default]
     Offline,
-    /// It is connected.
+    /// It is syncing: it is linked, or it is reachable and a link is opened for each change.
     Online,
     /// Its user has paused the folder.
     Paused,
     /// The folder has stopped there, for example because its disk is not mounted.
     Stopped,
+    /// Its node is reachable, but the indexes have yet to be compared. This value is never saved.
+    Connecting,
 }
 
 /// Another member of a folder.

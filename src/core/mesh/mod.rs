@@ -14,6 +14,7 @@ pub mod graph;
 mod id;
 pub mod invitation;
 pub mod ip_scope;
+pub mod link_usage;
 mod links;
 pub mod neighbor_selection;
 pub mod peers;

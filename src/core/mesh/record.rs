@@ -44,7 +44,7 @@ pub const STREAMS: &str = "streams";
 pub const TUNNELS: &str = "tunnels";
 /// The node supports shared folders.
 pub const FOLDERS: &str = "folders";
-/// The node reports its backlog in a folder, and serves the folder's history.
+/// The node reports its backlog in a folder, serves the folder's history, and opens links for folders on demand.
 pub const HISTORY: &str = "history";
 /// The node deletes an unread letter when its sender withdraws it.
 pub const WITHDRAWALS: &str = "withdrawals";

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::wants::Origin;
 use super::{Folder, Phase, Turn};
+use crate::folders::contact::{Sighting, Urgency};
 use crate::folders::event::Effect;
 use crate::folders::frame::{Absence, FolderFrame, MEMBERS_MAX, NamedEntry, Progress};
 use crate::folders::member::{Member, Outlook};
@@ -30,12 +31,13 @@ impl Folder {
             return;
         }
         self.join_at = turn.now + JOIN_EVERY;
-        let peers = turn.peers;
-        for peer in peers.keys().filter(|peer| !self.members.contains_key(peer)) {
-            self.greet(*peer, false, turn);
+        for peer in turn.peers.keys() {
+            if !self.members.contains_key(peer) {
+                self.linked(*peer, turn);
+            }
         }
-        // Each member keeps links to the members whose ids follow its own, so that all members are connected. If none
-        // of these members is online, links to the members after them are requested.
+        // Each member keeps its direct links to the members whose ids follow its own, and dials those that the mesh
+        // does not reach. If none of them answers, the members after them are tried.
         let me = *turn.me;
         let after = self.writers.range((Excluded(me), Unbounded)).chain(self.writers.range(..me));
         if !self.members.is_empty() {
@@ -45,7 +47,11 @@ impl Folder {
         self.sought += SOUGHT_MAX;
         let mut linked = 0;
         for peer in after.cycle().skip(first).take(self.writers.len().min(SOUGHT_MAX)) {
-            turn.out.push(Effect::NeedLink { peer: *peer });
+            let direct = turn.direct.contains(peer);
+            if direct || !turn.peers.contains_key(peer) && Sighting::of(turn.graph, peer).is_none()
+            {
+                turn.out.push(Effect::NeedLink { peer: *peer });
+            }
             linked += usize::from(self.members.contains_key(peer));
             if linked >= LINKS {
                 return;
@@ -54,9 +60,13 @@ impl Folder {
     }
 
     /// Requests links to the members that are not connected, because the user may be waiting for them.
-    pub(super) fn seek_members(&self, turn: &mut Turn) {
-        let absent = self.member_ids().into_iter().filter(|id| !turn.peers.contains_key(id));
-        turn.out.extend(absent.take(SOUGHT_MAX).map(|peer| Effect::NeedLink { peer }));
+    pub(super) fn seek_members(&mut self, urgency: Urgency, turn: &mut Turn) {
+        self.await_members(urgency, turn);
+        let unreachable = self
+            .member_ids()
+            .into_iter()
+            .filter(|id| !turn.peers.contains_key(id) && Sighting::of(turn.graph, id).is_none());
+        turn.out.extend(unreachable.take(SOUGHT_MAX).map(|peer| Effect::NeedLink { peer }));
     }
 
     /// Whether a member may change the folder. A node with a `Read` key cannot check another member's proof. It trusts
@@ -81,8 +91,22 @@ impl Folder {
             let frame = FolderFrame::Members { folder, members: List::first_of([member]) };
             turn.out.push(Effect::Send { peer: *peer, frame });
         }
-        // The new member may have no link yet, so `join` requests one.
+        // A writer finds the other writers itself, but it is not told of members that can only read.
+        for (_, reader) in self.contacts.iter_mut().filter(|(id, _)| !self.writers.contains(id)) {
+            reader.request(Urgency::Change, turn.now);
+        }
+        self.contact(member, turn);
+        // The mesh may not reach the new member, so `join` dials it.
         self.join_at = turn.now;
+    }
+
+    /// Greets a linked peer. A known member is expected to answer.
+    pub fn linked(&mut self, peer: NodeId, turn: &mut Turn) {
+        if let Some(contact) = self.contacts.get_mut(&peer).filter(|_| self.phase == Phase::Running)
+        {
+            contact.greeted(turn.now);
+        }
+        self.greet(peer, false, turn);
     }
 
     /// Proves to a peer that this node has the ticket. `known`: whether the peer has already sent its own proof.
@@ -129,6 +153,7 @@ impl Folder {
         let mut member = Member::new(modern, self.joining, turn.now);
         member.unverified = writer.is_some() && !self.may_write(&peer);
         self.members.insert(peer, member);
+        self.contact(peer, turn).met();
         self.state_changed(turn.now);
         for (_, want) in self.wants.iter_mut().filter(|(_, want)| want.origin == Origin::Revert) {
             want.add_holder(peer);
@@ -159,6 +184,9 @@ impl Folder {
 
     /// Handles entries that a member has sent.
     pub fn entries(&mut self, peer: &NodeId, entries: Vec<NamedEntry>, turn: &mut Turn) {
+        if let Some(member) = self.members.get_mut(peer) {
+            member.supplies = true;
+        }
         for (path, entry) in entries {
             self.offered(peer, &path, entry, turn);
         }
@@ -177,12 +205,15 @@ impl Folder {
             let behind = !progress.compared || progress.wanted > 0;
             if let Some(record) = self.state.members.get_mut(peer).filter(|_| behind) {
                 record.backlog = None;
+                self.news.other = true;
                 self.join_at = self.join_at.min(turn.now + REJOIN_AFTER);
             }
             return self.repeat_gone(*peer, turn);
         };
+        let was_behind = member.backlog() != Some(0);
         member.reported(progress, turn.now);
         let caught_up = member.backlog() == Some(0);
+        self.confirmations += u64::from(was_behind && caught_up);
         let record = self.state.members.get(peer);
         if caught_up
             && record.is_none_or(|record| {
@@ -198,6 +229,7 @@ impl Folder {
     /// Has all members send the entries that this node lacks, because it has forgotten or refused some.
     pub(super) fn recheck(&mut self, turn: &Turn) {
         self.members.values_mut().for_each(|member| member.recheck(turn.now));
+        self.contact_all(Urgency::Retry, turn.now);
     }
 
     /// Sends members what is due.
@@ -210,6 +242,7 @@ impl Folder {
             partial: self.conditions.iter().any(|known| !known.filter.excluded.is_empty()),
             ..Progress::default()
         };
+        self.news.set_status((progress.differing, progress.partial));
         let outlook = Outlook {
             folder: self.id,
             index: &self.index,
@@ -249,11 +282,30 @@ impl Folder {
         }
     }
 
-    /// A member has stopped syncing. `why`: its reason; none if its link is down or it gave none.
-    pub fn parted(&mut self, peer: &NodeId, why: Option<Absence>, turn: &mut Turn) {
-        let connected = self.members.contains_key(peer);
-        if connected {
+    /// The link to a peer is down.
+    pub fn unlinked(&mut self, peer: &NodeId, turn: &mut Turn) {
+        if let Some(contact) = self.contacts.get_mut(peer) {
+            contact.unlinked(turn.now);
+        }
+        if self.members.contains_key(peer) {
             self.record_members(turn);
+        }
+        if let Some(member) = self.members.remove(peer) {
+            self.plan_contact(peer, &member, turn);
+            self.end_conversation(peer, turn);
+            if turn.direct.contains(peer) {
+                self.join_at = self.join_at.min(turn.now + REJOIN_AFTER);
+            }
+        }
+    }
+
+    /// A member has stopped syncing. `why`: its reason; none if it gave none.
+    pub fn parted(&mut self, peer: &NodeId, why: Option<Absence>, turn: &mut Turn) {
+        if self.members.contains_key(peer) {
+            self.record_members(turn);
+        }
+        if let Some(contact) = self.contacts.get_mut(peer) {
+            contact.declined(turn.now);
         }
         if let Some(record) = self.state.members.get_mut(peer) {
             let before = *record;
@@ -270,10 +322,15 @@ impl Folder {
         if self.members.remove(peer).is_none() {
             return;
         }
-        self.save_state_now(turn);
+        self.end_conversation(peer, turn);
         if why.is_none() {
             self.join_at = self.join_at.min(turn.now + REJOIN_AFTER);
         }
+    }
+
+    /// Drops the wants that only a former member of `members` could deliver.
+    fn end_conversation(&mut self, peer: &NodeId, turn: &mut Turn) {
+        self.save_state_now(turn);
         let mut lost = Vec::new();
         for (path, want) in self.wants.iter_mut() {
             if want.remove_holder(peer)
@@ -295,6 +352,10 @@ impl Folder {
     /// Tells all members that this node stops syncing.
     pub(super) fn part_from_all(&mut self, why: Absence, turn: &mut Turn) {
         self.record_members(turn);
+        let apart = self.state.members.iter().filter(|(id, _)| !self.members.contains_key(id));
+        for (id, _) in apart.filter(|(_, record)| !record.left && !record.legacy) {
+            turn.farewells.add(self.id, *id, why, turn.now);
+        }
         for peer in std::mem::take(&mut self.members).into_keys() {
             self.say_gone(peer, why, turn);
         }

@@ -1,13 +1,14 @@
 //! One folder: its index, its members, and the work between the two and the disk.
 //!
 //! - `scanning` runs the scans, and `publisher` turns what they find into entries, or holds it.
-//! - `members` exchanges entries with other members.
+//! - `members` exchanges entries with linked members, and `contacts` decides when the others need a link.
 //! - `puller` brings their changes to this disk, with `fetcher` for the content and `conflicts` for what loses.
 //! - `restoring` lists and restores versions; `upkeep` removes what is not needed any more.
 //!
 //! A remote entry comes into the index only after its content is on this disk.
 
 mod conflicts;
+mod contacts;
 mod fetcher;
 mod members;
 mod publisher;
@@ -22,6 +23,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::contacts::News;
 pub(super) use self::fetcher::Miss;
 use self::publisher::Settling;
 use self::restoring::Job;
@@ -30,8 +32,10 @@ use self::upkeep::Upkeep;
 use self::wants::Wants;
 pub use self::{conflicts::CONFLICT_COPIES_MAX, upkeep::TOMBSTONES_MAX};
 use super::burst::Burst;
+use super::contact::Contact;
 use super::entry::Entry;
 use super::event::{Answer, Command, Effect, OpenFolder, RowUpdate, Warning};
+use super::farewells::Farewells;
 use super::frame::{Absence, MEMBERS_MAX};
 use super::index::{FolderPath, Index, Row, Seen};
 use super::key::{FolderId, FolderKey};
@@ -44,6 +48,8 @@ use super::state::FolderState;
 use super::status::Stop;
 use super::version::{Author, Version};
 use crate::mesh::record::LABEL_BYTES_MAX;
+use crate::mesh::seeded_rng::SeededRng;
+use crate::mesh::view::View;
 use crate::mesh::{NodeId, Time};
 use crate::wire::bounded::Text;
 
@@ -65,6 +71,11 @@ pub(super) struct Turn<'a> {
     pub unix_ms: u64,
     pub now: Time,
     pub peers: &'a Peers,
+    /// The peers whose link no relay carries.
+    pub direct: &'a BTreeSet<NodeId>,
+    pub graph: &'a View,
+    pub farewells: &'a mut Farewells,
+    pub rng: &'a mut SeededRng,
     pub requests: &'a mut Requests,
     /// The last number that a scan or a query has got.
     pub numbers: &'a mut u64,
@@ -153,6 +164,11 @@ pub(super) struct Folder {
     pub members: BTreeMap<NodeId, Member>,
     /// All other nodes that may change the folder, linked or not.
     writers: BTreeSet<NodeId>,
+    /// When each known member is contacted while it is not in `members`.
+    contacts: BTreeMap<NodeId, Contact>,
+    news: News,
+    /// Number of times that a member's backlog has become zero.
+    confirmations: u64,
     /// Whether this node has just joined and has not heard from a member that may change the folder.
     joining: bool,
     /// The next request for links skips this many of `writers`. The number grows while no member is linked, so that
@@ -199,6 +215,9 @@ impl Folder {
             limit_reached: false,
             members: BTreeMap::new(),
             writers: members.into_iter().take(MEMBERS_MAX).collect(),
+            contacts: BTreeMap::new(),
+            news: News::default(),
+            confirmations: 0,
             sought: 0,
             join_at: Time(0),
             wants: Wants::default(),
@@ -263,6 +282,8 @@ impl Folder {
             self.pull(turn);
             self.keep_up(turn);
             self.talk(turn);
+            self.pass_on_confirmations(turn);
+            self.keep_in_contact(turn);
         }
         self.begin_scans(turn);
         if self.save_at.is_some_and(|at| at <= turn.now) {
@@ -292,6 +313,7 @@ impl Folder {
                     self.wants.next_retry(),
                     self.upkeep.next_wake(),
                     Some(self.join_at),
+                    self.next_contact(now),
                 ];
                 others
                     .into_iter()
@@ -339,6 +361,12 @@ impl Folder {
                 if !but.contains(id) || member.has_forgotten() {
                     member.tell(path.clone(), &row.entry.kind);
                 }
+            }
+            // A member of version 0.2.0 does not open links for its changes.
+            if but.iter().any(|id| self.members.get(id).is_some_and(|member| member.modern)) {
+                self.news.other = true;
+            } else {
+                self.news.own = true;
             }
             self.state.changes += 1;
             self.state_changed(now);

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::wants::Origin;
 use super::{Folder, Turn};
+use crate::folders::contact::Urgency;
 use crate::folders::entry::{Entry, Kind};
 use crate::folders::event::{Answer, Effect, Reader};
 use crate::folders::frame::FolderFrame;
@@ -61,6 +62,11 @@ struct Query {
 }
 
 impl Job {
+    /// Whether the job still needs the history of every member.
+    pub fn is_gathering(&self) -> bool {
+        !matches!(self.step, Step::Restoring { .. })
+    }
+
     pub fn next_wake(&self) -> Option<Time> {
         match &self.step {
             Step::Waiting { until } => Some(*until),
@@ -80,6 +86,7 @@ impl Folder {
         options: Option<RestoreOptions>,
         turn: &mut Turn,
     ) {
+        self.await_members(Urgency::Job, turn);
         let step = Step::Waiting { until: turn.now + START_AWAITED };
         self.jobs.insert(number, Job { path, options, step, unasked: BTreeSet::new() });
     }
@@ -109,7 +116,8 @@ impl Folder {
                     .keys()
                     .any(|peer| self.may_write(peer) && !self.members.contains_key(peer));
                 let starting = greeting && self.members.is_empty();
-                if turn.now < *until && (self.schedule.is_behind() || starting) {
+                let connecting = self.contacts.values().any(|contact| contact.is_awaited());
+                if turn.now < *until && (self.schedule.is_behind() || starting || connecting) {
                     return None;
                 }
                 if !job.path.is_empty() && self.is_ignored(&job.path, false) {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Folder, Phase, Turn};
+use crate::folders::contact::Urgency;
 use crate::folders::entry::Kind;
 use crate::folders::event::{Answer, Command, Effect, RowUpdate, Warning};
 use crate::folders::frame::Absence;
@@ -47,7 +48,7 @@ impl Folder {
     pub(super) fn scan_for(&mut self, job: u64, command: Command, turn: &mut Turn) {
         self.schedule.rescan_now(command == Command::Rescan { verify: true }, turn.now);
         self.after_scan.push(AfterScan { job, command, scan: None });
-        self.seek_members(turn);
+        self.seek_members(Urgency::Change, turn);
     }
 
     pub(super) fn begin_scans(&mut self, turn: &mut Turn) {
@@ -134,7 +135,11 @@ impl Folder {
         for AfterScan { job, command, .. } in due {
             let count = match command {
                 Command::Confirm => self.confirm(turn),
-                Command::Revert => self.revert(turn),
+                Command::Revert => {
+                    // The links that were opened for the command may have closed during the scan.
+                    self.contact_all(Urgency::Change, turn.now);
+                    self.revert(turn)
+                }
                 _ => 0,
             };
             turn.answer(job, Ok(Answer::Done(count)));

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Folder, Phase};
+use crate::folders::contact::Standing;
 use crate::folders::status::{
     Action, FolderRow, LocalChanges, MassChange, MemberStatus, PATHS_SHOWN, Presence,
 };
@@ -28,7 +29,8 @@ impl Folder {
             scanning: self.is_active()
                 && (self.schedule.is_behind()
                     || settling
-                    || writers().any(|member| member.is_comparing(now))),
+                    || writers().any(|member| member.is_comparing(now))
+                    || self.writers.iter().any(|id| self.is_awaited(id))),
             receive_only: self.receive_only,
             paused: self.phase == Phase::Paused,
             stopped: if let Phase::Stopped { why, .. } = &self.phase {
@@ -37,8 +39,8 @@ impl Folder {
                 None
             },
             totals: self.index.totals(),
-            wanted: self.wanted_here() + announced.unwrap_or(0) as usize,
-            with: self.members.keys().copied().collect(),
+            wanted: self.wanted_here() + self.owed().max(announced.unwrap_or(0) as usize),
+            with: self.online().collect(),
             members: self
                 .member_ids()
                 .into_iter()
@@ -96,21 +98,45 @@ impl Folder {
         Some(record.backlog? + self.state.changes.saturating_sub(record.changes))
     }
 
+    /// Whether a command waits for a fresh report of a member that was syncing.
+    fn is_awaited(&self, id: &NodeId) -> bool {
+        let contact = self.contacts.get(id).filter(|_| self.phase == Phase::Running);
+        contact.is_some_and(|contact| contact.is_awaited() && contact.standing != Standing::Absent)
+    }
+
+    /// The members that are syncing, linked or not.
+    pub fn online(&self) -> impl Iterator<Item = NodeId> {
+        self.member_ids().into_iter().filter(|id| self.presence(id) == Presence::Online)
+    }
+
+    fn presence(&self, id: &NodeId) -> Presence {
+        if self.members.contains_key(id) {
+            return Presence::Online;
+        }
+        let contact = self.contacts.get(id).filter(|contact| contact.sighting.is_some());
+        let record = self.state.members.get(id);
+        match contact.map(|contact| contact.standing) {
+            Some(Standing::Absent) => record.map_or(Presence::Offline, |record| record.presence),
+            Some(Standing::Idle) if self.is_active() => Presence::Online,
+            Some(Standing::Unknown) if self.is_active() => Presence::Connecting,
+            _ => Presence::Offline,
+        }
+    }
+
     fn member_status(&self, id: NodeId, unix_ms: u64) -> MemberStatus {
         let member = self.members.get(&id);
         let record = self.state.members.get(&id);
-        let progress = member.and_then(|member| member.progress).unwrap_or_default();
+        let idle = self.contacts.get(&id).filter(|_| self.is_idle(&id));
+        let progress = member.and_then(|member| member.progress);
+        let progress = progress.or(idle.map(|contact| contact.progress)).unwrap_or_default();
         MemberStatus {
             id,
-            presence: member
-                .map_or(record.map_or(Presence::Offline, |record| record.presence), |_| {
-                    Presence::Online
-                }),
+            presence: self.presence(&id),
             writer: self.may_write(&id),
             last_contact_ms: member
                 .map(|_| unix_ms)
                 .or(record.map(|record| record.last_contact_ms)),
-            backlog: self.backlog_of(&id),
+            backlog: self.backlog_of(&id).filter(|count| *count > 0 || !self.is_awaited(&id)),
             failing: progress.failing.into(),
             differing: progress.differing.into(),
             partial: progress.partial

@@ -144,11 +144,10 @@ impl Folder {
     }
 
     fn tidy(&mut self, turn: &mut Turn) {
-        let informed = self
-            .members
-            .iter()
-            .any(|(id, member)| self.may_write(id) && member.backlog() == Some(0));
-        let complete = informed && self.wants.len() == 0;
+        let informed = self.writers.iter().any(|id| {
+            (self.members.contains_key(id) || self.is_idle(id)) && self.backlog_of(id) == Some(0)
+        });
+        let complete = informed && self.wants.len() == 0 && self.owed() == 0;
         let upkeep = &mut self.upkeep;
         let full = upkeep.tidy_all_at <= turn.now;
         if full {

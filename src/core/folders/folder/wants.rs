@@ -168,6 +168,13 @@ impl Wants {
         self.all.iter_mut()
     }
 
+    /// Whether a member has sent a deferred entry, or holds a want whose origin `counts`.
+    pub fn depend_on(&self, peer: &NodeId, counts: impl Fn(&Origin) -> bool) -> bool {
+        let deferred = || self.deferred.values().flatten().any(|(sender, _)| sender == peer);
+        self.all.values().any(|want| counts(&want.origin) && want.holders.contains(peer))
+            || counts(&Origin::Remote) && deferred()
+    }
+
     pub fn is_applying(&self, path: &str) -> bool {
         self.get(path).is_some_and(Want::is_applying)
     }

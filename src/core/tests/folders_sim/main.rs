@@ -86,6 +86,31 @@ fn members_that_are_not_linked_find_each_other() {
 }
 
 #[test]
+fn members_behind_a_small_relay_converge_after_any_faults() {
+    let storm = Storm { changes: 40, faults: 12, ..Storm::default() };
+    for_each_seed(move |seed| {
+        let relay = Some(2 + (seed % 4) as usize);
+        let members = 3 + (seed % 3) as usize;
+        storm.run(seed, Setup { members, relay, reads_only: seed & 4 == 0, ..Setup::default() });
+    });
+}
+
+#[test]
+fn the_laws_hold_on_links_that_are_opened_on_demand() {
+    let storm = Storm {
+        changes: 60,
+        mass_changes: 3,
+        filter_changes: 4,
+        faults: 12,
+        disasters: 3,
+        commands: 8,
+    };
+    for_each_seed(move |seed| {
+        storm.run(seed, Setup { relay: Some(16), legacy: seed & 12 == 0, ..some_members(seed) });
+    });
+}
+
+#[test]
 fn rollbacks_and_restored_backups_destroy_nothing_on_other_machines() {
     let storm = Storm { changes: 60, disasters: 5, commands: 4, ..Storm::default() };
     for_each_seed(move |seed| storm.run(seed, some_members(seed)));

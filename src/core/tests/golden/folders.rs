@@ -6,6 +6,7 @@ use kith_core::folders::history::{Cursor, Fate, Listed, Page, Record};
 use kith_core::folders::index::{Index, Row, Seen, Stamp};
 use kith_core::folders::layout::Part;
 use kith_core::folders::{FolderId, FolderKey, Version};
+use kith_core::mesh::NodeId;
 use kith_core::pieces::frame::Reject;
 use kith_core::wire::Frame;
 
@@ -112,6 +113,14 @@ fn progress_and_history_frames_keep_their_bytes() {
             ("page-fates", history(Some(fates))),
         ],
     );
+}
+
+#[test]
+fn frames_for_links_on_demand_keep_their_bytes() {
+    let folder = FolderId([0xf0; 16]);
+    let synced = FolderFrame::Synced { folder, digest: 300, members: list([NodeId([7; 32])]) };
+    let frames = [("synced", synced), ("release", FolderFrame::Release)];
+    check_frames("folders-links", Frame::Folders, &frames);
 }
 
 #[test]

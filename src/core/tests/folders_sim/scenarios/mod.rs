@@ -2,6 +2,7 @@
 
 mod causality;
 mod deletions;
+mod on_demand;
 mod privacy;
 mod progress;
 mod restore;

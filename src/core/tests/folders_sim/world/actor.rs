@@ -38,6 +38,7 @@ impl World {
         machine.busy_until = self.now;
         machine.wake_at = None;
         self.open(i);
+        self.spread_graph();
         let at = self.now + self.rng.below(SECOND);
         self.meet_others(at, i);
     }
@@ -58,6 +59,7 @@ impl World {
         }
         self.ledger.forgotten.extend(unsaved);
         self.all().for_each(|other| self.link(i, other, false));
+        self.spread_graph();
     }
 
     /// Opens the folder with the saved index.
@@ -191,6 +193,10 @@ impl World {
             Effect::Ask { peer, frame, .. } => self.send_request(i, number_of(&peer), frame),
             Effect::Drop { peer, request } => {
                 machine.open.remove(&(number_of(&peer), request));
+            }
+            Effect::CloseLink { peer } => self.close(i, number_of(&peer)),
+            Effect::NeedLink { peer } if self.setup.relay.is_some() => {
+                self.request_link(i, number_of(&peer));
             }
             Effect::NeedLink { peer } => {
                 let at = self.now + self.rng.below(SECOND);

@@ -2,6 +2,7 @@
 
 mod actor;
 mod network;
+mod relay;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,6 +16,7 @@ use kith_core::folders::{FolderKey, FolderRow, Folders};
 use kith_core::mesh::NodeId;
 use kith_core::mesh::seeded_rng::SeededRng;
 
+pub use self::relay::Relay;
 use crate::accidents::{Backup, Step};
 use crate::ledger::Ledger;
 use crate::store::{Db, Store};
@@ -42,6 +44,8 @@ pub struct Setup {
     /// Whether the second member lacks progress reports and history queries.
     pub legacy: bool,
     pub confirm_deletes: bool,
+    /// Number of links that the relay carries, if the members reach each other only through one.
+    pub relay: Option<usize>,
     /// Whether the clocks disagree by up to two hours.
     pub skewed: bool,
 }
@@ -80,6 +84,8 @@ pub enum Message {
     Frame(FolderFrame),
     /// The last byte of a requested part.
     Whole(u64),
+    /// The sender closes the link.
+    Bye,
 }
 
 /// Something that will happen.
@@ -89,6 +95,10 @@ pub enum Next {
     Step(usize, Step),
     /// A link comes up.
     Link(usize, usize),
+    /// A machine asks the relay for a link, and repeats that until the given time.
+    Dial(usize, usize, u64),
+    /// A machine learns which machines are reachable.
+    Graph(usize),
     Task(usize, u64, Task),
     Message {
         from: usize,
@@ -107,6 +117,8 @@ pub struct Machine {
     pub legacy: bool,
     pub paused: bool,
     pub left: bool,
+    /// Whether it runs, but is cut off from the relay.
+    pub offline: bool,
     /// Whether it leaves all requests for content unanswered.
     pub stalled: bool,
     /// Operations that fail more often than not.
@@ -148,6 +160,7 @@ pub struct World {
     pub answers: BTreeMap<u64, Result<Answer, Refusal>>,
     /// The epoch of each link that is up, and when its last message arrives.
     pub links: BTreeMap<(usize, usize), (u64, u64)>,
+    pub relay: Relay,
     steps: u64,
     queue: BTreeMap<(u64, u64), Next>,
     trace: bool,
@@ -195,10 +208,19 @@ impl World {
             stormy: false,
             answers: BTreeMap::new(),
             links: BTreeMap::new(),
+            relay: Relay::default(),
             steps: 0,
             queue: BTreeMap::new(),
             trace: std::env::var("KITH_SIM_TRACE").is_ok(),
         }
+    }
+
+    /// Starts one more machine, whose ticket names `inviter`.
+    pub fn add_machine(&mut self, inviter: usize) {
+        let mut machine = Machine::default();
+        machine.store.db = Db::joining(Some(id_of(inviter)));
+        self.machines.push(machine);
+        self.boot(self.machines.len() - 1);
     }
 
     pub fn all(&self) -> std::ops::Range<usize> {
@@ -245,6 +267,8 @@ impl World {
             match next {
                 Next::Step(i, step) => self.step(i, step),
                 Next::Link(a, b) => self.link(a, b, true),
+                Next::Dial(a, b, until) => self.dial(a, b, until),
+                Next::Graph(i) => self.show_graph(i),
                 Next::Task(i, boot, task) => {
                     if self.machines[i].core.is_some() && self.machines[i].boot == boot {
                         self.run_task(i, task);

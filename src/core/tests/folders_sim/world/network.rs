@@ -1,27 +1,61 @@
 //! The links between machines.
 
+use std::sync::Arc;
+
 use kith_core::folders::event::Event;
 use kith_core::folders::frame::FolderFrame;
+use kith_core::mesh::Ver;
+use kith_core::mesh::record::{Card, FOLDERS, HISTORY};
+use kith_core::mesh::view::{NodeState, NodeView, View};
 use kith_core::pieces::frame::Reject;
+use kith_core::wire::bounded::Text;
 
-use super::{Message, Next, World, id_of};
+use super::{Message, Next, SECOND, World, id_of};
 
-fn pair(a: usize, b: usize) -> (usize, usize) {
+pub(super) fn pair(a: usize, b: usize) -> (usize, usize) {
     (a.min(b), a.max(b))
 }
 
 impl World {
     /// Links a machine with the others. In a row, it is linked only with its neighbours, and must find the rest itself.
+    /// Links through a relay come up only on request.
     pub fn meet_others(&mut self, at: u64, i: usize) {
-        for other in self.all() {
+        for other in self.all().filter(|_| self.setup.relay.is_none()).collect::<Vec<_>>() {
             if !self.setup.in_a_row || i.abs_diff(other) == 1 {
                 self.at(at, Next::Link(i, other));
             }
         }
     }
 
+    pub(super) fn is_reachable(&self, i: usize) -> bool {
+        self.machines[i].core.is_some() && !self.machines[i].offline
+    }
+
+    /// All machines soon learn that one has come or gone.
+    pub(super) fn spread_graph(&mut self) {
+        for i in self.all() {
+            let at = self.now + self.rng.below(SECOND / 8);
+            self.at(at, Next::Graph(i));
+        }
+    }
+
+    pub(super) fn show_graph(&mut self, i: usize) {
+        let nodes = self.all().map(|other| {
+            let machine = &self.machines[other];
+            let modern = !machine.legacy && !self.machines[i].legacy;
+            let tags = if modern { format!("{FOLDERS} {HISTORY}") } else { FOLDERS.into() };
+            let ver = Ver { epoch: machine.boot, ..Ver::default() };
+            let card = Arc::new(Card { ver, tags: Text::first_of(&tags), ..Card::default() });
+            let alive = self.is_reachable(i) && self.is_reachable(other);
+            let state = if alive { NodeState::Alive } else { NodeState::Failed };
+            NodeView { id: id_of(other), state, since_ms: 0, card }
+        });
+        let graph = View { me: id_of(i), nodes: nodes.collect(), ..View::nothing() };
+        self.tell(i, Event::Graph(Arc::new(graph)));
+    }
+
     pub fn link(&mut self, a: usize, b: usize, up: bool) {
-        let running = self.machines[a].core.is_some() && self.machines[b].core.is_some();
+        let running = self.is_reachable(a) && self.is_reachable(b);
         if a == b || up == self.links.contains_key(&pair(a, b)) || up && !running {
             return;
         }
@@ -30,18 +64,22 @@ impl World {
             self.links.insert(pair(a, b), (self.steps, self.now));
         } else {
             self.links.remove(&pair(a, b));
+            self.relay.closing.retain(|(from, to)| pair(*from, *to) != pair(a, b));
         }
         let history = !self.machines[a].legacy && !self.machines[b].legacy;
         for (i, other) in [(a, b), (b, a)] {
             let peer = id_of(other);
             self.machines[i].open.retain(|(from, _)| *from != other);
-            let linked = Event::LinkUp { peer, speaks: true, history };
+            let relayed = self.setup.relay.is_some();
+            let linked = Event::LinkUp { peer, speaks: true, history, relayed };
             self.tell(i, if up { linked } else { Event::LinkDown { peer } });
         }
     }
 
     /// Sends a frame. A full lane may drop any frame except `Nope`, which ends a request.
     pub(super) fn send_frame(&mut self, from: usize, to: usize, frame: FolderFrame) {
+        let new = matches!(frame, FolderFrame::Synced { .. } | FolderFrame::Release);
+        assert!(!new || !self.machines[to].legacy, "member {to} does not know {frame:?}");
         if matches!(frame, FolderFrame::Nope { .. }) || !self.mishap(50) {
             self.send(from, to, Message::Frame(frame));
         }
@@ -59,6 +97,9 @@ impl World {
 
     /// Everything on a link stays in order.
     pub(super) fn send(&mut self, from: usize, to: usize, message: Message) {
+        if self.relay.closing.contains(&(from, to)) {
+            return;
+        }
         let delay = 100 + self.rng.below(30_000);
         let Some((epoch, last)) = self.links.get_mut(&pair(from, to)) else { return };
         *last = (*last).max(self.now + delay) + 1;
@@ -72,6 +113,13 @@ impl World {
         }
         let peer = id_of(from);
         match message {
+            Message::Bye => self.link(from, to, false),
+            _ if self.relay.closing.contains(&(to, from)) => {}
+            Message::Frame(FolderFrame::Release)
+                if self.relay.streams.contains(&pair(from, to)) =>
+            {
+                self.tell(to, Event::ReleasedInUse { peer });
+            }
             Message::Frame(frame) => {
                 if let FolderFrame::Nope { request, .. } = frame {
                     self.machines[to].open.remove(&(from, request));

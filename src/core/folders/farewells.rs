@@ -1,0 +1,47 @@
+//! Tells members without a link that this node has paused, stopped or left a folder.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::event::Effect;
+use super::folder::Peers;
+use super::frame::{Absence, FolderFrame};
+use super::key::FolderId;
+use crate::mesh::{NodeId, Time};
+
+/// How long a member that cannot be reached is tried. Later, it finds out when its `Join` gets no answer.
+const TRIED_FOR: Duration = Duration::from_secs(600);
+/// Maximum number of waiting messages.
+const WAITING_MAX: usize = 4_096;
+
+/// The `Gone` frames that wait for a link.
+#[derive(Debug, Default)]
+pub(super) struct Farewells(BTreeMap<(FolderId, NodeId), (Absence, Time)>);
+
+impl Farewells {
+    pub fn add(&mut self, folder: FolderId, member: NodeId, why: Absence, now: Time) {
+        if self.0.len() < WAITING_MAX {
+            self.0.insert((folder, member), (why, now + TRIED_FOR));
+        }
+    }
+
+    /// The folder runs again.
+    pub fn cancel(&mut self, folder: &FolderId) {
+        self.0.retain(|(of, _), _| of != folder);
+    }
+
+    /// The members that must still be told.
+    pub fn members(&self) -> impl Iterator<Item = NodeId> {
+        self.0.keys().map(|(_, member)| *member)
+    }
+
+    /// Tells the members that are linked.
+    pub fn send(&mut self, peers: &Peers, now: Time, out: &mut Vec<Effect>) {
+        self.0.retain(|&(folder, peer), &mut (why, until)| {
+            if peers.get(&peer) == Some(&true) {
+                out.push(Effect::Send { peer, frame: FolderFrame::Gone { folder, why } });
+            }
+            !peers.contains_key(&peer) && now < until
+        });
+    }
+}
