@@ -1,8 +1,10 @@
 //! Decides when a folder must next talk to a member with which it has no conversation.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::frame::Progress;
+use super::index::FolderPath;
 use crate::mesh::record::HISTORY;
 use crate::mesh::view::{NodeState, View};
 use crate::mesh::{NodeId, Time};
@@ -83,6 +85,8 @@ pub(super) struct Contact {
     pub reported: (u32, bool),
     /// Number of changes that the member had yet to deliver when the link closed.
     pub owed: usize,
+    /// The first of those that could not be applied, each with the reason.
+    pub troubles: BTreeMap<FolderPath, Box<str>>,
     urgency: Urgency,
     due: Time,
     /// The end of the wait after a failure.
@@ -106,6 +110,7 @@ impl Contact {
             progress: Progress::default(),
             reported: (0, false),
             owed: 0,
+            troubles: BTreeMap::new(),
             urgency: Urgency::Change,
             due: now,
             not_before: now,
@@ -160,6 +165,7 @@ impl Contact {
         self.not_before = now;
         if sighting.is_none() {
             self.owed = 0;
+            self.troubles.clear();
             self.end_wait();
         }
         sighting.is_some()
@@ -188,6 +194,7 @@ impl Contact {
     /// The link has closed after both sides had exchanged all entries. `confirmed`: whether the member has applied them.
     pub fn finished(&mut self, confirmed: bool, now: Time) {
         self.standing = Standing::Idle;
+        self.troubles.clear();
         self.failures = 0;
         self.not_before = now;
         self.plan(Urgency::Routine, now + backoff(CONFIRM_AFTER, self.unconfirmed, RETRY_MAX));
@@ -205,9 +212,9 @@ impl Contact {
         }
     }
 
-    /// The link has closed in the middle of a conversation.
-    pub fn interrupted(&mut self, now: Time) {
-        self.standing = Standing::Unknown;
+    /// The link has closed with work left. `exchanged`: whether only changes that cannot be applied are left.
+    pub fn interrupted(&mut self, exchanged: bool, now: Time) {
+        self.standing = if exchanged { Standing::Idle } else { Standing::Unknown };
         self.plan(Urgency::Retry, now);
         self.fail(RETRY_MAX, now);
     }
@@ -216,6 +223,7 @@ impl Contact {
     pub fn declined(&mut self, now: Time) {
         self.met();
         self.standing = Standing::Absent;
+        self.troubles.clear();
         self.plan(Urgency::Routine, now + ABSENT_EVERY);
     }
 

@@ -3,7 +3,7 @@
 //! The author of a change contacts the members at once. A member that has received the change checks a few seconds later
 //! that the others have it, too. `Synced` frames pass confirmations on, so that not every pair needs a link for that.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
 use std::time::Duration;
 
@@ -12,8 +12,10 @@ use super::{Folder, Phase, Turn};
 use crate::folders::contact::{Contact, Sighting, Standing, Urgency};
 use crate::folders::event::Effect;
 use crate::folders::frame::FolderFrame;
+use crate::folders::index::FolderPath;
 use crate::folders::link_budget::Need;
 use crate::folders::member::Member;
+use crate::folders::status::PATHS_SHOWN;
 use crate::mesh::{NodeId, Time};
 use crate::wire::bounded::List;
 
@@ -162,9 +164,10 @@ impl Folder {
         }
         if self.wants.len() <= SEARCHED_AT_ONCE || member.searched_at + SEARCH_EVERY <= now {
             member.searched_at = now;
-            member.supplies = self.wants.depend_on(peer, |_| true);
+            member.supplies = self.wants.depend_on(peer);
             member.restores = !self.jobs.is_empty()
-                && self.wants.depend_on(peer, |origin| matches!(origin, Origin::Restore(_)));
+                && (self.wants.held_by(peer))
+                    .any(|(_, want)| matches!(want.origin, Origin::Restore(_)));
         }
         Some(if member.restores {
             Need::Job
@@ -177,8 +180,12 @@ impl Folder {
 
     /// Plans the next contact with a member whose link has closed. Its wants must not have been dropped yet.
     pub(super) fn plan_contact(&mut self, peer: &NodeId, member: &Member, turn: &Turn) {
-        let supplies = self.wants.depend_on(peer, |_| true);
-        let held = self.wants.iter().filter(|(_, want)| want.holders == [*peer]).count();
+        let exchanged = member.has_exchanged() && !self.wants.depend_on(peer);
+        let lost = || self.wants.held_by(peer).filter(|(_, want)| want.holders.len() == 1);
+        let held = lost().count();
+        let troubles =
+            lost().filter_map(|(path, want)| Some((path.clone(), want.trouble()?.into())));
+        let troubles = troubles.take(PATHS_SHOWN).collect();
         let unsent = member.progress.filter(|_| self.may_write(peer)).map_or(0, |p| p.unsent);
         let contact = self.contact(*peer, turn);
         contact.progress = member.progress.unwrap_or_default();
@@ -187,12 +194,28 @@ impl Folder {
             contact.finished(true, turn.now);
             contact.standing = Standing::Unknown;
             contact.request(Urgency::Routine, turn.now + LEGACY_PAUSE);
-        } else if member.has_exchanged() && !supplies {
+        } else if exchanged && held == 0 {
             contact.finished(member.backlog() == Some(0), turn.now);
         } else {
-            contact.interrupted(turn.now);
+            contact.interrupted(exchanged, turn.now);
             contact.owed = held + unsent as usize;
+            contact.troubles = troubles;
         }
+    }
+
+    /// The changes that cannot be applied, each with the reason. They stay listed between two links to their holder.
+    pub(super) fn troubles(&self) -> BTreeMap<&FolderPath, &str> {
+        let mut troubles = BTreeMap::new();
+        for (id, contact) in &self.contacts {
+            let compared = self.members.get(id).is_some_and(Member::has_exchanged);
+            let open = contact
+                .troubles
+                .iter()
+                .filter(|(path, _)| !compared || self.wants.get(path).is_some());
+            troubles.extend(open.map(|(path, why)| (path, &**why)));
+        }
+        troubles.extend(self.wants.troubles().take(PATHS_SHOWN));
+        troubles
     }
 
     /// Whether a member has no link, but is reachable and opens one when it has a change.

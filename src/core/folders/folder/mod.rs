@@ -362,6 +362,9 @@ impl Folder {
                     member.tell(path.clone(), &row.entry.kind);
                 }
             }
+            for contact in self.contacts.values_mut() {
+                contact.troubles.remove(path);
+            }
             // A member of version 0.2.0 does not open links for its changes.
             if but.iter().any(|id| self.members.get(id).is_some_and(|member| member.modern)) {
                 self.news.other = true;

@@ -22,7 +22,8 @@ impl Folder {
             writers().filter_map(|member| member.progress).map(|progress| progress.unsent).max();
         let holds = self.holds();
         let settling = !self.receive_only && self.settling.is_pending() && holds.is_empty();
-        let troubles = self.wants.troubles().take(PATHS_SHOWN);
+        let troubles = self.troubles().into_iter().take(PATHS_SHOWN);
+        let wanted = self.wanted_here() + self.owed().max(announced.unwrap_or(0) as usize);
         FolderRow {
             folder: self.id,
             scanned: self.phase == Phase::Running,
@@ -39,7 +40,7 @@ impl Folder {
                 None
             },
             totals: self.index.totals(),
-            wanted: self.wanted_here() + self.owed().max(announced.unwrap_or(0) as usize),
+            wanted: wanted.max(troubles.len()),
             with: self.online().collect(),
             members: self
                 .member_ids()

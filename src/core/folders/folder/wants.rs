@@ -111,7 +111,7 @@ impl Want {
     }
 
     /// Why the want is stuck, if the user should know.
-    fn trouble(&self) -> Option<&str> {
+    pub fn trouble(&self) -> Option<&str> {
         match &self.stage {
             Stage::Waiting { why, passing, .. } if !passing || self.failures > 2 => Some(why),
             _ => None,
@@ -168,11 +168,15 @@ impl Wants {
         self.all.iter_mut()
     }
 
-    /// Whether a member has sent a deferred entry, or holds a want whose origin `counts`.
-    pub fn depend_on(&self, peer: &NodeId, counts: impl Fn(&Origin) -> bool) -> bool {
-        let deferred = || self.deferred.values().flatten().any(|(sender, _)| sender == peer);
-        self.all.values().any(|want| counts(&want.origin) && want.holders.contains(peer))
-            || counts(&Origin::Remote) && deferred()
+    /// The wants that a member can deliver.
+    pub fn held_by(&self, peer: &NodeId) -> impl Iterator<Item = (&FolderPath, &Want)> {
+        self.all.iter().filter(move |(_, want)| want.holders.contains(peer))
+    }
+
+    /// Whether a member has sent a deferred entry, or can deliver a want that is not stuck.
+    pub fn depend_on(&self, peer: &NodeId) -> bool {
+        self.held_by(peer).any(|(_, want)| want.trouble().is_none())
+            || self.deferred.values().flatten().any(|(sender, _)| sender == peer)
     }
 
     pub fn is_applying(&self, path: &str) -> bool {

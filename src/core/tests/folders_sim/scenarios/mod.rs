@@ -28,18 +28,21 @@ fn members(members: usize) -> Setup {
     Setup { members, ..Setup::default() }
 }
 
+/// Members that have synced a few files.
+fn synced(seed: u64, setup: Setup) -> World {
+    let mut world = World::new(seed, setup);
+    world.all().for_each(|i| world.boot(i));
+    world.wait();
+    for path in ["a", "b.txt", "d/a", "d/e/a", "m/a", "m/b"] {
+        world.write(0, path);
+    }
+    world.wait();
+    world
+}
+
 /// Plays a scenario on members that have synced a few files.
 fn play(setup: Setup, scenario: impl Fn(&mut World) + Send + Copy + 'static) {
-    for_each_seed(move |seed| {
-        let mut world = World::new(seed, setup);
-        world.all().for_each(|i| world.boot(i));
-        world.wait();
-        for path in ["a", "b.txt", "d/a", "d/e/a", "m/a", "m/b"] {
-            world.write(0, path);
-        }
-        world.wait();
-        scenario(&mut world);
-    });
+    for_each_seed(move |seed| scenario(&mut synced(seed, setup)));
 }
 
 impl World {

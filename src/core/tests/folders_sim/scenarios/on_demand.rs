@@ -3,15 +3,25 @@
 use kith_core::folders::event::{Answer, Command};
 use kith_core::folders::status::{MemberStatus, Presence};
 
-use super::{members, play};
+use super::{members, play, synced};
 use crate::accidents::Accident;
-use crate::world::{SECOND, Setup, World, id_of};
+use crate::for_each_seed;
+use crate::world::{Operation, SECOND, Setup, World, id_of};
 
 /// The default of `carry.links_max` in version 0.2.0.
 const LINKS_MAX: usize = 16;
 
 fn relayed(count: usize) -> Setup {
     Setup { relay: Some(LINKS_MAX), ..members(count) }
+}
+
+/// Plays a scenario with ten members. That is slow, so only every fifth seed is used.
+fn play_with_ten(scenario: impl Fn(&mut World) + Send + Copy + 'static) {
+    for_each_seed(move |seed| {
+        if seed % 5 == 1 {
+            scenario(&mut synced(seed, relayed(10)));
+        }
+    });
 }
 
 impl World {
@@ -141,7 +151,7 @@ fn members_that_have_never_linked_sync_without_the_one_that_invited_them() {
 
 #[test]
 fn ten_members_leave_room_at_the_relay() {
-    play(relayed(10), |world| {
+    play_with_ten(|world| {
         world.relay.peak = 0;
         world.relay.opened = 0;
         world.save_now(3, "new");
@@ -156,7 +166,7 @@ fn ten_members_leave_room_at_the_relay() {
 
 #[test]
 fn long_transfers_between_ten_members_leave_room_at_the_relay() {
-    play(relayed(10), |world| {
+    play_with_ten(|world| {
         for i in world.all() {
             world.begin(i, Accident::Stall);
             world.write(i, &format!("from-{i}"));
@@ -172,6 +182,26 @@ fn long_transfers_between_ten_members_leave_room_at_the_relay() {
         world.all().for_each(|i| assert!(world.row(i).wanted > 0, "member {i} lacks files"));
         world.all().for_each(|i| world.end(i, Accident::Stall));
         world.run_for(600 * SECOND);
+        world.check_at_rest();
+    });
+}
+
+#[test]
+fn a_failing_disk_stays_in_the_status_without_holding_a_link() {
+    play(relayed(2), |world| {
+        world.machines[1].failing.extend([Operation::Prepare, Operation::Store, Operation::Apply]);
+        world.write_bulk(0);
+        world.wait();
+        let mut linked = 0;
+        for _ in 0..60 {
+            world.run_for(SECOND);
+            linked += world.links.len();
+            let status = world.row(1);
+            assert!(world.files(1) == world.files(0) || !status.troubles.is_empty(), "{status:?}");
+        }
+        assert!(linked < 40, "a link was open for {linked} of 60 seconds");
+        world.end(1, Accident::FailingDisk);
+        world.run_for(120 * SECOND);
         world.check_at_rest();
     });
 }
