@@ -92,6 +92,16 @@ impl Internet {
         host
     }
 
+    /// Silently drops all packets between a host and the open network.
+    pub fn disconnect(&self, host: &Host) {
+        self.hub.run(&format!("ip link set p{} nomaster", host.public.octets()[3]));
+    }
+
+    /// Ends the outage that [`Internet::disconnect`] began.
+    pub fn reconnect(&self, host: &Host) {
+        self.hub.run(&format!("ip link set p{} master open", host.public.octets()[3]));
+    }
+
     /// Gives an open host an IPv6 address.
     pub fn add_ipv6(&self, host: &Host) {
         let ip = host.ipv6();

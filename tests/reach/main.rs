@@ -2,9 +2,12 @@
 
 #[path = "../common/mod.rs"]
 mod common;
+mod folder;
 mod gateway;
 mod lab;
 mod matrix;
 mod proxy;
 mod restarts;
+mod one_relay;
 mod router;
+mod ssh;

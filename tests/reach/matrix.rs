@@ -1,11 +1,10 @@
-//! Two members exchange files and letters and use each other's ports, wherever they are. Both are linked with a third
-//! member that everybody can dial.
+//! Two members exchange files and letters and use each other's ports, wherever they are. They hold an ssh session and
+//! a synced folder through idling and an outage. Both are linked with a third member that everybody can dial.
 
 use std::fmt::Write as _;
 use std::fs;
 use std::io::{Read, Write as _};
 use std::net::SocketAddr;
-use std::sync::Mutex;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -13,11 +12,18 @@ use serde_json::Value;
 
 use crate::common::{Done, Node, wait_or_say};
 use crate::lab::{Host, Internet, Place};
+use crate::{folder, ssh};
 
 const PLACES: [Place; 5] =
     [Place::Open, Place::Home, Place::RandomPorts, Place::DoubleNat, Place::OnlyIpv6];
-/// Number of pairs that are tried at the same time.
-const AT_ONCE: usize = 5;
+/// Interval between the starts of two pairs. All pairs then run at the same time.
+const STAGGER: Duration = Duration::from_secs(2);
+/// Longer than an unused relayed link stays open.
+const IDLE: Duration = Duration::from_secs(70);
+/// Long enough for all links of a member to be given up.
+const OUTAGE: Duration = Duration::from_secs(8);
+/// The local port by which a member reaches the other's ssh server.
+const SSH_PORT: u16 = 2022;
 /// Bytes of each file: so few that the whole file takes hardly longer than its first byte.
 const FILE: usize = 20_000;
 /// Timeout of each download, letter and page, in seconds.
@@ -58,7 +64,7 @@ struct Exchange {
 
 /// Starts a member that knows only `carol`.
 fn start(label: &str, (place, host): (Place, Host), network: &str, carol: SocketAddr) -> Member {
-    let offer = format!("forward.offer=[\"{}\"]", PORTS.0);
+    let offer = format!("forward.offer=[\"{}\", \"{}\"]", PORTS.0, ssh::PORT);
     let node = host.machine.node(label).set(network).set(&offer).joins(carol).start();
     Member { place, host, node }
 }
@@ -100,6 +106,47 @@ fn exchange(sender: &Member, receiver: &Member) -> Exchange {
     Exchange { from: sender.place, to: receiver.place, took, failed, way: String::new() }
 }
 
+/// Each member saves a file.
+fn save_both(members: [&Member; 2], when: &str) {
+    for member in members {
+        folder::save(&member.node, &format!("{} {when}", member.node.label), 1);
+    }
+}
+
+/// Waits until each member has the file that [`save_both`] has made on the other.
+fn receive_both([one, other]: [&Member; 2], when: &str) -> Result<(), String> {
+    folder::receive(&one.node, &format!("{} {when}", other.node.label), 1)?;
+    folder::receive(&other.node, &format!("{} {when}", one.node.label), 1)
+}
+
+/// Holds an ssh session and a folder through idling, and through an outage of the client.
+fn hold(internet: &Internet, client: &Member, server: &Member) -> Result<(), String> {
+    let both = [client, server];
+    let sshd = ssh::Server::start(&server.host.machine);
+    let target = format!("{}:{}", server.node.id, ssh::PORT);
+    client.node.tell(&["forward", &SSH_PORT.to_string(), &target]);
+    let mut session = sshd.login(&client.host.machine, SSH_PORT);
+    session.echo("at first")?;
+    folder::join(&server.node, &folder::add(&client.node));
+    save_both(both, "at first");
+    receive_both(both, "at first")?;
+
+    thread::sleep(IDLE);
+    save_both(both, "after idling");
+    receive_both(both, "after idling")?;
+    session.echo("after idling")?;
+
+    internet.disconnect(&client.host);
+    save_both(both, "in the outage");
+    let typed = session.send("in the outage");
+    thread::sleep(OUTAGE);
+    internet.reconnect(&client.host);
+    receive_both(both, "in the outage")?;
+    typed?;
+    session.expect("in the outage")?;
+    session.echo("after the outage")
+}
+
 /// How a node is linked with another one.
 fn way(node: &Node, other: &Node) -> String {
     let peer = node.peer(&other.id);
@@ -111,7 +158,12 @@ fn way(node: &Node, other: &Node) -> String {
 }
 
 /// Lets two members exchange files, letters and pages in both directions. At the start, both know only `carol`.
-fn try_pair(number: usize, places: [(Place, Host); 2], open: &Host) -> [Exchange; 2] {
+fn try_pair(
+    internet: &Internet,
+    number: usize,
+    places: [(Place, Host); 2],
+    open: &Host,
+) -> [Exchange; 2] {
     let network = format!("network.name=pair-{number}");
     let mut carol = open.machine.node("carol").set(&network).start();
     let start = |label, place: (Place, Host)| {
@@ -133,6 +185,12 @@ fn try_pair(number: usize, places: [(Place, Host); 2], open: &Host) -> [Exchange
     for exchange in &mut done {
         exchange.way = way(&one.node, &other.node);
     }
+    // Each place is the client in some of its pairs.
+    let (client, server) = if number.is_multiple_of(2) { (&one, &other) } else { (&other, &one) };
+    if let Err(why) = hold(internet, client, server) {
+        eprintln!("---- {:?} to {:?}: {why}\n{}", client.place, server.place, logs());
+        done[number % 2].failed.push(why);
+    }
     for mut node in [one.node, other.node] {
         node.assert_well();
     }
@@ -150,7 +208,7 @@ fn table(done: &[Exchange]) -> String {
             let cell = done.iter().find(|cell| (cell.from, cell.to) == (from, to));
             let cell = cell.map_or_else(String::new, |cell| match cell.failed.len() {
                 0 => format!("{} {:.1} s", cell.way, cell.took.as_secs_f64()),
-                n => format!("{n} of 3 failed"),
+                n => format!("{n} failed"),
             });
             write!(text, "{cell:>18}").expect("memory");
         }
@@ -159,8 +217,8 @@ fn table(done: &[Exchange]) -> String {
 }
 
 #[test]
-fn members_at_any_two_places_exchange_files_letters_and_pages() {
-    let Some(mut internet) = Internet::new() else { return };
+fn members_at_any_two_places_exchange_data_and_keep_ssh_and_a_folder_through_an_outage() {
+    let Some(mut internet) = Internet::new().filter(|_| ssh::installed()) else { return };
     let open = internet.host(Place::Open);
     internet.add_ipv6(&open);
     let mut pairs = Vec::new();
@@ -170,19 +228,15 @@ fn members_at_any_two_places_exchange_files_letters_and_pages() {
         }
     }
     let begun = Instant::now();
-    let (pairs, done) = (Mutex::new(pairs.into_iter().enumerate()), Mutex::new(Vec::new()));
-    let next = || pairs.lock().expect("no panic while locked").next();
-    thread::scope(|scope| {
-        for _ in 0..AT_ONCE {
-            scope.spawn(|| {
-                while let Some((number, places)) = next() {
-                    let exchanged = try_pair(number, places, &open);
-                    done.lock().expect("no panic while locked").extend(exchanged);
-                }
-            });
+    let done: Vec<Exchange> = thread::scope(|scope| {
+        let mut running = Vec::new();
+        for (number, places) in pairs.into_iter().enumerate() {
+            let (internet, open) = (&internet, &open);
+            running.push(scope.spawn(move || try_pair(internet, number, places, open)));
+            thread::sleep(STAGGER);
         }
+        running.into_iter().flat_map(|pair| pair.join().expect("the pair came up")).collect()
     });
-    let done = done.into_inner().expect("no panic while locked");
     println!("{}\nin {:.0} s", table(&done), begun.elapsed().as_secs_f64());
     let failed = done.iter().filter(|cell| !cell.failed.is_empty());
     let failed = failed.map(|cell| format!("{:?} to {:?}: {:?}", cell.from, cell.to, cell.failed));

@@ -1,0 +1,84 @@
+//! Ten members that can reach each other only through one relay share a folder, and ssh works beside it.
+
+use std::net::SocketAddr;
+use std::time::Instant;
+
+use crate::common::{Node, wait_or_say};
+use crate::lab::{Host, Internet, Place};
+use crate::{folder, ssh};
+
+const MEMBERS: usize = 10;
+/// How often each member's first file repeats its name: about 300 kB.
+const LARGE: usize = 40_000;
+const LOCAL_PORT: u16 = 2022;
+
+/// The ids of the nodes to which a node has a relayed link.
+fn relayed(node: &Node) -> Vec<String> {
+    let peers = node.json("peers");
+    let rows = peers["peers"].as_array().expect("peers").iter();
+    let rows = rows.filter(|row| {
+        row["link"] == "up" && row["over"].as_array().is_some_and(|over| !over.is_empty())
+    });
+    rows.map(|row| crate::common::text(&row["id"])).collect()
+}
+
+#[test]
+fn ten_members_share_a_folder_through_one_relay_without_locking_out_ssh() -> Result<(), String> {
+    let Some(mut internet) = Internet::new().filter(|_| ssh::installed()) else { return Ok(()) };
+    let open = internet.host(Place::Open);
+    let mut relay = open.machine.node("relay").set("carry.links_max=16").start();
+    let seed = SocketAddr::new(open.public.into(), relay.addr.port());
+    let hosts: Vec<Host> = (0..MEMBERS).map(|_| internet.host(Place::RandomPorts)).collect();
+    let offer = format!("forward.offer=[\"{}\"]", ssh::PORT);
+    let mut nodes = Vec::new();
+    for (n, host) in hosts.iter().enumerate() {
+        nodes.push(host.machine.node(&format!("m{n}")).set(&offer).joins(seed).start());
+    }
+    let server = ssh::Server::start(&hosts[0].machine);
+    let target = format!("{}:{}", nodes[0].id, ssh::PORT);
+    for node in &nodes[1..] {
+        wait_or_say("m0 is known", || node.sees(&nodes[0].id) == "alive", || node.stderr());
+    }
+    for node in &nodes[8..] {
+        node.tell(&["forward", &LOCAL_PORT.to_string(), &target]);
+    }
+
+    let ticket = folder::add(&nodes[0]);
+    nodes[1..].iter().for_each(|node| folder::join(node, &ticket));
+    nodes.iter().for_each(|node| folder::save(node, &format!("from-{}", node.label), LARGE));
+    let mut session = server.login(&hosts[9].machine, LOCAL_PORT);
+    session.echo("while everybody syncs")?;
+    for node in &nodes {
+        for author in &nodes {
+            folder::receive(node, &format!("from-{}", author.label), LARGE)?;
+        }
+    }
+
+    let only_ssh = || nodes[1..9].iter().all(|node| relayed(node).is_empty());
+    let settled = || {
+        nodes.iter().all(|node| {
+            let folders = node.json("folders");
+            let members = folders["folders"][0]["members"].as_array().expect("members").iter();
+            let synced =
+                members.filter(|member| member["presence"] == "online" && member["backlog"] == 0);
+            synced.count() == MEMBERS - 1
+        })
+    };
+    let status = || nodes.iter().map(|node| node.tell(&["folders", "shared"])).collect();
+    wait_or_say("every member knows that the others are up to date", settled, status);
+    wait_or_say("the folder's links are released", only_ssh, status);
+    assert!(relayed(&nodes[9]).contains(&nodes[0].id), "the link of the session stays");
+
+    let begun = Instant::now();
+    folder::save(&nodes[4], "after-rest", 1);
+    for node in &nodes {
+        folder::receive(node, "after-rest", 1)?;
+    }
+    println!("a file reached nine members without links in {:.2?}", begun.elapsed());
+    server.login(&hosts[8].machine, LOCAL_PORT).echo("a second login")?;
+    nodes[5].tell(&["folder", "wait", "--timeout", "40"]);
+    session.echo("still there")?;
+    nodes.iter_mut().for_each(Node::assert_well);
+    relay.assert_well();
+    Ok(())
+}
