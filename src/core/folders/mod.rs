@@ -312,7 +312,8 @@ impl Folders {
 
     fn open(&mut self, opened: OpenFolder, out: &mut Vec<Effect>) {
         let id = opened.key.id();
-        self.tell(id, out, |folder, turn| folder.halt(Absence::Stopped, turn));
+        let why = if opened.paused { Absence::Paused } else { Absence::Stopped };
+        self.tell(id, out, |folder, turn| folder.halt(why, turn));
         if !opened.paused {
             self.farewells.cancel(&id);
         }

@@ -223,6 +223,8 @@ fn a_link_with_a_stream_stays_until_the_stream_has_ended() {
 fn members_without_a_link_learn_that_one_pauses_or_leaves() {
     play(relayed(3), |world| {
         world.begin(1, Accident::Pause);
+        // The daemon opens a folder again right after it has paused it.
+        world.open(1);
         world.begin(2, Accident::Leave);
         world.wait();
         assert_eq!(world.member(0, 1).presence, Presence::Paused);
