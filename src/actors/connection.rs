@@ -300,7 +300,13 @@ impl Talk<'_> {
                 PieceFrame::Have { .. } | PieceFrame::More { .. } | PieceFrame::Ask { .. },
             )) => self.usage.borrow_mut().reserve(now),
             Incoming::Frame(Frame::Folders(FolderFrame::Release)) => {}
-            Incoming::Alive { .. } | Incoming::Frame(Frame::Pieces(_) | Frame::Folders(_)) => {
+            Incoming::Alive { .. } => {
+                // On a slow path, one answer may take minutes.
+                for (request, _) in self.link.requests.progress() {
+                    self.note_transfer(request);
+                }
+            }
+            Incoming::Frame(Frame::Pieces(_) | Frame::Folders(_)) => {
                 self.usage.borrow_mut().active(now);
             }
             Incoming::Heartbeat { .. } | Incoming::Frame(_) => {}
