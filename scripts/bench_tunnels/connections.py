@@ -3,6 +3,7 @@
 import argparse
 import re
 import resource
+import socket
 import sys
 import time
 from collections.abc import Iterator
@@ -12,11 +13,13 @@ from pathlib import Path
 
 from lab import Address, connect, heading, is_listening, open_lab, wait
 from network import ADDRESSES, ECHO_PORT
-from services import echo_once, serve
+from services import echo_once, expect_echo, serve
 
 SSH_LOCAL_PORT = 20000
 # How long the connections are idle before the memory is measured, in seconds.
 IDLE = 3
+# How many connections are opened at once. It is below the listen backlog of ssh.
+BATCH = 100
 
 
 @dataclass(frozen=True)
@@ -48,6 +51,15 @@ def more_open_files(needed: int) -> Iterator[None]:
         resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
+def echo_all(batch: list[socket.socket]) -> Iterator[socket.socket]:
+    """Sends a byte on all connections at once. Yields each connection when its echo has arrived."""
+    for connection in batch:
+        connection.sendall(b"x")
+    for connection in batch:
+        expect_echo(connection)
+        yield connection
+
+
 def measure(address: Address, count: int, pids: list[int]) -> Result:
     """Opens connections until one fails. Each must echo a byte before and after it is idle."""
     with ExitStack() as stack:
@@ -58,16 +70,14 @@ def measure(address: Address, count: int, pids: list[int]) -> Result:
         failure = ""
         try:
             while len(opened) < count:
-                connection = stack.enter_context(connect(address))
-                echo_once(connection)
-                opened.append(connection)
+                batch = [stack.enter_context(connect(address)) for _ in range(min(BATCH, count - len(opened)))]
+                opened.extend(echo_all(batch))
         except OSError as error:
             failure = f"the next one failed: {error}"
         time.sleep(IDLE)
         growth = [resident_kib(pid) - kib for pid, kib in zip(pids, before)]
-        for connection in opened:
-            echo_once(connection)
-    return Result(len(opened), [kib / max(len(opened) - 1, 1) for kib in growth], failure)
+        alive = sum(1 for _ in echo_all(opened))
+    return Result(alive, [kib / max(len(opened) - 1, 1) for kib in growth], failure)
 
 
 def print_row(name: str, result: Result, remark: str) -> None:

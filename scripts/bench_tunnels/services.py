@@ -67,5 +67,9 @@ def serve(host: str) -> Iterator[Services]:
 
 def echo_once(connection: socket.socket) -> None:
     connection.sendall(b"x")
+    expect_echo(connection)
+
+
+def expect_echo(connection: socket.socket) -> None:
     if connection.recv(1) != b"x":
         raise ConnectionError("the connection was closed before the echo")
