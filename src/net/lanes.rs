@@ -529,7 +529,8 @@ mod tests {
         let chunk = Bytes::from(vec![1; FILLING_BYTES]);
         lanes.send_block(BlockHeader { request: 3, offset: 0 }, chunk).expect("room");
         lanes.send(&gossip()).expect("room");
-        for _ in 0..1000 {
+        // About 70 keystrokes go ahead of each of the 15 blocks.
+        for _ in 0..1500 {
             shell.write_all(b"x").await.expect("open");
             lanes.pop().expect("an item");
         }
