@@ -136,13 +136,13 @@ const MAY_KNOW: [(&str, &[&str]); 21] = [
         "settings",
         &["settings", "logs", "mesh", "pieces", "mail", "text", "streams", "wire", "seconds"],
     ),
-    ("store", &["store", "os", "mesh", "wire", "pieces", "mail", "folders", "text"]),
+    ("store", &["store", "os", "mesh", "wire", "pieces", "mail", "folders", "text", "streams"]),
     ("net", &["net", "mesh", "wire", "pieces", "mail", "folders", "store", "text", "streams"]),
     (
         "actors",
         &[
             "actors", "net", "store", "settings", "logs", "mesh", "wire", "pieces", "mail",
-            "alarms", "folders", "text", "wiring", "streams",
+            "alarms", "folders", "text", "wiring", "streams", "os",
         ],
     ),
     (
@@ -154,7 +154,10 @@ const MAY_KNOW: [(&str, &[&str]); 21] = [
     ),
     (
         "cli",
-        &["cli", "api", "settings", "store", "mesh", "pieces", "mail", "text", "actors", "streams"],
+        &[
+            "cli", "api", "settings", "store", "mesh", "pieces", "mail", "text", "actors",
+            "streams", "os",
+        ],
     ),
     (
         "daemon",

@@ -108,8 +108,9 @@ async fn offer(context: web::Data<ApiContext>, body: web::Json<AskOffer>) -> Ans
     for name in &to {
         peers.push(named(&context, name).await?);
     }
-    let offer = Offer::to_nodes(&service, peers)
-        .map_err(|error| Failure::usage(error.to_string(), "node offer --help has examples"))?;
+    let offer = Offer::to_nodes(&service, peers).map_err(|error| {
+        Failure::usage(error.to_string(), "write 22, printer.lan:631 or 8080=router.lan:80")
+    })?;
     let saved = ask("forwarder", &context.services.add_offer, AddOffer(offer.clone())).await?;
     let saved = saved.map_err(|refused| Failure::refused("cannot offer the port", refused))?;
     let names = Names::of(&context).await?;

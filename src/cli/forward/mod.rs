@@ -5,7 +5,7 @@ mod stdio;
 use super::args::{Flags, ForwardArgs, OfferArgs};
 use super::client::Client;
 use super::error::CliError;
-use super::program_name::hint;
+use super::program_name::{called, hint};
 use super::terminal_style::{TerminalStyle, print};
 use super::{daemon, table};
 use crate::api::requests::{
@@ -66,7 +66,7 @@ pub fn offer(flags: &Flags, args: &OfferArgs, style: TerminalStyle) -> Result<()
     let Offered { port, service, to, node, saved } = client.post("offer", &ask)?;
     let to = if to.is_empty() { "all members".into() } else { escape(&to.join(", ")) };
     let until = if saved { "" } else { " until kith stops (no state directory)" };
-    let usage = hint("node forward LOCAL_PORT");
+    let usage = format!("{} forward LOCAL_PORT", called());
     print(&format!(
         "offering {service} as port {port} to {to}{until}\non the other machine: {usage} {}:{port}\n",
         escape(&node)
