@@ -80,7 +80,7 @@ impl World {
             current.take_if(|current| *current == index).map(|_| Event::LinkDown { peer })
         } else if !std::mem::replace(&mut link.up[node], true) && *current < Some(index) {
             *current = Some(index);
-            Some(Event::LinkUp { peer, card, direct: index % 2 == 0 })
+            Some(Event::LinkUp { peer, card, direct: index.is_multiple_of(2) })
         } else {
             None
         };
