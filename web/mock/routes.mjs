@@ -57,7 +57,7 @@ export async function answer(world, method, path, asked, query) {
     if (head === "folders") return [200, { folders: world.folders }];
     if (head === "browse") return browse(query.get("path") ?? "/home/alice");
     if (head === "settings") return [200, { settings: SETTINGS }];
-    if (head === "forwards") return [200, { forwards: world.forwards }];
+    if (head === "forwards") return [200, { forwards: world.forwards, offers: world.offers }];
   }
   if (head === "uploads" && method === "PUT") {
     world.uploads[arg].received += asked.bytes;
@@ -133,6 +133,15 @@ export async function answer(world, method, path, asked, query) {
     if (path === "forward/stop") {
       world.forwards = world.forwards.filter((row) => row.local !== asked.local);
       return [200, { local: asked.local }];
+    }
+    if (path === "offer/stop") {
+      world.offers = world.offers.filter((row) => row.port !== asked.port);
+      return [200, { port: asked.port }];
+    }
+    if (head === "offer") {
+      const offered = { port: Number(asked.service), service: `localhost:${asked.service}`, to: asked.to.map((who) => named(who).label) };
+      world.offers.push({ ...offered, source: "saved", clients: [], bytes_sent: 0, bytes_received: 0, problem: null });
+      return [200, { ...offered, node: "alice", saved: true }];
     }
     if (head === "forward") {
       if (!Number.isInteger(asked.port) || !Number.isInteger(asked.local)) return [400, failure("usage", "cannot read the request", "a port is no number", "write a number from 1 to 65535")];

@@ -64,6 +64,7 @@ export class World {
   /** Peers whose link others carry, by id. */
   carried = new Map();
   forwards = [];
+  offers = [];
   log = [];
   inbox = [];
   outbox = [];

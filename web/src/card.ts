@@ -154,6 +154,7 @@ export class Card {
       button("send", "Send a file…", () => this.app.uploads.choose(id, name)),
       button("ping", "Ping", () => void ping(id, name)),
       button("port", "Use a port…", () => this.ports.open(id, name, () => this.app.showTab("peers"))),
+      button("offer", "Offer a port…", () => this.ports.offers.add(id, name, () => this.app.showTab("peers"))),
       peer?.pinned
         ? button("unpin", "Unpin", () => again(unpin(id, name)))
         : button("pin", "Pin", () => again(pin(id, name))),

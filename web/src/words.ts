@@ -43,7 +43,7 @@ function clipped(text: unknown, max: number, clean: (raw: string) => string): st
 export const PROGRAM = globalThis.document?.documentElement.dataset["program"] || "kith";
 
 const COMMANDS =
-  /\bnode (?=(?:status|peers|top|graph|path|ping|why|share|get|transfers|pieces|forget|push|pull|letters|relays|open|invite|join|connect|disconnect|pin|unpin|ban|unban|leave|stop|reload|check|config|init|doctor|forwards?|folders?|send|shout)\b)/g;
+  /\bnode (?=(?:status|peers|top|graph|path|ping|why|share|get|transfers|pieces|forget|push|pull|letters|relays|open|invite|join|connect|disconnect|pin|unpin|ban|unban|leave|stop|reload|check|config|init|doctor|forwards?|offer|folders?|send|shout)\b)/g;
 
 /** Text of the daemon with its commands as people type them. */
 export const commands = (text: string): string => text.replace(COMMANDS, `${PROGRAM} `);

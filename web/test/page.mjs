@@ -164,6 +164,19 @@ const tests = {
     assert.ok(await page.locator(".ports").isHidden());
   },
 
+  async "a port is offered to one node, and withdrawn"() {
+    const { page, node } = await enter(["--still"]);
+    await node("bob").click();
+    await page.click('[data-action="offer"]');
+    await page.fill('dialog [name="service"]', "22");
+    await page.click("dialog button.primary");
+    const row = page.locator('[data-offer="22"]');
+    await row.waitFor();
+    assert.match(await row.textContent(), /^Port 22 \(localhost:22\) for bob.*Nobody is connected/);
+    await row.locator(".stop").click();
+    await row.waitFor({ state: "detached" });
+  },
+
   async "a way over several nodes is highlighted whole"() {
     const { page, odd } = await enter(["--still", "--nodes", "18", "--links", "26"]);
     await page.click('tr[data-peer]:has-text("trent")');

@@ -12,15 +12,15 @@ export function pathIn(root: string, typed: string): string {
 /** A member with its presence, backlog and last contact. */
 export function memberLine(member: MemberProgress, now = Date.now()): string {
   const { backlog, last_contact_ms: contact } = member;
-  const offline = member.presence === "offline";
+  const outdated = member.presence === "offline" || member.presence === "connecting";
   const unknown = member.legacy ? "older version, backlog unknown" : "backlog unknown";
   const parts = [
     member.presence,
-    typeof backlog !== "number" ? unknown : backlog === 0 ? "has every change" : `lacks ${offline ? "up to " : ""}${count(backlog, "change")}`,
+    typeof backlog !== "number" ? unknown : backlog === 0 ? "has every change" : `lacks ${outdated ? "up to " : ""}${count(backlog, "change")}`,
     member.failing > 0 && `cannot apply ${count(member.failing, "change")}`,
     member.differing > 0 && count(member.differing, "unpublished local change"),
     member.partial && "excludes some paths",
-    offline && (contact ? `last contact ${ago(contact, now)} ago` : "never connected"),
+    outdated && (contact ? `last contact ${ago(contact, now)} ago` : "never connected"),
     !member.writer && "read-only",
   ];
   return `${nameOf(member)}: ${parts.filter(Boolean).join(" · ")}`;

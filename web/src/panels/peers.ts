@@ -70,7 +70,7 @@ export function peersPanel(app: App, peers: Polled<Peers>, ports: Ports): Panel 
   return {
     name: "peers",
     title: "Peers",
-    element: h("div", {}, none, unmatched, table.element, offline.element, ports.element),
+    element: h("div", {}, none, unmatched, table.element, offline.element, ports.element, ports.offers.element),
     badge: () => "",
     // A link that others carry is in no event, but is counted.
     hear: (state, before) => {

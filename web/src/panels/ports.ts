@@ -7,17 +7,20 @@ import { Polled } from "../poll";
 import type { Forward, Forwarded, Forwards } from "../shapes";
 import { attempt, copy, said } from "../toast";
 import { count, size, visible } from "../words";
+import { Offers } from "./offers";
 
 const PORT_MAX = 65_535;
 
 export class Ports {
   readonly element: HTMLElement;
+  readonly offers: Offers = new Offers(() => this.#rows.now());
   readonly #rows: Polled<Forwards>;
 
   constructor(shown: () => boolean) {
     const list = h("div", { class: "list" });
-    this.element = h("section", { class: "ports", hidden: true }, h("h2", {}, "Ports here that lead to others"), list);
-    this.#rows = new Polled<Forwards>("forwards", shown, ({ forwards }) => {
+    this.element = h("section", { class: "ports", hidden: true }, h("h2", {}, "Forwarded ports"), list);
+    this.#rows = new Polled<Forwards>("forwards", shown, ({ forwards, offers }) => {
+      this.offers.show(offers ?? []);
       this.element.hidden = forwards.length === 0;
       keyed(list, forwards, (row) => String(row.local), (row) => this.#make(row), change);
     });
@@ -29,14 +32,15 @@ export class Ports {
 
   /** Asks which port of a node to use here. */
   open(id: string, name: string, done: () => void): void {
-    const words = `Programs on this machine reach the port of ${name} under a port here, until you stop it or the daemon stops. ${name} must offer the port: its setting forward.offer.`;
+    const words = `Programs on this machine reach the port of ${name} through a local port. ${name} must offer the port first.`;
     const fields = [
       { name: "port", label: "Port there", hint: "22", required: true, max: 5 },
       { name: "local", label: "Port here (empty: any free one)", hint: "2222", max: 5 },
+      { name: "save", label: "Keep this forward after a restart", kind: "check" } as const,
     ];
     formDialog("Use a port", words, fields, "Use", async (data) => {
       const [port, local] = ["port", "local"].map((field) => numberOf(String(data.get(field)).trim()));
-      const opened = await post<Forwarded>("forward", { to: id, port, local });
+      const opened = await post<Forwarded>("forward", { to: id, port, local, save: data.get("save") !== null });
       said(`127.0.0.1:${opened.local} leads to port ${port} of ${name}`);
       await this.#rows.now();
       done();
@@ -45,7 +49,7 @@ export class Ports {
 
   #make({ local }: Forward): HTMLElement {
     const stop = async (): Promise<void> => {
-      await attempt(post<Forwarded>("forward/stop", { local }), () => `Port ${local} leads nowhere any more`);
+      await attempt(post<Forwarded>("forward/stop", { local }), () => `Stopped forwarding port ${local}`);
       await this.#rows.now();
     };
     return h("article", { class: "item port", "data-port": local },
@@ -68,6 +72,7 @@ function change(element: HTMLElement, row: Forward): void {
   const [name, numbers, problem] = [".name", ".numbers", ".problem"].map((part) => element.querySelector(part) as Element) as [Element, Element, Element];
   setText(name, `127.0.0.1:${row.local} → port ${row.port} of ${visible(row.to)}`);
   const passed = `${size(row.bytes_sent)} there, ${size(row.bytes_received)} back`;
-  setText(numbers, `${count(row.connections, "connection")} open · ${passed}`);
+  const interrupted = row.interrupted ? `, ${row.interrupted} interrupted` : "";
+  setText(numbers, `${count(row.connections, "connection")} open${interrupted} · ${passed}`);
   setText(problem, visible(row.problem ?? "", 300));
 }
