@@ -284,7 +284,7 @@ fn commands(page: &str) -> Vec<Vec<String>> {
             if block { vec![line] } else { line.split('`').skip(1).step_by(2).collect() };
         for piece in pieces {
             let piece = piece.trim_start().trim_start_matches(['$', '#', ' ']);
-            let piece = piece.split([';', '|', '>', '&']).next().unwrap_or_default();
+            let piece = piece.split([';', '|', '<', '>', '&']).next().unwrap_or_default();
             let piece = piece.split(" #").next().unwrap_or_default();
             let words = words(piece);
             let Some((program, rest)) = words.split_first() else { continue };

@@ -58,7 +58,7 @@ fn every_verb_that_shows_something_has_json() {
         (&["path", "bob"], "to hops rtt_us walk"),
         (&["why", "bob"], "id label state evidence"),
         (&["ping", "bob"], "id rtt_us hops"),
-        (&["forwards"], "forwards"),
+        (&["forwards"], "forwards stdio offers problem"),
         (&["transfers"], "transfers"),
         (&["pieces"], "pieces"),
         (&["letters"], "letters conversations"),
