@@ -200,6 +200,7 @@ impl Folder {
         }
         let kind = want.entry.kind.clone();
         let remote = want.origin == Origin::Remote;
+        let reverts = want.origin == Origin::Revert;
         let export = self.export_of(path).is_some();
         if !export {
             if self
@@ -218,7 +219,7 @@ impl Folder {
                 && let Some(file) = self.index.file_above(path)
             {
                 self.fail(path, "a file or link is where its directory must be", true, turn);
-                if remote && self.wants.get(&file).is_none() {
+                if (remote || reverts) && self.wants.get(&file).is_none() {
                     self.move_aside(&file, turn);
                 }
                 return;

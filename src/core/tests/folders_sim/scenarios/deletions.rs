@@ -47,6 +47,24 @@ fn a_backup_that_replaces_the_root_is_held_until_it_is_reverted() {
 }
 
 #[test]
+fn a_revert_moves_aside_a_new_file_that_has_the_name_of_its_directory() {
+    play(members(2), |world| {
+        world.back_up(1);
+        let inner = world.write(0, "x/inner");
+        world.wait();
+        world.suffer(1, Accident::RestoreInPlace);
+        let blocker = world.write(1, "x");
+        world.wait();
+        assert!(world.ask(1, Command::Revert).is_ok());
+        world.wait();
+        let files = world.files(0);
+        let has = |kind| files.values().any(|file| file == kind);
+        assert!(has(&inner) && has(&blocker), "{:?}: {:?}", files.keys(), world.row(1));
+        world.check_all_have(&files);
+    });
+}
+
+#[test]
 fn a_copy_in_progress_changes_nothing_and_needs_no_answer() {
     play(members(2), |world| {
         let files = world.files(0);
