@@ -198,8 +198,10 @@ impl Topology {
 
     /// Passes on a new link state in a full mesh, to neighbors that have no link with its author. The author's card is
     /// sent with it. When two networks join, nodes learn from these cards where to dial the nodes of the other network.
+    /// A goodbye is passed on, too, because no link state follows it.
     fn pass_on(&self, record: &Record, out: &mut Vec<Effect>) {
-        if record.links().is_none() {
+        let is_goodbye = record.card().is_some_and(|card| card.leaving_ms.is_some());
+        if record.links().is_none() && !is_goodbye {
             return;
         }
         let origin = record.id();

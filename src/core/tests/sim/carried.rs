@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use kith_core::mesh::neighbor_selection::{MeshMode, NeighborPolicy};
 use kith_core::mesh::peers::Event;
+use kith_core::mesh::view::NodeState;
 use kith_core::wiring::Signal;
 
 use crate::STEP;
@@ -242,4 +243,13 @@ fn a_direct_link_replaces_the_carried_one_where_routers_let_two_meet() {
         w.run_until(Duration::ZERO, STEP, World::at_rest);
     }
     times.check("direct link between two behind routers", AT_ONCE / 2, AT_ONCE);
+}
+
+#[test]
+fn a_goodbye_reaches_the_members_that_have_no_link_with_its_author() {
+    for seed in seeds(4) {
+        let mut w = behind_routers("a_goodbye_reaches", seed, 3 + (seed % 3) as usize, 2);
+        w.leave(0);
+        w.run_until(3 * AT_ONCE, STEP, |w| w.all_show_gone(0, &[NodeState::Left]));
+    }
 }
