@@ -123,7 +123,9 @@ fn saved_offers_and_forwards_return_after_a_crash_and_stopped_ones_do_not() {
     let (nas, laptop) = pair();
     let service = format!("631=127.0.0.1:{}", echo());
     nas.tell(&["offer", &service, "--to", "laptop"]);
-    nas.tell(&["offer", "22"]);
+    nas.tell(&["offer", "22", "--to", "laptop"]);
+    let widened = nas.tell(&["offer", "22"]);
+    assert!(widened.contains("replaced the offer of localhost:22 to laptop"), "{widened}");
     nas.tell(&["offer", "--stop", "22"]);
     let saved = forward(&laptop, 631, &["--save"]);
     forward(&laptop, 631, &[]);

@@ -168,6 +168,9 @@ impl Handler<StopOffer> for Forwarder {
         }
         self.apply_offers(ctx);
         let written = self.saved.write();
+        let configured = configured.map_err(|Refused { why }| Refused {
+            why: format!("the saved offer was deleted, but {why}"),
+        });
         Box::pin(async move { written.await.and(configured) })
     }
 }

@@ -8,7 +8,7 @@ use actix_web::web;
 
 use self::shapes::{
     AskForward, AskForwardStop, AskOffer, AskOfferStop, DefinedIn, Forward, Forwarded, Forwards,
-    OfferClient, Offered, OfferedPort, StdioForward,
+    OfferClient, OfferStopped, Offered, OfferedPort, StdioForward,
 };
 use super::answers::{Answer, answer, ask};
 use super::commands::named;
@@ -19,7 +19,7 @@ use super::route_group::routes;
 use super::shapes::Shaped;
 use crate::actors::messages::{
     AddOffer, CloseForward, ForwardRow, ForwardSource, ForwardsWanted, OfferRow, OpenForward,
-    PeersWanted, StopOffer,
+    PeersWanted, Refused, StopOffer,
 };
 use crate::mesh::NodeId;
 use crate::streams::forward_spec::ForwardSpec;
@@ -44,6 +44,10 @@ async fn forward(context: web::Data<ApiContext>, body: web::Json<AskForward>) ->
         return Err(Failure::usage("port 0 cannot be offered", "name a port from 1 to 65535"));
     }
     let peer = named(&context, &to).await?;
+    if peer == context.facts.id {
+        let why = "that is this node itself".into();
+        return Err(Failure::refused("cannot forward", Refused { why }));
+    }
     let spec = ForwardSpec { local, to: peer.to_string(), port };
     let local =
         ask("forwarder", &context.services.open_forward, OpenForward { spec, save }).await?;
@@ -125,16 +129,16 @@ async fn offer(context: web::Data<ApiContext>, body: web::Json<AskOffer>) -> Ans
 
 /// Withdraws a saved offer, and resets its connections
 #[utoipa::path(post, path = "/api/v1/offer/stop", tag = "steer", request_body = AskOfferStop, responses(
-    (status = 200, description = "the port is no longer offered", body = Shaped<AskOfferStop>),
+    (status = 200, description = "the port is no longer offered", body = Shaped<OfferStopped>),
     (status = 409, description = "it was not offered, or the settings offer it", body = Refusal),
 ))]
 async fn stop_offer(
     context: web::Data<ApiContext>,
     body: web::Json<AskOfferStop>,
-) -> Answer<AskOfferStop> {
+) -> Answer<OfferStopped> {
     let stopped = ask("forwarder", &context.services.stop_offer, StopOffer(body.port)).await?;
     stopped.map_err(|refused| Failure::refused("cannot withdraw the offer", refused))?;
-    answer(body.into_inner())
+    answer(OfferStopped { port: body.port })
 }
 
 /// The labels of all known nodes, including those that have been offline since this daemon started.

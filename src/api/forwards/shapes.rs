@@ -61,11 +61,18 @@ pub struct Offered {
     pub saved: bool,
 }
 
-/// Body and answer of `POST offer/stop`.
+/// Body of `POST offer/stop`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AskOfferStop {
     /// The offered port.
+    pub port: u16,
+}
+
+/// Answer to `POST offer/stop`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct OfferStopped {
+    /// The port that is no longer offered.
     pub port: u16,
 }
 

@@ -9,7 +9,8 @@ use super::program_name::{called, hint};
 use super::terminal_style::{TerminalStyle, print};
 use super::{daemon, table};
 use crate::api::requests::{
-    AskForward, AskForwardStop, AskOffer, AskOfferStop, Forwarded, Forwards, Offered,
+    AskForward, AskForwardStop, AskOffer, AskOfferStop, Forwarded, Forwards, OfferStopped, Offered,
+    OfferedPort,
 };
 use crate::streams::forward_spec::node_and_port;
 use crate::streams::offer::Offer;
@@ -58,17 +59,27 @@ pub fn offer(flags: &Flags, args: &OfferArgs, style: TerminalStyle) -> Result<()
             let remedy = hint("node offer lists the offered ports");
             CliError::usage("cannot withdraw the offer", &error.to_string(), &remedy)
         })?;
-        let stopped: AskOfferStop =
+        let stopped: OfferStopped =
             client.post("offer/stop", &AskOfferStop { port: offer.port() })?;
         return print(&format!("port {} is no longer offered\n", stopped.port));
     }
+    let before: Forwards = client.get("forwards")?;
     let ask = AskOffer { service: service.clone(), to: args.to.clone() };
     let Offered { port, service, to, node, saved } = client.post("offer", &ask)?;
-    let to = if to.is_empty() { "all members".into() } else { escape(&to.join(", ")) };
+    let changed = |old: &&OfferedPort| old.port == port && (old.service != service || old.to != to);
+    if let Some(old) = before.offers.iter().find(changed) {
+        let service = escape(&old.service);
+        print(&format!("replaced the offer of {service} to {}\n", audience(&old.to)))?;
+    }
+    let to = audience(&to);
     let until = if saved { "" } else { " until kith stops (no state directory)" };
     let usage = format!("{} forward LOCAL_PORT", called());
     print(&format!(
         "offering {service} as port {port} to {to}{until}\non the other machine: {usage} {}:{port}\n",
         escape(&node)
     ))
+}
+
+fn audience(names: &[String]) -> String {
+    if names.is_empty() { "all members".into() } else { escape(&names.join(", ")) }
 }

@@ -507,7 +507,7 @@ impl Peers {
         out: &mut Vec<Effect>,
     ) {
         if (bye.is_decision() || bye == CloseReason::Disconnected) && self.carries_streams(&id) {
-            let why = "the other node was banned or disconnected here".into();
+            let why = "one of the two nodes has banned or disconnected the other".into();
             out.push(Effect::LinkDenied { peer: id, why });
         }
         self.close_carried(id, bye, out);

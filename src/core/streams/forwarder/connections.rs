@@ -18,6 +18,8 @@ pub const LINK_WITHIN: Duration = Duration::from_secs(10);
 const ESTABLISH_WITHIN: Duration = Duration::from_secs(60);
 /// An opener resumes its tunnels as soon as it has a link. One that has not done so after this time has forgotten them.
 const ABANDONED_AFTER: Duration = Duration::from_secs(30);
+/// Maximum number of peers whose denial of a link is remembered.
+const DENIALS_MAX: usize = 256;
 
 /// A forwarded connection.
 #[derive(Debug)]
@@ -64,6 +66,8 @@ pub(super) struct Connections {
     incoming: BTreeMap<(NodeId, u64), Ticket>,
     /// Why the last relay to a peer failed, while connections wait for that peer.
     relay_failures: BTreeMap<NodeId, String>,
+    /// Why links with these peers were denied, until a link is up again.
+    denials: BTreeMap<NodeId, String>,
 }
 
 impl Connections {
@@ -132,7 +136,7 @@ impl Forwarder {
             .map(|known| (known.label.clone(), known.epoch))
             .unwrap_or_default();
         let service = self.offered(port, &peer, &label).cloned().ok_or_else(|| {
-            format!("port {port} is not offered to this node (there: node offer {port}, or forward.offer)")
+            format!("port {port} is not offered to this node (there: node offer {port} --to WHO, or forward.offer)")
         })?;
         if let Some(request) = request {
             if let Some(&connection) = self.connections.incoming.get(&(peer, request.id)) {
@@ -255,6 +259,7 @@ impl Forwarder {
     /// Moves the outgoing tunnels to a new link, and checks the access of the incoming ones again.
     pub(super) fn linked(&mut self, peer: NodeId, label: &str, out: &mut Vec<Effect>) {
         self.connections.relay_failures.remove(&peer);
+        self.connections.denials.remove(&peer);
         let moves = |c: &Connection| c.peer == peer && c.role == Role::Opener && !c.is_plain();
         for ticket in self.connections.tickets(moves) {
             self.attach(ticket, out);
@@ -283,6 +288,10 @@ impl Forwarder {
 
     /// Ends all connections with a peer, because one end has decided against a link.
     pub(super) fn denied(&mut self, peer: NodeId, why: &str, out: &mut Vec<Effect>) {
+        if self.connections.denials.len() >= DENIALS_MAX {
+            self.connections.denials.pop_first();
+        }
+        self.connections.denials.insert(peer, why.to_owned());
         for ticket in self.connections.tickets(|c| c.peer == peer) {
             self.connections.remove(ticket);
             out.push(Effect::Refuse { ticket, why: why.to_owned() });
@@ -348,6 +357,9 @@ impl Forwarder {
         if !connection.established {
             let age = now.since(connection.opened_at);
             if linked_at.is_none() && age >= LINK_WITHIN {
+                if let Some(why) = self.connections.denials.get(&peer) {
+                    return give_up(format!("no link since the last one was refused: {why}"));
+                }
                 let relay = self.connections.relay_failures.get(&peer).cloned();
                 return Some(Effect::NoLink { ticket, peer, relay });
             }

@@ -141,6 +141,14 @@ fn a_connection_waits_for_its_link_and_not_for_ever() {
 }
 
 #[test]
+fn a_connection_to_a_node_that_has_refused_this_one_fails_with_that_reason() {
+    let mut forwarder = forwarder(&[], 0);
+    tell(&mut forwarder, Event::LinkDenied { peer: id(2), why: "banned".into() });
+    tell(&mut forwarder, Event::Wanted { ticket: 1, to: id(2), port: 22 });
+    assert_ends(&wake(&mut forwarder, LINK_WITHIN), 1, "banned");
+}
+
+#[test]
 fn only_the_peer_that_opened_a_tunnel_resumes_it_and_only_with_a_newer_request() {
     let mut forwarder = serving(&["22", "23"]);
     assert_ends(&tell(&mut forwarder, request(3, 22, 2)), 2, "cannot resume");
