@@ -46,7 +46,7 @@ pub fn invite(flags: &Flags, args: &InviteArgs, style: TerminalStyle) -> Result<
 /// Requests an invitation, for which the daemon asks the router to forward a port.
 fn request(client: &Client) -> Result<String, CliError> {
     match client.post_within("invitation", &serde_json::json!({}), TIMEOUT) {
-        // Daemons up to version 0.3 only answer GET.
+        // Daemons up to version 0.2 only answer GET.
         Err(error) if error.words().0 == Exit::Usage => client.text("invitation"),
         answer => answer,
     }
