@@ -32,6 +32,10 @@ pub enum Topic {
     FoldersLost,
     /// Another daemon runs with this node's key.
     Identity,
+    /// An offered port names a node that is unknown, or whose name has passed to another key.
+    Offers,
+    /// The member list cannot be saved, or needs a decision.
+    Members,
 }
 
 /// The alarms of one daemon. Clones share one list.

@@ -11,7 +11,8 @@ use kith::actors::connection::{self, Connection};
 use kith::actors::listener::Listener;
 use kith::actors::mesh::{Mesh, MeshConfig, MeshOutputs};
 use kith::actors::messages::{
-    AskRouter, Child, Close, Exited, Hangup, LinkRef, Open, SaveBook, StreamOpened, Tell, WholeFrom,
+    AskRouter, Child, Close, Exited, Hangup, LabelsPinned, LinkRef, Open, SaveBook, StreamOpened,
+    Tell, WholeFrom,
 };
 use kith::actors::{Lifeline, StdoutPrinter, send_unbounded, to};
 use kith::alarms::Alarms;
@@ -212,6 +213,7 @@ fn outputs(host: &Addr<Host>) -> MeshOutputs {
         folder_wholes: to(host),
         forwarder: to(host),
         opened: to(host),
+        labels: to(host),
     }
 }
 
@@ -287,4 +289,11 @@ macro_rules! takes_no_notice {
         }
     )*};
 }
-takes_no_notice!(Tell<Courier>, Tell<Folders>, Tell<Forwarder>, StreamOpened, WholeFrom);
+takes_no_notice!(
+    Tell<Courier>,
+    Tell<Folders>,
+    Tell<Forwarder>,
+    StreamOpened,
+    WholeFrom,
+    LabelsPinned
+);

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 
-use actix::{ArbiterHandle, AsyncContext, Context, Handler, Recipient};
+use actix::{ArbiterHandle, AsyncContext, Context, Handler, Recipient, WrapFuture};
 use tokio::sync::watch;
 
 use self::connections::Connections;
@@ -21,9 +21,10 @@ use self::relay::CarryRate;
 use self::saved::Saved;
 use super::core_actor::{CoreActor, Driver};
 use super::cores::Cores;
-use super::messages::{CarriedArrived, StreamOpened};
+use super::messages::{CarriedArrived, LabelsPinned, StreamOpened};
 use super::policy;
 use super::send::try_send;
+use crate::alarms::{Alarms, Topic};
 use crate::mesh::NodeId;
 use crate::mesh::view::View;
 use crate::net::counters::LinkCounters;
@@ -33,6 +34,8 @@ use crate::settings::Settings;
 use crate::store::state_dir::StateDir;
 use crate::streams::forward_spec::ForwardSpec;
 use crate::streams::forwarder::{Effect, Event, Forwarder as ForwarderCore, Policy, Ticket};
+use crate::streams::grants::{Directory, Grants};
+use crate::streams::offer::Offer;
 use crate::text::typed::folded;
 use crate::wiring;
 
@@ -52,6 +55,10 @@ pub struct Ports {
     pub state: Option<Arc<StateDir>>,
     /// The labels in the address book, for nodes that have been offline since the start.
     pub remembered: BTreeMap<NodeId, String>,
+    /// Shows problems with the names in offers.
+    pub alarms: Alarms,
+    /// The pinned labels.
+    pub labels: BTreeMap<String, NodeId>,
 }
 
 /// The actor.
@@ -70,6 +77,8 @@ pub struct ForwarderDriver {
     /// The forwards that the settings name.
     configured: Vec<ForwardSpec>,
     saved: Saved,
+    /// Whether the first access check has arrived. Names are not bound before that, because a member list may apply.
+    has_access: bool,
     carry_rate: Arc<CarryRate>,
 }
 
@@ -85,6 +94,7 @@ impl ForwarderDriver {
             policy: policy::forwarder(settings),
             configured: settings.forward.open.clone(),
             saved: Saved::load(ports.state.clone()),
+            has_access: false,
             carry_rate: Arc::new(CarryRate::new(clock, settings.carry.bytes_per_second)),
             ports,
         }
@@ -102,14 +112,13 @@ impl ForwarderDriver {
         }
     }
 
-    fn name(&self, peer: &NodeId) -> String {
-        let view = self.ports.view.borrow();
-        let remembered = self.ports.remembered.get(peer).filter(|_| view.node(peer).is_none());
-        remembered.cloned().unwrap_or_else(|| view.name(peer))
+    /// The offers of the settings and the saved ones.
+    fn offers(&self) -> Vec<Offer> {
+        self.policy.offers.iter().chain(&self.saved.content.offer).cloned().collect()
     }
 
     /// Finds a node by its id, or by a label that only one node has.
-    fn find(&self, name: &str) -> Result<NodeId, String> {
+    fn find_in_graph(&self, name: &str) -> Result<NodeId, String> {
         let view = self.ports.view.borrow();
         view.find(name).or_else(|why| {
             let is_named = |label: &str| folded(label) == folded(name);
@@ -126,12 +135,74 @@ impl ForwarderDriver {
 }
 
 impl Forwarder {
-    /// Gives the core the offers of the settings and the saved ones.
+    fn directory(&self) -> Directory<'_> {
+        Directory { access: self.core.access(), labels: &self.ports.labels }
+    }
+
+    fn name(&self, peer: &NodeId) -> String {
+        let access = self.core.access();
+        if let Some(name) = access.name(&access.successor(*peer)) {
+            return name.to_owned();
+        }
+        let view = self.ports.view.borrow();
+        let remembered = self.ports.remembered.get(peer).filter(|_| view.node(peer).is_none());
+        remembered.cloned().unwrap_or_else(|| view.name(peer))
+    }
+
+    /// Finds the node that a forward leads to. The member list and the pins count before what nodes call themselves.
+    fn find(&self, name: &str) -> Result<NodeId, String> {
+        let access = self.core.access();
+        match name.parse().ok().or_else(|| self.directory().find(name)) {
+            Some(id) => Ok(access.successor(id)),
+            None if access.roster.is_some() => Err(format!("no single member is called {name:?}")),
+            None => self.find_in_graph(name),
+        }
+    }
+
+    /// Binds the names in all offers to keys, and gives the offers to the core.
     fn apply_offers(&mut self, ctx: &mut Context<Self>) {
-        let mut policy = self.policy.clone();
-        policy.offers.extend(self.saved.content.offer.iter().cloned());
-        self.connections.forget_offers(|port| policy.offers.iter().all(|o| o.port() != port));
+        if !self.has_access {
+            return;
+        }
+        let mut keys = self.saved.content.keys.clone();
+        let named = self.offers();
+        let offers = keys.bind(&named, self.directory());
+        match keys.problems(&named, self.directory()).join("; ") {
+            none if none.is_empty() => self.ports.alarms.clear(Topic::Offers),
+            problems => self.ports.alarms.raise(Topic::Offers, problems),
+        }
+        self.save_keys(keys, ctx);
+        self.connections.forget_offers(|port| offers.iter().all(|offer| offer.port() != port));
+        let policy = Policy { offers, ..self.policy.clone() };
         self.handle_event(Event::Configure(policy), ctx);
+    }
+
+    fn save_keys(&mut self, keys: Grants, ctx: &mut Context<Self>) {
+        if keys == self.saved.content.keys {
+            return;
+        }
+        self.saved.content.keys = keys;
+        let written = self.saved.write();
+        let report = async {
+            if let Err(refused) = written.await {
+                log::warn!("binding offers to keys: {}", refused.why);
+            }
+        };
+        ctx.spawn(report.into_actor(self));
+    }
+}
+
+impl Handler<LabelsPinned> for Forwarder {
+    type Result = ();
+
+    fn handle(&mut self, message: LabelsPinned, ctx: &mut Context<Self>) {
+        self.ports.labels = message.labels;
+        if let Some(id) = message.unpinned {
+            let mut keys = self.saved.content.keys.clone();
+            keys.release(&id);
+            self.save_keys(keys, ctx);
+        }
+        self.apply_offers(ctx);
     }
 }
 
@@ -141,9 +212,17 @@ impl Driver for ForwarderDriver {
     const MAILBOX: usize = 256;
 
     fn started(actor: &mut Forwarder, ctx: &mut Context<Forwarder>) {
-        actor.apply_offers(ctx);
         actor.converge(ctx);
         ctx.spawn(Accepting);
+    }
+
+    fn receive(actor: &mut Forwarder, event: Event, ctx: &mut Context<Forwarder>) {
+        let renames = matches!(event, Event::Access(_));
+        actor.handle_event(event, ctx);
+        if renames {
+            actor.has_access = true;
+            actor.apply_offers(ctx);
+        }
     }
 
     fn configure(actor: &mut Forwarder, settings: &Settings, ctx: &mut Context<Forwarder>) {

@@ -152,6 +152,7 @@ impl Generation {
         let GenerationConfig { generation, settings, shared, crypto, .. } = config;
         let entries = config.book.entries.iter().filter(|(_, entry)| !entry.label.is_empty());
         let remembered = entries.map(|(id, entry)| (*id, entry.label.clone())).collect();
+        let labels = config.book.label_pins.clone();
         let lifelines = |child| {
             let exited = supervisor.exited.clone();
             move || Lifeline::new(exited.clone(), child, generation)
@@ -203,6 +204,7 @@ impl Generation {
             wholes: to(&exchange),
             forwarder: to(&forwarder),
             opened: to(&forwarder),
+            labels: to(&forwarder),
             folders: to(&folders),
             folder_wholes: to(&folders),
         };
@@ -255,6 +257,8 @@ impl Generation {
             counters: shared.counters.clone(),
             state: config.state,
             remembered,
+            labels,
+            alarms: config.alarms.clone(),
         };
         let core = streams::Forwarder::new(me, policy::forwarder(settings));
         let driver = ForwarderDriver::new(ports, shared.clock, settings);

@@ -11,8 +11,8 @@ use super::cores::Cores;
 use super::heartbeat::{Heartbeat, HeartbeatDriver};
 use super::lifeline::Lifeline;
 use super::messages::{
-    Arrived, AskRouter, CarriedArrived, Child, Close, Configure, Exited, Open, SaveBook, Stop,
-    StreamOpened, Tell, WholeFrom,
+    Arrived, AskRouter, CarriedArrived, Child, Close, Configure, Exited, LabelsPinned, Open,
+    SaveBook, Stop, StreamOpened, Tell, WholeFrom,
 };
 use super::peer_registry::{self, PeerRegistry, RegistryDriver};
 use super::policy;
@@ -86,6 +86,8 @@ pub struct MeshOutputs {
     pub forwarder: Recipient<Tell<Forwarder>>,
     /// Forwarder: receives the streams that peers open.
     pub opened: Recipient<StreamOpened>,
+    /// Forwarder: receives the pinned labels.
+    pub labels: Recipient<LabelsPinned>,
 }
 
 /// The three actors of the mesh. [`Mesh::stop`] ends them.
@@ -145,6 +147,7 @@ impl Mesh {
             close: outputs.close.clone(),
             save: outputs.save.clone(),
             ask_router: outputs.ask_router.clone(),
+            labels: outputs.labels.clone(),
         };
         let save_every = settings.network.controller.peer_file_dump_interval;
         let driver = RegistryDriver::new(ports, card, config.alarms, save_every);

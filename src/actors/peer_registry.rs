@@ -4,6 +4,7 @@ mod asks;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, Handler, MessageResult, Recipient, WrapFuture};
@@ -13,13 +14,13 @@ use super::core_actor::{CoreActor, Driver};
 use super::cores::Cores;
 use super::messages::{
     Arrived, AskRouter, CardChanged, CarriedArrived, Close, Closed, Confirmed, Goodbye, Handshaken,
-    LinkRef, Open, SaveBook, Verdict,
+    LabelsPinned, LinkRef, Open, SaveBook, Verdict,
 };
 use super::notices::Notices;
 use super::policy;
 use super::send::send_unbounded;
 use crate::alarms::{Alarms, Topic};
-use crate::mail::event::Event as CourierEvent;
+use crate::mesh::access::Access;
 use crate::mesh::peers::{CloseReason, ConnectionEnd, DialError, Effect, Event, Peers};
 use crate::mesh::record::{Direction, Record};
 use crate::mesh::{ConnId, NodeId};
@@ -32,7 +33,7 @@ use crate::settings::Settings;
 use crate::streams::StreamTarget;
 use crate::wire::bounded::List;
 use crate::wire::{ByeFrame, Frame};
-use crate::wiring::{self, Signal};
+use crate::wiring;
 
 /// Wait before pins and bans are saved, so that several changes share one write.
 const URGENT: Duration = Duration::from_millis(50);
@@ -58,6 +59,8 @@ pub struct Ports {
     pub save: Recipient<SaveBook>,
     /// Supervisor: asks the router to forward our port.
     pub ask_router: Recipient<AskRouter>,
+    /// Forwarder: binds offers to keys.
+    pub labels: Recipient<LabelsPinned>,
 }
 
 /// The alarm for two daemons with one key.
@@ -90,8 +93,10 @@ pub struct RegistryDriver {
     save_every: Duration,
     /// The delay of the planned save; none if no save is planned.
     save_planned: Option<Duration>,
-    /// The banned nodes as last sent to the Courier.
-    banned: BTreeSet<NodeId>,
+    /// The access check as last sent to the services.
+    access: Option<Arc<Access>>,
+    /// The pinned labels as last sent to the Forwarder.
+    labels: BTreeMap<String, NodeId>,
     /// This machine's addresses, as they were last read.
     interfaces: Option<BTreeSet<IpAddr>>,
     /// How many more times the addresses are read at the short interval.
@@ -116,7 +121,8 @@ impl RegistryDriver {
             next_ticket: 0,
             save_every,
             save_planned: None,
-            banned: BTreeSet::new(),
+            access: None,
+            labels: BTreeMap::new(),
             interfaces: None,
             quick_looks: 0,
             unmentioned: BTreeMap::new(),
@@ -145,11 +151,23 @@ impl PeerRegistry {
         }));
     }
 
-    fn tell_banned(&mut self) {
-        let banned = self.core.banned();
-        if banned != self.banned {
-            self.banned.clone_from(&banned);
-            self.ports.cores.tell([Signal::Courier(CourierEvent::Banned(banned))]);
+    /// Makes the services apply the access check again if it has changed.
+    fn tell_access(&mut self) {
+        let access = self.core.access().clone();
+        if !self.access.as_ref().is_some_and(|told| Arc::ptr_eq(told, &access)) {
+            self.ports.cores.tell(wiring::access(&access));
+            self.access = Some(access);
+        }
+    }
+
+    /// Tells the Forwarder about changed pins. `unpinned` is a node that the owner has just unpinned.
+    fn tell_labels(&mut self, unpinned: Option<NodeId>) {
+        if unpinned.is_some() || self.labels != self.core.book().label_pins {
+            self.labels = self.core.book().label_pins.clone();
+            send_unbounded(
+                &self.ports.labels,
+                LabelsPinned { labels: self.labels.clone(), unpinned },
+            );
         }
     }
 
@@ -246,9 +264,10 @@ impl Driver for RegistryDriver {
         // A restarted registry has no evidence of a second daemon yet. If there is a second daemon, the alarm is raised
         // again.
         actor.alarms.clear(Topic::Identity);
+        actor.tell_access();
+        actor.tell_labels(None);
         actor.look_at_interfaces(ctx);
         actor.handle_event(Event::Start, ctx);
-        actor.tell_banned();
         // The epoch of this start must be saved. If the disk takes no writes, this save raises an alarm immediately.
         actor.plan_save(URGENT, ctx);
     }
@@ -256,6 +275,7 @@ impl Driver for RegistryDriver {
     fn receive(actor: &mut PeerRegistry, event: Event, ctx: &mut Context<PeerRegistry>) {
         let suspects = matches!(event, Event::Note { .. });
         actor.handle_event(event, ctx);
+        actor.tell_access();
         if suspects && std::mem::replace(&mut actor.quick_looks, QUICK_LOOKS) == 0 {
             actor.watch_interfaces(ctx);
         }
@@ -264,7 +284,7 @@ impl Driver for RegistryDriver {
     fn configure(actor: &mut PeerRegistry, settings: &Settings, ctx: &mut Context<PeerRegistry>) {
         actor.save_every = settings.network.controller.peer_file_dump_interval;
         actor.handle_event(Event::Configure(policy::peers(settings)), ctx);
-        actor.tell_banned();
+        actor.tell_access();
     }
 
     fn perform(actor: &mut PeerRegistry, effect: Effect, ctx: &mut Context<PeerRegistry>) {
@@ -346,7 +366,8 @@ impl Driver for RegistryDriver {
             Effect::Double(false) => actor.alarms.clear(Topic::Identity),
             Effect::Remember { urgent } => {
                 if urgent {
-                    actor.tell_banned();
+                    actor.tell_access();
+                    actor.tell_labels(None);
                 }
                 let wait = if urgent { URGENT } else { actor.save_every };
                 actor.plan_save(wait, ctx);

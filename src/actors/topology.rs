@@ -120,7 +120,11 @@ impl Driver for TopologyDriver {
     const MAILBOX: usize = 256;
 
     fn receive(actor: &mut Topology, event: Event, ctx: &mut Context<Topology>) {
+        let renames = matches!(event, Event::Access(_));
         actor.handle_event(event, ctx);
+        if renames {
+            actor.show_soon(true, ctx);
+        }
         actor.send_card();
         let tally = &actor.ports.shared.counters;
         tally.records_dropped.set(actor.core.dropped_records);

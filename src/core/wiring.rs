@@ -1,7 +1,10 @@
 //! Turns each effect of a core into events of other cores. The daemon's actors and the simulators both use this module.
 
+use std::sync::Arc;
+
 use crate::folders::event as folders;
 use crate::mail::event as courier;
+use crate::mesh::access::Access;
 use crate::mesh::record::{FOLDERS, HISTORY, Record};
 use crate::mesh::{NodeId, failure_detector, peers, topology};
 use crate::pieces::event as exchange;
@@ -34,36 +37,55 @@ impl Signal {
     pub fn must_arrive(&self) -> bool {
         match self {
             Signal::Peers(event) => {
-                use peers::Event::{Graph, LinkAdvice, LinkUse, Silent};
-                matches!(event, Graph(_) | LinkAdvice(_) | LinkUse { .. } | Silent { .. })
+                use peers::Event::{Graph, LinkAdvice, LinkUse, Members, Silent};
+                matches!(
+                    event,
+                    Graph(_) | LinkAdvice(_) | LinkUse { .. } | Members { .. } | Silent { .. }
+                )
             }
             Signal::FailureDetector(event) => {
                 use failure_detector::Event::{LinkDown, LinkUp};
                 matches!(event, LinkUp { .. } | LinkDown { .. })
             }
             Signal::Topology(event) => {
-                use topology::Event::{Keys, LinkDown, LinkUp, Reachable, RequestNodes, Tags};
+                use topology::Event::{
+                    Access, Keys, LinkDown, LinkUp, MemberTags, Reachable, RequestNodes, Tags,
+                };
                 let link = matches!(event, LinkUp { .. } | LinkDown { .. });
-                link || matches!(event, Reachable { .. } | RequestNodes { .. } | Tags(_) | Keys(_))
+                let card = matches!(event, Reachable { .. } | Tags(_) | MemberTags(_) | Keys(_));
+                link || card || matches!(event, RequestNodes { .. } | Access(_))
             }
             Signal::Exchange(event) => {
                 use exchange::Event::{LinkDown, LinkUp};
                 matches!(event, LinkUp { .. } | LinkDown { .. })
             }
             Signal::Courier(event) => {
-                use courier::Event::{Banned, LinkDown, LinkUp};
-                matches!(event, LinkUp { .. } | LinkDown { .. } | Banned(_))
+                use courier::Event::{Access, LinkDown, LinkUp};
+                matches!(event, LinkUp { .. } | LinkDown { .. } | Access(_))
             }
             Signal::Forwarder(event) => {
-                use forwarder::Event::{LinkDenied, LinkDown, LinkUp, Nodes};
-                matches!(event, LinkUp { .. } | LinkDown { .. } | LinkDenied { .. } | Nodes(_))
+                use forwarder::Event::{Access, LinkDenied, LinkDown, LinkUp, Nodes};
+                matches!(
+                    event,
+                    LinkUp { .. } | LinkDown { .. } | LinkDenied { .. } | Nodes(_) | Access(_)
+                )
             }
             Signal::Folders(event) => {
-                use folders::Event::{LinkDown, LinkUp};
-                matches!(event, LinkUp { .. } | LinkDown { .. })
+                use folders::Event::{Access, LinkDown, LinkUp};
+                matches!(event, LinkUp { .. } | LinkDown { .. } | Access(_))
             }
         }
     }
+}
+
+/// The signals that make each service apply a new access check. Files need none, because they only use links.
+pub fn access(access: &Arc<Access>) -> Vec<Signal> {
+    vec![
+        Signal::Topology(topology::Event::Access(access.clone())),
+        Signal::Courier(courier::Event::Access(access.clone())),
+        Signal::Forwarder(forwarder::Event::Access(access.clone())),
+        Signal::Folders(folders::Event::Access(access.clone())),
+    ]
 }
 
 /// The signal that tells the folders core of a new link. The peer's card says whether the peer understands frames about

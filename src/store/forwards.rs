@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::state_dir::{Durability, StateDir, StateError};
 use crate::streams::forward_spec::ForwardSpec;
+use crate::streams::grants::Grants;
 use crate::streams::offer::Offer;
 
 /// The name of the file in the state directory.
@@ -24,6 +25,9 @@ pub struct SavedForwards {
     pub offer: Vec<Offer>,
     /// The forwards, as in the setting `forward.open`.
     pub open: Vec<ForwardSpec>,
+    /// The keys of the names in all offers, including those in the settings.
+    #[serde(skip_serializing_if = "Grants::is_empty")]
+    pub keys: Grants,
 }
 
 /// Why the file cannot be used.
@@ -90,6 +94,7 @@ mod tests {
         let saved = SavedForwards {
             offer: vec!["8631=printer.lan:631 for desk".parse().unwrap()],
             open: vec!["2222 nas:22".parse().unwrap()],
+            keys: Grants::default(),
         };
         file.write(2, &saved).unwrap();
         file.write(1, &empty).unwrap();

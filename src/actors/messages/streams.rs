@@ -183,3 +183,13 @@ pub struct ForwardFigures {
     /// Streams that this node relays for others.
     pub relayed: usize,
 }
+
+/// To the Forwarder: the pinned labels have changed. It is never lost.
+#[derive(Message)]
+#[rtype(result = "()")]
+pub struct LabelsPinned {
+    /// All pinned labels.
+    pub labels: std::collections::BTreeMap<String, NodeId>,
+    /// The node that this node's owner has just unpinned.
+    pub unpinned: Option<NodeId>,
+}

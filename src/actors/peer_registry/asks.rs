@@ -52,9 +52,12 @@ impl Handler<PinsWanted> for PeerRegistry {
         // answered there.
         let now = addr.and_then(|addr| self.core.linked_at(&addr));
         let places: BTreeSet<_> = now.map_or_else(|| places.collect(), |id| BTreeSet::from([id]));
-        let label = book.label_pins.get(&name).copied();
+        let access = self.core.access();
+        let listed = access.roster.is_some();
+        let label =
+            if listed { access.member_named(&name) } else { book.label_pins.get(&name).copied() };
         let mut alike = Vec::new();
-        if label.is_none() && addr.is_none() && ip.is_none() {
+        if !listed && label.is_none() && addr.is_none() && ip.is_none() {
             let wanted = folded(&name);
             let pins = book.label_pins.iter().filter(|(label, _)| folded(label) == wanted);
             alike.extend(pins.map(|(label, id)| (label.clone(), *id)));
@@ -120,7 +123,9 @@ impl Handler<Decide> for PeerRegistry {
             return Box::pin(async { Err(Refused { why }) });
         }
         let verdict = command.verdict();
+        let unpinned = if let Command::Unpin(id) = command { Some(id) } else { None };
         self.handle_event(Event::Command(command), ctx);
+        self.tell_labels(unpinned);
         match verdict {
             Some(is) => self.saved(format!("it is {is}")),
             None => Box::pin(async { Ok(()) }),
@@ -139,7 +144,9 @@ impl Handler<UnpinLabel> for PeerRegistry {
         if !self.core.pins_label(&label) {
             return Box::pin(async { Ok(false) });
         }
+        let unpinned = self.core.book().label_pins.get(&label).copied();
         self.handle_event(Event::Command(Command::UnpinLabel(label)), ctx);
+        self.tell_labels(unpinned);
         let saved = self.saved("the label is free".into());
         Box::pin(async move { saved.await.map(|()| true) })
     }

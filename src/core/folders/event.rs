@@ -16,6 +16,7 @@ use super::scan::{Conditions, Notice, ScanReport, Scope};
 use super::state::FolderState;
 use super::status::{HistoryUsage, Hold, MassChange, Stop};
 use crate::mesh::NodeId;
+use crate::mesh::access::Access;
 use crate::mesh::view::View;
 use crate::pieces::event::Policy;
 use crate::pieces::frame::Reject;
@@ -166,6 +167,8 @@ pub enum Event {
     },
     /// The graph has changed. It shows which members are reachable.
     Graph(Arc<View>),
+    /// Which nodes may take part in which folders.
+    Access(Arc<Access>),
     /// A peer has sent [`FolderFrame::Release`] on a link that streams or file transfers use, so the link must stay.
     ReleasedInUse {
         /// The peer.

@@ -57,6 +57,7 @@ use self::restore::Refusal;
 pub use self::status::FolderRow;
 use self::uploads::{Uploads, nope};
 pub use self::version::{Author, Version};
+use crate::mesh::access::Access;
 use crate::mesh::record::LABEL_BYTES_MAX;
 use crate::mesh::seeded_rng::SeededRng;
 use crate::mesh::view::View;
@@ -96,6 +97,7 @@ pub struct Folders {
     /// The peers whose link no relay carries.
     direct: BTreeSet<NodeId>,
     graph: Arc<View>,
+    access: Arc<Access>,
     links: LinkBudget,
     farewells: Farewells,
     folders: BTreeMap<FolderId, Folder>,
@@ -119,6 +121,7 @@ impl Folders {
             peers: Peers::new(),
             direct: BTreeSet::new(),
             graph: Arc::new(View::nothing()),
+            access: Arc::default(),
             links: LinkBudget::default(),
             farewells: Farewells::default(),
             folders: BTreeMap::new(),
@@ -214,6 +217,7 @@ impl Folders {
                 self.links.forget_failures(|id| Sighting::of(&old, id) != Sighting::of(new, id));
                 self.on_all(out, Folder::graph_changed);
             }
+            Event::Access(access) => self.access = access,
             Event::ReleasedInUse { peer } => self.links.released(peer, true, self.now, out),
             Event::LinkDown { peer } => self.link_down(&peer, out),
             Event::FromPeer { peer, frame } => self.handle_frame(peer, frame, out),

@@ -11,6 +11,8 @@ use super::frame::MailFrame;
 use super::rows::{Change, ChangeOutcome, KeptLetter, LetterState, OutLetter, Shards};
 use super::work::{PeelJob, PeelResult, SealJob, SealedPacket};
 use crate::mesh::NodeId;
+use crate::mesh::access::Access;
+use crate::mesh::trust::DenialReason;
 use crate::mesh::view::View;
 
 /// Id of a job of the crypto workers; never reused.
@@ -73,8 +75,8 @@ pub enum Event {
         /// How long the machine has been running, sleep included, milliseconds.
         running_ms: u64,
     },
-    /// The banned nodes, whose letters are dropped.
-    Banned(BTreeSet<NodeId>),
+    /// Which nodes messages may be exchanged with.
+    Access(Arc<Access>),
     /// A packet came from a neighbor.
     Packet {
         /// The neighbor that sent it.
@@ -264,6 +266,9 @@ pub enum PushError {
     /// The reader is this node.
     #[error("that is this node itself: a letter needs another reader")]
     Self_,
+    /// The recipient has no access.
+    #[error("{0}")]
+    Denied(DenialReason),
     /// The letter has no text.
     #[error("a letter without text says nothing")]
     Empty,

@@ -4,6 +4,7 @@
 //! PURE: nothing here opens a socket, reads a clock, touches a disk or draws randomness of its own. Every
 //! core takes an event and the time and pushes effects; the actors and the simulator drive the same code.
 
+pub mod access;
 pub mod address_book;
 mod anti_entropy;
 mod calendar;

@@ -36,8 +36,10 @@ pub const EPOCH_MAX: u64 = 1 << 53;
 
 /// What this version of the program can do beyond version 0.1.0, as words on a node's card. A node closes a link on
 /// which an unknown frame arrives. So newer frames are only sent to nodes whose card has the word for them.
-pub const CAPABILITIES: [&str; 6] =
-    [STREAMS, FOLDERS, WITHDRAWALS, READ_RECEIPTS, HISTORY, TUNNELS];
+pub const CAPABILITIES: [&str; 7] =
+    [STREAMS, FOLDERS, WITHDRAWALS, READ_RECEIPTS, HISTORY, TUNNELS, MEMBERS];
+/// The node supports member lists.
+pub const MEMBERS: &str = "members";
 /// The node supports streams and everything built on them.
 pub const STREAMS: &str = "streams";
 /// The node supports tunnels, which outlive their streams.
@@ -83,6 +85,11 @@ impl Card {
     /// The id of the node.
     pub fn id(&self) -> NodeId {
         NodeId::of_key(&self.key)
+    }
+
+    /// The value of the tag `key=value`.
+    pub fn tag(&self, key: &str) -> Option<&str> {
+        self.tags.split(' ').find_map(|tag| tag.strip_prefix(key)?.strip_prefix('='))
     }
 
     /// Whether the card's tags name this capability.

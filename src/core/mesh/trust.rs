@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use super::NodeId;
+use super::access::Access;
 use super::address_book::AddressBook;
 
 /// Maximum number of labels, and of addresses, that are pinned automatically. Beyond this number, new nodes are let in
@@ -32,27 +33,29 @@ pub enum DenialReason {
     /// The node is not on the allow list, or not pinned while `network.trust` is `pinned-only`.
     #[error("only nodes named by this node's owner may link")]
     NotNamed,
+    /// The node was removed from the member list.
+    #[error("it was removed from the network")]
+    Removed,
+    /// The node is not on the member list.
+    #[error("it is not on the member list")]
+    NotMember,
     /// The node's label is pinned to another id.
     #[error("its label belongs to {0:?}, which was seen first")]
     LabelTaken(NodeId),
 }
 
-/// Whether a node with this label may link.
+/// Whether a node with this label may link. With a member list, names come from the list and labels do not matter.
 pub fn admit(
-    rules: &TrustRules,
+    access: &Access,
     book: &AddressBook,
     id: &NodeId,
     label: &str,
 ) -> Result<(), DenialReason> {
-    if book.banned.contains_key(id) || rules.deny.contains(id) {
-        return Err(DenialReason::Banned);
-    }
-    let named = book.trusted.contains(id) || rules.allow.contains(id);
-    if (rules.pinned_only || !rules.allow.is_empty()) && !named {
-        return Err(DenialReason::NotNamed);
-    }
+    access.check(id)?;
     match book.label_pins.get(label) {
-        Some(first) if first != id => Err(DenialReason::LabelTaken(*first)),
+        Some(first) if first != id && access.roster.is_none() => {
+            Err(DenialReason::LabelTaken(*first))
+        }
         _ => Ok(()),
     }
 }
@@ -102,6 +105,15 @@ mod tests {
 
     const BOB: NodeId = NodeId([1; 32]);
     const EVE: NodeId = NodeId([2; 32]);
+
+    fn admit(
+        rules: &TrustRules,
+        book: &AddressBook,
+        id: &NodeId,
+        label: &str,
+    ) -> Result<(), DenialReason> {
+        super::admit(&Access::new(rules, book, None, Default::default()), book, id, label)
+    }
 
     #[test]
     fn a_label_belongs_to_whom_it_was_seen_with_first_until_unpinned() {

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use super::NodeId;
+use super::access::Access;
 use super::record::Card;
 use crate::text::typed::folded;
+use crate::wire::bounded::Text;
 
 /// A node's state. Each node computes the states of all others from their records; states are not sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -79,6 +81,20 @@ impl View {
     /// An empty view.
     pub fn nothing() -> View {
         View { me: NodeId([0; 32]), nodes: Vec::new(), links: Vec::new(), changed_ms: 0 }
+    }
+
+    /// With a member list, leaves out other nodes and replaces each label with the name on the list.
+    pub fn of_members(mut self, access: &Access) -> View {
+        let me = self.me;
+        let shown = |id: &NodeId| *id == me || !access.is_outsider(id);
+        self.nodes.retain(|node| shown(&node.id));
+        self.links.retain(|link| shown(&link.from) && shown(&link.to));
+        for node in &mut self.nodes {
+            if let Some(name) = access.name(&node.id).filter(|name| *name != &*node.card.label) {
+                Arc::make_mut(&mut node.card).label = Text::first_of(name);
+            }
+        }
+        self
     }
 
     /// The node with this id.

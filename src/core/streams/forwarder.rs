@@ -5,12 +5,14 @@ mod connections;
 mod events;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use self::connections::Connections;
 pub use self::connections::{Connection, LINK_WITHIN};
 pub use self::events::{Effect, Event, Policy, Ticket};
 use super::frame::StreamTarget;
+use crate::mesh::access::Access;
 use crate::mesh::peers::LinkUse;
 use crate::mesh::record::{Card, STREAMS, TUNNELS};
 use crate::mesh::{Core, NodeId, Time};
@@ -22,7 +24,6 @@ const RETRY_EVERY: Duration = Duration::from_secs(1);
 /// What is known of a linked peer.
 #[derive(Debug)]
 struct Peer {
-    label: String,
     epoch: u64,
     streams: bool,
     tunnels: bool,
@@ -35,6 +36,7 @@ struct Peer {
 pub struct Forwarder {
     me: NodeId,
     policy: Policy,
+    access: Arc<Access>,
     peers: BTreeMap<NodeId, Peer>,
     connections: Connections,
     /// Streams that this node carries for others, each with the neighbors on both sides.
@@ -50,12 +52,18 @@ impl Forwarder {
         Forwarder {
             me,
             policy,
+            access: Arc::default(),
             peers: BTreeMap::new(),
             connections: Connections::default(),
             carried: BTreeMap::new(),
             usage: BTreeMap::new(),
             wake_at: None,
         }
+    }
+
+    /// Which nodes this node deals with.
+    pub fn access(&self) -> &Arc<Access> {
+        &self.access
     }
 
     /// How many streams this node carries for others.
@@ -79,8 +87,10 @@ impl Forwarder {
         let plain = !matches!(to, StreamTarget::Tunnel(_));
         let effect = match to {
             StreamTarget::Link => return out.push(Effect::HandToAcceptor(ticket)),
-            // The link of this stream is gone, and access cannot be checked without the peer's label.
-            StreamTarget::Tunnel(_) if !self.peers.contains_key(&peer) => {
+            // The link of this stream is gone, or the peer has to wait. It tries again with another stream.
+            StreamTarget::Tunnel(_)
+                if !self.peers.contains_key(&peer) || self.access.is_held(&peer) =>
+            {
                 return out.push(Effect::Discard(ticket));
             }
             StreamTarget::Port(port) => self.incoming(now, (ticket, peer), port, None),
@@ -125,7 +135,6 @@ impl Forwarder {
         out: &mut Vec<Effect>,
     ) {
         let known = Peer {
-            label: card.label.to_string(),
             epoch: card.ver.epoch,
             streams: card.speaks(STREAMS),
             tunnels: card.speaks(TUNNELS),
@@ -138,7 +147,7 @@ impl Forwarder {
             self.wake_at = Some(now + RETRY_EVERY);
         }
         self.peers.insert(peer, known);
-        self.linked(peer, &card.label, out);
+        self.linked(peer, out);
     }
 
     /// Tells the registry at once that a stream depends on the link to a peer.
@@ -207,6 +216,11 @@ impl Core for Forwarder {
             Event::Ended { ticket } => {
                 self.connections.remove(ticket);
                 self.carried.remove(&ticket);
+            }
+            Event::Access(access) => {
+                self.access = access;
+                self.enforce_access(out);
+                self.wake_by(now);
             }
             Event::Configure(policy) => {
                 self.policy = policy;

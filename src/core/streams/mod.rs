@@ -7,6 +7,7 @@
 pub mod forward_spec;
 pub mod forwarder;
 pub mod frame;
+pub mod grants;
 mod multiplexer;
 pub mod offer;
 pub mod pacing;

@@ -8,7 +8,6 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 use crate::mesh::NodeId;
-use crate::text::typed::folded;
 
 /// Maximum length of a host name in bytes (RFC 1035).
 const HOST_BYTES_MAX: usize = 253;
@@ -37,7 +36,7 @@ pub struct Service {
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Who {
     Id(NodeId),
-    /// The label of a node. A label belongs to the node that had it first: no other node can link under this label.
+    /// The label of a node. It grants nothing until [`Grants`](super::grants::Grants) has bound it to a key.
     Label(String),
 }
 
@@ -100,13 +99,30 @@ impl Offer {
         names.collect()
     }
 
-    /// Whether the node with this id and label may reach this port.
-    pub fn allows(&self, port: u16, id: &NodeId, label: &str) -> bool {
-        let fits = |who: &Who| match who {
-            Who::Id(named) => named == id,
-            Who::Label(named) => folded(named) == folded(label),
+    /// Whether the node with this id may reach this port.
+    pub fn allows(&self, port: u16, id: &NodeId) -> bool {
+        self.port == port && (self.to.is_empty() || self.to.contains(&Who::Id(*id)))
+    }
+
+    /// The nodes that the offer names by label.
+    pub(super) fn labels(&self) -> impl Iterator<Item = &str> {
+        self.to.iter().filter_map(|who| match who {
+            Who::Label(label) => Some(label.as_str()),
+            Who::Id(_) => None,
+        })
+    }
+
+    /// The offer with each label that has a key replaced by it, and each id by its successor.
+    pub(super) fn bound(
+        &self,
+        key: impl Fn(&str) -> Option<NodeId>,
+        successor: impl Fn(NodeId) -> NodeId,
+    ) -> Offer {
+        let bind = |who: &Who| match who {
+            Who::Id(id) => Who::Id(successor(*id)),
+            Who::Label(label) => key(label).map_or(who.clone(), |id| Who::Id(successor(id))),
         };
-        self.port == port && (self.to.is_empty() || self.to.iter().any(fits))
+        Offer { to: self.to.iter().map(bind).collect(), ..self.clone() }
     }
 }
 
@@ -205,10 +221,12 @@ mod tests {
     fn an_offer_names_a_port_and_perhaps_who_may_reach_it() {
         let (id, other) = (NodeId([7; 32]), NodeId([8; 32]));
         let all: Offer = " 22 ".parse().expect("an offer");
-        assert!(all.allows(22, &id, "") && !all.allows(23, &id, ""));
+        assert!(all.allows(22, &id) && !all.allows(23, &id));
         let some: Offer = format!("8080 for Laptop, {other}").parse().expect("an offer");
-        assert!(some.allows(8080, &id, "laptop") && some.allows(8080, &other, "x"));
-        assert!(!some.allows(8080, &id, "desk") && !some.allows(22, &id, "laptop"));
+        assert!(!some.allows(8080, &id), "a label grants nothing until it is bound");
+        let bound = some.bound(|label| (label == "Laptop").then_some(id), |id| id);
+        assert!(bound.allows(8080, &id) && bound.allows(8080, &other));
+        assert!(!bound.allows(8080, &NodeId([99; 32])) && !bound.allows(22, &id));
         assert_eq!(String::from(some.clone()).parse(), Ok(some));
     }
 

@@ -14,6 +14,7 @@ use crate::mail::frame::MailFrame;
 use crate::mail::keys::KeyRing;
 use crate::mail::rows::{Change, OutLetter};
 use crate::mail::work::{PacketSpec, Payload, PeelInput, PeelJob, SealJob};
+use crate::mesh::access::Access;
 use crate::mesh::seeded_rng::SeededRng;
 use crate::mesh::{NodeId, Time};
 
@@ -23,6 +24,7 @@ pub(super) struct Context {
     /// The time of the event that is being handled.
     pub now: Time,
     pub policy: Policy,
+    pub access: Arc<Access>,
     pub clock: WallClock,
     /// Random numbers for choices that need no secrecy.
     pub rng: SeededRng,
@@ -40,6 +42,7 @@ impl Context {
             me,
             now: Time(0),
             policy,
+            access: Arc::default(),
             clock: WallClock::new(start_ms),
             rng: SeededRng::new(secret_rng.next_u64()),
             secret_rng,

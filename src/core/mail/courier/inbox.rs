@@ -30,8 +30,6 @@ pub(super) struct Inbox {
     /// Nodes that were seen in the network, or that a letter was sent to. All others are strangers.
     acquaintances: BTreeSet<NodeId>,
     strangers: StrangerQuota,
-    /// Banned nodes, whose letters are dropped.
-    banned: BTreeSet<NodeId>,
 }
 
 /// How many letters strangers have sent within a day.
@@ -59,20 +57,11 @@ impl Inbox {
             receipts: ReceiptQueue::default(),
             acquaintances: acquaintances.into_iter().collect(),
             strangers: StrangerQuota::default(),
-            banned: BTreeSet::new(),
         }
     }
 
     pub fn partials(&self) -> &PartialLetters {
         &self.partials
-    }
-
-    pub fn banned(&self) -> &BTreeSet<NodeId> {
-        &self.banned
-    }
-
-    pub fn set_banned(&mut self, banned: BTreeSet<NodeId>) {
-        self.banned = banned;
     }
 
     /// Adds nodes to the acquaintances.
@@ -101,8 +90,8 @@ impl Inbox {
             mailboxes.release(copy);
             return None;
         }
-        // A banned sender gets no receipt, so its node does not show the letter as delivered.
-        if self.banned.contains(&sender) && inner.kind != ContentKind::Receipt {
+        // A sender without access gets no receipt, so its node does not show the letter as delivered.
+        if !cx.access.permits(&sender) && inner.kind != ContentKind::Receipt {
             cx.counters.dropped_banned += 1;
             mailboxes.release(copy);
             return None;

@@ -164,6 +164,10 @@ impl LetterQueue {
         self.all.get(id)
     }
 
+    pub fn iter(&self) -> impl Iterator<Item = &OutboxEntry> {
+        self.all.values()
+    }
+
     pub fn letters(&self) -> impl Iterator<Item = &OutLetter> {
         self.all.values().map(|entry| &entry.letter)
     }

@@ -471,7 +471,10 @@ impl Core for Courier {
             Event::LinkDown { peer } => self.link_down(peer),
             Event::Graph(view) => self.update_members(view),
             Event::WallClock { unix_ms, running_ms } => self.read_clock(unix_ms, running_ms),
-            Event::Banned(ids) => self.inbox.set_banned(ids),
+            Event::Access(access) => {
+                cx.access = access;
+                self.outbox.enforce_access(cx);
+            }
             Event::Packet { peer, number, packet } => {
                 self.relay.handle_packet(cx, &self.keys, peer, number, packet);
             }

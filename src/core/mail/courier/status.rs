@@ -65,7 +65,7 @@ impl Courier {
 
     /// Banned nodes, whose letters are dropped.
     pub fn banned(&self) -> &BTreeSet<NodeId> {
-        self.inbox.banned()
+        &self.cx.access.banned
     }
 
     /// Nodes that agreed to keep letters for us.

@@ -223,7 +223,7 @@ impl Peers {
     }
 
     fn may_link(&self, id: &NodeId) -> bool {
-        trust::admit(&self.policy.rules, &self.book, id, self.known.label(id)).is_ok()
+        trust::admit(&self.access, &self.book, id, self.known.label(id)).is_ok()
     }
 
     /// Stores the ways that the graph has found to a peer, and tries the first one. Each way is a list of the nodes in
@@ -366,7 +366,7 @@ impl Peers {
         }
         match bye {
             CloseReason::LabelTaken => self.refuse_label(now, id, &card.label, out),
-            _ => self.conns.counts.add("links_denied"),
+            _ => self.refuse_denied(now, card, out),
         }
     }
 

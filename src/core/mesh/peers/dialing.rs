@@ -12,7 +12,8 @@ use super::connections::DialLimits;
 use super::known_peers::{KnownPeer, KnownPeers, LinkState};
 use super::race::DialRace;
 use super::seeds::{OWN_ADDRESS, SeedTiming};
-use super::{CloseReason, ConnectionEnd, Effect, LanEvent, LinkDownReason, Peers, Policy};
+use super::{CloseReason, ConnectionEnd, Effect, LanEvent, LinkDownReason, Peers};
+use crate::mesh::access::Access;
 use crate::mesh::address_book::AddressBook;
 use crate::mesh::graph::NodeChange;
 use crate::mesh::neighbor_selection::MeshMode;
@@ -43,13 +44,13 @@ fn is_settled(known: &KnownPeers, book: &AddressBook, id: &NodeId) -> bool {
 
 /// Whether a node should be dialled at the addresses that it announces on the local network. This is the case if the
 /// node is not alive in the graph, or if dials to its known addresses have failed.
-fn is_sought_on_lan(known: &KnownPeers, policy: &Policy, book: &AddressBook, id: &NodeId) -> bool {
+fn is_sought_on_lan(known: &KnownPeers, access: &Access, book: &AddressBook, id: &NodeId) -> bool {
     let lost = |peer: &KnownPeer| {
         let dials = &peer.dials;
         let unreached = !peer.alive || dials.backoff.fails() > 0;
         peer.is_idle() && !peer.held && !dials.rebuffed && unreached
     };
-    trust::admit(&policy.rules, book, id, known.label(id)).is_ok() && known.get(id).is_none_or(lost)
+    trust::admit(access, book, id, known.label(id)).is_ok() && known.get(id).is_none_or(lost)
 }
 
 /// Events that decide which nodes are dialled.
@@ -183,7 +184,7 @@ impl Peers {
         if id == self.home.me || self.status.leaving {
             return;
         }
-        let admitted = trust::admit(&self.policy.rules, &self.book, &id, &card.label).is_ok();
+        let admitted = trust::admit(&self.access, &self.book, &id, &card.label).is_ok();
         let Some(peer) = self.known.get_mut(&id).filter(|_| admitted) else { return };
         if !peer.demand.may_answer(now) || !peer.may_be_dialled() {
             return;
@@ -241,9 +242,14 @@ impl Peers {
         if self.status.partial {
             return;
         }
-        for (_, peer) in self.known.iter_mut() {
+        for (id, peer) in self.known.iter_mut() {
             let idle = peer.up().is_none() && peer.dials.race.is_over();
-            if idle && !peer.held && !peer.left && peer.addrs.first().is_some() {
+            if idle
+                && !self.access.is_removed(id)
+                && !peer.held
+                && !peer.left
+                && peer.addrs.first().is_some()
+            {
                 let planned = peer.dials.next.filter(|_| !peer.dials.rebuffed);
                 peer.dials.next = planned.or(Some(now));
             }
@@ -360,7 +366,7 @@ impl Peers {
         let Some(peer) = self.known.get_mut(&found) else { return };
         if persists
             && peer.up().is_none()
-            && trust::admit(&self.policy.rules, &self.book, &found, &peer.label).is_ok()
+            && trust::admit(&self.access, &self.book, &found, &peer.label).is_ok()
             && peer.addrs.found_at(now, addr)
             && peer.may_be_dialled()
             && !peer.dials.rebuffed
@@ -415,7 +421,7 @@ impl Peers {
         self.lan.dial_due(
             now,
             &mut self.rng,
-            |id| is_sought_on_lan(&self.known, &self.policy, &self.book, id),
+            |id| is_sought_on_lan(&self.known, &self.access, &self.book, id),
             |addr, id, again| {
                 let may = !again || self.conns.has_place(now, limits.for_retries());
                 let may = may && self.conns.may_dial(now, limits);
@@ -452,7 +458,7 @@ impl Peers {
         ids.sort_by_key(|id| self.known.get(id).map_or(0, |peer| peer.dials.backoff.fails()));
         for id in ids {
             let Some(peer) = self.known.get_mut(&id) else { continue };
-            if trust::admit(&self.policy.rules, &self.book, &id, &peer.label).is_err() {
+            if trust::admit(&self.access, &self.book, &id, &peer.label).is_err() {
                 // A link to this peer would be refused after the handshake.
                 peer.dials.next = None;
                 continue;
@@ -520,7 +526,7 @@ impl Peers {
         }
         for id in self.known.ids(|peer| self.dial_back_at(peer).is_some_and(|at| now >= at)) {
             let Some(peer) = self.known.get_mut(&id) else { continue };
-            if trust::admit(&self.policy.rules, &self.book, &id, &peer.label).is_err() {
+            if trust::admit(&self.access, &self.book, &id, &peer.label).is_err() {
                 // A link from this peer would be refused after the handshake.
                 peer.demand.end_request();
                 continue;
@@ -555,7 +561,7 @@ impl Peers {
                 && !peer.dials.rebuffed
                 && peer.may_be_dialled()
                 && !peer.addrs.to_dial().is_empty()
-                && trust::admit(&self.policy.rules, &self.book, id, &peer.label).is_ok()
+                && trust::admit(&self.access, &self.book, id, &peer.label).is_ok()
         });
         let pick = self.rng.index(lost.len());
         if let Some((_, peer)) = lost.get_mut(pick) {
@@ -599,7 +605,7 @@ impl Peers {
         let settled = |id: &NodeId| is_settled(&self.known, &self.book, id);
         let seed = self.seeds.next_dial(self.seed_timing(now), settled);
         let retries = self.conns.has_place(now, limits.for_retries());
-        let sought = |id: &NodeId| is_sought_on_lan(&self.known, &self.policy, &self.book, id);
+        let sought = |id: &NodeId| is_sought_on_lan(&self.known, &self.access, &self.book, id);
         let lan = self.lan.next_dial(retries, sought);
         peers.chain(addresses).chain(seed).chain(lan).min().map(|at| at.max(place))
     }

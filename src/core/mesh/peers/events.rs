@@ -12,6 +12,7 @@ use super::meeting::AddressFrame;
 use super::policy::Policy;
 use super::router_port::RouterPort;
 use super::stream_links::LinkUse;
+use crate::mesh::access::{Hold, Roster};
 use crate::mesh::graph::NodeChange;
 use crate::mesh::neighbor_selection::LinkAdvice;
 use crate::mesh::proxy::Proxy;
@@ -228,6 +229,13 @@ pub enum Event {
     LinkAdvice(Box<LinkAdvice>),
     /// New settings.
     Configure(Policy),
+    /// The member list has changed, or the members that have to wait.
+    Members {
+        /// What the list says; none if this node uses no list.
+        roster: Option<Arc<Roster>>,
+        /// The members that have to wait.
+        hold: Hold,
+    },
     /// The node is stopping, so nothing more is dialled.
     Leave {
         /// Forget all known nodes except pins and bans, so that the next start only dials the seeds.

@@ -10,7 +10,7 @@ use crate::mesh::address_book::AddressBookEntry;
 use crate::mesh::ip_scope::is_link_local;
 use crate::mesh::neighbor_selection::prefix;
 use crate::mesh::record::{Card, Direction, Record, STREAMS};
-use crate::mesh::trust::{self, DenialReason};
+use crate::mesh::trust;
 use crate::mesh::{ConnId, NodeId, Time};
 
 /// How long this node tries to restore a broken link before it reports the link as down.
@@ -83,7 +83,13 @@ impl Peers {
                 Ok(()) | Err(CloseReason::Duplicate) => {
                     self.requests.connected(now, dial, (id, addr), conns, out);
                 }
-                Err(bye) => self.requests.failed(now, dial, refused_here(&id, bye), conns, out),
+                Err(bye) => self.requests.failed(
+                    now,
+                    dial,
+                    refused_here(&id, bye, &self.access),
+                    conns,
+                    out,
+                ),
             }
         }
         if let Err(bye) = verdict {
@@ -153,13 +159,7 @@ impl Peers {
         if self.status.leaving {
             return Err(CloseReason::Leaving);
         }
-        trust::admit(&self.policy.rules, &self.book, &id, &card.label).map_err(|denied| {
-            match denied {
-                DenialReason::Banned => CloseReason::Banned,
-                DenialReason::NotNamed => CloseReason::NotNamed,
-                DenialReason::LabelTaken(_) => CloseReason::LabelTaken,
-            }
-        })?;
+        trust::admit(&self.access, &self.book, &id, &card.label).map_err(CloseReason::from)?;
         let partial = self.status.partial;
         let peer = self.known.get_or_add(now, id, &self.policy, partial);
         let peer = peer.ok_or(CloseReason::Full)?;
@@ -203,7 +203,7 @@ impl Peers {
                     self.known.note(now, id, text);
                 }
             }
-            CloseReason::Banned | CloseReason::NotNamed => self.conns.counts.add("links_denied"),
+            CloseReason::Banned | CloseReason::NotNamed => self.refuse_denied(now, card, out),
             CloseReason::Full => self.conns.counts.add("links_refused_full"),
             _ => {}
         }
@@ -507,7 +507,12 @@ impl Peers {
         out: &mut Vec<Effect>,
     ) {
         if (bye.is_decision() || bye == CloseReason::Disconnected) && self.carries_streams(&id) {
-            let why = "one of the two nodes has banned or disconnected the other".into();
+            let why = match self.access.check(&id) {
+                Ok(()) | Err(trust::DenialReason::Banned) => {
+                    "one of the two nodes has banned or disconnected the other".into()
+                }
+                Err(reason) => format!("{} has no access any more: {reason}", self.known.name(&id)),
+            };
             out.push(Effect::LinkDenied { peer: id, why });
         }
         self.close_carried(id, bye, out);

@@ -38,8 +38,10 @@ mod stream_links;
 mod successors;
 
 use std::num::NonZeroU16;
+use std::sync::Arc;
 use std::time::Duration;
 
+use super::access::{Access, Hold};
 use super::address_book::AddressBook;
 use super::neighbor_selection::MeshMode;
 use super::seeded_rng::SeededRng;
@@ -77,6 +79,7 @@ pub struct Peers {
     home: LocalNode,
     policy: Policy,
     book: AddressBook,
+    access: Arc<Access>,
     rng: SeededRng,
     status: LocalStatus,
     known: KnownPeers,
@@ -116,6 +119,7 @@ impl Peers {
         let mut conns = Connections::new(policy.outgoing.dials_per_second);
         conns.set_proxy(policy.proxy.clone());
         let mut peers = Peers {
+            access: Arc::new(Access::new(&policy.rules, &book, None, Hold::Nobody)),
             status: LocalStatus::new(partial),
             known,
             conns,
@@ -143,6 +147,11 @@ impl Peers {
     /// The address book, which must survive a restart.
     pub fn book(&self) -> &AddressBook {
         &self.book
+    }
+
+    /// Which nodes this node deals with.
+    pub fn access(&self) -> &Arc<Access> {
+        &self.access
     }
 
     /// The result of asking the router to forward our port; none if no router was asked.
@@ -265,6 +274,7 @@ impl Core for Peers {
                 self.enforce_rules(now, out);
                 self.reconsider(now);
             }
+            Event::Members { roster, hold } => self.members_changed(now, roster, hold, out),
             Event::Leave { forget } => {
                 self.status.leaving = true;
                 if forget {

@@ -1,10 +1,13 @@
 //! What decides which nodes may link: the owner's pins, bans and other commands, the rules in the settings, and the
 //! successors of reinstalled nodes.
 
+use std::sync::Arc;
+
 use super::successors::successors;
 use super::{CloseReason, Command, Effect, Peers};
+use crate::mesh::access::{Access, Hold, Roster};
 use crate::mesh::record::Card;
-use crate::mesh::trust::{self, DenialReason};
+use crate::mesh::trust;
 use crate::mesh::{NodeId, Time};
 
 impl Peers {
@@ -66,6 +69,7 @@ impl Peers {
                 self.release(now, id);
             }
         }
+        self.enforce_rules(now, out);
         out.push(Effect::Remember { urgent: true });
     }
 
@@ -87,21 +91,61 @@ impl Peers {
         linked
     }
 
-    /// Closes the links that the rules do not allow. Called after the rules have changed.
+    /// Renews the access check after a change of its inputs, and ends what it no longer permits.
     pub(super) fn enforce_rules(&mut self, now: Time, out: &mut Vec<Effect>) {
+        let roster = self.access.roster.clone();
+        self.access =
+            Arc::new(Access::new(&self.policy.rules, &self.book, roster, self.access.hold));
         for id in self.linked() {
-            let label = self.known.label(&id);
-            let bye = match trust::admit(&self.policy.rules, &self.book, &id, label) {
-                Err(DenialReason::Banned) => CloseReason::Banned,
-                Err(DenialReason::NotNamed) => CloseReason::NotNamed,
-                Err(DenialReason::LabelTaken(_)) | Ok(()) => continue,
-            };
-            self.close_link(now, id, bye, out);
+            if let Err(reason) = self.access.check(&id) {
+                self.close_link(now, id, reason.into(), out);
+            }
+        }
+    }
+
+    /// Applies a new member list. Removed nodes are forgotten, and nodes that were refused get another dial.
+    pub(super) fn members_changed(
+        &mut self,
+        now: Time,
+        roster: Option<Arc<Roster>>,
+        hold: Hold,
+        out: &mut Vec<Effect>,
+    ) {
+        let changed = roster != self.access.roster;
+        self.access = Arc::new(Access { roster, hold, ..(*self.access).clone() });
+        if !changed {
+            return;
+        }
+        self.enforce_rules(now, out);
+        let remembered = self.book.entries.len();
+        self.book.entries.retain(|id, _| !self.access.is_removed(id));
+        if self.book.entries.len() < remembered {
+            out.push(Effect::Remember { urgent: false });
+        }
+        self.refusals.clear();
+        self.reconsider(now);
+    }
+
+    /// Counts a node that has no access. The owner is told of nodes that know the secret but are not members.
+    pub(super) fn refuse_denied(&mut self, now: Time, card: &Card, out: &mut Vec<Effect>) {
+        self.conns.counts.add("links_denied");
+        let id = card.id();
+        if self.access.check(&id) == Err(trust::DenialReason::NotMember) {
+            let text = format!(
+                "{} calls itself {:?} and was refused, because it is not on the member list (a machine of yours \
+                 needs an invitation: node invite)",
+                id.short(),
+                &*card.label
+            );
+            self.refusals.add(now, id, text, out);
         }
     }
 
     /// Closes links to nodes that have changed their label to one that is pinned to another node.
     pub(super) fn expel_impostors(&mut self, now: Time, out: &mut Vec<Effect>) {
+        if self.access.roster.is_some() {
+            return;
+        }
         for id in self.linked() {
             let label = self.known.label(&id).to_owned();
             if self.book.label_pins.get(&label).is_some_and(|first| *first != id) {
@@ -142,7 +186,9 @@ impl Peers {
         }
         for (old, new) in successors(card) {
             let there = self.known.get(&old).is_some_and(|peer| peer.alive || peer.up().is_some());
-            if there || old == self.home.me || !trust::succeed(&mut self.book, &old, &new) {
+            // A pin made by hand is this owner's decision, which no other node can override.
+            let stays = there || old == self.home.me || self.book.trusted.contains(&old);
+            if stays || !trust::succeed(&mut self.book, &old, &new) {
                 continue;
             }
             self.refusals.remove(&new);

@@ -4,6 +4,21 @@ use std::net::SocketAddr;
 
 use super::{CloseReason, ConnectionEnd};
 use crate::mesh::NodeId;
+use crate::mesh::access::Access;
+use crate::mesh::trust::DenialReason;
+
+/// Released versions know no reasons about the member list, so the closest one that they know is sent.
+impl From<DenialReason> for CloseReason {
+    fn from(reason: DenialReason) -> CloseReason {
+        match reason {
+            DenialReason::Banned => CloseReason::Banned,
+            DenialReason::NotNamed | DenialReason::Removed | DenialReason::NotMember => {
+                CloseReason::NotNamed
+            }
+            DenialReason::LabelTaken(_) => CloseReason::LabelTaken,
+        }
+    }
+}
 
 impl CloseReason {
     /// Whether a person has to change something before there can be a link.
@@ -61,10 +76,23 @@ pub(super) fn in_words(how: &ConnectionEnd, addr: SocketAddr) -> String {
 }
 
 /// How a connection ended, in words, with the command that would let this node (`me`) in.
-pub(super) fn explain(how: &ConnectionEnd, addr: SocketAddr, me: &NodeId) -> String {
+pub(super) fn explain(
+    how: &ConnectionEnd,
+    addr: SocketAddr,
+    me: &NodeId,
+    access: &Access,
+) -> String {
     let remedy = match how {
+        ConnectionEnd::Said(CloseReason::NotNamed, _) if access.is_removed(me) => {
+            return "this node was removed from the network".into();
+        }
+        ConnectionEnd::Said(CloseReason::NotNamed, _) if access.roster.is_some() => {
+            return "this node is not on its member list, or is not pinned there".into();
+        }
         ConnectionEnd::Said(CloseReason::Banned, _) => format!("there: node unban {}", me.short()),
-        ConnectionEnd::Said(CloseReason::NotNamed, _) => format!("there: node pin {me}"),
+        ConnectionEnd::Said(CloseReason::NotNamed, _) => {
+            format!("there: node pin {me}; with a member list, ask an admin for an invitation")
+        }
         ConnectionEnd::Said(CloseReason::LabelTaken, _) => {
             "was this node installed anew? There, node peers names the command that lets it in"
                 .into()
@@ -75,7 +103,10 @@ pub(super) fn explain(how: &ConnectionEnd, addr: SocketAddr, me: &NodeId) -> Str
 }
 
 /// Why this node refuses a node that it dialled.
-pub(super) fn refused_here(id: &NodeId, bye: CloseReason) -> String {
+pub(super) fn refused_here(id: &NodeId, bye: CloseReason, access: &Access) -> String {
+    if let Err(reason @ (DenialReason::Removed | DenialReason::NotMember)) = access.check(id) {
+        return format!("{} answered, and was refused: {reason}", id.short());
+    }
     let id = id.short();
     match bye {
         CloseReason::Myself => "that is this node itself".into(),

@@ -1,6 +1,5 @@
 //! The peers as people see them.
 
-use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use super::known_peers::{EstablishedLink, KnownPeer, LinkState};
@@ -85,6 +84,7 @@ impl Peers {
         let empty = PeerRow::empty(unix_ms(Time(0)));
         let mut rows: Vec<PeerRow> =
             self.known.iter().map(|(id, peer)| self.row(*id, peer)).collect();
+        rows.retain(|row| row.banned || !row.id.is_some_and(|id| self.access.is_removed(&id)));
         rows.extend(self.seeds.unsolved().map(|(addr, dialing, problem)| PeerRow {
             link: if dialing { LinkPhase::Connecting } else { LinkPhase::Down },
             addr: Some(addr),
@@ -133,7 +133,7 @@ impl Peers {
         };
         PeerRow {
             id: Some(id),
-            label: peer.label.clone(),
+            label: self.label_of(&id).to_owned(),
             link: match &peer.link {
                 LinkState::Up(_) => LinkPhase::Up,
                 _ if carried.is_some() => LinkPhase::Up,
@@ -171,7 +171,7 @@ impl Peers {
 
     /// How a connection ended, in words, with the command that would let this node in.
     pub fn explain(&self, how: &ConnectionEnd, addr: SocketAddr) -> String {
-        explain(how, addr, &self.home.me)
+        explain(how, addr, &self.home.me, &self.access)
     }
 
     /// All counters of [`COUNTED`](super::COUNTED) with their values.
@@ -205,11 +205,6 @@ impl Peers {
         self.status.health
     }
 
-    /// Nodes that are banned or on the deny list.
-    pub fn banned(&self) -> BTreeSet<NodeId> {
-        self.book.banned.keys().chain(&self.policy.rules.deny).copied().collect()
-    }
-
     /// Whether a node closed our last link because its owner does not allow it. It will probably close the next one,
     /// too.
     pub fn refuses_us(&self, id: &NodeId) -> bool {
@@ -229,14 +224,19 @@ impl Peers {
         self.known.is_linked(id)
     }
 
-    /// A node's label; empty when unknown.
+    /// A node's name on the member list, or its label if there is no list; empty when unknown.
     pub fn label_of(&self, id: &NodeId) -> &str {
-        self.known.label(id)
+        match self.access.roster {
+            Some(_) => self.access.name(id).unwrap_or_default(),
+            None => self.known.label(id),
+        }
     }
 
-    /// Whether the node `id` is known or banned.
+    /// Whether the node `id` is known, banned or removed.
     pub fn knows(&self, id: &NodeId) -> bool {
-        self.known.get(id).is_some() || self.book.banned.contains_key(id)
+        self.known.get(id).is_some()
+            || self.book.banned.contains_key(id)
+            || self.access.is_removed(id)
     }
 
     /// Whether a label is pinned.

@@ -125,6 +125,6 @@ impl Peers {
         let wanted = !peer.held && !peer.dials.rebuffed;
         lost && wanted
             && self.book.entries.contains_key(id)
-            && trust::admit(&self.policy.rules, &self.book, id, &peer.label).is_ok()
+            && trust::admit(&self.access, &self.book, id, &peer.label).is_ok()
     }
 }

@@ -112,6 +112,12 @@ impl Announcer {
         self.card_changed(now, COALESCE, links)
     }
 
+    /// Puts the tags about the member list on our card. Returns whether to announce the card now.
+    pub(super) fn set_member_tags(&mut self, now: Time, tags: Text<1024>, links: &Links) -> bool {
+        self.own.card.member_tags = tags;
+        self.card_changed(now, COALESCE, links)
+    }
+
     /// Puts on our card whether we carry streams between other nodes.
     pub(super) fn set_carries(&mut self, now: Time, carries: bool, links: &Links) {
         if carries != std::mem::replace(&mut self.own.card.carries, carries) {

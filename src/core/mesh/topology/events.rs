@@ -1,9 +1,11 @@
 //! Events, effects and settings of the topology.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::mesh::NodeId;
+use crate::mesh::access::Access;
 use crate::mesh::gossip::Gossip;
 use crate::mesh::graph::{GraphLimits, NodeChange};
 use crate::mesh::neighbor_selection::{LinkAdvice, NeighborPolicy};
@@ -64,6 +66,10 @@ pub enum Event {
     Keys(Blob<CARD_KEYS_BYTES_MAX>),
     /// Tags for our card.
     Tags(Text<1024>),
+    /// Tags for our card about the member list. They replace the tags of [`Identity::card`].
+    MemberTags(Text<1024>),
+    /// Which nodes this node deals with.
+    Access(Arc<Access>),
     /// Addresses at which we can be dialled, best first.
     Reachable {
         /// The first 8 go on our card.

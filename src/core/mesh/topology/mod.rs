@@ -21,6 +21,7 @@ use self::announcer::Announcer;
 use self::derivations::Derivations;
 use self::own_records::OwnRecords;
 use self::pinger::Pinger;
+use crate::mesh::access::Access;
 use crate::mesh::anti_entropy::AntiEntropy;
 use crate::mesh::dial_back::DialBacks;
 use crate::mesh::gossip::Gossip;
@@ -51,6 +52,7 @@ pub struct Topology {
     pub(in crate::mesh) selection: NeighborSelection,
     /// The seed differs between nodes and between boots, so that nodes do not all act at the same time.
     rng: SeededRng,
+    access: Arc<Access>,
     /// Number of records that were invalid, in conflict, or over a neighbor's budget.
     pub dropped_records: u64,
 }
@@ -86,6 +88,7 @@ impl Topology {
             router: Router::new(epoch, dial_backs),
             selection,
             rng,
+            access: Arc::default(),
             dropped_records: 0,
         };
         topology.derive(Time(0), &mut Vec::new());
@@ -94,7 +97,7 @@ impl Topology {
 
     /// The graph as users see it, from [`Graph::view`].
     pub fn view(&self) -> View {
-        self.graph.view()
+        self.graph.view().of_members(&self.access)
     }
 
     /// The graph. Cheaper than [`Topology::view`] for a single question.
@@ -342,6 +345,12 @@ impl Core for Topology {
                     self.announce(now, out);
                 }
             }
+            Event::MemberTags(tags) => {
+                if self.announcer.set_member_tags(now, tags, &self.links) {
+                    self.announce(now, out);
+                }
+            }
+            Event::Access(access) => self.access = access,
             Event::Reachable { addrs } => {
                 if self.announcer.set_addrs(now, addrs, &self.links) {
                     self.announce(now, out);

@@ -28,6 +28,8 @@ pub(super) struct CardContent {
     pub(super) keys: Blob<CARD_KEYS_BYTES_MAX>,
     /// Tags that name successors of other nodes. The capabilities of this node are added when the card is signed.
     pub(super) tags: Text<1024>,
+    /// Tags about the member list.
+    pub(super) member_tags: Text<1024>,
     pub(super) carries: bool,
     pub(super) leaving: bool,
 }
@@ -51,8 +53,8 @@ impl OwnRecords {
             me: NodeId::of_key(&crypto.key()),
             crypto,
             ver: Ver { epoch: identity.epoch, seq: 0 },
+            card: CardContent { member_tags: identity.card.tags.clone(), ..CardContent::default() },
             identity,
-            card: CardContent::default(),
             copies: 0,
             yield_until: Time(0),
         }
@@ -65,17 +67,25 @@ impl OwnRecords {
     /// Signs our card. `now_ms`: the time of day, Unix milliseconds.
     pub(super) fn sign_card(&mut self, now_ms: u64) -> Record {
         let ver = self.next_ver();
-        let CardContent { addrs, keys, tags, carries, leaving } = &self.card;
+        let CardContent { addrs, keys, tags, member_tags, carries, leaving } = &self.card;
         let carries = carries.then_some(CARRIES);
         let capabilities = CAPABILITIES.into_iter().chain(carries);
-        let words: Vec<&str> =
-            capabilities.chain(tags.split(' ').filter(|tag| !tag.is_empty())).collect();
+        // If the tags do not fit, the oldest successors are left out.
+        let mut words: Vec<&str> = capabilities.chain(member_tags.split_whitespace()).collect();
+        let first_successor = words.len();
+        words.extend(tags.split_whitespace());
+        let tags = loop {
+            match Text::new(words.join(" ")) {
+                Err(_) if words.len() > first_successor => drop(words.remove(first_successor)),
+                tags => break tags.unwrap_or_default(),
+            }
+        };
         let card = Card {
             key: self.crypto.key(),
             ver,
             addrs: List::first_of(addrs.iter().copied().take(ADDRS_MAX)),
             keys: keys.clone(),
-            tags: Text::new(words.join(" ")).unwrap_or_else(|_| tags.clone()),
+            tags,
             leaving_ms: leaving.then_some(now_ms),
             ..self.identity.card.clone()
         };

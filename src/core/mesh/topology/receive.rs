@@ -245,14 +245,17 @@ impl Topology {
         // Without the tree, a broadcast comes from its author or over one node that passes it on.
         let hops = pushed.unwrap_or(if from == peer { 1 } else { 2 });
         let label = self.graph.card(&from).and_then(|r| r.card()).map(|c| c.label.to_string());
-        out.push(Effect::BroadcastReceived(ReceivedBroadcast {
-            from,
-            label: label.unwrap_or_default(),
-            text: broadcast.text.to_string(),
-            shout: broadcast.shout,
-            rtt_us: self.links.rtt_to(&from),
-            hops,
-        }));
+        // A ban is local, so the broadcast is still passed on to nodes that may want it.
+        if self.access.permits(&from) {
+            out.push(Effect::BroadcastReceived(ReceivedBroadcast {
+                from,
+                label: self.access.name(&from).map(str::to_owned).or(label).unwrap_or_default(),
+                text: broadcast.text.to_string(),
+                shout: broadcast.shout,
+                rtt_us: self.links.rtt_to(&from),
+                hops,
+            }));
+        }
         match pushed {
             Some(_) => self.plumtree.first_received(now, &record, hops, &peer),
             None => self.plumtree.arrived(now, &record),

@@ -10,7 +10,6 @@ use crate::mesh::{NodeId, Time};
 use crate::streams::frame::{StreamTarget, TunnelRequest};
 use crate::streams::offer::Service;
 use crate::streams::tunnel::Role;
-use crate::text::typed::folded;
 
 /// How long a new connection waits for a link.
 pub const LINK_WITHIN: Duration = Duration::from_secs(10);
@@ -38,8 +37,6 @@ pub struct Connection {
     attempt: u64,
     /// The boot of the peer that holds the other end.
     epoch: u64,
-    /// The label with which the peer was admitted.
-    label: String,
     opened_at: Time,
     established: bool,
     /// Since when the connection has no stream.
@@ -117,8 +114,8 @@ impl Forwarder {
             .then(|| format!("limit of {limit} forwarded connections (forward.connections_max)"))
     }
 
-    fn offered(&self, port: u16, peer: &NodeId, label: &str) -> Option<&Service> {
-        let offer = self.policy.offers.iter().find(|offer| offer.allows(port, peer, label))?;
+    fn offered(&self, port: u16, peer: &NodeId) -> Option<&Service> {
+        let offer = self.policy.offers.iter().find(|offer| offer.allows(port, peer))?;
         Some(offer.service())
     }
 
@@ -130,12 +127,16 @@ impl Forwarder {
         port: u16,
         request: Option<TunnelRequest>,
     ) -> Result<Effect, String> {
-        let (label, epoch) = self
-            .peers
-            .get(&peer)
-            .map(|known| (known.label.clone(), known.epoch))
-            .unwrap_or_default();
-        let service = self.offered(port, &peer, &label).cloned().ok_or_else(|| {
+        self.access
+            .check(&peer)
+            .map_err(|reason| format!("this node has no access there: {reason}"))?;
+        if self.access.is_held(&peer) {
+            return Err(
+                "the other node is checking its member list; try again in a few seconds".into()
+            );
+        }
+        let epoch = self.peers.get(&peer).map_or(0, |known| known.epoch);
+        let service = self.offered(port, &peer).cloned().ok_or_else(|| {
             format!("port {port} is not offered to this node (there: node offer {port} --to WHO, or forward.offer)")
         })?;
         if let Some(request) = request {
@@ -164,7 +165,6 @@ impl Forwarder {
             tunnel: request.map(|request| request.id),
             attempt: request.map_or(1, |request| request.attempt),
             epoch,
-            label,
             opened_at: now,
             established: true,
             detached_at: None,
@@ -202,6 +202,9 @@ impl Forwarder {
         if peer == self.me {
             return out.push(Effect::Refuse { ticket, why: "that is this node itself".into() });
         }
+        if let Err(reason) = self.access.check(&peer) {
+            return out.push(Effect::Refuse { ticket, why: reason.to_string() });
+        }
         if let Some(limit) = self.limit_reached() {
             let why = format!("this node has reached its {limit}");
             return out.push(Effect::Refuse { ticket, why });
@@ -214,7 +217,6 @@ impl Forwarder {
             tunnel: Some(ticket),
             attempt: 0,
             epoch: 0,
-            label: String::new(),
             opened_at: now,
             established: false,
             detached_at: Some(now),
@@ -231,7 +233,9 @@ impl Forwarder {
     fn attach(&mut self, ticket: Ticket, out: &mut Vec<Effect>) {
         let Some(connection) = self.connections.all.get_mut(&ticket) else { return };
         let Connection { peer, port, .. } = *connection;
-        let Some(known) = self.peers.get(&peer) else { return };
+        let Some(known) = self.peers.get(&peer).filter(|_| !self.access.is_held(&peer)) else {
+            return;
+        };
         let to = if known.tunnels {
             let attempt = connection.attempt + 1;
             let resume = connection.established;
@@ -256,29 +260,31 @@ impl Forwarder {
         out.push(Effect::Open { ticket, peer, to });
     }
 
-    /// Moves the outgoing tunnels to a new link, and checks the access of the incoming ones again.
-    pub(super) fn linked(&mut self, peer: NodeId, label: &str, out: &mut Vec<Effect>) {
+    /// Moves the outgoing tunnels to a new link.
+    pub(super) fn linked(&mut self, peer: NodeId, out: &mut Vec<Effect>) {
         self.connections.relay_failures.remove(&peer);
         self.connections.denials.remove(&peer);
         let moves = |c: &Connection| c.peer == peer && c.role == Role::Opener && !c.is_plain();
         for ticket in self.connections.tickets(moves) {
             self.attach(ticket, out);
         }
-        let mut renamed = false;
-        for connection in self.connections.all.values_mut().filter(|c| c.peer == peer) {
-            renamed |= folded(&connection.label) != folded(label);
-            label.clone_into(&mut connection.label);
-        }
-        if renamed {
-            self.enforce_offers(out);
+    }
+
+    /// Ends the connections with nodes that have lost access, including those that wait for a link.
+    pub(super) fn enforce_access(&mut self, out: &mut Vec<Effect>) {
+        let denied = |(ticket, c): (&Ticket, &Connection)| {
+            Some((*ticket, self.access.check(&c.peer).err()?))
+        };
+        for (ticket, reason) in self.connections.all.iter().filter_map(denied).collect::<Vec<_>>() {
+            self.connections.remove(ticket);
+            out.push(Effect::Refuse { ticket, why: format!("access has ended: {reason}") });
         }
     }
 
     /// Ends the incoming connections that the offers no longer allow.
     pub(super) fn enforce_offers(&mut self, out: &mut Vec<Effect>) {
         let withdrawn = |c: &Connection| {
-            c.role == Role::Acceptor
-                && self.offered(c.port, &c.peer, &c.label) != c.service.as_ref()
+            c.role == Role::Acceptor && self.offered(c.port, &c.peer) != c.service.as_ref()
         };
         for ticket in self.connections.tickets(withdrawn) {
             self.connections.remove(ticket);

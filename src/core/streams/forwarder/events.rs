@@ -1,8 +1,10 @@
 //! Events, effects and settings of the forwarder.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::mesh::NodeId;
+use crate::mesh::access::Access;
 use crate::mesh::graph::NodeChange;
 use crate::mesh::peers::LinkUse;
 use crate::mesh::record::Record;
@@ -17,7 +19,7 @@ pub type Ticket = u64;
 /// The settings of the forwarder.
 #[derive(Clone, Debug, Default)]
 pub struct Policy {
-    /// The ports that others may reach.
+    /// The ports that others may reach. Only ids count, so names must have been bound to keys.
     pub offers: Vec<Offer>,
     /// Maximum number of streams that this node carries for others at once; 0: none.
     pub carried_max: usize,
@@ -95,6 +97,8 @@ pub enum Event {
         /// The stream or connection.
         ticket: Ticket,
     },
+    /// Which nodes this node deals with.
+    Access(Arc<Access>),
     /// New settings.
     Configure(Policy),
 }

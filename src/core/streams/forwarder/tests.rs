@@ -86,7 +86,7 @@ fn assert_ends(out: &[Effect], expected: Ticket, reason: &str) {
 
 #[test]
 fn a_port_is_reached_by_whom_it_is_offered_to_and_a_refusal_names_the_setting() {
-    let mut forwarder = forwarder(&["22 for n2"], 0);
+    let mut forwarder = forwarder(&[&format!("22 for {}", id(2))], 0);
     tell(&mut forwarder, up(2, STREAMS, true));
     tell(&mut forwarder, up(3, STREAMS, true));
     let mut open = |n, port| {
@@ -164,8 +164,8 @@ fn only_the_peer_that_opened_a_tunnel_resumes_it_and_only_with_a_newer_request()
 
 #[test]
 fn withdrawing_or_redirecting_an_offer_ends_its_tunnels_and_refuses_their_resumes() {
-    for offers in [&[][..], &["22 for n3"], &["22=nas.lan:22"]] {
-        let mut forwarder = serving(&["22 for n2"]);
+    for offers in [&[][..], &[&*format!("22 for {}", id(3))], &["22=nas.lan:22"]] {
+        let mut forwarder = serving(&[&format!("22 for {}", id(2))]);
         assert_eq!(tell(&mut forwarder, Event::Configure(policy(&["22"], 0))), []);
         assert_ends(&tell(&mut forwarder, Event::Configure(policy(offers, 0))), 1, "withdrawn");
         assert_ends(&tell(&mut forwarder, request(2, 22, 2)), 2, "");

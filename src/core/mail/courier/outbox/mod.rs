@@ -20,6 +20,7 @@ use crate::mail::onion::OnionHop;
 use crate::mail::rows::{LetterState, OutLetter, WHY_BYTES_MAX};
 use crate::mail::seal::ContentKind;
 use crate::mail::work::{PacketSpec, Payload, SealedPacket};
+use crate::mesh::trust::DenialReason;
 use crate::mesh::{NodeId, Time};
 
 /// Number of tries that follow one another without a pause. After that, the letter pauses between tries.
@@ -95,6 +96,14 @@ impl Outbox {
         }
     }
 
+    /// Fails the messages to removed nodes. Messages to banned nodes wait, because a ban can be lifted.
+    pub fn enforce_access(&mut self, cx: &mut Context) {
+        let denied = |entry: &OutboxEntry| Some((entry.letter.id, final_denial(cx, entry)?));
+        for (id, reason) in self.letters.iter().filter_map(denied).collect::<Vec<_>>() {
+            self.finish(cx, id, LetterState::Failed, &reason.to_string());
+        }
+    }
+
     /// Seals a letter for its next try, or finds out why it has to wait.
     fn try_letter(
         &mut self,
@@ -113,6 +122,16 @@ impl Outbox {
             }
             let why = "the reader did not sign for it in time";
             return self.finish(cx, id, LetterState::Expired, why);
+        }
+        if let Some(reason) = final_denial(cx, entry) {
+            return self.finish(cx, id, LetterState::Failed, &reason.to_string());
+        }
+        match cx.access.check(&entry.letter.reader) {
+            Err(reason) => return self.pause(cx, id, PAUSE, &format!("not sent: {reason}")),
+            Ok(()) if cx.access.is_held(&entry.letter.reader) => {
+                return self.pause(cx, id, SOON, "waits until the member list is confirmed");
+            }
+            Ok(()) => {}
         }
         let Some(body) = entry.body.clone() else {
             self.letters.set_stage(&id, DeliveryStage::Loading);
@@ -173,6 +192,9 @@ impl Outbox {
     ) {
         let Some(entry) = self.letters.get_mut(&job.id) else { return };
         let packets = match result {
+            Ok(_) if !cx.access.permits(&entry.letter.reader) => {
+                return self.letters.set_stage(&job.id, DeliveryStage::Waiting(cx.now));
+            }
             Ok(packets) if !entry.durable => {
                 entry.sealed = Some((job, packets));
                 return;
@@ -303,6 +325,11 @@ impl Outbox {
     pub fn forget_unknown(&mut self, network: &Network) {
         self.receipt_timer.retain(|id| network.members.get(id).is_some());
     }
+}
+
+/// Why a saved message can never be sent.
+fn final_denial(cx: &Context, entry: &OutboxEntry) -> Option<DenialReason> {
+    (entry.durable && cx.access.is_removed(&entry.letter.reader)).then_some(DenialReason::Removed)
 }
 
 /// How long a letter pauses after this many tries; None if it is tried again at once.

@@ -31,6 +31,7 @@ impl Outbox {
             _ if bytes > max => return Err(PushError::TooLong { bytes, max }),
             _ => {}
         }
+        cx.access.check(&to).map_err(PushError::Denied)?;
         let keyed = key.is_some();
         let id = match key {
             Some(key) => LetterId::of_key(&cx.me, &to, &key),

@@ -8,6 +8,7 @@ use crate::mail::LetterId;
 use crate::mail::event::{Draft, Event, Fallback, PushError};
 use crate::mail::rows::{LetterState, Shards};
 use crate::mail::work::RealSealer;
+use crate::mesh::access::Access;
 use crate::mesh::record::Crypto;
 
 /// Signs by repeating the key, which is enough for tests without forgery.
@@ -198,7 +199,7 @@ fn letters_that_waited_leave_in_the_order_in_which_they_were_written() {
 #[test]
 fn a_banned_node_writes_in_vain_and_is_not_told_that_it_arrived() {
     let mut w = world(6, 4);
-    w.give(1, Event::Banned([id(0)].into()));
+    w.give(1, Event::Access(Access { banned: [id(0)].into(), ..Access::default() }.into()));
     let shards = Some(Shards { k: 2, n: 3 });
     let asks = [w.letter(0, 1, b"hello"), w.push(0, Draft { shards, ..draft(1, b"in parts") })];
     w.letter(2, 1, b"from another one");
@@ -209,7 +210,7 @@ fn a_banned_node_writes_in_vain_and_is_not_told_that_it_arrived() {
     for ask in asks {
         assert_eq!(w.nodes[0].turned[&taken(&w, 0, ask)], LetterState::Sent);
     }
-    w.give(1, Event::Banned([].into()));
+    w.give(1, Event::Access(Default::default()));
     w.run_until(secs(600), World::all_delivered);
 }
 

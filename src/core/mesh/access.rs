@@ -1,0 +1,164 @@
+//! The one access check. Links, forwarded ports, folders, messages and broadcasts all ask [`Access`], and ask again
+//! whenever the registry publishes a new one.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::NodeId;
+use super::address_book::AddressBook;
+use super::trust::{DenialReason, TrustRules};
+use crate::text::typed::folded;
+
+/// What a node may do in a folder, if it has the folder's key. Ordered from least to most.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum FolderRole {
+    /// Nothing.
+    Excluded,
+    /// Receive files. Its changes are ignored.
+    Read,
+    /// Whatever its key allows.
+    Write,
+}
+
+/// What the signed member list says.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Roster {
+    /// The members and their names.
+    pub members: BTreeMap<NodeId, String>,
+    /// The removed nodes.
+    pub removed: BTreeSet<NodeId>,
+    /// Current and former names in folded form, except those that several members claim.
+    pub names: BTreeMap<String, NodeId>,
+    /// For each replaced node, the member that has its place now.
+    pub successors: BTreeMap<NodeId, NodeId>,
+    /// Restrictions, by folder id and node.
+    pub folders: BTreeMap<([u8; 16], NodeId), FolderRole>,
+}
+
+/// The members whose folders, ports and messages wait, because this node may have missed their removal.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Hold {
+    /// The list is known to be current.
+    #[default]
+    Nobody,
+    /// Only this member has confirmed the list, and it cannot vouch for itself.
+    Only(NodeId),
+    /// No member has confirmed the list yet.
+    Everybody,
+}
+
+/// Which nodes this node deals with. The default permits all.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Access {
+    /// Nodes that are banned or on the deny list.
+    pub banned: BTreeSet<NodeId>,
+    /// The pinned and allowed nodes, if the settings permit no others.
+    pub named: Option<BTreeSet<NodeId>>,
+    /// The member list, if this node uses one.
+    pub roster: Option<Arc<Roster>>,
+    /// The members that have to wait.
+    pub hold: Hold,
+}
+
+impl Access {
+    /// Combines the settings, the owner's pins and bans, and the member list.
+    pub fn new(
+        rules: &TrustRules,
+        book: &AddressBook,
+        roster: Option<Arc<Roster>>,
+        hold: Hold,
+    ) -> Access {
+        let restricted = rules.pinned_only || !rules.allow.is_empty();
+        Access {
+            banned: book.banned.keys().chain(&rules.deny).copied().collect(),
+            named: restricted.then(|| book.trusted.union(&rules.allow).copied().collect()),
+            roster,
+            hold,
+        }
+    }
+
+    /// Whether this node may deal with another node at all.
+    pub fn check(&self, id: &NodeId) -> Result<(), DenialReason> {
+        if self.banned.contains(id) {
+            return Err(DenialReason::Banned);
+        }
+        if self.is_removed(id) {
+            return Err(DenialReason::Removed);
+        }
+        if self.is_outsider(id) {
+            return Err(DenialReason::NotMember);
+        }
+        if self.named.as_ref().is_some_and(|named| !named.contains(id)) {
+            return Err(DenialReason::NotNamed);
+        }
+        Ok(())
+    }
+
+    /// [`Access::check`] without the reason.
+    pub fn permits(&self, id: &NodeId) -> bool {
+        self.check(id).is_ok()
+    }
+
+    /// Whether a node was removed from the member list.
+    pub fn is_removed(&self, id: &NodeId) -> bool {
+        self.roster.as_ref().is_some_and(|roster| roster.removed.contains(id))
+    }
+
+    /// Whether there is a member list, and the node is not a member.
+    pub fn is_outsider(&self, id: &NodeId) -> bool {
+        self.roster.as_ref().is_some_and(|roster| !roster.members.contains_key(id))
+    }
+
+    /// Whether a node has to wait. The wait lasts a few seconds, so it is no reason to fail.
+    pub fn is_held(&self, id: &NodeId) -> bool {
+        self.hold == Hold::Everybody || self.hold == Hold::Only(*id)
+    }
+
+    /// The most that a node may do in a folder. Does not consider [`Access::is_held`].
+    pub fn folder_role(&self, folder: &[u8; 16], id: &NodeId) -> FolderRole {
+        if !self.permits(id) {
+            return FolderRole::Excluded;
+        }
+        let restriction = self.roster.as_ref().and_then(|r| r.folders.get(&(*folder, *id)));
+        restriction.copied().unwrap_or(FolderRole::Write)
+    }
+
+    /// The node that has replaced this one, or else the node itself.
+    pub fn successor(&self, id: NodeId) -> NodeId {
+        self.roster.as_ref().and_then(|roster| roster.successors.get(&id)).copied().unwrap_or(id)
+    }
+
+    /// A member's name on the list.
+    pub fn name(&self, id: &NodeId) -> Option<&str> {
+        self.roster.as_ref()?.members.get(id).map(String::as_str)
+    }
+
+    /// The member that has, or had, this name on the list.
+    pub fn member_named(&self, name: &str) -> Option<NodeId> {
+        self.roster.as_ref()?.names.get(&folded(name)).copied()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const BOB: NodeId = NodeId([1; 32]);
+    const EVE: NodeId = NodeId([2; 32]);
+
+    #[test]
+    fn a_pin_does_not_override_the_member_list_and_the_list_does_not_override_a_ban() {
+        let mut book = AddressBook::default();
+        book.trusted.insert(EVE);
+        book.banned.insert(BOB, 0);
+        let mut roster = Roster::default();
+        roster.members.insert(BOB, "bob".into());
+        let rules = TrustRules { pinned_only: true, ..TrustRules::default() };
+        let access = Access::new(&rules, &book, Some(Arc::new(roster)), Hold::Nobody);
+        assert_eq!(access.check(&BOB), Err(DenialReason::Banned));
+        assert_eq!(access.check(&EVE), Err(DenialReason::NotMember));
+        assert_eq!(access.folder_role(&[0; 16], &EVE), FolderRole::Excluded);
+    }
+}
