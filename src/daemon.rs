@@ -39,6 +39,7 @@ use crate::store::database::DbError;
 use crate::store::folders::FolderStore;
 use crate::store::identity::Identity;
 use crate::store::letters::LetterStore;
+use crate::store::members::MemberStore;
 use crate::store::pieces::PieceStore;
 use crate::store::runtime;
 use crate::store::state_dir::{StateDir, StateError};
@@ -127,6 +128,12 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
     let _long_start = LongStart::watch();
     let identity = identity(settings, state.as_deref())?;
     let (book_db, mut book) = open_book(state.as_deref())?;
+    let member_store = MemberStore::new(state.clone(), settings.network.member_list);
+    let members = member_store.load().map_err(|error| {
+        let remedy = "restore it from a backup, or move it away and set network.member_list to the id that node \
+                      members shows on another machine";
+        failed("cannot read the member list", &error, remedy)
+    })?;
     let start_ms = unix_ms();
     book.epoch = start_ms.max(book.epoch.saturating_add(1)).min(EPOCH_MAX);
     // Another node on this machine, such as the system service, may use the default port.
@@ -178,8 +185,10 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
         crate::text::escape(&said.card.label),
         id.short()
     );
-    log::info!("{}", hint(&how_to_join(settings, listen)));
-    if is_open(settings, listen) {
+    if members.list.is_none() {
+        log::info!("{}", hint(&how_to_join(settings, listen)));
+    }
+    if members.list.is_none() && is_open(settings, listen) {
         log::warn!(
             "anyone who reaches {listen} may join this network, since it has no secret: give all its nodes the same \
              one, KITH__NETWORK__SECRET in the environment or secret below [network] in the settings"
@@ -202,6 +211,8 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
         state,
         book,
         book_db,
+        members,
+        member_store,
         home,
         identity: said,
         socket,

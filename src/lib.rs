@@ -21,7 +21,7 @@ pub mod store;
 #[cfg(test)]
 mod tests;
 
-pub use kith_core::{folders, mail, mesh, pieces, seconds, streams, text, wire, wiring};
+pub use kith_core::{folders, mail, members, mesh, pieces, seconds, streams, text, wire, wiring};
 
 /// The main function: runs the daemon or the verb on the command line.
 pub fn main() -> std::process::ExitCode {

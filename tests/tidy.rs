@@ -119,51 +119,64 @@ fn none(wrong: Vec<String>) {
 }
 
 /// The rooms (top-level modules) that each room may use. Rooms that are not listed may use none.
-const MAY_KNOW: [(&str, &[&str]); 21] = [
+const MAY_KNOW: [(&str, &[&str]); 22] = [
     ("mesh", &["mesh", "wire", "text", "streams", "seconds"]),
-    ("wire", &["wire", "mesh", "pieces", "mail", "streams", "folders"]),
+    ("wire", &["wire", "mesh", "pieces", "mail", "streams", "folders", "members"]),
+    ("members", &["members", "wire", "mesh", "text"]),
     ("streams", &["streams", "wire", "mesh", "text"]),
     ("pieces", &["pieces", "wire", "mesh"]),
     ("mail", &["mail", "wire", "mesh", "seconds"]),
     ("folders", &["folders", "wire", "mesh", "pieces", "text"]),
     ("text", &["text"]),
     ("seconds", &[]),
-    ("wiring", &["mesh", "wire", "pieces", "mail", "streams", "folders"]),
+    ("wiring", &["mesh", "wire", "pieces", "mail", "streams", "folders", "members"]),
     ("os", &["os"]),
     ("logs", &["logs"]),
     ("alarms", &["alarms"]),
     (
         "settings",
-        &["settings", "logs", "mesh", "pieces", "mail", "text", "streams", "wire", "seconds"],
+        &[
+            "settings", "logs", "mesh", "pieces", "mail", "text", "streams", "wire", "seconds",
+            "members",
+        ],
     ),
-    ("store", &["store", "os", "mesh", "wire", "pieces", "mail", "folders", "text", "streams"]),
-    ("net", &["net", "mesh", "wire", "pieces", "mail", "folders", "store", "text", "streams"]),
+    (
+        "store",
+        &["store", "os", "mesh", "wire", "pieces", "mail", "folders", "text", "streams", "members"],
+    ),
+    (
+        "net",
+        &[
+            "net", "mesh", "wire", "pieces", "mail", "folders", "store", "text", "streams",
+            "members",
+        ],
+    ),
     (
         "actors",
         &[
             "actors", "net", "store", "settings", "logs", "mesh", "wire", "pieces", "mail",
-            "alarms", "folders", "text", "wiring", "streams", "os",
+            "alarms", "folders", "text", "wiring", "streams", "os", "members",
         ],
     ),
     (
         "api",
         &[
             "api", "actors", "settings", "store", "net", "logs", "mesh", "pieces", "mail",
-            "alarms", "folders", "wire", "text", "streams",
+            "alarms", "folders", "wire", "text", "streams", "members",
         ],
     ),
     (
         "cli",
         &[
             "cli", "api", "settings", "store", "mesh", "pieces", "mail", "text", "actors",
-            "streams", "os",
+            "streams", "os", "members", "net",
         ],
     ),
     (
         "daemon",
         &[
             "daemon", "actors", "api", "cli", "logs", "mail", "mesh", "net", "alarms", "settings",
-            "store", "text", "wire", "os",
+            "store", "text", "wire", "os", "members",
         ],
     ),
     ("lib", &[]),
@@ -214,7 +227,7 @@ fn the_pure_rooms_touch_nothing_of_the_world() {
         ("HashMap", "BTreeMap: a run must be replayed from its seed"),
     ];
     let mut wrong = Vec::new();
-    let pure = ["mesh", "wire", "streams", "pieces", "mail", "folders", "wiring"];
+    let pure = ["mesh", "wire", "streams", "pieces", "mail", "folders", "members", "wiring"];
     for source in product().iter().filter(|s| pure.contains(&s.room())) {
         for (number, line) in source.lines.iter().enumerate() {
             for (word, instead) in WORLD.iter().filter(|(word, _)| says(line, word)) {

@@ -143,6 +143,8 @@ pub fn start(
             generation: 0,
             settings: &settings,
             book: AddressBook { epoch: start_ms, ..AddressBook::default() },
+            members: Default::default(),
+            member_store: Default::default(),
             home,
             identity: said,
             crypto: Arc::new(identity),

@@ -70,6 +70,10 @@ pub struct Boot {
     pub book: AddressBook,
     /// The database of the address book.
     pub book_db: BookDb,
+    /// The member list that the last run saved.
+    pub members: crate::members::Saved,
+    /// Where the member list is saved.
+    pub member_store: crate::store::members::MemberStore,
     /// The addresses of this node, and the configured addresses to dial.
     pub home: LocalNode,
     /// The content of our card.

@@ -1,6 +1,8 @@
 //! A Connection is an actor that runs one session with a peer, from the dial or accept to the end. It is never
 //! restarted. Instead, the PeerRegistry dials again.
 
+mod membership;
+
 use std::cell::RefCell;
 use std::convert::Infallible;
 use std::pin::pin;
@@ -12,6 +14,7 @@ use actix::{
 };
 use tokio::sync::Notify;
 
+pub use self::membership::MemberPorts;
 use super::cores::Cores;
 use super::lifeline::Lifeline;
 use super::messages::{
@@ -22,6 +25,7 @@ use crate::folders::FOLDER_REQUEST;
 use crate::folders::event::Event as FoldersEvent;
 use crate::folders::frame::FolderFrame;
 use crate::mail::event::Event as CourierEvent;
+use crate::members::Event as MembersEvent;
 use crate::mesh::failure_detector::Event as HeartbeatEvent;
 use crate::mesh::link_usage::LinkUsage;
 use crate::mesh::peers::{CloseReason, ConnectionEnd, Event as PeersEvent};
@@ -31,7 +35,7 @@ use crate::mesh::topology::Event as TopologyEvent;
 use crate::mesh::{ConnId, Core, Time};
 use crate::net::lanes::{Lanes, Link};
 use crate::net::session::{
-    Clock, Incoming, LinkContext, LinkReader, LinkWriter, Origin, Session, establish,
+    Clock, Greeted, Incoming, LinkContext, LinkReader, LinkWriter, Origin, Session, establish,
 };
 use crate::pieces::event::Event as ExchangeEvent;
 use crate::pieces::frame::PieceFrame;
@@ -57,6 +61,10 @@ const PIECES_PER_SECOND: u32 = 4096;
 /// takes a turn of the Courier. The relay's own limit for packets is much lower by default.
 const MAIL_BURST: u32 = 4096;
 const MAIL_PER_SECOND: u32 = 8192;
+/// Maximum number of messages about the member list read from one link: in a burst, and per second. One message can
+/// cost 64 signature checks.
+const MEMBERS_BURST: u32 = 256;
+const MEMBERS_PER_SECOND: u32 = 64;
 
 /// What every connection of one generation uses.
 pub struct Ports {
@@ -72,6 +80,8 @@ pub struct Ports {
     pub closed: Recipient<Closed>,
     /// The core actors, which receive the frames of the link.
     pub cores: Cores,
+    /// Members: compares lists, and decides about newcomers.
+    pub members: MemberPorts,
     /// Exchange: receives complete answers.
     pub wholes: Recipient<WholeFrom>,
     /// Folders: receives complete answers.
@@ -153,7 +163,14 @@ async fn live(
 ) -> ConnectionEnd {
     let dialled = origin.is_dialled();
     let handshake = async {
-        let mut session = establish(&ports.shared, origin, &card, &*ports.crypto).await?;
+        let mut session = match establish(&ports.shared, origin, &card, &*ports.crypto).await? {
+            Greeted::Peer(session) => session,
+            Greeted::Newcomer(newcomer) => {
+                Box::pin(membership::serve_newcomer(*newcomer, ports)).await?;
+                return Err(ConnectionEnd::Ours);
+            }
+        };
+        Box::pin(membership::compare_lists(&mut session, &card, dialled, ports)).await?;
         if !dialled {
             session.await_ready(&*ports.crypto).await?;
         }
@@ -321,6 +338,7 @@ impl Talk<'_> {
         let mut beats = TokenBucket::new(BEATS_BURST, BEATS_PER_SECOND);
         let mut pieces = TokenBucket::new(PIECES_BURST, PIECES_PER_SECOND);
         let mut mail = TokenBucket::new(MAIL_BURST, MAIL_PER_SECOND);
+        let mut members = TokenBucket::new(MEMBERS_BURST, MEMBERS_PER_SECOND);
         let mut unconfirmed = self.dialled;
         let mut told = ports.shared.clock.now();
         loop {
@@ -342,6 +360,7 @@ impl Talk<'_> {
                     Some(&mut pieces)
                 }
                 Incoming::Frame(Frame::Packet(_) | Frame::Mail(_)) => Some(&mut mail),
+                Incoming::Frame(Frame::Members(_)) => Some(&mut members),
                 _ => None,
             };
             if let Some(budget) = budget {
@@ -412,6 +431,12 @@ impl Talk<'_> {
                 Incoming::Frame(Frame::Mail(frame)) => {
                     let tell = self.of_link(CourierEvent::FromPeer { peer, frame });
                     if ports.cores.courier.send(tell).await.is_err() {
+                        return ConnectionEnd::Ours;
+                    }
+                }
+                Incoming::Frame(Frame::Members(frame)) => {
+                    let tell = self.of_link(MembersEvent::FromPeer { peer, frame });
+                    if ports.cores.members.send(tell).await.is_err() {
                         return ConnectionEnd::Ours;
                     }
                 }

@@ -6,6 +6,7 @@ use super::messages::{LinkRef, Tell};
 use super::send::{send_unbounded, try_send};
 use crate::folders::Folders;
 use crate::mail::courier::Courier;
+use crate::members::Members;
 use crate::mesh::Core;
 use crate::mesh::failure_detector::FailureDetector;
 use crate::mesh::peers::Peers;
@@ -31,6 +32,8 @@ pub struct Cores {
     pub forwarder: Recipient<Tell<Forwarder>>,
     /// Folders.
     pub folders: Recipient<Tell<Folders>>,
+    /// Members.
+    pub members: Recipient<Tell<Members>>,
 }
 
 impl Cores {
@@ -55,6 +58,7 @@ impl Cores {
             Signal::Exchange(event) => send(&self.exchange, event, link, must_arrive),
             Signal::Courier(event) => send(&self.courier, event, link, must_arrive),
             Signal::Forwarder(event) => send(&self.forwarder, event, link, must_arrive),
+            Signal::Members(event) => send(&self.members, event, link, must_arrive),
             Signal::Folders(event) => send(&self.folders, event, link, must_arrive),
         }
     }

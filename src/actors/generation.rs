@@ -61,6 +61,10 @@ pub struct GenerationConfig<'a> {
     pub book: AddressBook,
     /// The database of the address book.
     pub book_db: BookDb,
+    /// The member list that the last run (or generation) left.
+    pub members: crate::members::Saved,
+    /// Where the member list is saved.
+    pub member_store: crate::store::members::MemberStore,
     /// The state directory; none if state is in memory only.
     pub state: Option<Arc<crate::store::state_dir::StateDir>>,
     /// The addresses of this node, and the configured addresses to dial.
@@ -184,6 +188,8 @@ impl Generation {
             generation,
             settings,
             book: config.book,
+            members: config.members,
+            member_store: config.member_store,
             home: config.home,
             identity: config.identity,
             crypto: crypto.clone(),
@@ -320,6 +326,8 @@ impl Generation {
             connect: to(&self.mesh.registry),
             decide: to(&self.mesh.registry),
             unpin_label: to(&self.mesh.registry),
+            members: to(&self.mesh.members),
+            change_members: to(&self.mesh.members),
             probe: to(&self.mesh.heartbeat),
             trace: to(&self.mesh.topology),
             shout: to(&self.mesh.topology),

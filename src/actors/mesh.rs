@@ -1,4 +1,4 @@
-//! The actors of the mesh: PeerRegistry, Heartbeat and Topology. A daemon adds the Supervisor and the services;
+//! The actors of the mesh: PeerRegistry, Heartbeat, Topology and Members. A daemon adds the Supervisor and the services;
 //! `examples/lab` runs hundreds of meshes without services in one process.
 
 use std::sync::Arc;
@@ -10,6 +10,7 @@ use super::connection;
 use super::cores::Cores;
 use super::heartbeat::{Heartbeat, HeartbeatDriver};
 use super::lifeline::Lifeline;
+use super::members::{self, Members, MembersDriver};
 use super::messages::{
     Arrived, AskRouter, CarriedArrived, Child, Close, Configure, Exited, LabelsPinned, Open,
     SaveBook, Stop, StreamOpened, Tell, WholeFrom,
@@ -22,6 +23,7 @@ use super::topology::{self, Topology, TopologyDriver};
 use crate::alarms::Alarms;
 use crate::folders::Folders;
 use crate::mail::courier::Courier;
+use crate::members::{Members as MembersCore, Saved};
 use crate::mesh::address_book::AddressBook;
 use crate::mesh::failure_detector::FailureDetector;
 use crate::mesh::peers::{LocalNode, Peers};
@@ -31,6 +33,7 @@ use crate::mesh::view::View;
 use crate::net::session::LinkContext;
 use crate::pieces::exchange::Exchange;
 use crate::settings::Settings;
+use crate::store::members::MemberStore;
 use crate::streams::forwarder::Forwarder;
 
 /// What a mesh is built from.
@@ -41,6 +44,10 @@ pub struct MeshConfig<'a> {
     pub settings: &'a Settings,
     /// The address book that the last run (or generation) left.
     pub book: AddressBook,
+    /// The member list that the last run (or generation) left.
+    pub members: Saved,
+    /// Where the member list is saved.
+    pub member_store: MemberStore,
     /// The addresses of this node, and the configured addresses to dial.
     pub home: LocalNode,
     /// What our card says.
@@ -90,11 +97,12 @@ pub struct MeshOutputs {
     pub labels: Recipient<LabelsPinned>,
 }
 
-/// The three actors of the mesh. [`Mesh::stop`] ends them.
+/// The actors of the mesh. [`Mesh::stop`] ends them.
 pub struct Mesh {
     pub(super) registry: Addr<PeerRegistry>,
     pub(super) heartbeat: Addr<Heartbeat>,
     pub(super) topology: Addr<Topology>,
+    pub(super) members: Addr<Members>,
     /// The addresses of the actors around all cores, also of Exchange, Courier, Forwarder and Folders.
     pub cores: Cores,
     shared: Arc<LinkContext>,
@@ -112,7 +120,10 @@ impl Mesh {
         let topology_ctx = Context::<Topology>::new();
         let (registry, heartbeat, topology) =
             (registry_ctx.address(), heartbeat_ctx.address(), topology_ctx.address());
+        let members_ctx = Context::<Members>::new();
+        let members = members_ctx.address();
         let cores = Cores {
+            members: to(&members),
             peers: to(&registry),
             failure_detector: to(&heartbeat),
             topology: to(&topology),
@@ -123,7 +134,32 @@ impl Mesh {
         };
         let view = config.view.subscribe();
 
-        let core = TopologyCore::new(config.identity, policy::topology(settings), crypto.clone());
+        let home = crate::members::LocalNode {
+            crypto: crypto.clone(),
+            label: config.identity.card.label.to_string(),
+            start_ms: config.home.start_ms,
+            persistent: config.member_store.is_persistent(),
+        };
+        let core = MembersCore::new(home, config.members);
+        // The first card and the first handshake must already reflect the list.
+        let mut identity = config.identity;
+        identity.card.tags = core.tags().clone();
+        let roster = core.roster().cloned();
+        let hold = core.hold();
+        let ports = members::Ports {
+            cores: cores.clone(),
+            graph: view.clone(),
+            store: config.member_store,
+            alarms: config.alarms.clone(),
+        };
+        members_ctx.run(Members::new(
+            core,
+            MembersDriver::new(ports),
+            &shared,
+            lifeline(Child::Members),
+        ));
+
+        let core = TopologyCore::new(identity, policy::topology(settings), crypto.clone());
         let card = core.card();
         let ports = topology::Ports {
             cores: cores.clone(),
@@ -140,7 +176,8 @@ impl Mesh {
         let driver = HeartbeatDriver::new(cores.clone(), view);
         heartbeat_ctx.run(Heartbeat::new(core, driver, &shared, lifeline(Child::Heartbeat)));
 
-        let core = Peers::new(config.home, policy::peers(settings), config.book, config.seed);
+        let core = Peers::new(config.home, policy::peers(settings), config.book, config.seed)
+            .with_members(roster, hold);
         let ports = peer_registry::Ports {
             cores: cores.clone(),
             open: outputs.open.clone(),
@@ -152,7 +189,7 @@ impl Mesh {
         let save_every = settings.network.controller.peer_file_dump_interval;
         let driver = RegistryDriver::new(ports, card, config.alarms, save_every);
         registry_ctx.run(PeerRegistry::new(core, driver, &shared, lifeline(Child::Registry)));
-        Mesh { registry, heartbeat, topology, cores, shared, crypto, outputs }
+        Mesh { registry, heartbeat, topology, members, cores, shared, crypto, outputs }
     }
 
     /// What connections use, with the limits from these settings.
@@ -165,6 +202,11 @@ impl Mesh {
             confirmed: to(&self.registry),
             closed: to(&self.registry),
             cores: self.cores.clone(),
+            members: connection::MemberPorts {
+                summary: to(&self.members),
+                statements: to(&self.members),
+                redeem: to(&self.members),
+            },
             wholes: outputs.wholes.clone(),
             folder_wholes: outputs.folder_wholes.clone(),
             opened: outputs.opened.clone(),
@@ -191,10 +233,11 @@ impl Mesh {
         send_unbounded(&to(&self.topology), Configure(settings.clone()));
     }
 
-    /// Ends the three actors.
+    /// Ends the actors.
     pub fn stop(&self) {
         send_unbounded(&to(&self.registry), Stop);
         send_unbounded(&to(&self.heartbeat), Stop);
         send_unbounded(&to(&self.topology), Stop);
+        send_unbounded(&to(&self.members), Stop);
     }
 }

@@ -4,6 +4,7 @@
 mod asked;
 mod folders;
 mod mail;
+mod members;
 mod pieces;
 mod streams;
 
@@ -23,6 +24,7 @@ use crate::wire::ByeFrame;
 pub use asked::*;
 pub use folders::*;
 pub use mail::*;
+pub use members::*;
 pub use pieces::*;
 pub use streams::*;
 
@@ -49,6 +51,8 @@ pub enum Child {
     Heartbeat,
     /// The Topology.
     Topology,
+    /// The Members actor.
+    Members,
     /// The Disk.
     Disk,
     /// The Exchange.

@@ -17,6 +17,7 @@ mod generation;
 mod heartbeat;
 mod lifeline;
 pub mod listener;
+mod members;
 pub mod mesh;
 pub mod messages;
 mod notices;

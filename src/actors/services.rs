@@ -3,12 +3,13 @@
 use actix::Recipient;
 
 use super::messages::{
-    Acknowledge, AddFolder, AddOffer, ChangeSetting, ClearTransfers, CloseForward, ConfigWanted,
-    Connect, ControlFolder, ConversationWanted, Decide, DeleteLetters, FiguresWanted, FindLetters,
-    FolderLogWanted, FoldersWanted, Forget, ForwardsWanted, GetFile, LeaveFolder, LeftoversWanted,
-    LetterWanted, LettersWanted, OpenForward, OpenPort, PeersWanted, PinsWanted, Probe, Pull, Push,
-    RefreshRouterPort, RelaysWanted, Reload, RestoreFile, SettingsWanted, Share, Shout, Shutdown,
-    StatusWanted, StopOffer, StopTransfer, Trace, UnpinLabel, VersionsWanted, WhyWanted,
+    Acknowledge, AddFolder, AddOffer, ChangeMembers, ChangeSetting, ClearTransfers, CloseForward,
+    ConfigWanted, Connect, ControlFolder, ConversationWanted, Decide, DeleteLetters, FiguresWanted,
+    FindLetters, FolderLogWanted, FoldersWanted, Forget, ForwardsWanted, GetFile, LeaveFolder,
+    LeftoversWanted, LetterWanted, LettersWanted, MembersWanted, OpenForward, OpenPort,
+    PeersWanted, PinsWanted, Probe, Pull, Push, RefreshRouterPort, RelaysWanted, Reload,
+    RestoreFile, SettingsWanted, Share, Shout, Shutdown, StatusWanted, StopOffer, StopTransfer,
+    Trace, UnpinLabel, VersionsWanted, WhyWanted,
 };
 
 /// The recipients. Each field is named after its request.
@@ -27,6 +28,10 @@ pub struct Services {
     pub decide: Recipient<Decide>,
     /// PeerRegistry: unpins a label.
     pub unpin_label: Recipient<UnpinLabel>,
+    /// Members: reports the member list.
+    pub members: Recipient<MembersWanted>,
+    /// Members: changes the member list or its invitations.
+    pub change_members: Recipient<ChangeMembers>,
     /// Heartbeat: measures a round trip.
     pub probe: Recipient<Probe>,
     /// Topology: sends a probe to a node over other nodes.

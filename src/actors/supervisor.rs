@@ -169,6 +169,8 @@ impl Supervisor {
             settings: &boot.loaded.settings,
             book: std::mem::take(&mut boot.book),
             book_db: std::mem::replace(&mut boot.book_db, BookDb::memory()),
+            members: std::mem::take(&mut boot.members),
+            member_store: boot.member_store.clone(),
             state: boot.state.clone(),
             home: boot.home.clone(),
             identity: boot.identity.clone(),
@@ -283,7 +285,7 @@ impl Supervisor {
 
     /// Reads what the last generation saved, and gives the next generation a new epoch, as a restart of the daemon
     /// does.
-    fn read_book(&mut self) -> Result<(), crate::store::database::DbError> {
+    fn read_book(&mut self) -> Result<(), Box<dyn std::error::Error>> {
         if let Some(state) = &self.boot.state {
             let (book_db, book, aside) = BookDb::open(state)?;
             if let Some(aside) = aside {
@@ -292,6 +294,7 @@ impl Supervisor {
             self.boot.book = book;
             self.boot.book_db = book_db;
         }
+        self.boot.members = self.boot.member_store.load()?;
         self.boot.recalled = self.boot.letters.recall()?;
         let unix_ms = self.boot.identity.start_ms + self.boot.shared.clock.now().as_ms();
         let epoch = unix_ms.max(self.boot.identity.epoch + 1).min(EPOCH_MAX);

@@ -1,5 +1,5 @@
 //! The cores and the wire format of kith: nodes and links ([`mesh`]), files by hash ([`pieces`]), folders that are kept
-//! the same on several nodes ([`folders`]), letters ([`mail`]), frames on a link ([`wire`]) and text from other nodes
+//! the same on several nodes ([`folders`]), letters ([`mail`]), the member list ([`members`]), frames on a link ([`wire`]) and text from other nodes
 //! ([`text`]).
 //!
 //! Nothing here opens a socket, reads a clock, touches a disk or draws randomness of its own: the daemon and the
@@ -10,6 +10,7 @@
 
 pub mod folders;
 pub mod mail;
+pub mod members;
 pub mod mesh;
 pub mod pieces;
 pub mod seconds;

@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use crate::folders::event as folders;
 use crate::mail::event as courier;
+use crate::members;
 use crate::mesh::access::Access;
-use crate::mesh::record::{FOLDERS, HISTORY, Record};
+use crate::mesh::record::{FOLDERS, HISTORY, MEMBERS, Record};
 use crate::mesh::{NodeId, failure_detector, peers, topology};
 use crate::pieces::event as exchange;
 use crate::streams::forwarder;
@@ -28,6 +29,8 @@ pub enum Signal {
     Forwarder(forwarder::Event),
     /// For [`crate::folders`].
     Folders(folders::Event),
+    /// For [`crate::members`].
+    Members(members::Event),
 }
 
 impl Signal {
@@ -70,6 +73,10 @@ impl Signal {
                     LinkUp { .. } | LinkDown { .. } | LinkDenied { .. } | Nodes(_) | Access(_)
                 )
             }
+            Signal::Members(event) => {
+                use members::Event::{Access, LinkDown, LinkUp};
+                matches!(event, LinkUp { .. } | LinkDown { .. } | Access(_))
+            }
             Signal::Folders(event) => {
                 use folders::Event::{Access, LinkDown, LinkUp};
                 matches!(event, LinkUp { .. } | LinkDown { .. } | Access(_))
@@ -85,6 +92,7 @@ pub fn access(access: &Arc<Access>) -> Vec<Signal> {
         Signal::Courier(courier::Event::Access(access.clone())),
         Signal::Forwarder(forwarder::Event::Access(access.clone())),
         Signal::Folders(folders::Event::Access(access.clone())),
+        Signal::Members(members::Event::Access(access.clone())),
     ]
 }
 
@@ -100,12 +108,34 @@ fn folders_link_up(peer: NodeId, card: &Record, relayed: bool) -> Signal {
     })
 }
 
+fn members_link_up(peer: NodeId, card: &Record) -> Signal {
+    let speaks = card.card().is_some_and(|card| card.speaks(MEMBERS));
+    Signal::Members(members::Event::LinkUp { peer, speaks })
+}
+
+/// The events of other cores that an effect of [`crate::members`] causes. The result is empty for an effect that the
+/// caller performs itself.
+pub fn members(effect: members::Effect) -> Vec<Signal> {
+    match effect {
+        members::Effect::Enforce { roster, hold } => {
+            vec![Signal::Peers(peers::Event::Members { roster, hold })]
+        }
+        members::Effect::Tags(tags) => vec![Signal::Topology(topology::Event::MemberTags(tags))],
+        // If lost: a hold lasts until its time limit, and a comparison is tried again.
+        members::Effect::NeedLink(peer) => {
+            vec![Signal::Peers(peers::Event::NeedLink { peer, addrs: Vec::new() })]
+        }
+        _ => Vec::new(),
+    }
+}
+
 /// The events of other cores that an effect of [`crate::mesh::peers`] causes.
 pub fn peers(effect: peers::Effect) -> Vec<Signal> {
     use peers::Effect;
     match effect {
         Effect::Up { peer, dir, rtt_us, addr, card, .. } => vec![
             Signal::FailureDetector(failure_detector::Event::LinkUp { peer, dir, rtt_us }),
+            members_link_up(peer, &card),
             folders_link_up(peer, &card, false),
             Signal::Forwarder(forwarder::Event::LinkUp { peer, card: card.clone(), direct: true }),
             Signal::Topology(topology::Event::LinkUp { peer, dir, rtt_us, addr, card }),
@@ -119,6 +149,7 @@ pub fn peers(effect: peers::Effect) -> Vec<Signal> {
             Signal::Courier(courier::Event::LinkDown { peer }),
             Signal::Forwarder(forwarder::Event::LinkDown { peer }),
             Signal::Folders(folders::Event::LinkDown { peer }),
+            Signal::Members(members::Event::LinkDown { peer }),
         ],
         // If lost: the registry asks again for as long as it needs the link.
         Effect::RequestDialBack(target) => {
@@ -130,6 +161,7 @@ pub fn peers(effect: peers::Effect) -> Vec<Signal> {
         Effect::CarriedUp { peer, dir, card, .. } => vec![
             Signal::FailureDetector(failure_detector::Event::LinkUp { peer, dir, rtt_us: 0 }),
             Signal::Exchange(exchange::Event::LinkUp { peer, rtt_us: 0 }),
+            members_link_up(peer, &card),
             folders_link_up(peer, &card, true),
             Signal::Forwarder(forwarder::Event::LinkUp { peer, card, direct: false }),
         ],
@@ -138,6 +170,7 @@ pub fn peers(effect: peers::Effect) -> Vec<Signal> {
             Signal::Exchange(exchange::Event::LinkDown { peer }),
             Signal::Forwarder(forwarder::Event::LinkDown { peer }),
             Signal::Folders(folders::Event::LinkDown { peer }),
+            Signal::Members(members::Event::LinkDown { peer }),
         ],
         // If lost: a connection that fails does not name the relay.
         Effect::RelayFailed { peer, why } => {

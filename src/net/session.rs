@@ -6,6 +6,7 @@
 mod dial;
 mod link_reader;
 mod link_writer;
+mod membership;
 mod shared_stream;
 mod tuning;
 
@@ -21,6 +22,7 @@ use tokio::net::TcpStream;
 use self::dial::{Dialled, dial, meet};
 pub use self::link_reader::LinkReader;
 pub use self::link_writer::LinkWriter;
+pub use self::membership::{Newcomer, RedeemError, Sponsor, Welcome};
 use self::shared_stream::SharedStream;
 use self::tuning::configure;
 use super::buffers::Buffer;
@@ -33,6 +35,7 @@ use super::stream::Stream;
 use super::streams::LinkStream;
 use super::tls::{Tls, identity_mismatch};
 use super::transport::Transport;
+use crate::members::frame::MemberFrame;
 use crate::mesh::peers::{CloseReason, ConnectionEnd};
 use crate::mesh::proxy::Proxy;
 use crate::mesh::record::{Crypto, Record};
@@ -173,13 +176,21 @@ pub enum Incoming {
     Frame(Frame),
 }
 
+/// Who is at the other end after the handshake.
+pub enum Greeted {
+    /// A node of this network.
+    Peer(Session),
+    /// A machine that wants to use an invitation. It has not proven the network's secret.
+    Newcomer(Box<Newcomer>),
+}
+
 /// Establishes a session: TCP, TLS and hello. The caller limits the time.
 pub async fn establish(
     shared: &LinkContext,
     origin: Origin,
     card: &Record,
     crypto: &(dyn Crypto + Send + Sync),
-) -> Result<Session, ConnectionEnd> {
+) -> Result<Greeted, ConnectionEnd> {
     let (stream, role, local, rtt_us) = match origin {
         Origin::Dial { addr, expect, proxy } => {
             let Dialled { stream, local, rtt_us } =
@@ -237,7 +248,7 @@ async fn exchange_hellos(
     rtt_us: u32,
     card: &Record,
     crypto: &(dyn Crypto + Send + Sync),
-) -> Result<Session, ConnectionEnd> {
+) -> Result<Greeted, ConnectionEnd> {
     let broken = |e: &dyn std::fmt::Display| ConnectionEnd::Broken(e.to_string());
     let (peer, key) = stream.peer_id().map_err(|e| broken(&e))?;
     let bound = stream.exporter().map_err(|e| broken(&e))?;
@@ -257,6 +268,9 @@ async fn exchange_hellos(
     let mut reader = FrameReader::new(reader, UNTRUSTED_BYTES_MAX);
     let theirs = match reader.next().await? {
         Frame::Hello(hello) => hello,
+        Frame::Members(MemberFrame::Redeem(request)) if role == Role::Acceptor => {
+            return Ok(Greeted::Newcomer(Box::new(Newcomer { id: peer, request, reader, writer })));
+        }
         // The peer has not proven its network yet, so its cards are ignored.
         Frame::Bye(bye) => return Err(ConnectionEnd::Said(bye.why, Vec::new())),
         _ => return Err(ConnectionEnd::Broken("it did not begin with a hello".into())),
@@ -284,7 +298,7 @@ async fn exchange_hellos(
         return Err(ConnectionEnd::Broken("its card belongs to another node".into()));
     }
     let rtt_us = if role == Role::Dialler { rtt_us } else { theirs.rtt_us };
-    Ok(Session { peer, card, rtt_us, local, reader, writer })
+    Ok(Greeted::Peer(Session { peer, card, rtt_us, local, reader, writer }))
 }
 
 impl Session {

@@ -8,6 +8,7 @@ use super::levels;
 use super::problem::{shown, shown_text};
 use super::table::nearest_of;
 use super::values::ProxySetting;
+use crate::members::ListSetting;
 use crate::mesh::NodeId;
 use crate::streams::forward_spec::ForwardSpec;
 use crate::streams::offer::Offer;
@@ -34,6 +35,8 @@ pub(super) enum ValueType {
     Secret { most: usize },
     /// The URL of a proxy, or an empty text. Its credentials are never shown.
     Proxy,
+    /// The id of a member list, `"none"`, or an empty text.
+    MemberList,
     /// Log levels, global and for single modules; bound in bytes.
     Levels { most: usize },
     /// One of these words.
@@ -69,6 +72,7 @@ impl ValueType {
             ValueType::Text { .. }
                 | ValueType::Secret { .. }
                 | ValueType::Proxy
+                | ValueType::MemberList
                 | ValueType::Levels { .. }
                 | ValueType::Path
                 | ValueType::Choice(_)
@@ -100,6 +104,7 @@ impl ValueType {
             ValueType::Proxy => {
                 "a URL such as \"http://HOST:3128\" or \"socks5://USER:PASSWORD@HOST:1080\"".into()
             }
+            ValueType::MemberList => "32 hex digits, \"none\", or an empty text".into(),
             ValueType::Levels { most } => format!(
                 "levels such as \"info\" or \"warn,kith::net=debug\" (off, error, warn, info, debug, \
                  trace), at most {most} bytes"
@@ -152,6 +157,10 @@ impl ValueType {
             ValueType::Text { least, most } => plain(value, *least, *most),
             ValueType::Secret { most } => plain(value, 0, *most),
             ValueType::Proxy => proxy(value),
+            ValueType::MemberList => {
+                let setting = ListSetting::try_from(text.ok_or(None::<String>)?.to_owned());
+                setting.map(|setting| String::from(setting).into()).map_err(|_| None)
+            }
             ValueType::Path => plain(value, 0, PATH_BYTES_MAX),
             ValueType::Levels { most } => {
                 let text = plain(value, 0, *most)?;

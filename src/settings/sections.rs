@@ -55,6 +55,8 @@ pub struct NetworkSettings {
     pub name: String,
     /// Shared secret, at most 256 bytes; empty means none. Never shown.
     pub secret: Secret,
+    /// Which member list to enforce.
+    pub member_list: crate::members::ListSetting,
     /// Time between two pings to each node.
     pub period: Period,
     /// Which nodes may link.

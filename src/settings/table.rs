@@ -54,6 +54,7 @@ pub(super) const ROWS: &[SettingSpec] = &[
     row("label", Text { least: 0, most: LABEL_BYTES_MAX }, Restart),
     row("network.name", Text { least: 1, most: 64 }, Restart),
     row("network.secret", ValueType::Secret { most: 256 }, Restart),
+    row("network.member_list", ValueType::MemberList, Restart),
     row("network.period", ValueType::Period { least: 0.05, most: 3600.0 }, Applied),
     row("network.trust", Choice(&["open", "pinned-only"]), Applied),
     row("network.allow", Ids { most: 4096 }, Applied),

@@ -14,6 +14,7 @@ pub mod identity;
 mod key_file;
 pub mod letters;
 pub mod local_files;
+pub mod members;
 pub mod pieces;
 pub mod runtime;
 pub mod state_dir;

@@ -9,6 +9,7 @@ mod folders;
 mod letters;
 mod letters_came;
 mod local_files;
+mod members;
 mod routes;
 mod rules;
 mod session;
@@ -57,6 +58,8 @@ pub struct Fake {
     pub mail: Arc<Mail>,
     /// The synced folders.
     pub folders: Arc<Mutex<Vec<ShownFolder>>>,
+    /// The member list; none by default.
+    pub members: Arc<Mutex<crate::members::Report>>,
 }
 
 impl Default for Fake {
@@ -68,6 +71,7 @@ impl Default for Fake {
             view: Arc::new(watch::Sender::new(Arc::new(view()))),
             pieces: Arc::new(watch::Sender::new(Arc::new(samples::pieces()))),
             mail: Arc::default(),
+            members: Arc::default(),
             folders: Arc::new(Mutex::new(vec![samples::folder()])),
         }
     }
@@ -150,6 +154,8 @@ answers!(
     |fake, m| format!("unpin label {}", m.label),
     Ok(!*fake.refuse.lock().unwrap())
 );
+answers!(MembersWanted, |fake, _m| "members".into(), fake.members.lock().unwrap().clone());
+answers!(ChangeMembers, |fake, m| format!("{:?}", m.0), fake.result(members::outcome(m.0)));
 answers!(Probe, |fake, m| format!("probe {:?}", m.peer), fake.result(321));
 answers!(Trace, |fake, m| format!("trace {:?}", m.peer), fake.result(samples::walk()));
 answers!(Shout, |fake, m| format!("shout {}", m.text.len()), fake.result(2));
@@ -316,6 +322,8 @@ pub fn services(fake: &Fake) -> Services {
         connect: addr.clone().recipient(),
         decide: addr.clone().recipient(),
         unpin_label: addr.clone().recipient(),
+        members: addr.clone().recipient(),
+        change_members: addr.clone().recipient(),
         probe: addr.clone().recipient(),
         trace: addr.clone().recipient(),
         shout: addr.clone().recipient(),

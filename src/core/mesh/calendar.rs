@@ -40,7 +40,8 @@ impl Calendar {
         self.start_ms.saturating_add(at.as_ms()).saturating_add(self.slept_ms(at))
     }
 
-    fn slept_ms(&self, at: Time) -> u64 {
+    /// How long the machine has slept until `at`, in milliseconds.
+    pub fn slept_ms(&self, at: Time) -> u64 {
         let before = self.sleeps.partition_point(|(woken, _)| *woken <= at);
         before.checked_sub(1).map_or(0, |last| self.sleeps[last].1)
     }

@@ -10,6 +10,7 @@ use std::net::SocketAddr;
 use std::str::FromStr;
 
 use data_encoding::{BASE32_NOPAD, HEXLOWER};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -102,7 +103,7 @@ pub enum BadInvitation {
     #[error("this is a folder ticket: node folder join TICKET DIR takes it")]
     Folder,
     /// The text is neither an invitation nor a ticket.
-    #[error("an invitation begins with {KIND}{VERSION}")]
+    #[error("an invitation begins with {KIND}")]
     Other,
     /// A later version of the program made the invitation.
     #[error("a newer version made it, and this one cannot read it")]
@@ -156,10 +157,7 @@ impl fmt::Display for Invitation {
             _ => Packed::Text(self.secret.clone()),
         };
         let Invitation { network, places, .. } = self.clone();
-        let content = Content { network, secret, places };
-        let mut bytes = postcard::to_stdvec(&content).expect("plain data always encodes");
-        bytes.extend(check(&bytes));
-        write!(f, "{KIND}{VERSION}{}", BASE32_NOPAD.encode(&bytes).to_ascii_lowercase())
+        f.write_str(&encode(VERSION, &Content { network, secret, places }))
     }
 }
 
@@ -167,32 +165,51 @@ impl FromStr for Invitation {
     type Err = BadInvitation;
 
     fn from_str(text: &str) -> Result<Invitation, BadInvitation> {
-        let text = joined(text);
-        let chars = text.chars().count();
-        if text.is_empty() {
-            return Err(BadInvitation::Empty);
-        }
-        let Some(rest) = after_prefix(KIND, &text) else {
-            if after_prefix("kithfolder", &text).is_some() {
-                return Err(BadInvitation::Folder);
+        let Content { network, secret, places } = decode(VERSION, text)?;
+        let secret = match secret {
+            Packed::Text(text) => text,
+            Packed::Hex(bytes) => {
+                Text::new(HEXLOWER.encode(&bytes)).map_err(|_| BadInvitation::Newer)?
             }
-            let is_ticket = after_prefix("kith1", &text).is_some();
-            return Err(if is_ticket { BadInvitation::Ticket } else { BadInvitation::Other });
         };
-        let Some(body) = rest.strip_prefix(VERSION) else {
-            let newer = rest.starts_with(|c: char| c.is_ascii_digit());
-            return Err(if newer { BadInvitation::Newer } else { BadInvitation::Other });
-        };
-        if chars > CHARS_MAX {
-            return Err(BadInvitation::TooLong { chars });
-        }
-        let strange = |c: &char| !c.is_ascii_alphabetic() && !('2'..='7').contains(c);
-        if let Some((at, found)) = body.chars().enumerate().find(|(_, c)| strange(c)) {
-            return Err(BadInvitation::Character { at: at + KIND.len() + 2, found });
-        }
-        let bytes = BASE32_NOPAD.decode(body.to_ascii_uppercase().as_bytes());
-        read(&bytes.map_err(|_| BadInvitation::Checksum)?)
+        Ok(Invitation { network, secret, places })
     }
+}
+
+/// The text of an invitation of any version.
+pub fn encode(version: char, content: &impl Serialize) -> String {
+    let mut bytes = postcard::to_stdvec(content).expect("plain data always encodes");
+    bytes.extend(check(&bytes));
+    format!("{KIND}{version}{}", BASE32_NOPAD.encode(&bytes).to_ascii_lowercase())
+}
+
+/// Reads the content of an invitation. Any other version is reported as [`BadInvitation::Newer`].
+pub fn decode<T: DeserializeOwned>(version: char, text: &str) -> Result<T, BadInvitation> {
+    let text = joined(text);
+    let chars = text.chars().count();
+    if text.is_empty() {
+        return Err(BadInvitation::Empty);
+    }
+    let Some(rest) = after_prefix(KIND, &text) else {
+        if after_prefix("kithfolder", &text).is_some() {
+            return Err(BadInvitation::Folder);
+        }
+        let is_ticket = after_prefix("kith1", &text).is_some();
+        return Err(if is_ticket { BadInvitation::Ticket } else { BadInvitation::Other });
+    };
+    let Some(body) = rest.strip_prefix(version) else {
+        let newer = rest.starts_with(|c: char| c.is_ascii_digit());
+        return Err(if newer { BadInvitation::Newer } else { BadInvitation::Other });
+    };
+    if chars > CHARS_MAX {
+        return Err(BadInvitation::TooLong { chars });
+    }
+    let strange = |c: &char| !c.is_ascii_alphabetic() && !('2'..='7').contains(c);
+    if let Some((at, found)) = body.chars().enumerate().find(|(_, c)| strange(c)) {
+        return Err(BadInvitation::Character { at: at + KIND.len() + 2, found });
+    }
+    let bytes = BASE32_NOPAD.decode(body.to_ascii_uppercase().as_bytes());
+    read(&bytes.map_err(|_| BadInvitation::Checksum)?)
 }
 
 fn check(content: &[u8]) -> [u8; CHECK_BYTES] {
@@ -200,21 +217,15 @@ fn check(content: &[u8]) -> [u8; CHECK_BYTES] {
     [a, b, c, d]
 }
 
-fn read(bytes: &[u8]) -> Result<Invitation, BadInvitation> {
+fn read<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, BadInvitation> {
     let (content, found) = bytes.split_last_chunk().ok_or(BadInvitation::Checksum)?;
     if check(content) != *found {
         return Err(BadInvitation::Checksum);
     }
-    let Ok((Content { network, secret, places }, [])) = postcard::take_from_bytes(content) else {
-        return Err(BadInvitation::Newer);
-    };
-    let secret = match secret {
-        Packed::Text(text) => text,
-        Packed::Hex(bytes) => {
-            Text::new(HEXLOWER.encode(&bytes)).map_err(|_| BadInvitation::Newer)?
-        }
-    };
-    Ok(Invitation { network, secret, places })
+    match postcard::take_from_bytes(content) {
+        Ok((content, [])) => Ok(content),
+        _ => Err(BadInvitation::Newer),
+    }
 }
 
 #[cfg(test)]
@@ -284,7 +295,7 @@ mod tests {
         #[test]
         fn no_text_and_no_bytes_do_harm(text in "(kithjoin1)?\\PC{0,60}", bytes in any::<Vec<u8>>()) {
             let _ = read_text(&text);
-            let _ = read(&bytes);
+            let _ = read::<Content>(&bytes);
             let mut sealed = bytes;
             sealed.extend(check(&sealed));
             let _ = read(&sealed);

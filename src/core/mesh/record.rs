@@ -38,6 +38,8 @@ pub const EPOCH_MAX: u64 = 1 << 53;
 /// which an unknown frame arrives. So newer frames are only sent to nodes whose card has the word for them.
 pub const CAPABILITIES: [&str; 7] =
     [STREAMS, FOLDERS, WITHDRAWALS, READ_RECEIPTS, HISTORY, TUNNELS, MEMBERS];
+/// The key of the tag that names a node's member list and its digest.
+pub const LIST_TAG: &str = "list";
 /// The node supports member lists.
 pub const MEMBERS: &str = "members";
 /// The node supports streams and everything built on them.

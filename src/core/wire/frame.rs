@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::folders::frame::FolderFrame;
 use crate::mail::frame::MailFrame;
 use crate::mail::onion::PacketSize;
+use crate::members::frame::MemberFrame;
 use crate::mesh::gossip::{Gossip, HeartbeatMessage};
 use crate::mesh::peers::{AddressFrame, CloseReason};
 use crate::mesh::record::SignedRecord;
@@ -98,6 +99,8 @@ pub enum Frame {
     Address(AddressFrame),
     /// Messages about folders. Only for nodes whose card says [`FOLDERS`](crate::mesh::record::FOLDERS).
     Folders(FolderFrame),
+    /// Messages about the member list. Only for nodes whose card says [`MEMBERS`](crate::mesh::record::MEMBERS).
+    Members(MemberFrame),
 }
 
 /// An onion and its number. A busy receiver sends the number back to refuse the onion.
@@ -232,6 +235,7 @@ const STREAM: u8 = 10;
 const STREAM_DATA: u8 = 11;
 const ADDRESS: u8 = 13;
 const FOLDERS: u8 = 12;
+const MEMBERS: u8 = 14;
 
 /// Bytes of the number in front of a packet, big-endian.
 const NUMBER_BYTES: usize = 4;
@@ -253,6 +257,7 @@ impl Frame {
             | Frame::Packet(_)
             | Frame::Mail(_)
             | Frame::Stream(_)
+            | Frame::Members(_)
             | Frame::Folders(_) => Lane::Normal,
             Frame::Address(_) => Lane::Urgent,
         }
@@ -271,6 +276,7 @@ impl Frame {
             Frame::Stream(_) => STREAM,
             Frame::Folders(_) => FOLDERS,
             Frame::Address(_) => ADDRESS,
+            Frame::Members(_) => MEMBERS,
         }
     }
 }
@@ -292,6 +298,7 @@ pub fn encode(frame: &Frame) -> Result<Bytes, FrameError> {
         Frame::Stream(stream) => postcard::serialize_with_flavor(stream, writer),
         Frame::Folders(folders) => postcard::serialize_with_flavor(folders, writer),
         Frame::Address(address) => postcard::serialize_with_flavor(address, writer),
+        Frame::Members(members) => postcard::serialize_with_flavor(members, writer),
         Frame::Packet(packet) => {
             let mut buffer = writer.0;
             buffer.put_u32(packet.number);
@@ -336,6 +343,7 @@ pub fn decode(frame: &[u8]) -> Result<Frame, FrameError> {
         STREAM => read(*kind, payload).map(Frame::Stream),
         FOLDERS => read(*kind, payload).map(Frame::Folders),
         ADDRESS => read(*kind, payload).map(Frame::Address),
+        MEMBERS => read(*kind, payload).map(Frame::Members),
         other => Err(FrameError::UnknownKind(other)),
     }
 }

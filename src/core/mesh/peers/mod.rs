@@ -41,7 +41,7 @@ use std::num::NonZeroU16;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::access::{Access, Hold};
+use super::access::{Access, Hold, Roster};
 use super::address_book::AddressBook;
 use super::neighbor_selection::MeshMode;
 use super::seeded_rng::SeededRng;
@@ -142,6 +142,12 @@ impl Peers {
         };
         peers.due = peers.next_due();
         peers
+    }
+
+    /// Makes a new registry start with a member list.
+    pub fn with_members(mut self, roster: Option<Arc<Roster>>, hold: Hold) -> Peers {
+        self.access = Arc::new(Access::new(&self.policy.rules, &self.book, roster, hold));
+        self
     }
 
     /// The address book, which must survive a restart.

@@ -9,7 +9,7 @@ use crate::mesh::anti_entropy::requested;
 use crate::mesh::gossip::{BroadcastId, EagerPush, Gossip};
 use crate::mesh::graph::{Graph, InsertOutcome};
 use crate::mesh::links::Links;
-use crate::mesh::record::{Record, RecordBody, RecordKind, SignedRecord};
+use crate::mesh::record::{LIST_TAG, Record, RecordBody, RecordKind, SignedRecord};
 use crate::mesh::route::{RouteMap, RouteOutcome, RoutedMessage};
 use crate::mesh::{NodeId, Time, Ver};
 use crate::wire::bounded::List;
@@ -198,10 +198,12 @@ impl Topology {
 
     /// Passes on a new link state in a full mesh, to neighbors that have no link with its author. The author's card is
     /// sent with it. When two networks join, nodes learn from these cards where to dial the nodes of the other network.
-    /// A goodbye is passed on, too, because no link state follows it.
+    /// A goodbye is passed on, too, because no link state follows it, and so is a card that confirms a member list.
     fn pass_on(&self, record: &Record, out: &mut Vec<Effect>) {
-        let is_goodbye = record.card().is_some_and(|card| card.leaving_ms.is_some());
-        if record.links().is_none() && !is_goodbye {
+        let is_news = record
+            .card()
+            .is_some_and(|card| card.leaving_ms.is_some() || card.tag(LIST_TAG).is_some());
+        if record.links().is_none() && !is_news {
             return;
         }
         let origin = record.id();

@@ -313,7 +313,10 @@ impl World {
                     self.forwarder_effects(host, out, &mut todo);
                 }
                 // The simulated hosts have neither files nor letters.
-                Signal::Exchange(_) | Signal::Courier(_) | Signal::Folders(_) => {}
+                Signal::Exchange(_)
+                | Signal::Courier(_)
+                | Signal::Folders(_)
+                | Signal::Members(_) => {}
             }
         }
         for core in (0..CORES).filter(|core| moved[*core]) {

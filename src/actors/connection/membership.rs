@@ -1,0 +1,124 @@
+//! What a connection does for the member list before it can become a link: it compares lists with a peer, or serves a
+//! newcomer that has an invitation.
+
+use actix::{MailboxError, Recipient};
+
+use super::Ports;
+use crate::actors::messages::{Redeem, StatementsWanted, SummaryWanted, Tell};
+use crate::members::Event;
+use crate::members::frame::{MemberFrame, Summary};
+use crate::members::presence::list_of;
+use crate::mesh::peers::ConnectionEnd;
+use crate::mesh::record::Record;
+use crate::net::session::{Newcomer, Session};
+use crate::wire::bounded::Text;
+
+/// Maximum number of frames with statements before a link: three times what a full list needs.
+const FRAMES_MAX: usize = 160;
+
+/// The requests that connections send to the Members actor.
+#[derive(Clone)]
+pub struct MemberPorts {
+    /// Returns the summary of the list.
+    pub summary: Recipient<SummaryWanted>,
+    /// Returns the statements for a peer.
+    pub statements: Recipient<StatementsWanted>,
+    /// Decides about a newcomer.
+    pub redeem: Recipient<Redeem>,
+}
+
+fn stopping(_: MailboxError) -> ConnectionEnd {
+    ConnectionEnd::Ours
+}
+
+fn unexpected() -> ConnectionEnd {
+    ConnectionEnd::Broken("it sent an unexpected message about the member list".into())
+}
+
+/// Evens out the lists of both ends, if their cards name the same one. The registry then judges the peer by the newest
+/// statements that either end has.
+pub(super) async fn compare_lists(
+    session: &mut Session,
+    own_card: &Record,
+    dialled: bool,
+    ports: &Ports,
+) -> Result<(), ConnectionEnd> {
+    let list = |card: &Record| Some(list_of(card.card()?)?.0);
+    if list(own_card).is_none() || list(own_card) != list(&session.card) {
+        return Ok(());
+    }
+    let ours = ports.members.summary.send(SummaryWanted).await.map_err(stopping)?;
+    let ours = ours.ok_or(ConnectionEnd::Ours)?;
+    session.send([MemberFrame::Summary { summary: ours.clone(), reply: false }]).await?;
+    let MemberFrame::Summary { summary: theirs, .. } = session.receive().await? else {
+        return Err(unexpected());
+    };
+    if theirs.list != ours.list {
+        // One end has changed its list since it signed its card.
+        return Ok(());
+    }
+    // The ends take turns, because two large writes at once could block each other.
+    if theirs != ours && dialled {
+        send_statements(session, theirs, ports).await?;
+        receive_statements(session, ports).await?;
+    } else if theirs != ours {
+        receive_statements(session, ports).await?;
+        send_statements(session, theirs, ports).await?;
+    }
+    ports.cores.members.send(Tell::new(Event::Compared(session.peer))).await.map_err(stopping)
+}
+
+async fn send_statements(
+    session: &mut Session,
+    theirs: Summary,
+    ports: &Ports,
+) -> Result<(), ConnectionEnd> {
+    let wanted = StatementsWanted { peer: session.peer, theirs };
+    let frames = ports.members.statements.send(wanted).await.map_err(stopping)?;
+    session.send(frames.into_iter().take(FRAMES_MAX).chain([MemberFrame::Done])).await
+}
+
+async fn receive_statements(session: &mut Session, ports: &Ports) -> Result<(), ConnectionEnd> {
+    for _ in 0..=FRAMES_MAX {
+        match session.receive().await? {
+            MemberFrame::Done => return Ok(()),
+            frame @ MemberFrame::Statements { .. } => {
+                let event = Event::FromPeer { peer: session.peer, frame };
+                ports.cores.members.send(Tell::new(event)).await.map_err(stopping)?;
+            }
+            _ => break,
+        }
+    }
+    Err(unexpected())
+}
+
+/// Answers a newcomer, which may check its invitation once and then use it.
+pub(super) async fn serve_newcomer(
+    mut newcomer: Newcomer,
+    ports: &Ports,
+) -> Result<(), ConnectionEnd> {
+    let mut answer = decide(&newcomer, ports).await?;
+    if answer == [MemberFrame::Valid] {
+        newcomer.answer(answer).await?;
+        newcomer.next_request().await?;
+        answer = decide(&newcomer, ports).await?;
+    }
+    newcomer.answer(answer).await?;
+    newcomer.finish().await;
+    Ok(())
+}
+
+async fn decide(newcomer: &Newcomer, ports: &Ports) -> Result<Vec<MemberFrame>, ConnectionEnd> {
+    let redeem = Redeem { newcomer: newcomer.id, request: newcomer.request.clone() };
+    Ok(match ports.members.redeem.send(redeem).await.map_err(stopping)? {
+        Ok(Some(proof)) => {
+            // The settings allow only secrets that are text and fit.
+            let secret = Text::first_of(&String::from_utf8_lossy(&ports.shared.secret));
+            let mut frames = MemberFrame::pack(newcomer.request.list, proof);
+            frames.push(MemberFrame::Welcome { secret });
+            frames
+        }
+        Ok(None) => vec![MemberFrame::Valid],
+        Err(rejection) => vec![MemberFrame::Rejected(rejection)],
+    })
+}

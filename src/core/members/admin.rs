@@ -1,0 +1,301 @@
+//! Commands that change the list.
+
+use std::collections::BTreeSet;
+
+use super::invitation::{Issued, Terms, Token};
+use super::list::MemberList;
+use super::membership::unique_name;
+use super::presence::list_of;
+use super::saving::Waiter;
+use super::statement::{Admit, Charter, Name, Signed, Statement};
+use super::{Command, Effect, Members, Outcome, OwnerKey, Refusal};
+use crate::mesh::NodeId;
+use crate::mesh::access::FolderRole;
+use crate::text::escape;
+use crate::text::typed::folded;
+use crate::wire::bounded::List;
+
+/// With this many statements, only those that take access away are still signed.
+const STATEMENTS_MAX: usize = 3_000;
+/// Maximum number of invitations that are remembered. Those that have ended make room for new ones.
+const INVITATIONS_MAX: usize = 256;
+
+impl Members {
+    pub(super) fn command(&mut self, job: u64, command: Command, out: &mut Vec<Effect>) {
+        let changes =
+            !matches!(command, Command::ExportKey | Command::Remove { dry_run: true, .. });
+        let starts =
+            matches!(command, Command::Enable { .. } | Command::Reset { .. } | Command::Accept(_));
+        let result = match command {
+            _ if self.saving.is_crowded() => Err(Refusal::Busy),
+            _ if starts && !self.home.persistent => Err(Refusal::Disabled),
+            Command::Accept(list) if self.list.as_ref().is_some_and(|ours| ours.id() == list) => {
+                Ok(Outcome::Done)
+            }
+            Command::Accept(list) => match self.accept(job, list, out) {
+                Ok(()) => return,
+                Err(refusal) => Err(refusal),
+            },
+            Command::Enable { key, nodes } => self.enable(key, nodes, out),
+            Command::Reset { key } => self.reset(key, out),
+            Command::Add { id, name } => self.add(id, name, out),
+            Command::Remove { id, key, since_ms, keep_invitations, dry_run } => self
+                .plan_removal(id, key, since_ms, !keep_invitations)
+                .map(|(statements, removal)| {
+                    if !dry_run {
+                        self.merge(statements, None, out);
+                    }
+                    Outcome::Removed(removal)
+                }),
+            Command::SetAdmin { id, admin, key } => self.set_admin(id, admin, key, out),
+            Command::Rename { id, name } => self.rename(id, name, out),
+            Command::FolderRole { folder, member, role } => {
+                self.set_folder_role(folder, member, role, out)
+            }
+            Command::Invite { token, terms } => self.invite(token, terms),
+            Command::Revoke(id) => self.revoke(&id),
+            Command::ExportKey => self.export_key(),
+            Command::DeleteKey(key) => self.delete_key(&key, out),
+        };
+        match result {
+            Ok(outcome) if changes => self.saving.then(Waiter::Command { job, outcome }),
+            result => out.push(Effect::Answer { job, result }),
+        }
+    }
+
+    /// The list, once it has arrived.
+    pub(super) fn list(&self) -> Result<&MemberList, Refusal> {
+        let list = self.list.as_ref().ok_or(Refusal::NoList)?;
+        list.charter().map(|_| list).ok_or(Refusal::NotArrived)
+    }
+
+    /// The list, if this node is one of its admins.
+    pub(super) fn administered(&self) -> Result<&MemberList, Refusal> {
+        let list = self.list()?;
+        if self.is_admin(&self.me) {
+            return Ok(list);
+        }
+        Err(Refusal::NotAdmin(list.admins().iter().map(|id| escape(&self.name(id))).collect()))
+    }
+
+    pub(super) fn check_room(&self) -> Result<(), Refusal> {
+        if self.list()?.entries().len() < STATEMENTS_MAX { Ok(()) } else { Err(Refusal::Full) }
+    }
+
+    pub(super) fn check_member(&self, id: &NodeId) -> Result<(), Refusal> {
+        match self.is_member(id) {
+            true => Ok(()),
+            false if self.is_removed(id) => Err(Refusal::Removed),
+            false => Err(Refusal::NotMember),
+        }
+    }
+
+    /// Signs statements with this node's key, and adds them.
+    pub(super) fn sign(
+        &mut self,
+        statements: &[Statement],
+        out: &mut Vec<Effect>,
+    ) -> Result<Outcome, Refusal> {
+        let list = self.administered()?.id();
+        let signed =
+            statements.iter().map(|statement| Signed::new(list, statement, &*self.home.crypto));
+        self.merge(signed.collect(), None, out);
+        Ok(Outcome::Done)
+    }
+
+    fn enable(
+        &mut self,
+        key: OwnerKey,
+        nodes: Vec<(NodeId, String)>,
+        out: &mut Vec<Effect>,
+    ) -> Result<Outcome, Refusal> {
+        if self.list.is_some() {
+            return Err(Refusal::Enabled);
+        }
+        if self
+            .graph
+            .alive()
+            .any(|node| self.access.permits(&node.id) && list_of(&node.card).is_some())
+        {
+            return Err(Refusal::Offered);
+        }
+        if nodes.len() >= STATEMENTS_MAX {
+            return Err(Refusal::Full);
+        }
+        let mut admitted = BTreeSet::new();
+        let mut taken = BTreeSet::new();
+        let mut statements = Vec::new();
+        for (id, label) in std::iter::once((self.me, self.home.label.clone())).chain(nodes) {
+            if self.access.banned.contains(&id) && id != self.me || !admitted.insert(id) {
+                continue;
+            }
+            let name = unique_name(&if label.is_empty() { id.short() } else { label }, &taken);
+            taken.insert(folded(&name));
+            statements.push(Statement::Admit(Admit {
+                id,
+                name,
+                serial: 0,
+                invited_by: self.me,
+                replaces: None,
+            }));
+        }
+        Ok(self.found(key, &statements, out))
+    }
+
+    /// Carries the members over, with their former names, predecessors and folder roles.
+    fn reset(&mut self, key: OwnerKey, out: &mut Vec<Effect>) -> Result<Outcome, Refusal> {
+        let old = self.administered()?;
+        let roster = old.roster();
+        let replaced =
+            roster.successors.keys().map(|id| Statement::Remove { id: *id, revokes: false });
+        let matters =
+            |id: &NodeId| roster.members.contains_key(id) || roster.successors.contains_key(id);
+        let carried = old.entries().filter(|(_, entry)| {
+            !matches!(entry.statement, Statement::Remove { .. })
+                && entry.subject().is_some_and(|id| matters(&id))
+        });
+        let statements: Vec<Statement> =
+            carried.map(|(_, entry)| entry.statement.clone()).chain(replaced).collect();
+        let old = old.id();
+        self.owner_keys.retain(|key| key.list() != old);
+        Ok(self.found(key, &statements, out))
+    }
+
+    /// Starts a list with this node as its admin.
+    fn found(&mut self, key: OwnerKey, statements: &[Statement], out: &mut Vec<Effect>) -> Outcome {
+        let id = key.list();
+        let admins = List::first_of([self.me]);
+        let charter =
+            Charter { generation: 1, admins, key_holder: Some(self.me), kept: List::default() };
+        let crypto = &*self.home.crypto;
+        let signed = statements.iter().map(|statement| Signed::new(id, statement, crypto));
+        let signed = signed.chain([Signed::new(id, &Statement::Charter(charter), &key)]);
+        let mut list = MemberList::new(id);
+        list.merge(signed.map(|signed| (signed, self.now_ms())), crypto);
+        self.owner_keys.push(key);
+        self.adopt(list, out);
+        Outcome::Done
+    }
+
+    /// Fails if another member has or had the name, because forwards that use it would change their target.
+    pub(super) fn check_name_is_free(
+        &self,
+        name: &str,
+        own: Option<&NodeId>,
+    ) -> Result<(), Refusal> {
+        let wanted = folded(name);
+        let successors = self.roster.as_ref().map(|roster| &roster.successors);
+        let holders = self.list()?.admits().filter(|admit| folded(&admit.name) == wanted);
+        let mut holders =
+            holders.map(|admit| *successors.and_then(|s| s.get(&admit.id)).unwrap_or(&admit.id));
+        match holders.find(|id| Some(id) != own && self.is_member(id)) {
+            Some(holder) => Err(Refusal::NameTaken(escape(&self.name(&holder)))),
+            None => Ok(()),
+        }
+    }
+
+    fn add(&mut self, id: NodeId, name: Name, out: &mut Vec<Effect>) -> Result<Outcome, Refusal> {
+        self.administered()?;
+        match self.check_member(&id) {
+            Ok(()) => return Err(Refusal::AlreadyMember),
+            Err(Refusal::NotMember) => {}
+            Err(refusal) => return Err(refusal),
+        }
+        self.check_room()?;
+        self.check_name_is_free(&name, None)?;
+        self.sign(
+            &[Statement::Admit(Admit { id, name, serial: 0, invited_by: self.me, replaces: None })],
+            out,
+        )
+    }
+
+    fn rename(
+        &mut self,
+        id: NodeId,
+        name: Name,
+        out: &mut Vec<Effect>,
+    ) -> Result<Outcome, Refusal> {
+        let current = self.administered()?.current_admits().get(&id).map(|admit| (*admit).clone());
+        self.check_member(&id)?;
+        self.check_room()?;
+        self.check_name_is_free(&name, Some(&id))?;
+        let admit = match current {
+            Some(admit) if admit.name == name => return Ok(Outcome::Done),
+            Some(admit) => {
+                Admit { name, serial: admit.serial.checked_add(1).ok_or(Refusal::Full)?, ..admit }
+            }
+            None => Admit { id, name, serial: 0, invited_by: self.me, replaces: None },
+        };
+        self.sign(&[Statement::Admit(admit)], out)
+    }
+
+    fn set_folder_role(
+        &mut self,
+        folder: [u8; 16],
+        id: NodeId,
+        role: FolderRole,
+        out: &mut Vec<Effect>,
+    ) -> Result<Outcome, Refusal> {
+        let serial =
+            self.administered()?.folder_roles().get(&(folder, id)).map_or(0, |(serial, _)| *serial);
+        self.check_member(&id)?;
+        let current =
+            self.roster.as_ref().and_then(|roster| roster.folders.get(&(folder, id)).copied());
+        match role.cmp(&current.unwrap_or(FolderRole::Write)) {
+            std::cmp::Ordering::Equal => return Ok(Outcome::Done),
+            std::cmp::Ordering::Greater => self.check_room()?,
+            std::cmp::Ordering::Less => {}
+        }
+        let serial = serial.checked_add(1).ok_or(Refusal::Full)?;
+        self.sign(&[Statement::Folder { folder, id, serial, role }], out)
+    }
+
+    /// Whether a newcomer may take the place of this node.
+    pub(super) fn check_replaceable(&self, id: &NodeId) -> Result<(), Refusal> {
+        if self.is_admin(id) {
+            Err(Refusal::ReplacesAdmin)
+        } else if self.roster.as_ref().is_some_and(|roster| roster.successors.contains_key(id)) {
+            Err(Refusal::AlreadyReplaced)
+        } else if self.is_member(id) || self.is_removed(id) {
+            Ok(())
+        } else {
+            Err(Refusal::NotMember)
+        }
+    }
+
+    fn invite(&mut self, token: Token, terms: Terms) -> Result<Outcome, Refusal> {
+        self.administered()?;
+        self.check_room()?;
+        if terms.uses != Some(1) && (terms.name.is_some() || terms.replaces.is_some()) {
+            return Err(Refusal::NotReusable);
+        }
+        if let Some(old) = &terms.replaces {
+            self.check_replaceable(old)?;
+        }
+        if let Some(name) = &terms.name {
+            self.check_name_is_free(name, terms.replaces.as_ref())?;
+        }
+        let created_ms = self.now_ms();
+        if self.invitations.len() >= INVITATIONS_MAX {
+            let ended =
+                self.invitations.iter().position(|issued| issued.check(None, created_ms).is_err());
+            self.invitations.remove(ended.ok_or(Refusal::TooManyInvitations(INVITATIONS_MAX))?);
+        }
+        let issued =
+            Issued { token, terms, created_ms, used_by: Vec::new(), revoked: false, fresh: true };
+        self.invitations.push(issued.clone());
+        Ok(Outcome::Invited(issued))
+    }
+
+    fn revoke(&mut self, id: &str) -> Result<Outcome, Refusal> {
+        self.list()?;
+        let mut result = Err(Refusal::UnknownInvitation);
+        for issued in
+            self.invitations.iter_mut().filter(|issued| issued.token.id().eq_ignore_ascii_case(id))
+        {
+            issued.revoked = true;
+            result = Ok(Outcome::Done);
+        }
+        result
+    }
+}

@@ -1,0 +1,184 @@
+//! Commands that may need the owner key: changing the admins, and removing a node.
+
+use super::list::{Entry, MemberList};
+use super::statement::{Charter, Signed, Statement, StatementId};
+use super::{Effect, Members, Outcome, OwnerKey, Refusal, Removal};
+use crate::mesh::NodeId;
+use crate::mesh::access::Roster;
+use crate::text::escape;
+use crate::wire::bounded::List;
+
+impl Members {
+    /// The owner key of the list in force, if it is on this disk.
+    pub(super) fn own_key(&self) -> Option<&OwnerKey> {
+        let list = self.list.as_ref()?.id();
+        self.owner_keys.iter().find(|key| key.list() == list)
+    }
+
+    /// The key from a recovery code, or else the one on this disk.
+    fn owner_key(&self, given: Option<OwnerKey>) -> Result<OwnerKey, Refusal> {
+        let list = self.list()?;
+        let holder = list.charter().and_then(|charter| charter.key_holder);
+        let holder = holder.filter(|id| *id != self.me && self.is_member(id));
+        match given.or_else(|| self.own_key().cloned()) {
+            Some(key) if key.list() == list.id() => Ok(key),
+            Some(_) => Err(Refusal::WrongKey),
+            None => Err(Refusal::NoOwnerKey(holder.map(|id| escape(&self.name(&id))))),
+        }
+    }
+
+    /// The next charter. It keeps what former admins have signed so far, unless `is_void` says otherwise.
+    fn next_charter(
+        &self,
+        admins: Vec<NodeId>,
+        is_void: impl Fn(&Entry) -> bool,
+    ) -> Result<Charter, Refusal> {
+        let list = self.list()?;
+        let current = list.charter().ok_or(Refusal::NotArrived)?;
+        let needs_keeping = |entry: &Entry| match entry.statement {
+            // Such a removal has had no effect, and must not get one when its subject is demoted.
+            Statement::Remove { id, .. } if self.is_admin(&id) => false,
+            _ => !admins.contains(&entry.signer()) && !list.is_by_owner(entry) && !is_void(entry),
+        };
+        let mut kept: Vec<(&StatementId, &Entry)> =
+            list.entries().filter(|(_, entry)| needs_keeping(entry)).collect();
+        // If a stolen admin has flooded the list, the older statements are the real ones.
+        kept.sort_by_key(|(_, entry)| entry.seen_ms);
+        let mut kept = List::<_, { super::statement::KEPT_MAX }>::first_of(
+            kept.into_iter().map(|(id, _)| *id),
+        )
+        .into_vec();
+        kept.sort_unstable();
+        Ok(Charter {
+            generation: current.generation.checked_add(1).ok_or(Refusal::GenerationExhausted)?,
+            admins: List::new(admins).map_err(|_| Refusal::TooManyAdmins)?,
+            key_holder: current.key_holder,
+            kept: List::first_of(kept),
+        })
+    }
+
+    pub(super) fn set_admin(
+        &mut self,
+        id: NodeId,
+        admin: bool,
+        key: Option<OwnerKey>,
+        out: &mut Vec<Effect>,
+    ) -> Result<Outcome, Refusal> {
+        let mut admins = self.list()?.admins().to_vec();
+        self.check_member(&id)?;
+        if admins.contains(&id) == admin {
+            return Ok(Outcome::Done);
+        }
+        admins.retain(|other| *other != id);
+        admins.extend(admin.then_some(id));
+        if admins.is_empty() {
+            return Err(Refusal::LastAdmin);
+        }
+        let key = self.owner_key(key)?;
+        let charter = Statement::Charter(self.next_charter(admins, |_| false)?);
+        self.merge(vec![Signed::new(key.list(), &charter, &key)], None, out);
+        Ok(Outcome::Done)
+    }
+
+    pub(super) fn export_key(&self) -> Result<Outcome, Refusal> {
+        self.list()?;
+        self.own_key().cloned().map(Outcome::Key).ok_or(Refusal::KeyNotHere)
+    }
+
+    pub(super) fn delete_key(
+        &mut self,
+        copy: &OwnerKey,
+        out: &mut Vec<Effect>,
+    ) -> Result<Outcome, Refusal> {
+        self.export_key()?;
+        let key = self.owner_key(Some(copy.clone()))?;
+        let charter = self.next_charter(self.list()?.admins().to_vec(), |_| false)?;
+        let charter = Statement::Charter(Charter { key_holder: None, ..charter });
+        self.owner_keys.retain(|own| *own != key);
+        self.merge(vec![Signed::new(key.list(), &charter, &key)], None, out);
+        Ok(Outcome::Done)
+    }
+
+    /// The statements that remove a node, and their consequences.
+    pub(super) fn plan_removal(
+        &self,
+        id: NodeId,
+        key: Option<OwnerKey>,
+        since_ms: Option<u64>,
+        revokes: bool,
+    ) -> Result<(Vec<Signed>, Removal), Refusal> {
+        let list = self.list()?;
+        if !self.is_member(&id) && !self.is_removed(&id) {
+            return Err(Refusal::NotMember);
+        }
+        let remove = Statement::Remove { id, revokes };
+        let statements = if self.is_admin(&id) || since_ms.is_some() {
+            let mut admins: Vec<NodeId> =
+                list.admins().iter().copied().filter(|admin| *admin != id).collect();
+            if admins.is_empty() && id == self.me {
+                return Err(Refusal::LastAdmin);
+            }
+            let key = self.owner_key(key).map_err(|refusal| match refusal {
+                Refusal::NoOwnerKey(_) if holds_key(list, &id) => Refusal::NoOwnerKey(None),
+                refusal => refusal,
+            })?;
+            if admins.is_empty() {
+                admins.push(self.me);
+            }
+            let is_void = |entry: &Entry| {
+                entry.signer() == id && since_ms.is_some_and(|since| entry.seen_ms >= since)
+            };
+            let charter = Statement::Charter(self.next_charter(admins, is_void)?);
+            vec![Signed::new(list.id(), &charter, &key), Signed::new(list.id(), &remove, &key)]
+        } else if id == self.me {
+            vec![Signed::new(
+                list.id(),
+                &Statement::Remove { id, revokes: false },
+                &*self.home.crypto,
+            )]
+        } else if key.is_some() {
+            vec![Signed::new(list.id(), &remove, &self.owner_key(key)?)]
+        } else {
+            vec![Signed::new(self.administered()?.id(), &remove, &*self.home.crypto)]
+        };
+        let removal = self.foresee(list, id, &statements);
+        Ok((statements, removal))
+    }
+
+    fn foresee(&self, list: &MemberList, id: NodeId, statements: &[Signed]) -> Removal {
+        let mut after = list.clone();
+        let added = after
+            .merge(statements.iter().map(|signed| (signed.clone(), 0)), &*self.home.crypto)
+            .added;
+        let revokes = after.entries().any(|(statement, entry)| {
+            added.contains(statement)
+                && matches!(entry.statement, Statement::Remove { revokes: true, .. })
+        });
+        let old = list.roster();
+        let new = after.roster();
+        let only_in = |one: &Roster, other: &Roster| {
+            let members = one
+                .members
+                .iter()
+                .filter(|(member, _)| **member != id && !other.members.contains_key(member));
+            members.map(|(_, name)| name.clone()).collect()
+        };
+        let invited = after.current_admits().into_values().filter(|admit| admit.invited_by == id);
+        let open =
+            self.invitations.iter().filter(|issued| issued.check(None, self.now_ms()).is_ok());
+        Removal {
+            name: self.name(&id),
+            was_admin: self.is_admin(&id),
+            has_owner_key: holds_key(list, &id),
+            becomes_admin: !self.is_admin(&self.me) && after.admins().contains(&self.me),
+            invited: invited.filter_map(|admit| new.members.get(&admit.id).cloned()).collect(),
+            dropped: only_in(&old, &new),
+            restored: only_in(&new, &old),
+            revoked: if revokes { open.count() } else { 0 },
+        }
+    }
+}
+
+fn holds_key(list: &MemberList, id: &NodeId) -> bool {
+    list.charter().is_some_and(|charter| charter.key_holder == Some(*id))
+}

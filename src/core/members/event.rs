@@ -1,0 +1,302 @@
+//! Events, effects and commands of the members core.
+
+use std::sync::Arc;
+
+use super::frame::{MemberFrame, Redemption, Rejection};
+use super::invitation::{Issued, Terms, Token};
+use super::owner_key::OwnerKey;
+use super::saved::Saved;
+use super::statement::{ADMINS_MAX, ListId, Name, Signed};
+use crate::mesh::NodeId;
+use crate::mesh::access::{Access, FolderRole, Hold, Roster};
+use crate::mesh::view::View;
+use crate::wire::bounded::Text;
+
+/// What the core is told.
+#[derive(Clone, Debug)]
+pub enum Event {
+    /// A link is up, direct or relayed.
+    LinkUp {
+        /// The peer.
+        peer: NodeId,
+        /// Whether it understands [`MemberFrame`].
+        speaks: bool,
+    },
+    /// There is no link to the peer any more.
+    LinkDown {
+        /// The peer.
+        peer: NodeId,
+    },
+    /// A peer has sent a message, on a link or before one.
+    FromPeer {
+        /// The peer.
+        peer: NodeId,
+        /// The message.
+        frame: MemberFrame,
+    },
+    /// A peer has compared its list with ours before a link.
+    Compared(NodeId),
+    /// The graph has changed.
+    Graph(Arc<View>),
+    /// The access check has changed.
+    Access(Arc<Access>),
+    /// A command from a person. [`Effect::Answer`] follows.
+    Command {
+        /// The number that the answer repeats.
+        job: u64,
+        /// The command.
+        command: Command,
+    },
+    /// A newcomer has connected. [`Effect::Redeemed`] follows.
+    Redeem {
+        /// The number that the answer repeats.
+        job: u64,
+        /// The key that the newcomer has proven.
+        newcomer: NodeId,
+        /// Its request.
+        request: Redemption,
+    },
+    /// The result of [`Effect::Save`].
+    Saved(Result<(), String>),
+}
+
+/// What the core asks for.
+#[derive(Clone, Debug)]
+pub enum Effect {
+    /// Send a message to a linked peer.
+    Send {
+        /// The peer.
+        peer: NodeId,
+        /// The message.
+        frame: MemberFrame,
+    },
+    /// Enforce this list.
+    Enforce {
+        /// What the list says.
+        roster: Option<Arc<Roster>>,
+        /// The members that have to wait.
+        hold: Hold,
+    },
+    /// Put these tags on our card.
+    Tags(Text<1024>),
+    /// Request a link to a member.
+    NeedLink(NodeId),
+    /// Write the state and sync it. Only one write is under way at a time.
+    Save(Box<Saved>),
+    /// The result of a command.
+    Answer {
+        /// The number of the command.
+        job: u64,
+        /// Its result.
+        result: Result<Outcome, Refusal>,
+    },
+    /// The answer for a newcomer.
+    Redeemed {
+        /// The number of the request.
+        job: u64,
+        /// The statements that prove its admission; none if the invitation was only checked.
+        result: Result<Option<Vec<Signed>>, Rejection>,
+    },
+    /// A change for the log. It may contain hostile text.
+    Notice(String),
+}
+
+/// A command from a person. Where there is a `key`, it comes from a recovery code, and replaces the one on this disk.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Command {
+    /// Create a list with this node as its admin.
+    Enable {
+        /// A new owner key.
+        key: OwnerKey,
+        /// The other nodes to admit, with their labels.
+        nodes: Vec<(NodeId, String)>,
+    },
+    /// Replace the list by one with the same members, a new owner key and this node as its only admin.
+    Reset {
+        /// A new owner key.
+        key: OwnerKey,
+    },
+    /// Fetch a list from peers and enforce it from then on.
+    Accept(ListId),
+    /// Admit a node by its id.
+    Add {
+        /// The node.
+        id: NodeId,
+        /// Its name.
+        name: Name,
+    },
+    /// Remove a node.
+    Remove {
+        /// The node.
+        id: NodeId,
+        /// The owner key.
+        key: Option<OwnerKey>,
+        /// Void what the node signed as an admin and this node first saw at or after this time, in Unix milliseconds.
+        since_ms: Option<u64>,
+        /// Leave open invitations valid.
+        keep_invitations: bool,
+        /// Only report what would happen.
+        dry_run: bool,
+    },
+    /// Promote or demote a member.
+    SetAdmin {
+        /// The member.
+        id: NodeId,
+        /// Whether it is to be an admin.
+        admin: bool,
+        /// The owner key.
+        key: Option<OwnerKey>,
+    },
+    /// Rename a member.
+    Rename {
+        /// The member.
+        id: NodeId,
+        /// Its new name.
+        name: Name,
+    },
+    /// Limit what a member may do in a folder.
+    FolderRole {
+        /// The id of the folder.
+        folder: [u8; 16],
+        /// The member.
+        member: NodeId,
+        /// The limit.
+        role: FolderRole,
+    },
+    /// Make an invitation.
+    Invite {
+        /// A new secret.
+        token: Token,
+        /// Its terms.
+        terms: Terms,
+    },
+    /// Revoke the invitation with this id.
+    Revoke(String),
+    /// Return the owner key.
+    ExportKey,
+    /// Delete the owner key from this disk. Giving it shows that a copy exists.
+    DeleteKey(OwnerKey),
+}
+
+/// What a command has done.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// It has nothing to report.
+    Done,
+    /// A node was removed.
+    Removed(Removal),
+    /// An invitation was made.
+    Invited(Issued),
+    /// The owner key.
+    Key(OwnerKey),
+}
+
+/// The consequences of a removal. Names are hostile text until they are escaped.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Removal {
+    /// The name of the node.
+    pub name: String,
+    /// Whether it was an admin.
+    pub was_admin: bool,
+    /// Whether it has the owner key on its disk.
+    pub has_owner_key: bool,
+    /// Whether this node becomes an admin, because no other is left.
+    pub becomes_admin: bool,
+    /// The members that it invited, and that stay.
+    pub invited: Vec<String>,
+    /// The members whose admission is void.
+    pub dropped: Vec<String>,
+    /// The members whose removal is void.
+    pub restored: Vec<String>,
+    /// Number of open invitations that are revoked on this node.
+    pub revoked: usize,
+}
+
+/// Why a command was not carried out.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Refusal {
+    /// There is no list.
+    #[error("this node has no member list (node members enable creates one)")]
+    NoList,
+    /// The list is empty so far.
+    #[error("the member list has not arrived yet; wait for a link to a member")]
+    NotArrived,
+    /// There is a list already.
+    #[error("this node already has a member list")]
+    Enabled,
+    /// Other nodes have a list.
+    #[error(
+        "this network already has a member list; to use it here, run node members accept with the id that node members shows on an admin"
+    )]
+    Offered,
+    /// A list could not be kept.
+    #[error("this node has no state directory, or network.member_list is \"none\"")]
+    Disabled,
+    /// Only admins may do this.
+    #[error("only an admin can do this; run it on {}", .0.join(" or "))]
+    NotAdmin(Vec<String>),
+    /// The owner key is needed.
+    #[error("this needs the owner key: {}add --recovery-code", .0.as_ref().map_or_else(String::new, |name| format!("run it on {name}, or ")))]
+    NoOwnerKey(Option<String>),
+    /// The owner key is elsewhere.
+    #[error("the owner key is not on this machine")]
+    KeyNotHere,
+    /// The recovery code is for another list.
+    #[error("this recovery code belongs to another member list")]
+    WrongKey,
+    /// No admin would be left.
+    #[error("it is the last admin; promote another member first (node members promote WHO)")]
+    LastAdmin,
+    /// There are too many admins.
+    #[error("a list can have {ADMINS_MAX} admins")]
+    TooManyAdmins,
+    /// The charter cannot be superseded.
+    #[error("the owner key has been misused; start a new list with node members reset")]
+    GenerationExhausted,
+    /// The node is not a member.
+    #[error("it is not a member")]
+    NotMember,
+    /// The node is a member already.
+    #[error("it is a member already")]
+    AlreadyMember,
+    /// The node was removed.
+    #[error("it was removed, and its key cannot return")]
+    Removed,
+    /// An admin cannot be replaced.
+    #[error("it is an admin; remove or demote it first")]
+    ReplacesAdmin,
+    /// The node has a successor.
+    #[error("it has been replaced already")]
+    AlreadyReplaced,
+    /// A name or a place can go to only one machine.
+    #[error("an invitation that sets a name or replaces a machine can be used only once")]
+    NotReusable,
+    /// Another member has or had the name.
+    #[error("that name belongs to the member {0}, now or formerly")]
+    NameTaken(String),
+    /// The list has no room.
+    #[error(
+        "the member list is full; removals still work, and node members reset drops the history"
+    )]
+    Full,
+    /// There are too many open invitations.
+    #[error("{0} invitations are open; revoke some (node invite --list)")]
+    TooManyInvitations(usize),
+    /// There is no such invitation.
+    #[error("no invitation made on this machine has that id (node invite --list)")]
+    UnknownInvitation,
+    /// No peer has sent the list.
+    #[error(
+        "no linked node has that list; check the id, and that an admin is online and lists this node (there: node members add ID NAME)"
+    )]
+    NotFound,
+    /// This node is not on the list.
+    #[error("this node is not on that list; ask an admin for an invitation")]
+    NotListed,
+    /// Too many commands are under way.
+    #[error("earlier commands are still running; try again")]
+    Busy,
+    /// The disk has failed.
+    #[error("the change applies, but is not saved yet: {0}")]
+    NotSaved(String),
+}

@@ -1,0 +1,135 @@
+//! Invitations to a network with a member list. Only the admin that made one redeems it, so single use and expiry need
+//! no agreement between nodes.
+
+use std::fmt;
+use std::str::FromStr;
+
+use data_encoding::HEXLOWER;
+use hmac::{Hmac, KeyInit, Mac};
+use serde::{Deserialize, Serialize};
+use sha2::Sha256;
+
+use super::frame::{Redemption, Rejection};
+use super::statement::{ListId, Name, hash};
+use crate::mesh::NodeId;
+use crate::mesh::invitation::{self, BadInvitation, PLACES_MAX, Place};
+use crate::mesh::record::domain_separated;
+use crate::wire::bounded::{List, Text};
+
+/// The character after `kithjoin` in these invitations.
+pub const VERSION: char = '2';
+
+/// The secret of an invitation: 128 random bits.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Token(pub [u8; 16]);
+
+impl fmt::Debug for Token {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Token({})", self.id())
+    }
+}
+
+impl Token {
+    /// The public name of the invitation, for listing and revoking it.
+    pub fn id(&self) -> String {
+        HEXLOWER.encode(&hash::<4>(&[&domain_separated("invitation-id", &self.0)]))
+    }
+
+    fn mac(&self, newcomer: &NodeId, name: &str) -> Hmac<Sha256> {
+        let mac = Hmac::<Sha256>::new_from_slice(&self.0).expect("HMAC takes keys of any length");
+        mac.chain_update(domain_separated("invitation", &newcomer.0)).chain_update(name)
+    }
+}
+
+/// The line that `kith invite` prints. It does not contain the network's secret.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MemberInvitation {
+    /// The network's name.
+    pub network: Text<64>,
+    /// The member list.
+    pub list: ListId,
+    /// The admin that redeems it.
+    pub inviter: NodeId,
+    /// Its secret.
+    pub token: Token,
+    /// Where the inviter, or members that reach it, can be dialled.
+    pub places: List<Place, PLACES_MAX>,
+}
+
+impl MemberInvitation {
+    /// The request with which a key uses this invitation.
+    pub fn redemption(&self, newcomer: &NodeId, name: Name, commit: bool) -> Redemption {
+        let proof = self.token.mac(newcomer, &name).finalize().into_bytes().into();
+        Redemption { list: self.list, inviter: self.inviter, name, proof, commit }
+    }
+}
+
+impl fmt::Display for MemberInvitation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&invitation::encode(VERSION, self))
+    }
+}
+
+impl FromStr for MemberInvitation {
+    type Err = BadInvitation;
+
+    fn from_str(text: &str) -> Result<MemberInvitation, BadInvitation> {
+        invitation::decode(VERSION, text)
+    }
+}
+
+/// The terms of a new invitation.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Terms {
+    /// How many machines may join with it; none for any number.
+    pub uses: Option<u32>,
+    /// How long it is valid, in milliseconds; none for ever.
+    pub lifetime_ms: Option<u64>,
+    /// The newcomer's name, in place of the one that it asks for.
+    pub name: Option<Name>,
+    /// The node that the newcomer replaces.
+    pub replaces: Option<NodeId>,
+}
+
+/// An invitation, as its inviter stores it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Issued {
+    /// Its secret.
+    pub token: Token,
+    /// Its terms.
+    pub terms: Terms,
+    /// When it was made, in Unix milliseconds.
+    pub created_ms: u64,
+    /// The keys that have used it. A use is saved before the key is admitted.
+    pub used_by: Vec<NodeId>,
+    /// Whether it was revoked.
+    pub revoked: bool,
+    /// Whether it was made after the current hold began, so that no removal that this node has missed concerns it.
+    #[serde(skip)]
+    pub fresh: bool,
+}
+
+impl Issued {
+    /// When it expires, in Unix milliseconds.
+    pub fn expires_ms(&self) -> Option<u64> {
+        self.terms.lifetime_ms.map(|lifetime| self.created_ms.saturating_add(lifetime))
+    }
+
+    /// Whether it admits a key now. A key that has used it may repeat an interrupted join.
+    pub fn check(&self, newcomer: Option<&NodeId>, now_ms: u64) -> Result<(), Rejection> {
+        let exhausted = self.terms.uses.is_some_and(|uses| self.used_by.len() >= uses as usize);
+        if exhausted && newcomer.is_none_or(|id| !self.used_by.contains(id)) {
+            Err(Rejection::Used)
+        } else if self.revoked {
+            Err(Rejection::Revoked)
+        } else if self.expires_ms().is_some_and(|expires_ms| now_ms >= expires_ms) {
+            Err(Rejection::Expired)
+        } else {
+            Ok(())
+        }
+    }
+
+    pub(super) fn is_proved_by(&self, newcomer: &NodeId, request: &Redemption) -> bool {
+        self.token.mac(newcomer, &request.name).verify_slice(&request.proof).is_ok()
+    }
+}

@@ -1,0 +1,55 @@
+//! What a node's card says about its version and its member list. Cards are signed and reach every node, so they also
+//! show who has stored a change.
+
+use serde::{Deserialize, Serialize};
+
+use super::list::MemberList;
+use super::statement::ListId;
+use crate::mesh::record::{Card, LIST_TAG, MEMBERS, STREAMS};
+use crate::wire::bounded::Text;
+
+/// Whether a member enforces the list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Enforcement {
+    /// It does.
+    Enforcing,
+    /// Its owner has not accepted the list.
+    NotAccepted,
+    /// Its version has no member lists.
+    Unsupported,
+}
+
+/// What was last seen of a member.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Contact {
+    /// When it was last online, in Unix milliseconds.
+    pub seen_ms: u64,
+    /// Its version. Hostile text until it is escaped.
+    pub version: Text<32>,
+    /// Whether it enforces the list.
+    pub enforcement: Enforcement,
+}
+
+impl Contact {
+    pub(super) fn of(card: &Card, list: ListId, seen_ms: u64) -> Contact {
+        let released = if card.speaks(STREAMS) { "0.2.0" } else { "0.1.0" };
+        let enforcement = match list_of(card) {
+            Some((theirs, _)) if theirs == list => Enforcement::Enforcing,
+            _ if card.speaks(MEMBERS) => Enforcement::NotAccepted,
+            _ => Enforcement::Unsupported,
+        };
+        Contact { seen_ms, version: Text::first_of(card.tag("v").unwrap_or(released)), enforcement }
+    }
+}
+
+/// The list that a node enforces, and the digest of what it has stored.
+pub fn list_of(card: &Card) -> Option<(ListId, u64)> {
+    let (list, digest) = card.tag(LIST_TAG)?.split_once('.')?;
+    Some((list.parse().ok()?, u64::from_str_radix(digest, 16).ok()?))
+}
+
+/// The tags for this node's card.
+pub(super) fn tags(list: Option<&MemberList>) -> Text<1024> {
+    let list = list.map(|list| format!(" {LIST_TAG}={}.{:x}", list.id(), list.summary().digest()));
+    Text::first_of(&format!("v={}{}", env!("CARGO_PKG_VERSION"), list.unwrap_or_default()))
+}

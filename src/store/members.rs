@@ -1,0 +1,121 @@
+//! The file with the member list, the invitations and the owner key: a header, the postcard encoding of [`Saved`], and
+//! its SHA-256.
+
+use std::io::ErrorKind;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use sha2::{Digest, Sha256};
+use zeroize::Zeroizing;
+
+use super::state_dir::{Durability, StateDir, StateError};
+use crate::members::{ListSetting, Saved};
+
+/// The name of the file in the state directory.
+pub const MEMBERS_FILE: &str = "members.bin";
+const HEADER: &[u8] = b"kith members 1\n";
+
+/// The file cannot be read. The node must not start without it, because it would let removed nodes in.
+#[derive(Debug, thiserror::Error)]
+#[error("{}: {why}", path.display())]
+pub struct Unreadable {
+    path: PathBuf,
+    why: String,
+}
+
+/// Where the member list is kept. The default keeps nothing.
+#[derive(Clone, Default)]
+pub struct MemberStore {
+    state: Option<Arc<StateDir>>,
+    setting: ListSetting,
+}
+
+impl MemberStore {
+    /// With [`ListSetting::Off`], the file is neither read nor changed.
+    pub fn new(state: Option<Arc<StateDir>>, setting: ListSetting) -> MemberStore {
+        MemberStore { state: state.filter(|_| setting != ListSetting::Off), setting }
+    }
+
+    /// Whether changes last beyond this run.
+    pub fn is_persistent(&self) -> bool {
+        self.state.is_some()
+    }
+
+    /// Reads the file, and applies the setting. A missing file is empty.
+    pub fn load(&self) -> Result<Saved, Unreadable> {
+        let mut saved = Saved::default();
+        if let Some(state) = &self.state {
+            let path = state.path().join(MEMBERS_FILE);
+            let read = match std::fs::read(&path) {
+                Ok(bytes) => decode(&Zeroizing::new(bytes)).map_err(str::to_owned),
+                Err(error) if error.kind() == ErrorKind::NotFound => Ok(Saved::default()),
+                Err(error) => Err(error.to_string()),
+            };
+            saved = read.map_err(|why| Unreadable { path, why })?;
+        }
+        Ok(match self.setting {
+            ListSetting::List(list) => saved.configured(list),
+            ListSetting::Stored | ListSetting::Off => saved,
+        })
+    }
+
+    /// Replaces the file and syncs it.
+    pub fn save(&self, saved: &Saved) -> Result<(), StateError> {
+        let Some(state) = &self.state else { return Ok(()) };
+        state.write_atomic(MEMBERS_FILE, &encode(saved), 0o600, Durability::Synced)
+    }
+}
+
+fn encode(saved: &Saved) -> Zeroizing<Vec<u8>> {
+    let body = Zeroizing::new(postcard::to_stdvec(saved).expect("plain data always encodes"));
+    Zeroizing::new([HEADER, &body, &Sha256::digest(&*body)].concat())
+}
+
+fn decode(bytes: &[u8]) -> Result<Saved, &'static str> {
+    let rest = bytes.strip_prefix(HEADER).ok_or("it is damaged, or a newer version wrote it")?;
+    let checked =
+        rest.split_last_chunk::<32>().filter(|(body, hash)| Sha256::digest(body)[..] == hash[..]);
+    checked.and_then(|(body, _)| postcard::from_bytes(body).ok()).ok_or("it is damaged")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::members::{ListId, OwnerKey};
+
+    fn saved() -> Saved {
+        let owner_keys = vec![OwnerKey::from_seed([7; 32])];
+        Saved { list: Some(ListId([1; 16])), owner_keys, ..Saved::default() }
+    }
+
+    #[test]
+    fn any_damage_is_reported_instead_of_being_read_as_no_list() {
+        let bytes = encode(&saved());
+        assert_eq!(decode(&bytes), Ok(saved()));
+        for at in 0..bytes.len() {
+            let mut flipped = bytes.to_vec();
+            flipped[at] ^= 1;
+            assert!(decode(&flipped).is_err() && decode(&bytes[..at]).is_err(), "byte {at}");
+        }
+    }
+
+    #[test]
+    fn the_setting_switches_lists_once_and_never_deletes_an_owner_key() {
+        let dir = tempfile::tempdir().unwrap();
+        let state = Some(Arc::new(StateDir::open(dir.path().join("state")).unwrap()));
+        let store = |setting| MemberStore::new(state.clone(), setting);
+        store(ListSetting::Stored).save(&saved()).unwrap();
+        assert_eq!(store(ListSetting::Off).load().unwrap(), Saved::default());
+        store(ListSetting::Off).save(&Saved::default()).unwrap();
+        assert_eq!(store(ListSetting::Stored).load().unwrap(), saved());
+
+        let joined = store(ListSetting::List(ListId([2; 16])));
+        let switched = joined.load().unwrap();
+        assert_eq!(
+            (switched.list, &switched.owner_keys),
+            (Some(ListId([2; 16])), &saved().owner_keys)
+        );
+        joined.save(&Saved { list: Some(ListId([3; 16])), ..switched }).unwrap();
+        assert_eq!(joined.load().unwrap().list, Some(ListId([3; 16])), "accepted later by command");
+    }
+}
