@@ -169,7 +169,7 @@ const MAY_KNOW: [(&str, &[&str]); 22] = [
         "cli",
         &[
             "cli", "api", "settings", "store", "mesh", "pieces", "mail", "text", "actors",
-            "streams", "os", "members", "net",
+            "streams", "os", "members", "net", "wire",
         ],
     ),
     (

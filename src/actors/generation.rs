@@ -16,8 +16,8 @@ use super::lifeline::Lifeline;
 use super::mesh::{Mesh, MeshConfig, MeshOutputs};
 use super::messages::{
     Arrived, AskRouter, ChangeSetting, Child, Close, Closed, ConfigWanted, Configure, Exited,
-    Goodbye, MailView, Open, PiecesView, RefreshRouterPort, Reload, SettingsWanted, Shutdown, Stop,
-    Tell,
+    Goodbye, MailView, Open, PendingRestartWanted, PiecesView, RefreshRouterPort, Reload,
+    SettingsWanted, Shutdown, Stop, Tell,
 };
 use super::peer_registry::PeerRegistry;
 use super::policy;
@@ -117,6 +117,8 @@ pub struct SupervisorPorts {
     pub refresh_router_port: actix::Recipient<RefreshRouterPort>,
     /// Lists the settings in force.
     pub config: actix::Recipient<ConfigWanted>,
+    /// Lists the changed settings that need a restart.
+    pub pending_restart: actix::Recipient<PendingRestartWanted>,
     /// Reads the settings again.
     pub reload: actix::Recipient<Reload>,
     /// Lists the settings with their explanations.
@@ -361,6 +363,7 @@ impl Generation {
             folder_versions: to(&self.folders),
             folder_log: to(&self.folders),
             config: supervisor.config.clone(),
+            pending_restart: supervisor.pending_restart.clone(),
             reload: supervisor.reload.clone(),
             settings: supervisor.settings.clone(),
             change_setting: supervisor.change_setting.clone(),

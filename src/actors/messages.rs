@@ -86,6 +86,11 @@ pub enum Child {
 #[rtype(result = "()")]
 pub struct Answers;
 
+/// To the Supervisor: read the settings without applying them, and list the changed keys that need a restart.
+#[derive(Message)]
+#[rtype(result = "Result<Vec<&'static str>, Refused>")]
+pub struct PendingRestartWanted;
+
 /// To any actor: end now.
 #[derive(Clone, Copy, Message)]
 #[rtype(result = "()")]

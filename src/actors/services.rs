@@ -7,9 +7,9 @@ use super::messages::{
     ConfigWanted, Connect, ControlFolder, ConversationWanted, Decide, DeleteLetters, FiguresWanted,
     FindLetters, FolderLogWanted, FoldersWanted, Forget, ForwardsWanted, GetFile, LeaveFolder,
     LeftoversWanted, LetterWanted, LettersWanted, MembersWanted, OpenForward, OpenPort,
-    PeersWanted, PinsWanted, Probe, Pull, Push, RefreshRouterPort, RelaysWanted, Reload,
-    RestoreFile, SettingsWanted, Share, Shout, Shutdown, StatusWanted, StopOffer, StopTransfer,
-    Trace, UnpinLabel, VersionsWanted, WhyWanted,
+    PeersWanted, PendingRestartWanted, PinsWanted, Probe, Pull, Push, RefreshRouterPort,
+    RelaysWanted, Reload, RestoreFile, SettingsWanted, Share, Shout, Shutdown, StatusWanted,
+    StopOffer, StopTransfer, Trace, UnpinLabel, VersionsWanted, WhyWanted,
 };
 
 /// The recipients. Each field is named after its request.
@@ -98,6 +98,8 @@ pub struct Services {
     pub leftovers: Recipient<LeftoversWanted>,
     /// Supervisor: lists the settings in force.
     pub config: Recipient<ConfigWanted>,
+    /// Supervisor: lists the changed settings that need a restart.
+    pub pending_restart: Recipient<PendingRestartWanted>,
     /// Supervisor: reads the settings again.
     pub reload: Recipient<Reload>,
     /// Supervisor: lists all settings with their explanations.

@@ -6,6 +6,7 @@
 //! systemd starts it again.
 
 mod lan;
+mod pending;
 mod settings;
 mod systemd;
 
@@ -155,6 +156,7 @@ impl Supervisor {
             config: to(&me),
             settings: to(&me),
             change_setting: to(&me),
+            pending_restart: to(&me),
             reload: to(&me),
             shutdown: to(&me),
         }

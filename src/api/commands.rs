@@ -40,7 +40,14 @@ routes![ping, connect, disconnect, pin, unpin, ban, unban, shout, reload, leave,
 pub(super) async fn named(context: &ApiContext, text: &str) -> Result<NodeId, Failure> {
     let rows = ask("registry", &context.services.peers, PeersWanted).await?;
     let known = resolve_node::known(&context.view(), &rows);
-    resolve_node::resolve(text, &known).map_err(|error| Failure::who(text, error))
+    match resolve_node::resolve(text, &known) {
+        Err(error @ resolve_node::NodeLookupError::Nobody) => {
+            // The member list also knows former names, and members that this node has never met.
+            let listed = super::members::report(context).await?.access.member_named(bare(text));
+            listed.ok_or_else(|| Failure::who(text, error))
+        }
+        found => found.map_err(|error| Failure::who(text, error)),
+    }
 }
 
 /// Like [`named`], but refuses this node itself. `verb` names the action in the error.

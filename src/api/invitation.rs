@@ -10,24 +10,34 @@ use utoipa::ToSchema;
 
 use super::answers::{Answer, answer, ask};
 use super::context::ApiContext;
-use super::failure::{Code, Failure};
+use super::failure::{Code, Failure, Refusal};
+use super::members::{self, AskInvitation, IssuedInvitation};
 use super::route_group::routes;
 use super::shapes::{Router, Shaped};
-use crate::actors::messages::{ConfigWanted, RefreshRouterPort, SettingRow, StatusWanted};
+use crate::actors::messages::{
+    ConfigWanted, PeersWanted, PendingRestartWanted, RefreshRouterPort, Refused, SettingRow,
+    StatusWanted,
+};
+use crate::members::invitation::{Issued, MemberInvitation};
+use crate::members::presence::list_of;
+use crate::members::{ListId, Refusal as ListRefusal};
 use crate::mesh::invitation::{self, Place};
 use crate::mesh::peers::RouterPort;
+use crate::mesh::record::Direction;
 use crate::net::interfaces;
 use crate::wire::bounded::{List, Text};
 
 /// Maximum wait for the router. A router that ignores all three protocols takes 7.5 s to rule out.
 const ROUTER_WAIT: Duration = Duration::from_secs(10);
+/// How many of this node's own addresses come before those of members that can pass a newcomer's request on.
+const OWN_FIRST: usize = 3;
 
 /// Answer to `GET invitation` and `POST invitation`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Invitation {
-    /// The line for `node join` on another machine. It contains addresses, the network's name, and its secret. Anyone
-    /// who has the line can join.
-    #[schema(pattern = "^kithjoin1[a-z2-7]+$")]
+    /// The line for `node join` on another machine. Anyone who has the line can join. Without a member list, it
+    /// contains the network's secret.
+    #[schema(pattern = "^kithjoin[12][a-z2-7]+$")]
     pub line: String,
     /// The network's name.
     pub network: String,
@@ -46,6 +56,9 @@ pub struct Invitation {
     /// The router's answer to the request for a forwarded port; absent if no router was asked or it has not answered yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub router: Option<Router>,
+    /// The limits of the invitation; absent without a member list.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub terms: Option<IssuedInvitation>,
 }
 
 routes![invitation, invite];
@@ -57,22 +70,45 @@ pub(super) fn may_take_long(method: &Method, path: &str) -> bool {
 
 /// Returns the line with which another machine can join
 ///
-/// The line contains the network's secret, so show it only to people who may join.
+/// The line contains the network's secret, so show it only to people who may join. With a member list, use POST.
 #[utoipa::path(get, path = "/api/v1/invitation", tag = "see", responses(
     (status = 200, description = "the line, and its content", body = Shaped<Invitation>),
+    (status = 409, description = "there is a member list, or the secret has changed", body = Refusal),
 ))]
 async fn invitation(context: web::Data<ApiContext>) -> Answer<Invitation> {
-    write(&context, None).await
+    if members::report(&context).await?.list.is_some() {
+        return Err(refused("with a member list, each invitation is recorded", "use POST"));
+    }
+    check_settings(&context).await?;
+    write(&context, None, None).await
 }
 
 /// Asks the router to forward a port, then returns the line with which another machine can join
 ///
-/// Waits up to 10 seconds for the router. The line contains the network's secret, so show it only to people who may
-/// join.
-#[utoipa::path(post, path = "/api/v1/invitation", tag = "steer", responses(
+/// Waits up to 10 seconds for the router. Show the line only to people who may join. The body is optional.
+#[utoipa::path(post, path = "/api/v1/invitation", tag = "steer", request_body = Option<AskInvitation>, responses(
+    (status = 404, description = "no member matches `replace`", body = Refusal),
+    (status = 409, description = "it was refused", body = Refusal),
     (status = 200, description = "the line, and its content", body = Shaped<Invitation>),
 ))]
-async fn invite(context: web::Data<ApiContext>) -> Answer<Invitation> {
+async fn invite(context: web::Data<ApiContext>, body: web::Bytes) -> Answer<Invitation> {
+    let terms: Option<AskInvitation> = match body.trim_ascii() {
+        [] => None,
+        json => serde_json::from_slice(json)
+            .map_err(|error| Failure::usage(error.to_string(), "correct the body"))?,
+    };
+    let terms = terms.unwrap_or_default();
+    check_settings(&context).await?;
+    let issued = match members::report(&context).await?.list {
+        Some(list) => Some((list, members::invitations::issue(&context, &terms).await?)),
+        None if terms == AskInvitation::default() => None,
+        None => {
+            return Err(refused(
+                &ListRefusal::NoList.to_string(),
+                "without a list, an invitation cannot have limits",
+            ));
+        }
+    };
     let asked = context.services.refresh_router_port.send(RefreshRouterPort);
     let router = match asked.timeout(ROUTER_WAIT).await {
         Ok(router) => router,
@@ -80,11 +116,68 @@ async fn invite(context: web::Data<ApiContext>) -> Answer<Invitation> {
         Err(actix::MailboxError::Timeout) => None,
         Err(error) => return Err(Failure::mailbox("supervisor", error)),
     };
-    write(&context, router).await
+    write(&context, router, issued).await
+}
+
+fn refused(why: &str, remedy: &str) -> Failure {
+    Failure::refused("cannot make an invitation", Refused { why: why.into() }).trying(remedy)
+}
+
+/// Fails if the settings name another network than the one that is running, because the invitation would be stale.
+async fn check_settings(context: &ApiContext) -> Result<(), Failure> {
+    let pending =
+        ask("supervisor", &context.services.pending_restart, PendingRestartWanted).await?;
+    let pending = pending.map_err(|invalid| {
+        refused(
+            &format!("the settings are invalid: {}", invalid.why),
+            "node check lists the errors",
+        )
+    })?;
+    match pending
+        .into_iter()
+        .find(|key| ["network.name", "network.secret", "network.member_list"].contains(key))
+    {
+        Some(key) => Err(refused(
+            &format!("{key} has changed since kith started"),
+            "restart kith, then invite again",
+        )),
+        None => Ok(()),
+    }
+}
+
+/// This node's addresses, and those of members that can pass a newcomer's request on to it. An address that this node
+/// has dialled is known to work from somewhere.
+async fn places_with_list(
+    context: &ApiContext,
+    mut own: Vec<SocketAddr>,
+    list: ListId,
+) -> Result<Vec<Place>, Failure> {
+    let mut view = (*context.view()).clone();
+    view.nodes.retain(|node| list_of(&node.card).is_some_and(|(theirs, _)| theirs == list));
+    let rows = ask("registry", &context.services.peers, PeersWanted).await?;
+    let dialled = rows.iter().filter(|row| {
+        row.direction == Some(Direction::Out)
+            && row.carriers.is_empty()
+            && row.id.is_some_and(|id| view.node(&id).is_some())
+    });
+    let dialled = dialled.filter_map(|row| row.addr).filter(|addr| !addr.ip().is_loopback());
+    own.sort_by_key(|addr| !interfaces::is_public(addr.ip()));
+    let later = own.split_off(own.len().min(OWN_FIRST));
+    let mut places = context.facts.entrance.places(own.into_iter(), &view);
+    for place in dialled.chain(later).map(Place::Addr) {
+        if !places.contains(&place) {
+            places.push(place);
+        }
+    }
+    Ok(places)
 }
 
 /// Writes the invitation. Without a fresh answer of the router, its last known answer is used.
-async fn write(context: &ApiContext, router: Option<RouterPort>) -> Answer<Invitation> {
+async fn write(
+    context: &ApiContext,
+    router: Option<RouterPort>,
+    issued: Option<(ListId, Issued)>,
+) -> Answer<Invitation> {
     let settings = ask("supervisor", &context.services.config, ConfigWanted).await?;
     let cannot = |why: String| {
         let status = StatusCode::INTERNAL_SERVER_ERROR;
@@ -98,7 +191,11 @@ async fn write(context: &ApiContext, router: Option<RouterPort>) -> Answer<Invit
     let registry = ask("registry", &context.services.status, StatusWanted).await?;
     let router = router.or(registry.router);
     let forwarded = router.as_ref().and_then(RouterPort::public);
-    let mut places = entrance.places(own.into_iter().chain(forwarded), &context.view());
+    let own = own.into_iter().chain(forwarded);
+    let mut places = match &issued {
+        Some((list, _)) => places_with_list(context, own.collect(), *list).await?,
+        None => entrance.places(own, &context.view()),
+    };
     let reachable = !places.is_empty();
     if !reachable {
         let here = SocketAddr::from((Ipv4Addr::LOCALHOST, listen.port()));
@@ -109,11 +206,29 @@ async fn write(context: &ApiContext, router: Option<RouterPort>) -> Answer<Invit
         secret: Text::new(entrance.secret.expose()).map_err(|error| cannot(error.to_string()))?,
         places: List::first_of(places),
     };
+    let (text, terms) = match issued {
+        Some((list, issued)) => {
+            let invitation::Invitation { network, places, .. } = line.clone();
+            let line = MemberInvitation {
+                network,
+                list,
+                inviter: context.facts.id,
+                token: issued.token,
+                places,
+            };
+            (
+                line.to_string(),
+                Some(IssuedInvitation::of(&issued, &members::report(context).await?)),
+            )
+        }
+        None => (line.to_string(), None),
+    };
     answer(Invitation {
+        terms,
         network: entrance.network.clone(),
         has_secret: !entrance.secret.is_empty(),
         addrs: line.places.iter().map(ToString::to_string).collect(),
-        line: line.to_string(),
+        line: text,
         reachable,
         known_only: settings.iter().any(admits_known_only),
         private_only: !line.places.iter().any(Place::may_be_public),

@@ -27,6 +27,7 @@ pub mod invitation;
 pub mod join_info;
 mod leftovers;
 pub mod letters;
+pub mod members;
 mod metrics;
 mod openapi;
 mod page;

@@ -78,6 +78,7 @@ pub(super) async fn status_now(
 ) -> Result<Status, Failure> {
     let registry = ask("registry", &context.services.status, StatusWanted).await?;
     let facts = &context.facts;
+    let listed_name = context.view().node(&facts.id).map(|node| node.card.label.to_string());
     let mut problems = facts.alarms.all();
     problems.extend(registry.problems);
     match folders {
@@ -89,7 +90,7 @@ pub(super) async fn status_now(
     }
     Ok(Status {
         id: HexId(facts.id),
-        label: facts.label.clone(),
+        label: listed_name.unwrap_or_else(|| facts.label.clone()),
         version: env!("CARGO_PKG_VERSION").into(),
         uptime_s: facts.started.elapsed().as_secs(),
         listen: facts.listen.clone(),

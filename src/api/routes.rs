@@ -10,7 +10,7 @@ use super::failure::Failure;
 use super::route_group::{Group, ServedRoute};
 use super::{
     browse, commands, conversations, events, folders, forwards, invitation, leftovers, letters,
-    metrics, openapi, pieces, read, save, session, settings, uploads,
+    members, metrics, openapi, pieces, read, save, session, settings, uploads,
 };
 
 /// Path parameters that match the rest of the path including slashes, because labels may contain slashes.
@@ -21,6 +21,8 @@ pub(super) fn all() -> Vec<Group> {
     let mut groups = vec![
         read::routes(),
         invitation::routes(),
+        members::routes(),
+        members::invitations::routes(),
         commands::routes(),
         forwards::routes(),
         leftovers::routes(),

@@ -4,6 +4,7 @@ mod folders;
 mod forwards;
 mod help;
 mod letters;
+mod members;
 
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
@@ -13,6 +14,9 @@ use clap::{Args, Command, CommandFactory, FromArgMatches, Parser, Subcommand, Va
 use clap_complete::Shell;
 
 pub use self::forwards::{ForwardArgs, OfferArgs};
+pub use self::members::{
+    AdminArgs, InviteArgs, Limit, MembersArgs, MembersVerb, RemoveArgs, RenameArgs,
+};
 pub use folders::{FolderMode, FolderVerb, OneFolder, OnePath, RestoreArgs, WaitArgs};
 pub use letters::{DeleteArgs, LettersArgs, OneLetter, PullArgs, PushArgs, ReadArgs, SendArgs};
 
@@ -367,7 +371,17 @@ pub enum Verb {
         #[arg(long)]
         json: bool,
     },
-    /// Print a line that lets another machine join this network, with the network's secret in it
+    /// List the members of the network, and manage the signed member list
+    #[command(after_help = members::MEMBERS)]
+    Members(MembersArgs),
+    /// Remove a machine from the whole network, permanently
+    #[command(after_help = members::REMOVE)]
+    Remove(RemoveArgs),
+    /// Rename a member
+    #[command(after_help = members::RENAME)]
+    Rename(RenameArgs),
+    /// Print an invitation that lets another machine join this network
+    #[command(after_help = members::INVITE)]
     Invite(InviteArgs),
     /// Join the network of another machine by the line that invite printed there, and run
     Join(JoinArgs),
@@ -393,7 +407,7 @@ pub enum Verb {
         /// Node id, its first 8 or more digits, label, or IP:port
         who: String,
     },
-    /// Close the link to a node, and refuse it from now on
+    /// Refuse a node on this machine only
     Ban {
         /// Node id, its first 8 or more digits, label, or IP:port
         who: String,
@@ -505,20 +519,6 @@ pub(super) fn under(name: &'static str) -> Command {
 pub fn read(words: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Error> {
     let said = command().try_get_matches_from(words)?;
     Cli::from_arg_matches(&said).map_err(|error| error.format(&mut command()))
-}
-
-/// How `invite` shows the line.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Args)]
-pub struct InviteArgs {
-    /// Print JSON
-    #[arg(long)]
-    pub json: bool,
-    /// Draw a QR code of it on stderr, also where that is no terminal
-    #[arg(long, conflicts_with_all = ["json", "no_qr"])]
-    pub qr: bool,
-    /// Draw no QR code
-    #[arg(long)]
-    pub no_qr: bool,
 }
 
 /// What `join` is told.

@@ -58,6 +58,9 @@ pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
         | Verb::Relays { .. }
         | Verb::Open { .. }
         | Verb::Invite(_)
+        | Verb::Members(_)
+        | Verb::Remove(_)
+        | Verb::Rename(_)
         | Verb::Join(_)
         | Verb::Check { .. }
         | Verb::Config { .. }

@@ -8,16 +8,18 @@ use qrcode::render::unicode::Dense1x2;
 use qrcode::{EcLevel, QrCode};
 use ratatui::crossterm::terminal;
 
-use super::args::{Flags, InviteArgs};
+use super::args::{Flags, InviteArgs, Limit};
 use super::client::{Client, parse};
-use super::daemon;
 use super::error::{CliError, Exit};
 use super::program_name::hint;
 use super::queries::pretty;
 use super::terminal_style::{TerminalStyle, print};
+use super::{daemon, table};
 use crate::api::invitation::Invitation;
+use crate::api::members::{AskInvitation, AskRevoke, IssuedInvitation};
 use crate::api::shapes::Shaped;
 use crate::mesh::ip_scope::is_public;
+use crate::store::unix_ms;
 use crate::text::escape;
 
 /// Black on white from the fixed part of the 256 colors, independent of the terminal's theme.
@@ -27,7 +29,11 @@ const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Prints the line to stdout and the explanation to stderr, so that a pipe only gets the line.
 pub fn invite(flags: &Flags, args: &InviteArgs, style: TerminalStyle) -> Result<(), CliError> {
-    let text = request(&Client::to(daemon::find(flags)?))?;
+    let client = Client::to(daemon::find(flags)?);
+    if args.list || args.revoke.is_some() {
+        return manage(&client, args, style);
+    }
+    let text = request(&client, args)?;
     if args.json {
         return print(&pretty(&parse(&text)?));
     }
@@ -43,11 +49,36 @@ pub fn invite(flags: &Flags, args: &InviteArgs, style: TerminalStyle) -> Result<
     print(&format!("{}\n", invitation.line))
 }
 
+/// `--list` and `--revoke`
+fn manage(client: &Client, args: &InviteArgs, style: TerminalStyle) -> Result<(), CliError> {
+    let text = match &args.revoke {
+        Some(id) => client.post_patiently("invitations/revoke", &AskRevoke { id: id.clone() })?,
+        None => client.text("invitations")?,
+    };
+    print(&match args.revoke {
+        _ if args.json => pretty(&parse(&text)?),
+        Some(_) => {
+            "revoked the invitation; machines that have joined with it stay members\n".into()
+        }
+        None => table::invitations(&parse(&text)?, unix_ms(), style),
+    })
+}
+
 /// Requests an invitation, for which the daemon asks the router to forward a port.
-fn request(client: &Client) -> Result<String, CliError> {
-    match client.post_within("invitation", &serde_json::json!({}), TIMEOUT) {
+fn request(client: &Client, args: &InviteArgs) -> Result<String, CliError> {
+    let terms = AskInvitation {
+        uses: args.uses.and_then(Limit::value),
+        unlimited: args.uses == Some(Limit::None),
+        lifetime_s: args.lifetime.and_then(Limit::value),
+        forever: args.lifetime == Some(Limit::None),
+        name: args.name.clone(),
+        replace: args.replace.clone(),
+    };
+    match client.post_within("invitation", &terms, TIMEOUT) {
         // Daemons up to version 0.2 only answer GET.
-        Err(error) if error.words().0 == Exit::Usage => client.text("invitation"),
+        Err(error) if error.words().0 == Exit::Usage && terms == AskInvitation::default() => {
+            client.text("invitation")
+        }
         answer => answer,
     }
 }
@@ -81,10 +112,29 @@ fn reach_warning(invitation: &Invitation) -> Option<String> {
     Some(text)
 }
 
+/// Explains the limits of an invitation to a network with a member list.
+fn limits(terms: &IssuedInvitation) -> String {
+    let machines = terms
+        .uses
+        .map_or_else(|| "any number of machines".into(), |uses| table::counted(uses, "machine"));
+    let expires = table::validity(terms, terms.created_ms);
+    let replaces = terms.replaces.as_ref().map(|old| {
+        format!("The new machine replaces {}, whose key is removed then.\n", escape(old))
+    });
+    format!(
+        "It admits {machines} (expires: {expires}), so send it privately. This node must be running when it is used.\n\
+         {}To revoke it: node invite --revoke {}\n",
+        replaces.unwrap_or_default(),
+        terms.id
+    )
+}
+
 /// Explains the invitation.
 fn about(invitation: &Invitation) -> String {
     let mut text = String::from("On the other machine type node join, and give it this line.\n");
+    let limits = invitation.terms.as_ref().map(limits);
     text += match invitation.has_secret {
+        _ if limits.is_some() => limits.as_deref().unwrap_or_default(),
         true => "Whoever has this line can join your network: send it only to whom you trust.\n",
         false => {
             "This network has no secret: whoever reaches one of its addresses can join, even without this line.\n\
@@ -141,6 +191,7 @@ mod tests {
             addrs: vec!["127.0.0.1:8100".into()],
             reachable: true,
             known_only: false,
+            terms: None,
             private_only: false,
             router: None,
         }

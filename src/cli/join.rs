@@ -5,6 +5,7 @@
 
 mod contact;
 mod edit;
+mod redeem;
 
 use std::fs::{self, DirBuilder, OpenOptions, Permissions};
 use std::io::{self, BufRead, ErrorKind, IsTerminal, Read, Write};
@@ -19,13 +20,18 @@ use super::daemon::{self, start_line, user_service};
 use super::error::{CliError, Exit};
 use super::program_name::hint;
 use super::terminal_style::print;
+use crate::api::members::Members;
 use crate::api::shapes::{Peers, Shaped};
+use crate::members::ListSetting;
+use crate::members::invitation::MemberInvitation;
 use crate::mesh::invitation::{BadInvitation, Invitation};
 use crate::settings::{Loaded, Sources, config_home, load, process_environment};
 use crate::store::book_db::{BOOK_FILE, BookDb};
+use crate::store::members::MEMBERS_FILE;
 use crate::store::state_dir::StateDir;
 use crate::text::typed::decode;
 use crate::text::{escape, in_shell};
+use crate::wire::bounded::Text;
 
 /// The name of the default profile.
 const HOME: &str = "home";
@@ -49,14 +55,25 @@ connect = []
 
 /// `node join`
 pub fn join(flags: &Flags, args: &JoinArgs) -> Result<(), CliError> {
-    let invitation = read_invitation(args.line.as_deref())?;
+    let line = read_invitation(args.line.as_deref())?;
     let node = OwnNode::of(flags)?;
     let before = node.settings()?;
+    let approve =
+        |same: bool| if same || args.replace { Ok(()) } else { node.refuse_to_leave(&before) };
+    let (invitation, list) = match line {
+        Line::Secret(invitation) => {
+            let same = is_of(&before, &invitation);
+            approve(same)?;
+            // The list of the old network would refuse everybody in the new one.
+            let list = (!same && node.has_member_list(&before)).then_some(ListSetting::Off);
+            (invitation, list)
+        }
+        Line::Member(line) => {
+            (node.redeem(&line, &before, approve)?, Some(ListSetting::List(line.list)))
+        }
+    };
     let same = is_of(&before, &invitation);
-    if !same && !args.replace {
-        node.refuse_to_leave(&before)?;
-    }
-    node.write(&invitation, !same)?;
+    node.write(&invitation, list, !same)?;
     print(&format!(
         "wrote {}: network \"{}\" at {}\n",
         node.file.display(),
@@ -72,11 +89,14 @@ pub fn join(flags: &Flags, args: &JoinArgs) -> Result<(), CliError> {
         }
     };
     if let Some(client) = node.running() {
-        if same {
+        if same && list.is_none_or(|list| runs_with(&client, list)) {
             return contact::connect(&client, &addrs(&invitation));
         }
         warn_if_unanswered();
         let restart = node.service().unwrap_or_else(|| format!("{start} stop, then {start}"));
+        if same {
+            return print(&format!("restart the node to use the member list: {restart}\n"));
+        }
         return print(&format!(
             "the node that runs is in its old network until it is restarted: {restart}\n"
         ));
@@ -102,8 +122,42 @@ pub fn join(flags: &Flags, args: &JoinArgs) -> Result<(), CliError> {
     }
 }
 
+/// An invitation of either kind.
+#[derive(Debug, PartialEq, Eq)]
+enum Line {
+    /// It contains the network's secret.
+    Secret(Invitation),
+    /// An admin must redeem it.
+    Member(MemberInvitation),
+}
+
+impl std::str::FromStr for Line {
+    type Err = BadInvitation;
+
+    fn from_str(text: &str) -> Result<Line, BadInvitation> {
+        match text.parse() {
+            Err(BadInvitation::Newer) => text.parse().map(Line::Member),
+            invitation => invitation.map(Line::Secret),
+        }
+    }
+}
+
+/// The settings that an invitation leads to.
+fn with_secret(line: &MemberInvitation, secret: &str) -> Invitation {
+    Invitation {
+        network: line.network.clone(),
+        secret: Text::first_of(secret),
+        places: line.places.clone(),
+    }
+}
+
+/// Whether a running daemon enforces this list. Released daemons have no such route.
+fn runs_with(client: &Client, list: ListSetting) -> bool {
+    client.get::<Members>("members").is_ok_and(|members| members.list == Some(list.into()))
+}
+
 /// Reads the invitation from the argument, else from standard input.
-fn read_invitation(line: Option<&str>) -> Result<Invitation, CliError> {
+fn read_invitation(line: Option<&str>) -> Result<Line, CliError> {
     let read = match line {
         Some(line) if line != "-" => line.parse(),
         None if io::stdin().is_terminal() => read_pasted(&mut io::stdin().lock())?,
@@ -125,7 +179,10 @@ fn read_invitation(line: Option<&str>) -> Result<Invitation, CliError> {
         };
         CliError::usage("this is no invitation", &why.to_string(), remedy)
     })?;
-    check_values(&invitation)?;
+    match &invitation {
+        Line::Secret(invitation) => check_values(invitation)?,
+        Line::Member(line) => check_values(&with_secret(line, ""))?,
+    }
     Ok(invitation)
 }
 
@@ -135,7 +192,7 @@ fn unread(why: &dyn std::fmt::Display) -> CliError {
 
 /// Reads the invitation from the terminal, because arguments appear in process lists. The invitation may be pasted in
 /// several lines. Lines are read until it is complete.
-fn read_pasted(input: &mut impl BufRead) -> Result<Result<Invitation, BadInvitation>, CliError> {
+fn read_pasted(input: &mut impl BufRead) -> Result<Result<Line, BadInvitation>, CliError> {
     let say = |text: &str| {
         // If stderr is closed, the line may still arrive on stdin.
         let _ = io::stderr().write_all(hint(text).as_bytes());
@@ -234,6 +291,47 @@ impl OwnNode {
         load(&sources).map_err(|problems| CliError::settings(&problems))
     }
 
+    fn has_member_list(&self, settings: &Loaded) -> bool {
+        let stored =
+            daemon::state_dir(&self.flags).is_some_and(|dir| dir.join(MEMBERS_FILE).exists());
+        stored || settings.settings.network.member_list != ListSetting::Stored
+    }
+
+    /// The name that this node asks for: the label that it will run with.
+    fn wanted_name(&self, settings: &Loaded) -> String {
+        let label = &settings.settings.label;
+        let chosen = !label.is_empty()
+            && label != HOME
+            && (self.file.exists() || Some(label) != self.flags.profile.as_ref());
+        if chosen { label.clone() } else { host_name().unwrap_or_default() }
+    }
+
+    /// Has the inviter admit this node, which gives it the network's secret.
+    fn redeem(
+        &self,
+        line: &MemberInvitation,
+        settings: &Loaded,
+        approve: impl FnOnce(bool) -> Result<(), CliError>,
+    ) -> Result<Invitation, CliError> {
+        let key = redeem::NodeKey::of(self, settings)?;
+        let network = &settings.settings.network;
+        let has_joined = key.is_saved && network.member_list == ListSetting::List(line.list);
+        match redeem::redeem(line, &self.wanted_name(settings), &key, settings, |same| {
+            approve(same || has_joined)
+        }) {
+            Ok(welcome) => {
+                print(&format!("joined as {}\n", escape(&welcome.name)))?;
+                Ok(with_secret(line, &welcome.secret))
+            }
+            // A container runs the same command at every start, also while the other members are offline.
+            Err(redeem::Failure::Unreachable(_)) if has_joined => {
+                print("no member answers, but this node has joined before\n")?;
+                Ok(with_secret(line, network.secret.expose()))
+            }
+            Err(redeem::Failure::Unreachable(error) | redeem::Failure::Final(error)) => Err(error),
+        }
+    }
+
     /// Fails if joining would make this node lose its current network.
     fn refuse_to_leave(&self, settings: &Loaded) -> Result<(), CliError> {
         let known = match self.known() {
@@ -278,12 +376,19 @@ impl OwnNode {
     }
 
     /// Writes the settings, and restores the old ones if the new ones have no effect.
-    fn write(&self, invitation: &Invitation, replaces: bool) -> Result<(), CliError> {
+    fn write(
+        &self,
+        invitation: &Invitation,
+        list: Option<ListSetting>,
+        replaces: bool,
+    ) -> Result<(), CliError> {
+        let member_list = list.map(String::from);
         let old = content(&self.file)?;
         let addrs = addrs(invitation);
         let network = edit::NetworkValues {
             name: &invitation.network,
             secret: self.environment.is_none().then_some(&*invitation.secret),
+            member_list: member_list.as_deref(),
             addrs: &addrs,
             replaces,
         };
@@ -304,7 +409,8 @@ impl OwnNode {
             written.push((file, old));
             replace(file, &text, true)?;
         }
-        let Err(trouble) = self.settings().and_then(|after| self.check_effect(&after, invitation))
+        let Err(trouble) =
+            self.settings().and_then(|after| self.check_effect(&after, invitation, list))
         else {
             return Ok(());
         };
@@ -318,11 +424,19 @@ impl OwnNode {
     }
 
     /// Fails if other settings override those that were written.
-    fn check_effect(&self, after: &Loaded, invitation: &Invitation) -> Result<(), CliError> {
-        if is_of(after, invitation) {
+    fn check_effect(
+        &self,
+        after: &Loaded,
+        invitation: &Invitation,
+        list: Option<ListSetting>,
+    ) -> Result<(), CliError> {
+        if is_of(after, invitation)
+            && list.is_none_or(|list| list == after.settings.network.member_list)
+        {
             return Ok(());
         }
         let other = match after.settings.network.name == *invitation.network {
+            true if is_of(after, invitation) => "network.member_list",
             true => "network.secret",
             false => "network.name",
         };
@@ -350,14 +464,19 @@ impl OwnNode {
 /// The settings of a new node. Its label is the host name, because the default profile has the same name on
 /// all machines.
 fn begin() -> String {
-    let host = fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    let host = host.trim().split('.').next().unwrap_or_default();
-    match host {
-        "" | "localhost" | "(none)" => NEW.into(),
-        host => {
+    match host_name() {
+        Some(host) => {
             format!("# The name others see.\nlabel = {}\n\n{NEW}", toml::Value::from(host))
         }
+        None => NEW.into(),
     }
+}
+
+/// The host name without its domain; `None` if it does not tell machines apart.
+fn host_name() -> Option<String> {
+    let host = fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+    let host = host.trim().split('.').next().unwrap_or_default();
+    (!matches!(host, "" | "localhost" | "(none)")).then(|| host.to_owned())
 }
 
 fn unstarted(error: &io::Error) -> CliError {
@@ -414,7 +533,7 @@ fn replace(path: &Path, text: &str, secret: bool) -> Result<(), CliError> {
 mod tests {
     use super::*;
     use crate::mesh::invitation::Place;
-    use crate::wire::bounded::{List, Text};
+    use crate::wire::bounded::List;
 
     fn invitation(network: &str) -> Invitation {
         let addr = Place::Addr(([192, 168, 1, 5], 8100).into());
@@ -431,8 +550,8 @@ mod tests {
         let line = ours.to_string();
         let (half, rest) = line.split_at(20);
         let read = |typed: String| read_pasted(&mut typed.as_bytes()).unwrap();
-        assert_eq!(read(format!("{line}\nls\n")), Ok(ours.clone()));
-        assert_eq!(read(format!("{half}\r\n  {rest}\n")), Ok(ours));
+        assert_eq!(read(format!("{line}\nls\n")), Ok(Line::Secret(ours.clone())));
+        assert_eq!(read(format!("{half}\r\n  {rest}\n")), Ok(Line::Secret(ours)));
         assert_eq!(read(format!("{half}\n\n{rest}\n")), Err(BadInvitation::Checksum));
         assert_eq!(read(half.into()), Err(BadInvitation::Checksum));
         assert_eq!(read(String::new()), Err(BadInvitation::Empty));

@@ -1,6 +1,7 @@
 //! The command line. Most verbs send one request to the control API and print the answer as a table or JSON.
 //!
-//! This module knows the API's types and how to find a daemon. It must not use actors, cores or sockets of the mesh.
+//! This module knows the API's types and how to find a daemon. It does not run actors or cores. Only `join` connects
+//! to other nodes, to redeem an invitation.
 //!
 //! Reading order: [`args`] (parsing), `daemon` (finding the daemon), `client` (requests), `table` (output),
 //! `files` and `letters` (long-running verbs), [`offline`] (verbs without a daemon).
@@ -20,6 +21,7 @@ mod invite;
 mod join;
 mod letters;
 mod manual;
+mod members;
 mod notify;
 pub mod offline;
 mod program_name;
@@ -74,6 +76,9 @@ fn perform(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Result<(), Cl
             files::get(flags, ticket, out.as_deref(), *force, follow)
         }
         Verb::Invite(args) => invite::invite(flags, args, style),
+        Verb::Members(args) => members::members(flags, args, style),
+        Verb::Remove(args) => members::remove(flags, args),
+        Verb::Rename(args) => members::rename(flags, args),
         Verb::Join(args) => join::join(flags, args),
         Verb::Top => top::run(flags, style),
         Verb::Push(args) => letters::push(flags, args),

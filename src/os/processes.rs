@@ -7,6 +7,11 @@ use std::path::{Path, PathBuf};
 
 use super::path_from;
 
+/// The user that this process runs as.
+pub fn user_id() -> u32 {
+    rustix::process::geteuid().as_raw()
+}
+
 /// The directories of other processes in `/proc`. Processes end at any time, so whatever cannot be read is left out.
 fn processes() -> impl Iterator<Item = PathBuf> {
     let is_other = |entry: &fs::DirEntry| {

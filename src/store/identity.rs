@@ -73,8 +73,7 @@ impl Identity {
             }
             Err(IdentityError::Missing(_)) => {
                 let identity = Identity::generate()?;
-                let pem = identity.key_pem()?;
-                dir.write_atomic(KEY_FILE, pem.as_bytes(), 0o600, Durability::Synced)?;
+                identity.save_key(dir)?;
                 identity
             }
             // This disk reports the same mode for all files, so the owner cannot protect the key by changing its mode.
@@ -100,6 +99,11 @@ impl Identity {
             written => written?,
         }
         Ok(identity)
+    }
+
+    /// Writes the key to the state directory, and syncs it.
+    pub fn save_key(&self, dir: &StateDir) -> Result<(), IdentityError> {
+        Ok(dir.write_atomic(KEY_FILE, self.key_pem()?.as_bytes(), 0o600, Durability::Synced)?)
     }
 
     /// The id that peers will compute from the certificate.

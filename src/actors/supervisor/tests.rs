@@ -74,6 +74,7 @@ impl Handler<FailChild> for Supervisor {
             Child::Registry => try_send(&to(&actors.mesh.registry), Fail),
             Child::Heartbeat => try_send(&to(&actors.mesh.heartbeat), Fail),
             Child::Topology => try_send(&to(&actors.mesh.topology), Fail),
+            Child::Members => try_send(&to(&actors.mesh.members), Fail),
             Child::Disk => try_send(&to(&actors.disk), Fail),
             Child::Exchange => try_send(&to(&actors.exchange), Fail),
             Child::Shelf => fail(&actors.files),

@@ -181,6 +181,15 @@ fn bodies() -> BTreeMap<&'static str, Value> {
         ("/api/v1/pin", who.clone()),
         ("/api/v1/unpin", who.clone()),
         ("/api/v1/ban", who.clone()),
+        ("/api/v1/members/accept", json!({"list": "07".repeat(16)})),
+        ("/api/v1/members/add", json!({"id": id(7).to_string(), "name": "attic"})),
+        ("/api/v1/members/remove", json!({"who": "bob", "dry_run": true})),
+        ("/api/v1/members/promote", who.clone()),
+        ("/api/v1/members/demote", who.clone()),
+        ("/api/v1/members/rename", json!({"who": "bob", "name": "attic"})),
+        ("/api/v1/members/delete-key", json!({"recovery_code": members::recovery_code()})),
+        ("/api/v1/invitation", json!({"uses": 2})),
+        ("/api/v1/invitations/revoke", json!({"id": "0a1b2c3d"})),
         ("/api/v1/unban", who),
         ("/api/v1/forward", json!({"local": 2222, "to": "bob", "port": 22})),
         ("/api/v1/forward/stop", json!({"local": 2222})),
@@ -236,6 +245,9 @@ async fn answers_and_refusals_look_as_documented() {
             let fake = Fake::default();
             fake.mail.arrive(bob_says(1, "hello"));
             fake.mail.turn(samples::letter_id(1), crate::mail::rows::LetterState::Sent, "");
+            if (path.as_str(), method.as_str()) != ("/api/v1/invitation", "get") {
+                members::enable(&fake);
+            }
             let name = method.to_uppercase();
             let asks = request(Method::from_bytes(name.as_bytes()).unwrap(), &example(path));
             let asks = match (operation.get("requestBody"), bodies().remove(path.as_str())) {

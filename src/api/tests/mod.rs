@@ -156,6 +156,7 @@ answers!(
 );
 answers!(MembersWanted, |fake, _m| "members".into(), fake.members.lock().unwrap().clone());
 answers!(ChangeMembers, |fake, m| format!("{:?}", m.0), fake.result(members::outcome(m.0)));
+answers!(PendingRestartWanted, |_fake, _m| "pending restart".into(), Ok(Vec::new()));
 answers!(Probe, |fake, m| format!("probe {:?}", m.peer), fake.result(321));
 answers!(Trace, |fake, m| format!("trace {:?}", m.peer), fake.result(samples::walk()));
 answers!(Shout, |fake, m| format!("shout {}", m.text.len()), fake.result(2));
@@ -324,6 +325,7 @@ pub fn services(fake: &Fake) -> Services {
         unpin_label: addr.clone().recipient(),
         members: addr.clone().recipient(),
         change_members: addr.clone().recipient(),
+        pending_restart: addr.clone().recipient(),
         probe: addr.clone().recipient(),
         trace: addr.clone().recipient(),
         shout: addr.clone().recipient(),

@@ -8,6 +8,7 @@ mod time;
 mod wait;
 
 pub use naming::lookup;
+pub use time::parse_time;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;

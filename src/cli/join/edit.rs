@@ -12,6 +12,8 @@ pub struct NetworkValues<'a> {
     pub name: &'a str,
     /// The secret of the network; `None` if the secret is in another file.
     pub secret: Option<&'a str>,
+    /// The value for `network.member_list`; `None` leaves it as it is.
+    pub member_list: Option<&'a str>,
     /// Addresses to dial first.
     pub addrs: &'a [String],
     /// Whether the existing addresses belong to another network.
@@ -25,6 +27,9 @@ pub fn settings(text: &str, network: NetworkValues<'_>) -> Option<String> {
     let mut before = put(own, "name", network.name);
     if let Some(secret) = network.secret {
         before += &put(own, "secret", secret);
+    }
+    if let Some(list) = network.member_list {
+        before += &put(own, "member_list", list);
     }
     let target = section(&mut document, &["network", "controller", "target"])?;
     let old = target.get("connect").and_then(Item::as_array).filter(|_| !network.replaces);
@@ -125,8 +130,13 @@ mod tests {
 
     use super::*;
 
-    const HOME: NetworkValues<'_> =
-        NetworkValues { name: "home", secret: Some("hu\"sh"), addrs: &[], replaces: false };
+    const HOME: NetworkValues<'_> = NetworkValues {
+        name: "home",
+        secret: Some("hu\"sh"),
+        member_list: None,
+        addrs: &[],
+        replaces: false,
+    };
 
     #[test]
     fn what_a_person_wrote_stays() {

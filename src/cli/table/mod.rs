@@ -9,6 +9,7 @@ mod forwards;
 mod history;
 mod layout;
 mod letters;
+mod members;
 mod route;
 
 pub use conversations::{conversation, deleted};
@@ -22,6 +23,7 @@ pub use history::local_time;
 pub use history::{folder_log, restored, versions};
 pub use layout::{Cell, Color, Column, Table, fit, fold, painted};
 pub use letters::{empty, inbox, letter, letters, plain_inbox, pushed, relays, sent, turned};
+pub use members::{invitations, members, removal, removal_plan, validity};
 pub use route::{path, ping};
 
 use super::program_name::hint;

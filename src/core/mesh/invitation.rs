@@ -298,7 +298,7 @@ mod tests {
             let _ = read::<Content>(&bytes);
             let mut sealed = bytes;
             sealed.extend(check(&sealed));
-            let _ = read(&sealed);
+            let _ = read::<Content>(&sealed);
         }
     }
 

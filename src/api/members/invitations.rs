@@ -1,0 +1,87 @@
+//! Issues, lists and revokes the invitations of a network with a member list.
+
+use actix_web::web;
+
+use super::{
+    AskInvitation, AskRevoke, Invitations, IssuedInvitation, change, internal, listed, name, report,
+};
+use crate::api::answers::{Answer, answer};
+use crate::api::context::ApiContext;
+use crate::api::failure::{Failure, Refusal};
+use crate::api::route_group::routes;
+use crate::api::shapes::Shaped;
+use crate::members::invitation::{Issued, MemberInvitation, Terms, Token};
+use crate::members::{Command, Outcome};
+use crate::store::random_secret;
+use crate::text::typed::bare;
+
+/// How long an invitation is valid by default, in seconds.
+const LIFETIME_S: u64 = 24 * 60 * 60;
+
+routes![list_invitations, revoke_invitation];
+
+/// Makes and saves an invitation.
+pub(in crate::api) async fn issue(
+    context: &ApiContext,
+    asked: &AskInvitation,
+) -> Result<Issued, Failure> {
+    let what = "cannot make an invitation";
+    if asked.uses == Some(0) || asked.lifetime_s == Some(0) {
+        return Err(Failure::usage(
+            "uses and lifetime_s must be at least 1",
+            "set unlimited or forever for no limit",
+        ));
+    }
+    if asked.unlimited && asked.uses.is_some() || asked.forever && asked.lifetime_s.is_some() {
+        return Err(Failure::usage("a limit is both given and lifted", "leave one of the two out"));
+    }
+    let terms = Terms {
+        uses: (!asked.unlimited).then(|| asked.uses.unwrap_or(1)),
+        lifetime_ms: (!asked.forever)
+            .then(|| asked.lifetime_s.unwrap_or(LIFETIME_S).saturating_mul(1000)),
+        name: asked.name.as_deref().map(name).transpose()?,
+        replaces: match &asked.replace {
+            Some(who) => Some(listed(context, what, Some(who)).await?),
+            None => None,
+        },
+    };
+    let random = random_secret().map_err(internal)?;
+    let token = Token(*random.first_chunk().expect("16 of 32 bytes"));
+    match change(context, what, Command::Invite { token, terms }).await? {
+        Outcome::Invited(issued) => Ok(issued),
+        _ => Err(internal("the invitation was not returned")),
+    }
+}
+
+async fn current(context: &ApiContext) -> Answer<Invitations> {
+    let report = report(context).await?;
+    let invitations = report.invitations.iter().map(|issued| IssuedInvitation::of(issued, &report));
+    answer(Invitations { invitations: invitations.collect() })
+}
+
+/// Lists the invitations made on this node
+#[utoipa::path(get, path = "/api/v1/invitations", tag = "see", responses(
+    (status = 200, description = "the invitations, without their secrets", body = Shaped<Invitations>),
+))]
+async fn list_invitations(context: web::Data<ApiContext>) -> Answer<Invitations> {
+    current(&context).await
+}
+
+/// Revokes an invitation
+///
+/// Machines that have joined with it stay members.
+#[utoipa::path(post, path = "/api/v1/invitations/revoke", tag = "steer", request_body = AskRevoke, responses(
+    (status = 200, description = "the invitations", body = Shaped<Invitations>),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn revoke_invitation(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskRevoke>,
+) -> Answer<Invitations> {
+    let id = body
+        .id
+        .parse::<MemberInvitation>()
+        .map_or_else(|_| bare(&body.id).to_owned(), |line| line.token.id());
+    change(&context, "cannot revoke the invitation", Command::Revoke(id)).await?;
+    current(&context).await
+}

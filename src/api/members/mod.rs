@@ -1,0 +1,377 @@
+//! The routes of the member list.
+
+pub(super) mod invitations;
+mod requests;
+mod shapes;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use actix_web::http::{Method, StatusCode};
+use actix_web::web;
+use tokio::time::Instant;
+
+pub use self::requests::{
+    AskAcceptList, AskAddMember, AskAdmin, AskInvitation, AskRemoveMember, AskRename, AskRevoke,
+    RecoveryCode,
+};
+pub use self::shapes::{
+    InvitationState, Invitations, IssuedInvitation, ListState, Member, MemberRole, Members,
+    OfferedList, RemovedMember,
+};
+use super::answers::{Answer, answer, ask, ask_patiently};
+use super::context::ApiContext;
+use super::failure::{Code, Failure, Refusal};
+use super::resolve_node::{self, KnownNode};
+use super::route_group::routes;
+use super::shapes::{HexId, Shaped};
+use crate::actors::messages::{ChangeMembers, MembersWanted, PeersWanted, PinsWanted, Refused};
+use crate::members::statement::Name;
+use crate::members::{self, Command, Outcome, OwnerKey, Report, Role};
+use crate::mesh::NodeId;
+use crate::store::random_secret;
+use crate::text::typed::{bare, folded, joined};
+
+/// How long a removal waits for online members to confirm it, and how often it checks.
+const CONFIRM_WITHIN: Duration = Duration::from_secs(5);
+const CONFIRM_CHECK_EVERY: Duration = Duration::from_millis(25);
+
+routes![
+    list_members,
+    enable_members,
+    accept_members,
+    reset_members,
+    add_member,
+    remove_member,
+    promote_member,
+    demote_member,
+    rename_member,
+    recovery_code,
+    delete_owner_key
+];
+
+/// Whether a request waits for the disk or for other nodes.
+pub(super) fn may_take_long(method: &Method, path: &str) -> bool {
+    method == Method::POST
+        && (path.starts_with("/api/v1/members/") || path == "/api/v1/invitations/revoke")
+}
+
+pub(super) async fn report(context: &ApiContext) -> Result<Report, Failure> {
+    ask("member list", &context.services.members, MembersWanted).await
+}
+
+/// Carries out a command. `what` begins the error.
+async fn change(context: &ApiContext, what: &str, command: Command) -> Result<Outcome, Failure> {
+    let result = ask_patiently(
+        context,
+        "member list",
+        &context.services.change_members,
+        ChangeMembers(command),
+    )
+    .await?;
+    result.map_err(|refused| Failure::refused(what, refused))
+}
+
+/// Carries out a command, and answers with the list.
+async fn changed(context: &ApiContext, what: &str, command: Command) -> Answer<Members> {
+    change(context, what, command).await?;
+    answer(Members::of(&report(context).await?, &context.view()))
+}
+
+fn internal(why: impl ToString) -> Failure {
+    Failure::new(
+        StatusCode::INTERNAL_SERVER_ERROR,
+        Code::Internal,
+        "cannot change the member list",
+        why.to_string(),
+        "",
+    )
+}
+
+fn new_key() -> Result<OwnerKey, Failure> {
+    random_secret().map(OwnerKey::from_seed).map_err(internal)
+}
+
+fn owner_key(code: &str) -> Result<OwnerKey, Failure> {
+    code.parse().map_err(|error: members::BadRecoveryCode| {
+        Failure::usage(error.to_string(), "enter the whole recovery code")
+    })
+}
+
+fn name(text: &str) -> Result<Name, Failure> {
+    members::check_name(text.trim())
+        .map_err(|error| Failure::usage(error.to_string(), "choose another name"))
+}
+
+/// Finds a node on the list by name or id; this node if none is given. Unlike elsewhere, being online never decides
+/// between two matches. A member counts before a removed node with the same name.
+async fn listed(context: &ApiContext, what: &str, who: Option<&str>) -> Result<NodeId, Failure> {
+    let report = report(context).await?;
+    if report.list.is_none() {
+        let refused = Refused { why: members::Refusal::NoList.to_string() };
+        return Err(Failure::refused(what, refused)
+            .trying("without a list, node ban WHO refuses a node on this machine only"));
+    }
+    let Some(who) = who else { return Ok(context.facts.id) };
+    let known = |removed: bool| -> Vec<KnownNode> {
+        let rows = report.rows.iter().filter(|row| (row.role == Role::Removed) == removed);
+        rows.map(|row| KnownNode {
+            id: row.id,
+            label: row.name.clone(),
+            alive: false,
+            addrs: Vec::new(),
+            pinned: false,
+        })
+        .collect()
+    };
+    let found = resolve_node::resolve(who, &known(false)).or_else(|error| match error {
+        resolve_node::NodeLookupError::Nobody => resolve_node::resolve(who, &known(true))
+            .or_else(|error| report.access.member_named(bare(who)).ok_or(error)),
+        error => Err(error),
+    });
+    found.map_err(|error| Failure::who(who, error).trying("node members lists names and ids"))
+}
+
+/// The nodes that a new list starts with. Where labels collide, the node that the label is pinned to comes first.
+async fn known_nodes(context: &ApiContext) -> Result<Vec<(NodeId, String)>, Failure> {
+    let rows = ask("registry", &context.services.peers, PeersWanted).await?;
+    let mut by_label: BTreeMap<String, Vec<KnownNode>> = BTreeMap::new();
+    // A node without a label has only been refused, or been heard of.
+    for node in resolve_node::known(&context.view(), &rows)
+        .into_iter()
+        .filter(|node| !node.label.is_empty())
+    {
+        by_label.entry(folded(&node.label)).or_default().push(node);
+    }
+    let mut nodes = Vec::new();
+    for mut alike in by_label.into_values() {
+        if alike.len() > 1 {
+            let pins =
+                ask("registry", &context.services.pins, PinsWanted(alike[0].label.clone())).await?;
+            alike.sort_by_key(|node| (!node.pinned, pins.label != Some(node.id)));
+        }
+        nodes.extend(alike.into_iter().map(|node| (node.id, node.label)));
+    }
+    Ok(nodes)
+}
+
+/// Lists the members
+#[utoipa::path(get, path = "/api/v1/members", tag = "see", responses(
+    (status = 200, description = "the member list", body = Shaped<Members>),
+))]
+async fn list_members(context: web::Data<ApiContext>) -> Answer<Members> {
+    answer(Members::of(&report(&context).await?, &context.view()))
+}
+
+/// Creates a member list
+///
+/// This node becomes its admin, and all known nodes that are not banned become members. Each of them enforces the list
+/// once it is accepted there.
+#[utoipa::path(post, path = "/api/v1/members/enable", tag = "steer", responses(
+    (status = 200, description = "the new list", body = Shaped<Members>),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn enable_members(context: web::Data<ApiContext>) -> Answer<Members> {
+    let command = Command::Enable { key: new_key()?, nodes: known_nodes(&context).await? };
+    changed(&context, "cannot enable the member list", command).await
+}
+
+/// Fetches a member list from other nodes, and enforces it
+///
+/// Waits up to 10 seconds. Nothing changes unless the list arrives and has this node on it.
+#[utoipa::path(post, path = "/api/v1/members/accept", tag = "steer", request_body = AskAcceptList, responses(
+    (status = 200, description = "the list", body = Shaped<Members>),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn accept_members(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskAcceptList>,
+) -> Answer<Members> {
+    let list = joined(&body.list).parse::<members::ListId>();
+    let list = list.map_err(|error| {
+        Failure::usage(error.to_string(), "node members shows it on an admin's machine")
+    })?;
+    changed(&context, "cannot accept the member list", Command::Accept(list)).await
+}
+
+/// Replaces the member list by one with a new owner key
+///
+/// The members stay, and this node becomes the only admin. Each other member must accept the new list.
+#[utoipa::path(post, path = "/api/v1/members/reset", tag = "steer", responses(
+    (status = 200, description = "the new list", body = Shaped<Members>),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn reset_members(context: web::Data<ApiContext>) -> Answer<Members> {
+    changed(&context, "cannot reset the member list", Command::Reset { key: new_key()? }).await
+}
+
+/// Admits a node by its id
+#[utoipa::path(post, path = "/api/v1/members/add", tag = "steer", request_body = AskAddMember, responses(
+    (status = 200, description = "the list", body = Shaped<Members>),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn add_member(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskAddMember>,
+) -> Answer<Members> {
+    let what = format!("cannot add {}", body.id.0.short());
+    changed(&context, &what, Command::Add { id: body.id.0, name: name(&body.name)? }).await
+}
+
+/// Removes a member from the whole network, permanently
+///
+/// Waits up to 5 seconds for online members to confirm.
+#[utoipa::path(post, path = "/api/v1/members/remove", tag = "steer", request_body = AskRemoveMember, responses(
+    (status = 200, description = "the consequences, and who enforces the removal", body = Shaped<RemovedMember>),
+    (status = 404, description = "no member matches", body = Refusal),
+    (status = 409, description = "several match, or it was refused", body = Refusal),
+))]
+async fn remove_member(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskRemoveMember>,
+) -> Answer<RemovedMember> {
+    let AskRemoveMember { who, recovery_code, since_ms, keep_invitations, dry_run } =
+        body.into_inner();
+    let what = format!("cannot remove {who}");
+    let id = listed(&context, &what, Some(&who)).await?;
+    let key = recovery_code.as_deref().map(owner_key).transpose()?;
+    let command = Command::Remove { id, key, since_ms, keep_invitations, dry_run };
+    let Outcome::Removed(removal) = change(&context, &what, command).await? else {
+        return Err(internal("the removal was not described"));
+    };
+    // A node that has removed itself has no links over which to hear confirmations.
+    let waits = !dry_run && id != context.facts.id;
+    let report =
+        confirmations(&context, if waits { CONFIRM_WITHIN } else { Duration::ZERO }).await?;
+    if !dry_run && !report.access.is_removed(&id) {
+        let why =
+            "the admins were changed elsewhere at the same time, which has undone the removal"
+                .into();
+        return Err(Failure::refused(&what, Refused { why })
+            .trying("check node members, and remove it again"));
+    }
+    let others = report
+        .rows
+        .iter()
+        .filter(|row| row.role != Role::Removed && ![id, context.facts.id].contains(&row.id));
+    answer(RemovedMember {
+        id: HexId(id),
+        name: removal.name,
+        dry_run,
+        was_admin: removal.was_admin,
+        has_owner_key: removal.has_owner_key,
+        becomes_admin: removal.becomes_admin,
+        invited: removal.invited,
+        dropped: removal.dropped,
+        restored: removal.restored,
+        revoked_invitations: removal.revoked,
+        list: report.list.map(|list| list.to_string()).unwrap_or_default(),
+        members: others.map(|row| Member::of(row, &report)).collect(),
+    })
+}
+
+/// The report, once no online member is behind or the time is over.
+async fn confirmations(context: &ApiContext, within: Duration) -> Result<Report, Failure> {
+    let until = Instant::now() + within;
+    loop {
+        let report = report(context).await?;
+        let pending = report
+            .rows
+            .iter()
+            .any(|row| Member::of(row, &report).state == Some(ListState::Pending));
+        if !pending || Instant::now() >= until {
+            return Ok(report);
+        }
+        tokio::time::sleep(CONFIRM_CHECK_EVERY).await;
+    }
+}
+
+async fn set_admin(
+    context: &ApiContext,
+    verb: &str,
+    body: &AskAdmin,
+    admin: bool,
+) -> Answer<Members> {
+    let what = format!("cannot {verb} {}", body.who.as_deref().unwrap_or("this node"));
+    let id = listed(context, &what, body.who.as_deref()).await?;
+    let key = body.recovery_code.as_deref().map(owner_key).transpose()?;
+    changed(context, &what, Command::SetAdmin { id, admin, key }).await
+}
+
+/// Makes a member an admin
+///
+/// Needs the owner key on this disk, or the recovery code.
+#[utoipa::path(post, path = "/api/v1/members/promote", tag = "steer", request_body = AskAdmin, responses(
+    (status = 200, description = "the list", body = Shaped<Members>),
+    (status = 404, description = "no member matches", body = Refusal),
+    (status = 409, description = "several match, or it was refused", body = Refusal),
+))]
+async fn promote_member(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskAdmin>,
+) -> Answer<Members> {
+    set_admin(&context, "promote", &body, true).await
+}
+
+/// Makes an admin an ordinary member
+///
+/// Needs the owner key on this disk, or the recovery code.
+#[utoipa::path(post, path = "/api/v1/members/demote", tag = "steer", request_body = AskAdmin, responses(
+    (status = 200, description = "the list", body = Shaped<Members>),
+    (status = 404, description = "no member matches", body = Refusal),
+    (status = 409, description = "several match, or it was refused", body = Refusal),
+))]
+async fn demote_member(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskAdmin>,
+) -> Answer<Members> {
+    set_admin(&context, "demote", &body, false).await
+}
+
+/// Renames a member
+///
+/// Offers and forwards that use the old name keep working.
+#[utoipa::path(post, path = "/api/v1/members/rename", tag = "steer", request_body = AskRename, responses(
+    (status = 200, description = "the list", body = Shaped<Members>),
+    (status = 404, description = "no member matches", body = Refusal),
+    (status = 409, description = "several match, or it was refused", body = Refusal),
+))]
+async fn rename_member(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskRename>,
+) -> Answer<Members> {
+    let what = format!("cannot rename {}", body.who.as_deref().unwrap_or("this node"));
+    let id = listed(&context, &what, body.who.as_deref()).await?;
+    changed(&context, &what, Command::Rename { id, name: name(&body.name)? }).await
+}
+
+/// Returns the recovery code, if the owner key is on this disk
+#[utoipa::path(post, path = "/api/v1/members/recovery-code", tag = "steer", responses(
+    (status = 200, description = "the code", body = Shaped<RecoveryCode>),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn recovery_code(context: web::Data<ApiContext>) -> Answer<RecoveryCode> {
+    match change(&context, "cannot show the recovery code", Command::ExportKey).await? {
+        Outcome::Key(key) => answer(RecoveryCode { recovery_code: key.code() }),
+        _ => Err(internal("the owner key was not returned")),
+    }
+}
+
+/// Deletes the owner key from this disk
+///
+/// The recovery code in the request shows that a copy exists.
+#[utoipa::path(post, path = "/api/v1/members/delete-key", tag = "steer", request_body = RecoveryCode, responses(
+    (status = 200, description = "the list", body = Shaped<Members>),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn delete_owner_key(
+    context: web::Data<ApiContext>,
+    body: web::Json<RecoveryCode>,
+) -> Answer<Members> {
+    changed(
+        &context,
+        "cannot delete the owner key",
+        Command::DeleteKey(owner_key(&body.recovery_code)?),
+    )
+    .await
+}

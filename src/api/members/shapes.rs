@@ -1,0 +1,226 @@
+//! The JSON of the member list.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::api::shapes::HexId;
+use crate::members::frame::Rejection;
+use crate::members::invitation::Issued;
+use crate::members::presence::Enforcement;
+use crate::members::{MemberRow, Report, Role};
+use crate::mesh::NodeId;
+use crate::mesh::view::View;
+
+/// Answer to `GET members`, and to most changes of the list.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Members {
+    /// The id of the list that this node enforces; null without one.
+    pub list: Option<String>,
+    /// This node.
+    pub me: HexId,
+    /// The members and the removed nodes, by name.
+    pub members: Vec<Member>,
+    /// Other lists that online nodes use. Accept one only if an admin's machine shows the same id.
+    pub offered: Vec<OfferedList>,
+    /// What a person should look at.
+    pub problems: Vec<String>,
+}
+
+/// A node on the member list.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Member {
+    /// Its id.
+    pub id: HexId,
+    /// Its name.
+    pub name: String,
+    /// Its role.
+    pub role: MemberRole,
+    /// Whether the owner key is on its disk.
+    pub has_owner_key: bool,
+    /// The name of the admin that let it in; null for the first admin.
+    pub invited_by: Option<String>,
+    /// Whether it is online.
+    pub online: bool,
+    /// When it was last online; null if this node has never seen it.
+    pub last_contact_ms: Option<u64>,
+    /// Its version of kith; null if this node has never seen it.
+    pub version: Option<String>,
+    /// Whether it enforces the current list; null for a removed node.
+    pub state: Option<ListState>,
+}
+
+/// What a node is to the list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum MemberRole {
+    /// It may invite, rename and remove members.
+    Admin,
+    /// It belongs to the network.
+    Member,
+    /// It has been removed.
+    Removed,
+}
+
+/// Whether a member enforces the current list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum ListState {
+    /// It has stored every change.
+    Confirmed,
+    /// It is online, and has not confirmed the latest change yet.
+    Pending,
+    /// It gets changes when it returns.
+    Offline,
+    /// Its owner has not accepted this list.
+    NotAccepted,
+    /// Its version has no member lists.
+    TooOld,
+}
+
+/// A list that other nodes use.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct OfferedList {
+    /// The id of the list.
+    pub list: String,
+    /// The name of a node that uses it.
+    pub used_by: String,
+}
+
+/// Answer to `POST members/remove`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct RemovedMember {
+    /// The node.
+    pub id: HexId,
+    /// Its name.
+    pub name: String,
+    /// Whether nothing was changed, as requested.
+    pub dry_run: bool,
+    /// Whether it was an admin.
+    pub was_admin: bool,
+    /// Whether the owner key is on its disk. If so, the list should be reset.
+    pub has_owner_key: bool,
+    /// Whether this node becomes an admin, because no other is left.
+    pub becomes_admin: bool,
+    /// The members that it invited, and that stay.
+    pub invited: Vec<String>,
+    /// The members whose admission `since_ms` has undone.
+    pub dropped: Vec<String>,
+    /// The members whose removal `since_ms` has undone.
+    pub restored: Vec<String>,
+    /// Number of open invitations revoked on this node. Other admins revoke theirs when they learn of the removal.
+    pub revoked_invitations: usize,
+    /// The id of the list.
+    pub list: String,
+    /// The other members. Their `state` says who enforces the removal.
+    pub members: Vec<Member>,
+}
+
+/// Answer to `GET invitations`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Invitations {
+    /// The invitations made on this node, oldest first.
+    pub invitations: Vec<IssuedInvitation>,
+}
+
+/// An invitation, without its secret.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct IssuedInvitation {
+    /// The id with which to revoke it.
+    pub id: String,
+    /// Whether it can still be used.
+    pub state: InvitationState,
+    /// When it was made.
+    pub created_ms: u64,
+    /// When it expires; null for never.
+    pub expires_ms: Option<u64>,
+    /// How many machines may join with it; null for any number.
+    pub uses: Option<u32>,
+    /// The names of the machines that have joined with it.
+    pub used_by: Vec<String>,
+    /// The name that it gives the newcomer.
+    pub name: Option<String>,
+    /// The name of the machine that the newcomer replaces.
+    pub replaces: Option<String>,
+}
+
+/// Whether an invitation can still be used.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum InvitationState {
+    /// It can.
+    Open,
+    /// It has no uses left.
+    Used,
+    /// Its time is over.
+    Expired,
+    /// It was revoked, by hand or by a removal.
+    Revoked,
+}
+
+fn name(report: &Report, id: &NodeId) -> String {
+    let removed = || report.rows.iter().find(|row| row.id == *id).map(|row| row.name.clone());
+    report.access.name(id).map(str::to_owned).or_else(removed).unwrap_or_else(|| id.short())
+}
+
+impl Members {
+    pub(super) fn of(report: &Report, view: &View) -> Members {
+        let offered = |(list, node): (&crate::members::ListId, &NodeId)| OfferedList {
+            list: list.to_string(),
+            used_by: view.name(node),
+        };
+        Members {
+            list: report.list.map(|list| list.to_string()),
+            me: HexId(view.me),
+            members: report.rows.iter().map(|row| Member::of(row, report)).collect(),
+            offered: report.offered.iter().map(offered).collect(),
+            problems: report.problems.clone(),
+        }
+    }
+}
+
+impl Member {
+    pub(super) fn of(row: &MemberRow, report: &Report) -> Member {
+        let state = match row.contact.as_ref().map(|contact| contact.enforcement) {
+            Some(Enforcement::Unsupported) => ListState::TooOld,
+            Some(Enforcement::NotAccepted) => ListState::NotAccepted,
+            _ if row.confirmed => ListState::Confirmed,
+            _ if row.online => ListState::Pending,
+            _ => ListState::Offline,
+        };
+        Member {
+            id: HexId(row.id),
+            name: row.name.clone(),
+            role: match row.role {
+                Role::Admin => MemberRole::Admin,
+                Role::Member => MemberRole::Member,
+                Role::Removed => MemberRole::Removed,
+            },
+            has_owner_key: row.has_owner_key,
+            invited_by: row.invited_by.map(|id| name(report, &id)),
+            online: row.online,
+            last_contact_ms: row.contact.as_ref().map(|contact| contact.seen_ms),
+            version: row.contact.as_ref().map(|contact| contact.version.to_string()),
+            state: (row.role != Role::Removed).then_some(state),
+        }
+    }
+}
+
+impl IssuedInvitation {
+    pub(in crate::api) fn of(issued: &Issued, report: &Report) -> IssuedInvitation {
+        IssuedInvitation {
+            id: issued.token.id(),
+            state: match issued.check(None, report.now_ms) {
+                Ok(()) => InvitationState::Open,
+                Err(Rejection::Used) => InvitationState::Used,
+                Err(Rejection::Expired) => InvitationState::Expired,
+                Err(_) => InvitationState::Revoked,
+            },
+            created_ms: issued.created_ms,
+            expires_ms: issued.expires_ms(),
+            uses: issued.terms.uses,
+            used_by: issued.used_by.iter().map(|id| name(report, id)).collect(),
+            name: issued.terms.name.as_ref().map(|name| name.to_string()),
+            replaces: issued.terms.replaces.map(|id| name(report, &id)),
+        }
+    }
+}

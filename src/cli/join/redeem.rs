@@ -1,0 +1,266 @@
+//! Redeems an invitation to a network with a member list. The invitation is checked before anything is written. The
+//! node's key is saved before the invitation is used, so an interrupted join can be repeated.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::OwnNode;
+use crate::api::shapes::{Shaped, Status};
+use crate::cli::daemon;
+use crate::cli::error::{CliError, Exit};
+use crate::members::HOLD_MAX;
+use crate::members::frame::{Redemption, Rejection};
+use crate::members::invitation::MemberInvitation;
+use crate::members::statement::Name;
+use crate::mesh::peers::ConnectionEnd;
+use crate::mesh::proxy::Proxy;
+use crate::net::names::look_up;
+use crate::net::session::{Clock, LinkContext, RedeemError, Sponsor, Welcome};
+use crate::net::tls::Tls;
+use crate::settings::Loaded;
+use crate::store::identity::{Identity, KEY_FILE};
+use crate::store::state_dir::StateDir;
+use crate::text::escape;
+use crate::wire::bounded::Text;
+
+/// Maximum time for one request, including the connection.
+const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+/// Pause before a busy inviter is asked again.
+const RETRY_AFTER: Duration = Duration::from_millis(500);
+/// Maximum number of addresses of one host name that are tried.
+const ADDRS_PER_NAME: usize = 4;
+
+/// Why a join has failed.
+pub enum Failure {
+    /// No member gave a final answer.
+    Unreachable(CliError),
+    /// Trying again would not help.
+    Final(CliError),
+}
+
+impl From<CliError> for Failure {
+    fn from(error: CliError) -> Failure {
+        Failure::Final(error)
+    }
+}
+
+fn cannot(why: impl ToString, remedy: &str) -> CliError {
+    CliError::new(Exit::Failed, "cannot join", why.to_string(), remedy)
+}
+
+/// The key with which the node will run.
+pub struct NodeKey {
+    identity: Identity,
+    state_dir: Option<PathBuf>,
+    /// Whether the key is on the disk.
+    pub is_saved: bool,
+}
+
+impl NodeKey {
+    /// Reads the node's key, or makes one in memory.
+    pub fn of(node: &OwnNode, settings: &Loaded) -> Result<NodeKey, CliError> {
+        let status =
+            node.running().map(|client| client.get::<Shaped<Status>>("status")).transpose()?;
+        let running = status.map(|status| status.body);
+        let state_dir = match &running {
+            Some(status) => status.state_dir.as_ref().map(PathBuf::from),
+            None => daemon::state_dir(&node.flags),
+        };
+        let configured =
+            Some(settings.settings.network.key.clone()).filter(|path| !path.as_os_str().is_empty());
+        let stored = state_dir
+            .as_ref()
+            .map(|dir| dir.join(KEY_FILE))
+            .filter(|path| !matches!(path.try_exists(), Ok(false)));
+        let file = configured.or(stored);
+        let identity =
+            file.as_ref().map_or_else(Identity::generate, |path| Identity::from_pem(path, None));
+        let identity = identity.map_err(|error| cannot(error, ""))?;
+        if running.is_some_and(|status| status.id.0 != identity.id()) {
+            return Err(cannot(
+                "the running node uses a key that is not in its settings or state directory",
+                "stop it, and join again",
+            ));
+        }
+        let key = NodeKey { identity, state_dir, is_saved: file.is_some() };
+        // A key that root creates for the service would be unreadable to the service's user.
+        if !key.is_saved
+            && !key.owns_state_dir()
+            && let Some(restart) = node.service()
+        {
+            return Err(cannot(
+                "the service has no key yet",
+                &format!("start it once ({restart}), and join again"),
+            ));
+        }
+        Ok(key)
+    }
+
+    fn owns_state_dir(&self) -> bool {
+        let owner = self.state_dir.as_ref().and_then(|dir| fs::metadata(dir).ok());
+        owner.is_some_and(|owner| owner.uid() == crate::os::processes::user_id())
+    }
+
+    fn save(&self) -> Result<(), CliError> {
+        if self.is_saved {
+            return Ok(());
+        }
+        let dir = self.state_dir.as_ref().ok_or_else(|| {
+            cannot("this node has no state directory for its key", "set state.dir or network.key")
+        })?;
+        let state = StateDir::open(dir).map_err(|error| cannot(error, ""))?;
+        if dir.join(KEY_FILE).exists() {
+            return Err(cannot("another command has just created this node's key", "join again"));
+        }
+        self.identity.save_key(&state).map_err(|error| cannot(error, ""))
+    }
+}
+
+/// Uses the invitation. `approve` is told whether the node is in that network already, before anything changes.
+pub fn redeem(
+    invitation: &MemberInvitation,
+    name: &str,
+    key: &NodeKey,
+    settings: &Loaded,
+    approve: impl FnOnce(bool) -> Result<(), CliError>,
+) -> Result<Welcome, Failure> {
+    let network = &settings.settings.network;
+    let shared = LinkContext {
+        tls: Tls::new(&key.identity).map_err(|error| cannot(error, ""))?,
+        network: Text::first_of(&network.name),
+        secret: network.secret.expose().as_bytes().to_vec(),
+        clock: Clock::new(),
+        root: Default::default(),
+        counters: Default::default(),
+    };
+    let attempt = Attempt {
+        invitation,
+        shared,
+        key,
+        proxy: network.proxy.get().map(AsRef::as_ref),
+        name: Name::first_of(name),
+    };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    runtime.map_err(|error| cannot(error, ""))?.block_on(async {
+        let sponsor = attempt.find_sponsor().await?;
+        approve(sponsor.same_network)?;
+        key.save()?;
+        match timeout(ANSWER_WITHIN, sponsor.redeem(&key.identity, attempt.request(true))).await {
+            Ok(Ok(welcome)) => Ok(welcome),
+            Ok(Err(RedeemError::Rejected(rejection))) if is_final(rejection) => {
+                Err(attempt.rejected(rejection))
+            }
+            Ok(Err(error)) => Err(interrupted(&describe(&error))),
+            Err(_) => Err(interrupted("no answer in time")),
+        }
+    })
+}
+
+struct Attempt<'a> {
+    invitation: &'a MemberInvitation,
+    shared: LinkContext,
+    key: &'a NodeKey,
+    proxy: Option<&'a Proxy>,
+    name: Name,
+}
+
+impl Attempt<'_> {
+    fn request(&self, commit: bool) -> Redemption {
+        self.invitation.redemption(&self.key.identity.id(), self.name.clone(), commit)
+    }
+
+    /// Asks at all addresses at once, and takes the first member that finds the invitation valid.
+    async fn find_sponsor(&self) -> Result<Sponsor, Failure> {
+        let places = self.invitation.places.iter().map(ToString::to_string);
+        let mut asked: FuturesUnordered<_> =
+            places.map(|place| async { (self.ask_patiently(&place).await, place) }).collect();
+        let mut reasons = Vec::new();
+        while let Some((result, place)) = asked.next().await {
+            match result {
+                Ok(sponsor) => return Ok(sponsor),
+                Err(RedeemError::Rejected(rejection)) if is_final(rejection) => {
+                    return Err(self.rejected(rejection));
+                }
+                Err(error) => reasons.push(format!("{}: {}", escape(&place), describe(&error))),
+            }
+        }
+        let remedy = "nothing was changed; check that kith runs on the inviting machine and that this one can reach it, \
+                      then use the same invitation again";
+        Err(Failure::Unreachable(cannot("", remedy).because(reasons)))
+    }
+
+    /// An inviter that has just started is busy until it knows that its list is current.
+    async fn ask_patiently(&self, place: &str) -> Result<Sponsor, RedeemError> {
+        let until = Instant::now() + HOLD_MAX + ANSWER_WITHIN;
+        loop {
+            match timeout(ANSWER_WITHIN, self.ask(place)).await {
+                Ok(Err(RedeemError::Rejected(Rejection::Busy))) if Instant::now() < until => {
+                    sleep(RETRY_AFTER).await
+                }
+                Ok(answer) => return answer,
+                Err(_) => return Err(ConnectionEnd::TimedOut.into()),
+            }
+        }
+    }
+
+    async fn ask(&self, place: &str) -> Result<Sponsor, RedeemError> {
+        let addrs = match place.parse() {
+            Ok(addr) => vec![addr],
+            Err(_) => look_up(place.to_owned()).await.map_err(ConnectionEnd::Broken)?,
+        };
+        let connect = |addr| {
+            let proxy = self.proxy.filter(|proxy| proxy.applies_to(addr));
+            Sponsor::connect(&self.shared, &self.key.identity, addr, proxy, self.request(false))
+        };
+        let mut asked: FuturesUnordered<_> =
+            addrs.into_iter().take(ADDRS_PER_NAME).map(connect).collect();
+        let mut last = ConnectionEnd::Broken("the name has no address".into());
+        while let Some(result) = asked.next().await {
+            match result {
+                Err(RedeemError::Failed(end)) => last = end,
+                answer => return answer,
+            }
+        }
+        Err(last.into())
+    }
+
+    fn rejected(&self, rejection: Rejection) -> Failure {
+        let remedy = match (rejection, &self.key.state_dir) {
+            (Rejection::Removed, Some(dir)) => format!(
+                "to join as a new machine, stop kith, delete identity.key and identity.crt in {}, and use a new invitation",
+                dir.display()
+            ),
+            _ => "ask an admin for a new invitation (there: node invite)".into(),
+        };
+        Failure::Final(cannot(rejection, &remedy))
+    }
+}
+
+/// Whether another address, or another try, would give the same answer.
+fn is_final(rejection: Rejection) -> bool {
+    !matches!(
+        rejection,
+        Rejection::OtherList | Rejection::Offline | Rejection::Busy | Rejection::NotSaved
+    )
+}
+
+fn interrupted(why: &str) -> Failure {
+    let remedy = "run the same command again on this machine; the invitation is still valid for it";
+    Failure::Unreachable(cannot(format!("the join was interrupted: {why}"), remedy))
+}
+
+fn describe(error: &RedeemError) -> String {
+    match error {
+        RedeemError::Rejected(rejection) => rejection.to_string(),
+        RedeemError::Failed(ConnectionEnd::Refused) => "kith is not running there".into(),
+        RedeemError::Failed(ConnectionEnd::TimedOut) => "no answer in time".into(),
+        RedeemError::Failed(ConnectionEnd::Broken(why)) => escape(why),
+        RedeemError::Failed(_) => "the connection was closed".into(),
+    }
+}

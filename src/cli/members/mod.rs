@@ -1,0 +1,110 @@
+//! `kith members`, `kith remove` and `kith rename`.
+
+mod prompt;
+mod remove;
+
+pub use self::remove::remove;
+use super::args::{AdminArgs, Flags, MembersArgs, MembersVerb, RenameArgs};
+use super::client::{Client, parse};
+use super::error::CliError;
+use super::program_name::{called, hint};
+use super::queries::pretty;
+use super::terminal_style::{TerminalStyle, print, print_for_good};
+use super::{daemon, table};
+use crate::api::members::{
+    AskAcceptList, AskAddMember, AskAdmin, AskRename, Members, RecoveryCode,
+};
+use crate::api::shapes::HexId;
+use crate::store::unix_ms;
+use crate::text::escape;
+use crate::text::typed::joined;
+
+/// `kith members`
+pub fn members(flags: &Flags, args: &MembersArgs, style: TerminalStyle) -> Result<(), CliError> {
+    let client = Client::to(daemon::find(flags)?);
+    let set_admin = |route: &str, who: Option<&String>, with_code: bool| {
+        let recovery_code = with_code.then(prompt::recovery_code).transpose()?;
+        client.post_patiently(route, &AskAdmin { who: who.cloned(), recovery_code })
+    };
+    let answer = match &args.verb {
+        None => client.text("members")?,
+        Some(MembersVerb::Enable) => client.post_patiently("members/enable", &())?,
+        Some(MembersVerb::Accept { list }) => {
+            client.post_patiently("members/accept", &AskAcceptList { list: list.clone() })?
+        }
+        Some(MembersVerb::Add { id, name }) => {
+            let id = HexId::try_from(joined(id)).map_err(|error| {
+                CliError::usage(
+                    "cannot add the node",
+                    &error.to_string(),
+                    "its full id is in its status --json",
+                )
+            })?;
+            client.post_patiently("members/add", &AskAddMember { id, name: name.clone() })?
+        }
+        Some(MembersVerb::Promote(AdminArgs { who, recovery_code })) => {
+            set_admin("members/promote", Some(who), *recovery_code)?
+        }
+        Some(MembersVerb::Demote(AdminArgs { who, recovery_code })) => {
+            set_admin("members/demote", Some(who), *recovery_code)?
+        }
+        Some(MembersVerb::Recover) => set_admin("members/promote", None, true)?,
+        Some(MembersVerb::RecoveryCode { delete_key }) => {
+            return recovery_code(&client, *delete_key, args.json);
+        }
+        Some(MembersVerb::Reset { yes }) => {
+            let plan = "This starts a new member list with a new recovery code, and this node as its only admin.\n\
+                        Every other machine must then accept it with one command. Folders are kept.\n";
+            prompt::confirm(*yes, plan, "Reset the member list?")?;
+            client.post_patiently("members/reset", &())?
+        }
+    };
+    if args.json {
+        return print(&pretty(&parse(&answer)?));
+    }
+    let members: Members = parse(&answer)?;
+    let advice = match args.verb {
+        Some(MembersVerb::Enable | MembersVerb::Reset { .. }) => hint(
+            "Next, store the recovery code away from this machine: node members recovery-code\n",
+        ),
+        _ => String::new(),
+    };
+    print(&(table::members(&members, args.all, unix_ms(), style) + &advice))
+}
+
+/// Prints the code, and deletes the key only after the code has reached its reader.
+fn recovery_code(client: &Client, delete_key: bool, json: bool) -> Result<(), CliError> {
+    let answer = client.post_patiently("members/recovery-code", &())?;
+    let code: RecoveryCode = parse(&answer)?;
+    print_for_good(&if json {
+        pretty(&parse(&answer)?)
+    } else {
+        format!("{}\n", code.recovery_code)
+    })?;
+    prompt::say(
+        "Store this code in a password manager or on paper. Whoever has it controls the member list.\n\
+         You need it to remove this machine if it is lost.\n",
+    );
+    let question = "Delete the owner key from this machine, so that a thief cannot use it?";
+    if !delete_key && !prompt::agrees(question)? {
+        prompt::say(&format!(
+            "The owner key stays on this machine; {} members recovery-code --delete-key deletes it.\n",
+            called()
+        ));
+        return Ok(());
+    }
+    client.post_patiently("members/delete-key", &code)?;
+    prompt::say("The owner key is deleted. This code is now its only copy.\n");
+    Ok(())
+}
+
+/// `kith rename`
+pub fn rename(flags: &Flags, args: &RenameArgs) -> Result<(), CliError> {
+    let client = Client::to(daemon::find(flags)?);
+    client.post_patiently(
+        "members/rename",
+        &AskRename { who: args.who.clone(), name: args.name.clone() },
+    )?;
+    let who = args.who.as_deref().map_or_else(|| "this node".into(), escape);
+    print(&format!("renamed {who} to {}\n", escape(args.name.trim())))
+}

@@ -1,0 +1,65 @@
+//! Asks the user for confirmation and for the recovery code.
+
+use std::io::{self, BufRead, IsTerminal, Read, Write};
+
+use crate::cli::error::{CliError, Exit};
+use crate::text::typed::decode;
+
+/// Maximum length of an answer.
+const ANSWER_BYTES_MAX: u64 = 4096;
+
+/// Writes to stderr.
+pub fn say(text: &str) {
+    // A closed stderr must not fail the command.
+    let _ = io::stderr().write_all(text.as_bytes());
+}
+
+/// One line from a terminal, or all of a pipe.
+fn read() -> Result<String, CliError> {
+    let unreadable =
+        |why: String| CliError::new(Exit::Failed, "cannot read standard input", why, "");
+    let mut input = io::stdin().lock().take(ANSWER_BYTES_MAX);
+    let mut bytes = Vec::new();
+    let read = if io::stdin().is_terminal() {
+        input.read_until(b'\n', &mut bytes)
+    } else {
+        input.read_to_end(&mut bytes)
+    };
+    read.map_err(|error| unreadable(error.to_string()))?;
+    decode(&bytes).map_err(|error| unreadable(error.to_string()))
+}
+
+/// Reads the recovery code. It is never an argument, because other users can see arguments.
+pub fn recovery_code() -> Result<String, CliError> {
+    if io::stdin().is_terminal() {
+        say("Recovery code: ");
+    }
+    read()
+}
+
+/// Asks a question. Without a terminal, the answer is no.
+pub fn agrees(question: &str) -> Result<bool, CliError> {
+    if !io::stdin().is_terminal() {
+        return Ok(false);
+    }
+    say(&format!("{question} [y/N] "));
+    Ok(matches!(read()?.trim().to_lowercase().as_str(), "y" | "yes"))
+}
+
+/// Shows a plan, and fails unless the user confirms it or has passed `--yes`.
+pub fn confirm(yes: bool, plan: &str, question: &str) -> Result<(), CliError> {
+    if yes {
+        return Ok(());
+    }
+    say(plan);
+    if agrees(question)? {
+        return Ok(());
+    }
+    let exit = if io::stdin().is_terminal() { Exit::Failed } else { Exit::Usage };
+    Err(CliError::new(
+        exit,
+        "nothing was changed",
+        "it was not confirmed".into(),
+        "answer y, or add --yes",
+    ))
+}

@@ -1,0 +1,44 @@
+//! `kith remove`
+
+use super::prompt;
+use crate::api::members::{AskRemoveMember, RemovedMember};
+use crate::cli::args::{Flags, RemoveArgs};
+use crate::cli::client::{Client, parse};
+use crate::cli::error::CliError;
+use crate::cli::folders::parse_time;
+use crate::cli::queries::pretty;
+use crate::cli::terminal_style::print;
+use crate::cli::{daemon, table};
+use crate::text::escape;
+
+/// Shows what a removal would do, removes the node once that is confirmed, and reports who enforces it.
+pub fn remove(flags: &Flags, args: &RemoveArgs) -> Result<(), CliError> {
+    let since_ms = args.since.as_deref().map(since).transpose()?;
+    let client = Client::to(daemon::find(flags)?);
+    let mut ask = AskRemoveMember {
+        who: args.who.clone(),
+        recovery_code: args.recovery_code.then(prompt::recovery_code).transpose()?,
+        since_ms,
+        keep_invitations: args.keep_invitations,
+        dry_run: false,
+    };
+    if !args.yes {
+        let dry_run = AskRemoveMember { dry_run: true, ..ask.clone() };
+        let plan: RemovedMember = parse(&client.post_patiently("members/remove", &dry_run)?)?;
+        prompt::confirm(
+            false,
+            &table::removal_plan(&plan),
+            &format!("Remove {}?", escape(&plan.name)),
+        )?;
+        // The name may mean another node by now.
+        ask.who = plan.id.0.to_string();
+    }
+    let answer = client.post_patiently("members/remove", &ask)?;
+    print(&if args.json { pretty(&parse(&answer)?) } else { table::removal(&parse(&answer)?) })
+}
+
+fn since(text: &str) -> Result<u64, CliError> {
+    parse_time(text, jiff::Timestamp::now(), &jiff::tz::TimeZone::system()).map_err(|error| {
+        CliError::usage("invalid --since", &error.to_string(), "write '2d ago' or 2026-05-01")
+    })
+}

@@ -1,0 +1,235 @@
+//! Formats the member list, removals and invitations.
+
+use super::{Column, Table, age, ago, counted, sentence};
+use crate::api::members::{
+    InvitationState, Invitations, IssuedInvitation, ListState, Member, MemberRole, Members,
+    RemovedMember,
+};
+use crate::cli::program_name::{called, hint};
+use crate::cli::terminal_style::TerminalStyle;
+use crate::text::escape;
+
+/// Maximum number of names in one line.
+const NAMES_MAX: usize = 20;
+
+const MEMBERS: [Column; 7] = [
+    Column::new("NAME").cut(12),
+    Column::new("ID"),
+    Column::new("ROLE"),
+    Column::new("LAST CONTACT"),
+    Column::new("VERSION").cut(7),
+    Column::new("INVITED BY").cut(10),
+    Column::new("LIST").spare(0),
+];
+
+const INVITATIONS: [Column; 6] = [
+    Column::new("ID"),
+    Column::new("STATE"),
+    Column::new("USES"),
+    Column::new("EXPIRES"),
+    Column::new("USED BY").cut(10),
+    Column::new("FOR").cut(10),
+];
+
+fn names<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
+    let names: Vec<String> = names.into_iter().map(|name| escape(name)).collect();
+    match names.split_at_checked(NAMES_MAX) {
+        Some((shown, rest)) if !rest.is_empty() => {
+            format!("{} and {} more", shown.join(", "), rest.len())
+        }
+        _ => names.join(", "),
+    }
+}
+
+/// The names of the members in one state; none if there are none.
+fn in_state(members: &[Member], state: ListState) -> Option<String> {
+    let matching = members.iter().filter(|member| member.state == Some(state));
+    Some(names(matching.map(|member| &member.name))).filter(|names| !names.is_empty())
+}
+
+/// `kith members`
+pub fn members(all: &Members, with_removed: bool, now_ms: u64, style: TerminalStyle) -> String {
+    let kith = called();
+    let mut lines = Vec::new();
+    match &all.list {
+        None if all.offered.is_empty() => lines.push(hint(
+            "This node has no member list: whoever knows the network's secret can join. Create one: node members enable",
+        )),
+        None => lines.push("This node has no member list.".into()),
+        Some(list) => {
+            lines.push(member_table(all, with_removed, now_ms, style).trim_end().to_owned());
+            lines.push(format!("member list {list}"));
+            if let Some(names) = in_state(&all.members, ListState::NotAccepted) {
+                lines.push(format!("! Not enforced yet on {names}. Run there: {kith} members accept {list}"));
+            }
+            if let Some(names) = in_state(&all.members, ListState::TooOld) {
+                lines.push(format!("! Not enforced on {names}. Upgrade kith there, then run: {kith} members accept {list}"));
+            }
+        }
+    }
+    for offered in &all.offered {
+        lines.push(format!(
+            "! {} uses the list {}. If an admin's own machine shows that id, run: {}",
+            escape(&offered.used_by),
+            offered.list,
+            hint(&format!("node members accept {}", offered.list))
+        ));
+    }
+    lines.extend(all.problems.iter().map(|problem| format!("! {}", sentence(&hint(problem)))));
+    lines.join("\n") + "\n"
+}
+
+fn member_table(all: &Members, with_removed: bool, now_ms: u64, style: TerminalStyle) -> String {
+    let mut table = Table::new(&MEMBERS, style);
+    for member in all
+        .members
+        .iter()
+        .filter(|m| with_removed || m.role != MemberRole::Removed || m.id == all.me)
+    {
+        let role = match member.role {
+            MemberRole::Admin => "admin",
+            MemberRole::Member => "member",
+            MemberRole::Removed => "removed",
+        };
+        let contact = match member.last_contact_ms {
+            _ if member.id == all.me => "this node".into(),
+            _ if member.online => "online".into(),
+            Some(then_ms) => format!("{} ago", ago(then_ms, now_ms)),
+            None => "-".into(),
+        };
+        let state = match member.state {
+            Some(ListState::Confirmed) => "current",
+            Some(ListState::Pending) => "updating",
+            Some(ListState::NotAccepted) => "not accepted",
+            Some(ListState::TooOld) => "too old",
+            Some(ListState::Offline) | None => "-",
+        };
+        let or_dash = |text: &Option<String>| text.as_deref().map_or_else(|| "-".into(), escape);
+        table.row([
+            escape(&member.name).into(),
+            member.id.0.short().into(),
+            format!("{role}{}", if member.has_owner_key { ", owner key" } else { "" }).into(),
+            contact.into(),
+            or_dash(&member.version).into(),
+            or_dash(&member.invited_by).into(),
+            state.into(),
+        ]);
+    }
+    table.lines()
+}
+
+/// What else a removal changes.
+fn consequences(removed: &RemovedMember) -> Vec<String> {
+    let name = escape(&removed.name);
+    let mut lines = Vec::new();
+    if removed.becomes_admin {
+        lines.push(format!("admin: this node, because {name} was the last one"));
+    }
+    for (what, members) in [
+        ("admission undone", &removed.dropped),
+        ("removal undone", &removed.restored),
+        ("invited by it and still members (remove any that you do not know)", &removed.invited),
+    ] {
+        if !members.is_empty() {
+            lines.push(format!("{what}: {}", names(members)));
+        }
+    }
+    if removed.revoked_invitations > 0 {
+        lines.push(format!(
+            "revoked: {}",
+            counted(
+                u32::try_from(removed.revoked_invitations).unwrap_or(u32::MAX),
+                "open invitation"
+            )
+        ));
+    }
+    if removed.has_owner_key {
+        lines.push(hint(&format!(
+            "! The owner key is on the disk of {name}, and whoever reads it can undo this. Afterwards, run on an admin: node members reset"
+        )));
+    }
+    lines
+}
+
+/// What `kith remove` shows before it asks.
+pub fn removal_plan(plan: &RemovedMember) -> String {
+    let admin = if plan.was_admin { "the admin " } else { "" };
+    let first = format!(
+        "This removes {admin}{} ({}) from all machines, permanently.",
+        escape(&plan.name),
+        plan.id.0.short()
+    );
+    std::iter::once(first).chain(consequences(plan)).map(|line| line + "\n").collect()
+}
+
+/// `kith remove`
+pub fn removal(removed: &RemovedMember) -> String {
+    let kith = called();
+    let id = removed.id.0;
+    let accept = format!("{kith} members accept {}", removed.list);
+    let mut lines = vec![format!("removed {} ({})", escape(&removed.name), id.short())];
+    for (state, label, advice) in [
+        (ListState::Confirmed, "confirmed", String::new()),
+        (ListState::Pending, "not confirmed yet", hint("\n  node members shows when they have")),
+        (
+            ListState::Offline,
+            "offline",
+            "\n  they learn of it from any other member when they return".into(),
+        ),
+        (
+            ListState::NotAccepted,
+            "! not enforced, because the list was not accepted",
+            format!("\n  run there: {accept}"),
+        ),
+        (
+            ListState::TooOld,
+            "! not enforced, because kith is too old",
+            format!(
+                "\n  run there now: {kith} ban {id}\n  a new key gets past a ban, so also upgrade, and run: {accept}"
+            ),
+        ),
+    ] {
+        lines.extend(
+            in_state(&removed.members, state).map(|names| format!("{label}: {names}{advice}")),
+        );
+    }
+    lines.into_iter().chain(consequences(removed)).map(|line| line + "\n").collect()
+}
+
+/// How long an invitation lasts from now.
+pub fn validity(invitation: &IssuedInvitation, now_ms: u64) -> String {
+    match invitation.expires_ms {
+        None => "never".into(),
+        Some(expires_ms) if expires_ms <= now_ms => format!("{} ago", ago(expires_ms, now_ms)),
+        Some(expires_ms) => format!("in {}", age(expires_ms - now_ms)),
+    }
+}
+
+/// `kith invite --list`
+pub fn invitations(all: &Invitations, now_ms: u64, style: TerminalStyle) -> String {
+    if all.invitations.is_empty() {
+        return "no invitations are recorded on this node\n".into();
+    }
+    let mut table = Table::new(&INVITATIONS, style);
+    for invitation in &all.invitations {
+        let state = match invitation.state {
+            InvitationState::Open => "open",
+            InvitationState::Used => "used",
+            InvitationState::Expired => "expired",
+            InvitationState::Revoked => "revoked",
+        };
+        let limit = invitation.uses.map_or_else(|| "unlimited".into(), |uses| uses.to_string());
+        let ended = matches!(invitation.state, InvitationState::Used | InvitationState::Revoked);
+        let replaces =
+            invitation.replaces.as_ref().map(|name| format!("replacing {}", escape(name)));
+        table.row([
+            escape(&invitation.id).into(),
+            state.into(),
+            format!("{} of {limit}", invitation.used_by.len()).into(),
+            if ended { "-".into() } else { validity(invitation, now_ms).into() },
+            names(&invitation.used_by).into(),
+            replaces.or_else(|| invitation.name.as_deref().map(escape)).unwrap_or_default().into(),
+        ]);
+    }
+    table.lines()
+}
