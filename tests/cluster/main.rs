@@ -9,6 +9,7 @@ mod forwarding;
 mod inviting;
 mod joining;
 mod lan;
+mod members;
 mod programs;
 mod restarting;
 mod routing;

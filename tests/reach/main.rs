@@ -5,6 +5,7 @@ mod common;
 mod folder;
 mod gateway;
 mod lab;
+mod lost_device;
 mod matrix;
 mod one_relay;
 mod proxy;

@@ -53,7 +53,7 @@ can_fail!(
     Connection,
     Supervisor
 );
-can_fail!(Discovery);
+can_fail!(Discovery, crate::actors::members::Members);
 
 /// Makes a worker thread panic.
 fn fail<S: Clone + Send + Sync + Unpin + 'static>(workers: &Workers<S>) {
@@ -221,6 +221,7 @@ fn when_an_actor_that_others_build_on_fails_all_are_built_again_and_the_links_co
         Child::Courier,
         Child::Letterbox,
         Child::Sealers,
+        Child::Members,
     ] {
         System::new().block_on(async {
             let seed = Daemon::start("seed", None);

@@ -145,7 +145,7 @@ fn consequences(removed: &RemovedMember) -> Vec<String> {
     }
     if removed.has_owner_key {
         lines.push(hint(&format!(
-            "! The owner key is on the disk of {name}, and whoever reads it can undo this. Afterwards, run on an admin: node members reset"
+            "! The owner key is on the disk of {name}, and whoever reads it can undo this. Afterwards, run: node members reset"
         )));
     }
     lines

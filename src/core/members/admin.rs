@@ -142,20 +142,27 @@ impl Members {
         Ok(self.found(key, &statements, out))
     }
 
-    /// Carries the members over, with their former names, predecessors and folder roles.
+    /// Carries the members over, with their former names, predecessors and folder roles. Any member may do this, because
+    /// all admins and the owner key may be lost, and because the new list counts only where a person accepts it.
     fn reset(&mut self, key: OwnerKey, out: &mut Vec<Effect>) -> Result<Outcome, Refusal> {
-        let old = self.administered()?;
+        let old = self.list()?;
         let roster = old.roster();
-        let replaced =
-            roster.successors.keys().map(|id| Statement::Remove { id: *id, revokes: false });
-        let matters =
-            |id: &NodeId| roster.members.contains_key(id) || roster.successors.contains_key(id);
+        if !roster.members.contains_key(&self.me) {
+            return Err(Refusal::NotListed);
+        }
+        // A long list gets room by forgetting removed nodes. They stay out, because they are not admitted.
+        let is_short = old.entries().len() < STATEMENTS_MAX / 2;
+        let matters = |id: &NodeId| {
+            is_short || roster.members.contains_key(id) || roster.successors.contains_key(id)
+        };
+        let removed = roster.removed.iter().filter(|id| matters(id));
+        let removed = removed.map(|id| Statement::Remove { id: *id, revokes: false });
         let carried = old.entries().filter(|(_, entry)| {
             !matches!(entry.statement, Statement::Remove { .. })
                 && entry.subject().is_some_and(|id| matters(&id))
         });
         let statements: Vec<Statement> =
-            carried.map(|(_, entry)| entry.statement.clone()).chain(replaced).collect();
+            carried.map(|(_, entry)| entry.statement.clone()).chain(removed).collect();
         let old = old.id();
         self.owner_keys.retain(|key| key.list() != old);
         Ok(self.found(key, &statements, out))

@@ -236,7 +236,7 @@ pub enum Refusal {
     #[error("only an admin can do this; run it on {}", .0.join(" or "))]
     NotAdmin(Vec<String>),
     /// The owner key is needed.
-    #[error("this needs the owner key: {}add --recovery-code", .0.as_ref().map_or_else(String::new, |name| format!("run it on {name}, or ")))]
+    #[error("this needs the owner key: {}add --recovery-code; if the code is lost too, node members reset starts a new list", .0.as_ref().map_or_else(String::new, |name| format!("run it on {name}, or ")))]
     NoOwnerKey(Option<String>),
     /// The owner key is elsewhere.
     #[error("the owner key is not on this machine")]

@@ -78,6 +78,7 @@ pub struct Members {
     list: Option<MemberList>,
     roster: Option<Arc<Roster>>,
     configured: Option<ListId>,
+    retired: Vec<ListId>,
     owner_keys: Vec<OwnerKey>,
     invitations: Vec<Issued>,
     contacts: BTreeMap<NodeId, Contact>,
@@ -116,6 +117,7 @@ impl Members {
             saving: Saving::new(presence::tags(list.as_ref())),
             list,
             configured: saved.configured,
+            retired: saved.retired,
             owner_keys: saved.owner_keys,
             invitations: saved.invitations,
             contacts: saved.contacts,
@@ -233,7 +235,7 @@ impl Members {
     fn adopt(&mut self, list: MemberList, out: &mut Vec<Effect>) {
         out.push(Effect::Notice(format!("the member list {} is in force", list.id())));
         self.roster = Some(Arc::new(list.roster()));
-        self.list = Some(list);
+        self.retired.extend(self.list.replace(list).map(|old| old.id()));
         self.invitations.clear();
         self.confirmation = Confirmation::default();
         self.tie = None;

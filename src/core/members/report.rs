@@ -78,7 +78,7 @@ impl Members {
             rows,
             invitations: self.invitations.clone(),
             offered: self.offered(),
-            problems: self.problems(),
+            problems: self.list_problems(),
             // The registry's copy of the roster may be a moment behind.
             access: Arc::new(Access {
                 roster: self.roster.clone(),
@@ -130,21 +130,29 @@ impl Members {
         let others =
             self.graph.alive().filter(|node| node.id != self.me && self.access.permits(&node.id));
         let lists = others.filter_map(|node| Some((list_of(&node.card)?.0, node.id)));
-        lists.filter(|(list, _)| Some(*list) != ours).take(OFFERED_MAX).collect()
+        lists
+            .filter(|(list, _)| Some(*list) != ours && !self.retired.contains(list))
+            .take(OFFERED_MAX)
+            .collect()
     }
 
     /// What a person should look at.
     pub fn problems(&self) -> Vec<String> {
+        let offered = self.offered().into_values().next().map(|node| {
+            let name = escape(&self.graph.name(&node));
+            match self.list {
+                None => format!("{name} uses a member list, and removals do not apply here until it is accepted (node members)"),
+                Some(_) => format!("{name} uses another member list than this node (node members)"),
+            }
+        });
+        offered.into_iter().chain(self.list_problems()).collect()
+    }
+
+    /// The problems of the list in force.
+    fn list_problems(&self) -> Vec<String> {
         let mut problems = Vec::new();
         if let Some(error) = self.saving.error() {
             problems.push(format!("the member list cannot be saved: {error}"));
-        }
-        if let Some(node) = self.offered().into_values().next() {
-            let name = escape(&self.graph.name(&node));
-            problems.push(match self.list {
-                None => format!("{name} uses a member list, and removals do not apply here until it is accepted (node members)"),
-                Some(_) => format!("{name} uses another member list than this node (node members)"),
-            });
         }
         let Some((charter, roster)) =
             self.list.as_ref().and_then(MemberList::charter).zip(self.roster.as_ref())
@@ -157,7 +165,7 @@ impl Members {
         if let Some(holder) = charter.key_holder.filter(|id| self.is_removed(id)) {
             let name = escape(&self.name(&holder));
             problems.push(format!(
-                "{name} was removed, but has the owner key on its disk and can undo that; on an admin, run node members reset"
+                "{name} was removed, but has the owner key on its disk and can undo that; run node members reset"
             ));
         }
         if self.tie == Some(charter.generation) {

@@ -52,6 +52,8 @@ pub struct Saved {
     pub list: Option<ListId>,
     /// The value of the setting `network.member_list` that was applied last.
     pub configured: Option<ListId>,
+    /// The lists that this node has replaced, oldest first. They are never recommended again.
+    pub retired: Vec<ListId>,
     /// The statements, each with the time at which it was first seen.
     pub statements: Vec<(Signed, u64)>,
     /// The owner keys on this machine. Joining another network does not delete the key of the previous one.
@@ -69,6 +71,7 @@ impl Saved {
             return Saved { configured: Some(list), ..self };
         }
         Saved {
+            retired: self.retired.into_iter().chain(self.list).collect(),
             list: Some(list),
             configured: Some(list),
             owner_keys: self.owner_keys,

@@ -102,6 +102,7 @@ impl Members {
         out.push(Effect::Save(Box::new(Saved {
             list: self.list.as_ref().map(MemberList::id),
             configured: self.configured,
+            retired: self.retired.clone(),
             statements: entries.map(|(_, entry)| (entry.signed.clone(), entry.seen_ms)).collect(),
             owner_keys: self.owner_keys.clone(),
             invitations: self.invitations.clone(),

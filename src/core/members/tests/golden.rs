@@ -1,0 +1,58 @@
+//! The bytes of statements, frames, invitations and the stored state. Later versions must read them.
+
+use data_encoding::HEXLOWER;
+
+use super::world::World;
+use super::{id, name, owner, remove};
+use crate::members::Command;
+use crate::members::frame::{MemberFrame, Rejection, Summary};
+use crate::members::invitation::{MemberInvitation, Terms, Token};
+use crate::mesh::access::FolderRole;
+use crate::mesh::invitation::Place;
+use crate::wire::bounded::{List, Text};
+use crate::wire::{Frame, encode};
+
+#[test]
+fn formats_keep_their_bytes() {
+    let list = owner().list();
+    let token = Token([5; 16]);
+    let mut w = World::new(3, 1);
+    let terms = Terms {
+        uses: Some(1),
+        lifetime_ms: Some(9),
+        name: Some(name("pi")),
+        replaces: Some(id(1)),
+    };
+    let role = Command::FolderRole { folder: [1; 16], member: id(1), role: FolderRole::Read };
+    for command in [remove(2), role, Command::Invite { token, terms }] {
+        w.command(0, command).unwrap();
+    }
+    let mut saved = w.hosts[0].disk.clone();
+    saved.contacts.values_mut().for_each(|contact| contact.version = Text::first_of("0.3.0"));
+    let places = List::first_of([Place::Addr(([192, 0, 2, 1], 8100).into())]);
+    let line = MemberInvitation { network: name("home"), list, inviter: id(0), token, places };
+    let request = line.redemption(&id(8), name("pi"), true);
+    let frames = [
+        MemberFrame::Summary {
+            summary: Summary { list, buckets: List::first_of([[3; 8]]) },
+            reply: true,
+        },
+        MemberFrame::Statements {
+            list,
+            statements: List::first_of([saved.statements[0].0.clone()]),
+        },
+        MemberFrame::Done,
+        MemberFrame::Redeem(request.clone()),
+        MemberFrame::Valid,
+        MemberFrame::Welcome { secret: Text::first_of("hush") },
+        MemberFrame::Rejected(Rejection::NotSaved),
+        MemberFrame::Relayed { number: 7, newcomer: id(8), request },
+        MemberFrame::Decided { number: 7, result: Err(Rejection::Used) },
+    ];
+    let digest = w.hosts[0].core.summary().unwrap().digest();
+    let mut lines =
+        vec![line.to_string(), token.id(), owner().code(), format!("{list}.{digest:x}")];
+    lines.push(HEXLOWER.encode(&postcard::to_stdvec(&saved).unwrap()));
+    lines.extend(frames.map(|frame| HEXLOWER.encode(&encode(&Frame::Members(frame)).unwrap())));
+    insta::assert_snapshot!(lines.join("\n"));
+}

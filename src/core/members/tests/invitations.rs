@@ -1,0 +1,185 @@
+//! Redeeming invitations.
+
+use super::world::World;
+use super::{id, name, owner, remove, remove_with_code, set_admin};
+use crate::members::frame::Rejection;
+use crate::members::invitation::{MemberInvitation, Terms, Token};
+use crate::members::{Command, Refusal};
+use crate::mesh::access::FolderRole;
+
+const ONCE: Terms = Terms { uses: Some(1), lifetime_ms: Some(60_000), name: None, replaces: None };
+
+fn invite(w: &mut World, by: usize, terms: Terms) -> MemberInvitation {
+    let token =
+        Token([w.rng.below(256) as u8, w.rng.below(256) as u8].repeat(8).try_into().unwrap());
+    w.command(by, Command::Invite { token, terms }).unwrap();
+    MemberInvitation {
+        network: name("home"),
+        list: owner().list(),
+        inviter: id(by),
+        token,
+        places: Default::default(),
+    }
+}
+
+fn begin(w: &mut World, at: usize, line: &MemberInvitation, newcomer: usize) -> u64 {
+    w.knock(at, id(newcomer), line.redemption(&id(newcomer), name("pi"), true))
+}
+
+fn join(
+    w: &mut World,
+    at: usize,
+    line: &MemberInvitation,
+    newcomer: usize,
+) -> Result<bool, Rejection> {
+    let job = begin(w, at, line, newcomer);
+    w.redeemed[&job]
+}
+
+#[test]
+fn of_two_simultaneous_joins_one_wins_and_a_check_uses_nothing() {
+    let mut w = World::new(3, 1);
+    let line = invite(&mut w, 0, ONCE);
+    let check = w.knock(1, id(7), line.redemption(&id(7), name("pi"), false));
+    assert_eq!(w.redeemed[&check], Ok(false));
+    w.hosts[0].slow_disk = true;
+    let first = begin(&mut w, 1, &line, 8);
+    assert_eq!(join(&mut w, 2, &line, 9), Err(Rejection::Used));
+    w.hosts[0].slow_disk = false;
+    w.settle();
+    assert_eq!(w.redeemed[&first], Ok(true));
+    assert_eq!(w.names(2), ["n0", "n1", "n2", "pi"]);
+}
+
+#[test]
+fn a_crash_of_the_inviter_at_any_step_admits_one_key_and_lets_it_retry() {
+    for writes in 0..3 {
+        for retries_first in [true, false] {
+            let mut w = World::new(2, 1);
+            let line = invite(&mut w, 0, ONCE);
+            w.hosts[0].slow_disk = true;
+            begin(&mut w, 0, &line, 8);
+            for _ in 0..writes {
+                w.finish_write(0);
+                w.settle();
+            }
+            w.crash(0);
+            w.link_all();
+            let order = if retries_first { [8, 9] } else { [9, 8] };
+            let admitted: Vec<usize> =
+                order.into_iter().filter(|n| join(&mut w, 0, &line, *n).is_ok()).collect();
+            let expected = if writes == 0 { order[0] } else { 8 };
+            assert_eq!(admitted, [expected], "after {writes} writes");
+            assert_eq!(w.names(1).len(), 3);
+        }
+    }
+}
+
+#[test]
+fn an_ended_invitation_names_its_reason_and_its_member_stays() {
+    let mut w = World::new(2, 1);
+    let used = invite(&mut w, 0, ONCE);
+    let revoked = invite(&mut w, 0, ONCE);
+    let expired = invite(&mut w, 0, ONCE);
+    assert_eq!(join(&mut w, 0, &used, 8), Ok(true));
+    w.command(0, Command::Revoke(revoked.token.id())).unwrap();
+    w.run(61);
+    w.crash(0);
+    w.link_all();
+    let before = w.hosts[0].core.summary().cloned();
+    let unknown = MemberInvitation { token: Token([0; 16]), ..used.clone() };
+    for (line, reason) in [
+        (&used, Rejection::Used),
+        (&revoked, Rejection::Revoked),
+        (&expired, Rejection::Expired),
+        (&unknown, Rejection::Unknown),
+    ] {
+        assert_eq!(join(&mut w, 1, line, 9), Err(reason));
+    }
+    assert_eq!(w.hosts[0].core.summary().cloned(), before);
+    w.isolate(0);
+    assert_eq!(
+        join(&mut w, 1, &used, 8),
+        Ok(true),
+        "a member needs neither the inviter nor a valid invitation"
+    );
+}
+
+#[test]
+fn a_member_that_passes_a_request_on_cannot_use_it_for_another_key() {
+    let mut w = World::new(2, 1);
+    let line = invite(&mut w, 0, ONCE);
+    let stolen = w.knock(1, id(9), line.redemption(&id(8), name("pi"), true));
+    assert_eq!(w.redeemed[&stolen], Err(Rejection::Unknown));
+    w.isolate(0);
+    let job = begin(&mut w, 1, &line, 8);
+    w.run(5);
+    assert_eq!(w.redeemed[&job], Err(Rejection::Offline));
+}
+
+#[test]
+fn a_removal_neither_frees_a_used_invitation_nor_leaves_open_ones_even_at_an_offline_admin() {
+    let mut w = World::new(3, 1);
+    w.command(0, set_admin(1, true)).unwrap();
+    let used = invite(&mut w, 0, ONCE);
+    let fleet = invite(&mut w, 1, Terms { uses: None, lifetime_ms: None, ..ONCE });
+    assert_eq!(join(&mut w, 0, &used, 8), Ok(true));
+    w.crash(1);
+    w.command(0, remove(8)).unwrap();
+    assert_eq!(join(&mut w, 0, &used, 8), Err(Rejection::Removed));
+    assert_eq!(join(&mut w, 0, &used, 9), Err(Rejection::Used));
+    assert_eq!(join(&mut w, 1, &fleet, 9), Err(Rejection::Busy));
+    w.link_all();
+    assert_eq!(join(&mut w, 1, &fleet, 9), Err(Rejection::Revoked));
+}
+
+#[test]
+fn a_reusable_invitation_gives_unique_names_and_can_survive_a_removal() {
+    let mut w = World::new(1, 1);
+    let fleet = invite(&mut w, 0, Terms { uses: Some(3), ..ONCE });
+    assert_eq!([7, 8].map(|n| join(&mut w, 0, &fleet, n)), [Ok(true); 2]);
+    let keep = Command::Remove {
+        id: id(7),
+        key: None,
+        since_ms: None,
+        keep_invitations: true,
+        dry_run: false,
+    };
+    w.command(0, keep).unwrap();
+    assert_eq!([9, 10].map(|n| join(&mut w, 0, &fleet, n)), [Ok(true), Err(Rejection::Used)]);
+    assert_eq!(w.names(0), ["n0", "pi-2", "pi-3"], "a removed member's name goes to no newcomer");
+}
+
+#[test]
+fn the_invitations_of_a_removed_admin_are_void() {
+    let mut w = World::new(3, 1);
+    let line = invite(&mut w, 0, ONCE);
+    w.isolate(0);
+    w.command(1, remove_with_code(0, None)).unwrap();
+    assert_eq!(join(&mut w, 2, &line, 9), Err(Rejection::NotAdmin));
+    assert_eq!(join(&mut w, 0, &line, 9), Ok(true), "the lost machine does not know");
+    w.link_all();
+    assert_eq!(w.names(2), ["n1", "n2"]);
+}
+
+#[test]
+fn a_replacement_gets_the_name_and_the_restrictions_and_the_old_key_is_out() {
+    let mut w = World::new(3, 1);
+    w.command(
+        0,
+        Command::FolderRole { folder: [1; 16], member: id(2), role: FolderRole::Excluded },
+    )
+    .unwrap();
+    let replacing = |n| Terms { replaces: Some(id(n)), ..ONCE };
+    let admin = w.command(0, Command::Invite { token: Token([1; 16]), terms: replacing(0) });
+    assert_eq!(admin, Err(Refusal::ReplacesAdmin));
+    for (old, new) in [(2, 8), (8, 9)] {
+        let line = invite(&mut w, 0, replacing(old));
+        assert!(w.hosts[1].access.permits(&id(old)), "only a join replaces it");
+        assert_eq!(join(&mut w, 1, &line, new), Ok(true));
+    }
+    let access = &w.hosts[1].access;
+    assert_eq!((access.successor(id(2)), access.member_named("n2")), (id(9), Some(id(9))));
+    assert!(access.is_removed(&id(2)) && access.is_removed(&id(8)));
+    assert_eq!(access.folder_role(&[1; 16], &id(9)), FolderRole::Excluded);
+}
