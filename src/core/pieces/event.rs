@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::frame::{FilePart, PieceFrame, Reject};
 use super::ticket::Hints;
-use super::{Bitmap, FileId};
+use super::{Audience, Bitmap, FileId};
 use crate::mesh::NodeId;
 use crate::mesh::view::View;
 
@@ -31,6 +31,8 @@ pub struct KnownFile {
     pub attributes_bytes: u32,
     /// The pieces that are verified and safe on disk.
     pub held: Bitmap,
+    /// The nodes that may download it.
+    pub audience: Audience,
 }
 
 /// The result of sharing a path.
@@ -42,7 +44,7 @@ pub struct SharedFile {
     pub left_out: Vec<String>,
     /// An earlier share of the same content with another name, or with other things left out. The id of the earlier
     /// share stays valid: its content is served from the new path.
-    pub same: Option<KnownFile>,
+    pub same: Option<Box<KnownFile>>,
     /// Earlier shares of the same path with other content. They are removed from the list of files.
     pub replaced: Vec<FileId>,
 }
@@ -230,6 +232,8 @@ pub enum Event {
         transfer: TransferId,
         /// The file.
         file: FileId,
+        /// The sender of a private file, as in [`Hints::sender`].
+        sender: Option<NodeId>,
     },
     /// A person stops a download. Stored pieces stay on disk.
     Stop {

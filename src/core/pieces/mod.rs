@@ -9,6 +9,7 @@
 //! each other), [`event`] (events and effects of the core), [`exchange`] (the core).
 
 pub mod attributes;
+mod audience;
 mod bitmap;
 pub mod deadline;
 pub mod event;
@@ -23,6 +24,7 @@ pub mod rows;
 pub mod sha256;
 pub mod ticket;
 
+pub use audience::{Audience, RECIPIENTS_MAX, TooManyRecipients};
 pub use bitmap::Bitmap;
 pub use id::FileId;
 

@@ -7,7 +7,7 @@
 //! typed or pasted.
 
 use std::fmt;
-use std::net::{Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 use std::str::FromStr;
 
 use data_encoding::BASE32_NOPAD;
@@ -52,12 +52,17 @@ pub struct Hints {
     pub holders: Vec<(NodeId, SocketAddr)>,
     /// The id of the file's dates, permissions and links.
     pub attributes: Option<AttributesId>,
+    /// The sender of a private file; None if the file is public. A private file is requested only from the nodes that
+    /// its ticket names, and the downloaded copy is not served.
+    pub sender: Option<NodeId>,
 }
 
 /// The fields of a ticket, as they are encoded.
 ///
 /// Older versions know only these fields. So the attributes are encoded as one more holder. The id of this holder is
 /// the hash of the attributes. Its address leads nowhere: it contains the length of the attributes, and the port is 0.
+/// The sender of a private file is the last holder, at [`PRIVATE`]. Older versions take it for an ordinary holder whose
+/// address cannot be dialled, and find it by its id.
 #[derive(Serialize, Deserialize)]
 struct Fields {
     file: FileId,
@@ -67,6 +72,8 @@ struct Fields {
 
 /// The prefix `100::/64`. Whatever is sent to such an address is discarded (RFC 6666).
 const NOWHERE: u128 = 0x0100 << 112;
+/// The address that marks a holder as the sender of a private file.
+const PRIVATE: SocketAddr = SocketAddr::new(IpAddr::V6(Ipv6Addr::from_bits(NOWHERE)), 0);
 
 impl From<Ticket> for Fields {
     fn from(Ticket { file, bytes, hints }: Ticket) -> Fields {
@@ -74,7 +81,10 @@ impl From<Ticket> for Fields {
             let nowhere = Ipv6Addr::from_bits(NOWHERE | u128::from(bytes));
             (NodeId(hash), SocketAddr::from((nowhere, 0)))
         });
-        let holders = List::first_of(attributes.into_iter().chain(hints.holders));
+        let sender = hints.sender.map(|sender| (sender, PRIVATE));
+        let room = HINTS_MAX - usize::from(sender.is_some());
+        let holders = attributes.into_iter().chain(hints.holders).take(room);
+        let holders = List::first_of(holders.chain(sender));
         Fields { file, bytes, holders }
     }
 }
@@ -85,6 +95,7 @@ impl From<Fields> for Ticket {
         for (id, addr) in holders.into_vec() {
             match attributes_bytes(&addr) {
                 Some(bytes) => hints.attributes = Some(AttributesId { hash: id.0, bytes }),
+                None if addr == PRIVATE => hints.sender = Some(id),
                 None => hints.holders.push((id, addr)),
             }
         }
@@ -339,8 +350,11 @@ mod tests {
         let attributes = (any::<[u8; 32]>(), 1..=ATTRIBUTES_BYTES_MAX);
         let attributes = attributes.prop_map(|(hash, bytes)| AttributesId { hash, bytes });
         let holders = proptest::collection::vec(hint, 0..HINTS_MAX);
-        (holders, proptest::option::of(attributes))
-            .prop_map(|(holders, attributes)| Hints { holders, attributes })
+        (holders, proptest::option::of(attributes)).prop_map(|(holders, attributes)| Hints {
+            holders,
+            attributes,
+            sender: None,
+        })
     }
 
     prop_compose! {
@@ -524,13 +538,29 @@ mod tests {
     fn released_versions_read_a_ticket_with_attributes_as_one_with_a_holder_more() {
         let holder = (NodeId([2; 32]), SocketAddr::from(([192, 0, 2, 1], 8090)));
         let attributes = Some(AttributesId { hash: [3; 32], bytes: 700 });
-        let hints = Hints { holders: vec![holder], attributes };
+        let hints = Hints { holders: vec![holder], attributes, sender: None };
         let ticket = Ticket { file: FileId([1; 32]), bytes: 5, hints };
         let bytes = postcard::to_stdvec(&ticket).expect("encodes");
         let nowhere = (NodeId([3; 32]), "[100::2bc]:0".parse().expect("good"));
         let released: (FileId, u64, Vec<(NodeId, SocketAddr)>) =
             postcard::from_bytes(&bytes).expect("the same fields");
         assert_eq!(released, (ticket.file, 5, vec![nowhere, holder]));
+    }
+
+    #[test]
+    fn a_private_ticket_keeps_its_sender_and_released_versions_read_it_as_a_holder() {
+        let sender = NodeId([2; 32]);
+        let holders = [1, 2].map(|n| (sender, SocketAddr::from(([192, 0, 2, n], 8090))));
+        let attributes = Some(AttributesId { hash: [3; 32], bytes: 700 });
+        let hints = Hints { holders: holders.to_vec(), attributes, sender: Some(sender) };
+        let mut ticket = Ticket { file: FileId([1; 32]), bytes: 5, hints };
+        let bytes = postcard::to_stdvec(&ticket).expect("encodes");
+        let (_, _, released): (FileId, u64, Vec<(NodeId, SocketAddr)>) =
+            postcard::from_bytes(&bytes).expect("the same fields");
+        assert_eq!(released[1..], [holders[0], (sender, "[100::]:0".parse().expect("good"))]);
+        let read = read_text(&ticket.to_string());
+        ticket.hints.holders.truncate(1);
+        assert_eq!(read, Ok(ticket), "the second address makes room");
     }
 
     #[test]
@@ -546,7 +576,7 @@ mod tests {
             |i: u8, ip: &str| (NodeId([i; 32]), format!("{ip}:40001").parse().expect("good"));
         let chars = |ips: &[&str]| {
             let holders = ips.iter().map(|ip| hint(9, ip)).collect();
-            let hints = Hints { holders, attributes: None };
+            let hints = Hints { holders, ..Hints::default() };
             Ticket { file: FileId([1; 32]), bytes: 1 << 40, hints }.to_string().len()
         };
         let six = "[2001:db8::1]";

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::place::{FileIdentity, Place, Stamp};
 use crate::pieces::attributes::{Attributes, AttributesId};
 use crate::pieces::names::{NAME_BYTES_MAX, UNFINISHED};
-use crate::pieces::{Bitmap, FileId};
+use crate::pieces::{Audience, Bitmap, FileId};
 use crate::store::database::{
     CheckLevel, DatabaseSpec, DbError, RowChange, Table, Unreadable, commit, decode, encode, load,
 };
@@ -24,7 +24,8 @@ use crate::store::database::{
 pub const PIECES_FILE: &str = "pieces.redb";
 const FILES: Table = TableDefinition::new("pieces.files.1");
 /// Key: a file id. Value: the raw manifest. The table also has the encoded [`Attributes`] of files. Their key is the
-/// file id followed by [`ATTRIBUTES`]. Version 0.1 never looks up such keys.
+/// file id followed by [`ATTRIBUTES`]. Likewise, it has the [`Audience`] of each private file under [`AUDIENCE`]. Older
+/// versions never look up such keys, whereas a new table would make them set the database aside.
 const MANIFESTS: Table = TableDefinition::new("pieces.manifests.1");
 /// Raw bytes of a [`Bitmap`]; only for unfinished downloads.
 const BITMAPS: Table = TableDefinition::new("pieces.bitmaps.1");
@@ -44,6 +45,8 @@ const CATALOG: DatabaseSpec<BTreeMap<FileId, Row>> = DatabaseSpec {
 
 /// The last byte of each key in [`MANIFESTS`] that has attributes as its value.
 const ATTRIBUTES: u8 = 1;
+/// The last byte of each key in [`MANIFESTS`] that has an audience as its value.
+const AUDIENCE: u8 = 2;
 
 /// The origin of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,6 +78,9 @@ pub(super) struct Row {
     /// The id of the file's attributes, which are in [`MANIFESTS`].
     #[serde(skip)]
     pub attributes: Option<AttributesId>,
+    /// Who may download the file. It is in [`MANIFESTS`], and is written in the same transaction as the row.
+    #[serde(skip)]
+    pub audience: Audience,
 }
 
 impl Row {
@@ -97,6 +103,7 @@ impl Row {
             force,
             added_ms,
             attributes: AttributesId::of(&loaded.attributes),
+            audience: Audience::Public,
         };
         row.at(root)
     }
@@ -218,6 +225,7 @@ impl Catalog {
         let mut changes = removals(replaced);
         changes.extend([
             put(FILES, file, encode(row)),
+            put_audience(file, &row.audience),
             put(MANIFESTS, file, loaded.bytes.clone()),
             put_attributes(file, &loaded.attributes),
             put(STAMPS, file, encode(&loaded.stamps)),
@@ -232,6 +240,7 @@ impl Catalog {
     pub fn put_unfinished(&self, file: &FileId, row: &Row, loaded: &Loaded) -> Result<(), DbError> {
         self.write(&[
             put(FILES, file, encode(row)),
+            put_audience(file, &row.audience),
             put(MANIFESTS, file, loaded.bytes.clone()),
             put_attributes(file, &loaded.attributes),
             put(BITMAPS, file, Bitmap::none(row.pieces).as_bytes().to_vec()),
@@ -278,7 +287,7 @@ impl Catalog {
 
     /// Writes only the row of a file.
     pub fn put_row(&self, file: &FileId, row: &Row) -> Result<(), DbError> {
-        self.write(&[put(FILES, file, encode(row))])
+        self.write(&[put(FILES, file, encode(row)), put_audience(file, &row.audience)])
     }
 
     /// Saves which pieces of a download are safe on disk. Does nothing if the download was forgotten.
@@ -396,12 +405,12 @@ fn removals(files: &[FileId]) -> Vec<RowChange> {
             key: key.clone(),
             value: None,
         });
-        rows.chain([put_attributes(file, &[])])
+        rows.chain([put_attributes(file, &[]), put_audience(file, &Audience::Public)])
     };
     files.iter().flat_map(of).collect()
 }
 
-/// Loads all rows, with the ids of their attributes.
+/// Loads all rows, with their audiences and the ids of their attributes.
 fn load_rows(read: &ReadTransaction) -> Result<BTreeMap<FileId, Row>, Unreadable> {
     let mut rows: BTreeMap<FileId, Row> = load(read, FILES)?;
     let table = match read.open_table(MANIFESTS) {
@@ -411,6 +420,16 @@ fn load_rows(read: &ReadTransaction) -> Result<BTreeMap<FileId, Row>, Unreadable
     for (file, row) in &mut rows {
         let found = table.get(attributes_key(file).as_slice()).map_err(Unreadable::from_redb)?;
         row.attributes = found.and_then(|bytes| AttributesId::of(bytes.value()));
+        let found = table.get(audience_key(file).as_slice()).map_err(Unreadable::from_redb)?;
+        if let Some(bytes) = found {
+            row.audience = decode(bytes.value()).unwrap_or_else(|| {
+                log::warn!(
+                    "the recipients of file {} cannot be read, so it is served to nobody; send or share it again",
+                    file.short()
+                );
+                Audience::NOBODY
+            });
+        }
     }
     Ok(rows)
 }
@@ -423,6 +442,16 @@ fn attributes_key(file: &FileId) -> Vec<u8> {
 fn put_attributes(file: &FileId, bytes: &[u8]) -> RowChange {
     let value = (!bytes.is_empty()).then(|| bytes.to_vec());
     RowChange { table: MANIFESTS, key: attributes_key(file), value }
+}
+
+fn audience_key(file: &FileId) -> Vec<u8> {
+    [encode(file), vec![AUDIENCE]].concat()
+}
+
+/// Writes the audience of a private file, or removes it if the file is public.
+fn put_audience(file: &FileId, audience: &Audience) -> RowChange {
+    let value = (!audience.is_public()).then(|| encode(audience));
+    RowChange { table: MANIFESTS, key: audience_key(file), value }
 }
 
 fn put(table: Table, file: &FileId, value: Vec<u8>) -> RowChange {

@@ -52,7 +52,7 @@ use self::place::Stamp;
 use super::database::DbError;
 use crate::pieces::attributes::AttributesId;
 use crate::pieces::event::KnownFile;
-use crate::pieces::{Bitmap, FileId};
+use crate::pieces::{Audience, Bitmap, FileId};
 
 /// The limits of the store. They may change while it runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -123,6 +123,8 @@ pub struct FileInfo {
     pub problem: String,
     /// The id of the dates, permissions and links that belong to the file. None if there are none.
     pub attributes: Option<AttributesId>,
+    /// Who may download the file.
+    pub audience: Audience,
 }
 
 /// The shared files and downloads of this node. Clones share one store.
@@ -302,6 +304,7 @@ impl PieceStore {
             path: item.row.root(),
             added_ms: item.row.added_ms,
             attributes: item.row.attributes,
+            audience: item.row.audience.clone(),
             problem: locked(&item.problem).clone(),
         };
         items.iter().map(info).collect()
@@ -310,6 +313,11 @@ impl PieceStore {
     /// The id of the attributes of a file. None if there are none.
     pub fn attributes_of(&self, file: &FileId) -> Option<AttributesId> {
         self.item(file)?.row.attributes
+    }
+
+    /// Who may download a file. None if the file is not in the list.
+    pub fn audience_of(&self, file: &FileId) -> Option<Audience> {
+        self.item(file).map(|item| item.row.audience.clone())
     }
 
     /// The path of a file, or the final path of a download.
@@ -423,6 +431,7 @@ fn known(file: FileId, row: &Row) -> KnownFile {
         manifest_bytes: row.manifest_bytes,
         attributes_bytes: row.attributes.map_or(0, |id| id.bytes),
         held: Bitmap::all(row.pieces),
+        audience: row.audience.clone(),
     }
 }
 

@@ -18,11 +18,12 @@ use super::layout::{Existing, Layout};
 use super::place::{FileIdentity, Place, Use, parent};
 use super::zeros::bytes_without_zeros;
 use super::{Item, PieceStore, locked};
+use crate::mesh::NodeId;
 use crate::os::space::Space;
 use crate::pieces::attributes::{Attributes, AttributesId, BadAttributes};
 use crate::pieces::event::DownloadError;
 use crate::pieces::manifest::{BadManifest, Manifest};
-use crate::pieces::{Bitmap, FileId, names};
+use crate::pieces::{Audience, Bitmap, FileId, names};
 use crate::store::database::DbError;
 use crate::store::unix_ms;
 use crate::text::size;
@@ -46,11 +47,13 @@ pub struct Received {
     pub manifest: Vec<u8>,
     /// Encoded attributes; empty if there are none.
     pub attributes: Vec<u8>,
+    /// The sender of a private file, according to its ticket.
+    pub sender: Option<NodeId>,
 }
 
 impl From<Vec<u8>> for Received {
     fn from(manifest: Vec<u8>) -> Received {
-        Received { manifest, attributes: Vec::new() }
+        Received { manifest, attributes: Vec::new(), sender: None }
     }
 }
 
@@ -72,7 +75,7 @@ impl Received {
             return Err(PrepareError::Forged);
         }
         match AttributesId::of(&attributes) == Some(wanted) {
-            true => Ok(Received { manifest: bytes, attributes }),
+            true => Ok(Received { manifest: bytes, attributes, sender: None }),
             false => Err(PrepareError::OtherAttributes),
         }
     }
@@ -287,7 +290,7 @@ impl PieceStore {
         received: impl Into<Received>,
         target: &Target,
     ) -> Result<Arc<Download>, PrepareError> {
-        let Received { manifest: bytes, attributes } = received.into();
+        let Received { manifest: bytes, attributes, sender } = received.into();
         if FileId::of_manifest(&bytes) != *file {
             return Err(PrepareError::Forged);
         }
@@ -299,6 +302,7 @@ impl PieceStore {
         let root = target.resolve(&loaded.manifest.name)?;
         let _adding = locked(&self.0.adding);
         let old = self.item(file);
+        let audience = Audience::after_get(old.as_ref().map(|old| &old.row.audience), sender);
         let mut before = None;
         match &old {
             Some(old) if !old.whole() => {
@@ -307,6 +311,7 @@ impl PieceStore {
                 }
                 let mut row = self.move_target(file, &old.row, &root, &loaded)?;
                 row.force |= target.force;
+                row.audience = audience;
                 let attributes = AttributesId::of(&loaded.attributes);
                 let newer = attributes.is_some() && attributes != row.attributes;
                 if newer || self.loaded(file)?.is_none() {
@@ -329,7 +334,8 @@ impl PieceStore {
             }
             None => self.room_for_one().map_err(PrepareError::Full)?,
         }
-        let row = Row::new(&loaded, &root, Kind::Unfinished, target.force, unix_ms());
+        let mut row = Row::new(&loaded, &root, Kind::Unfinished, target.force, unix_ms());
+        row.audience = audience;
         let part = row.part(file);
         let taken_over = self.take_over_target(file, &row, &loaded)?;
         let there = fs::symlink_metadata(&root).ok();

@@ -14,10 +14,11 @@ use super::place::{Place, Stamp, Use};
 use super::read::away;
 use super::walk::{Walked, Without, cannot_read, vanished, walk};
 use super::{Item, PieceStore, attributes, changing_directory, known, locked};
+use crate::mesh::NodeId;
 use crate::pieces::attributes::AttributesId;
 use crate::pieces::event::{KnownFile, SharedFile};
 use crate::pieces::manifest::{BadManifest, Entry, Manifest, piece_bytes_for};
-use crate::pieces::{ENTRIES_MAX, FileId};
+use crate::pieces::{Audience, ENTRIES_MAX, FileId, TooManyRecipients};
 use crate::store::database::DbError;
 use crate::store::unix_ms;
 
@@ -94,6 +95,9 @@ pub enum ShareError {
     /// The list of files is full.
     #[error("{0} files are known and more may not be (pieces.files_max); forget some or raise it")]
     Full(usize),
+    /// The file cannot have another recipient.
+    #[error(transparent)]
+    Recipients(#[from] TooManyRecipients),
     /// The progress callback stopped the hashing.
     #[error("stopped before all was read")]
     Stopped,
@@ -125,6 +129,16 @@ impl PieceStore {
     /// again a few times. If files still change, they are read one after the other, and missing files are left out as
     /// well.
     pub fn share(&self, path: &Path, progress: Progress) -> Result<SharedFile, ShareError> {
+        self.share_with(path, None, progress)
+    }
+
+    /// Like [`PieceStore::share`], but with `to`, only that node is added to the audience of the file.
+    pub fn share_with(
+        &self,
+        path: &Path,
+        to: Option<NodeId>,
+        progress: Progress,
+    ) -> Result<SharedFile, ShareError> {
         let progress: Progress = &self.until_halted(progress);
         let mut failed = BTreeMap::new();
         let mut changes: BTreeMap<String, u32> = BTreeMap::new();
@@ -137,10 +151,10 @@ impl PieceStore {
             let (place, left_out) = (walked.place.clone(), walked.left_out.lines());
             if place.directory && round > ROUNDS {
                 let (loaded, left_out) = changing_directory::read(path, walked, progress)?;
-                return self.keep_shared(path, loaded, left_out);
+                return self.keep_shared(path, to, loaded, left_out);
             }
             let missed = match pieces.read(path, walked, progress)? {
-                Ok(loaded) => return self.keep_shared(path, loaded, left_out),
+                Ok(loaded) => return self.keep_shared(path, to, loaded, left_out),
                 Err(missed) => missed,
             };
             if !place.directory && round == FILE_ROUNDS {
@@ -169,6 +183,7 @@ impl PieceStore {
     fn keep_shared(
         &self,
         path: &Path,
+        to: Option<NodeId>,
         loaded: Loaded,
         left_out: Vec<String>,
     ) -> Result<SharedFile, ShareError> {
@@ -183,6 +198,7 @@ impl PieceStore {
             Some(_) => {}
             None => self.room_for_one().map_err(ShareError::Full)?,
         }
+        row.audience = Audience::after_share(old.as_ref().map(|old| &old.row.audience), to)?;
         let (mut replaced, mut moved) = (Vec::new(), None);
         for (other, item) in self.related(&file, &row) {
             // The old and the new share may have the same content, and differ only in the name or in what was left out.
@@ -208,7 +224,7 @@ impl PieceStore {
         let mut same = None;
         if let Some((file, row, loaded)) = moved {
             self.0.catalog.put_whole(&file, &row, &loaded, &[])?;
-            same = Some(known(file, &row));
+            same = Some(Box::new(known(file, &row)));
             self.put_item(file, Item::new(row));
         }
         let known = known(file, &row);

@@ -20,9 +20,9 @@ impl Exchange {
     /// Tells a peer which pieces of a file we hold. If we want the file, the peer is asked which pieces it holds.
     pub(super) fn tell(&mut self, now: Time, peer: NodeId, file: &FileId, out: &mut Vec<Effect>) {
         let Some(known) = self.peers.get_mut(&peer) else { return };
-        let wants = self.downloads.wants(file);
+        let wants = self.downloads.wants_from(&peer, file);
         known.tell(now, *file, wants);
-        let (manifest_bytes, held) = self.files.held(file);
+        let (manifest_bytes, held) = self.files.held(&peer, file);
         let frame = PieceFrame::Have { file: *file, manifest_bytes, held, wants };
         out.push(Effect::Send { peer, frame });
     }
@@ -34,9 +34,11 @@ impl Exchange {
         }
     }
 
+    /// The peers that want a file and may get it. Others get no reports, because even an empty one would reveal that
+    /// this node knows the file.
     fn interested(&self, file: &FileId) -> Vec<NodeId> {
         let wants = self.peers.iter().filter(|(_, peer)| peer.wants(file));
-        wants.map(|(id, _)| *id).collect()
+        wants.map(|(id, _)| *id).filter(|id| self.files.get_for(id, file).is_some()).collect()
     }
 
     /// Handles a peer's report of which pieces of a file it holds. `wants`: the peer wants the file.
@@ -48,7 +50,7 @@ impl Exchange {
         (manifest_bytes, held, wants): (u32, HeldPieces, bool),
         out: &mut Vec<Effect>,
     ) {
-        let ours = self.downloads.wants(&file);
+        let ours = self.downloads.wants_from(&peer, &file);
         let is_known = self.files.contains(&file) || self.downloads.id_of(&file).is_some();
         let Some(known) = self.peers.get_mut(&peer) else { return };
         let news = match held {
@@ -108,10 +110,13 @@ impl Exchange {
     /// Removes a file from the files known here, ends the requests of peers for this file, and tells interested peers.
     pub(super) fn remove_file(&mut self, now: Time, file: &FileId, out: &mut Vec<Effect>) {
         self.index.remove_file(file);
+        let interested = self.interested(file);
         if self.files.remove(file) {
             self.forget_holders(file);
             self.uploads.end_file(file, Reject::Absent, out);
-            self.tell_interested(now, file, out);
+            for peer in interested {
+                self.tell(now, peer, file, out);
+            }
             self.uploads.assign_slots(now, &mut self.rng);
             out.push(Effect::Changed);
         }

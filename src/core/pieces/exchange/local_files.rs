@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::mesh::NodeId;
 use crate::pieces::event::{KnownFile, TransferId};
 use crate::pieces::frame::{FilePart, HeldPieces, Reject};
 use crate::pieces::{
-    ATTRIBUTES_BYTES_MAX, Bitmap, FileId, MANIFEST_BYTES_MAX, PIECE_BYTES_MAX, PIECES_MAX,
+    ATTRIBUTES_BYTES_MAX, Audience, Bitmap, FileId, MANIFEST_BYTES_MAX, PIECE_BYTES_MAX, PIECES_MAX,
 };
 use crate::wire::bounded::Blob;
 
@@ -22,6 +23,8 @@ pub(super) struct LocalFile {
     pub(super) transfer: Option<TransferId>,
     /// Whether peers can get pieces of the file.
     pub(super) served: bool,
+    /// The peers that may get them.
+    pub(super) audience: Audience,
     /// Bytes sent to peers since the daemon started.
     pub(super) given: u64,
     /// New pieces that were not yet reported to interested peers.
@@ -39,6 +42,7 @@ impl LocalFile {
             held: file.held,
             transfer,
             served: true,
+            audience: file.audience,
             given: 0,
             new_pieces: Vec::new(),
         }
@@ -49,9 +53,9 @@ impl LocalFile {
         !self.held.is_empty() || self.held.is_full()
     }
 
-    /// Whether the file is announced as held here.
+    /// Whether the file is announced as held here. A private file never is: keepers pass announcements on to anybody.
     pub(super) fn is_offered(&self) -> bool {
-        self.served && self.has_some()
+        self.served && self.audience.is_public() && self.has_some()
     }
 
     /// Length of a part, bytes; None if there is no such part.
@@ -125,6 +129,11 @@ impl LocalFiles {
         self.files.iter()
     }
 
+    /// A file as a peer may see it. For a peer outside of its audience, the file does not exist.
+    pub(super) fn get_for(&self, peer: &NodeId, file: &FileId) -> Option<&LocalFile> {
+        self.files.get(file).filter(|local| local.audience.admits(peer))
+    }
+
     /// Whether a download fills the file.
     pub(super) fn is_downloading(&self, file: &FileId) -> bool {
         self.files.get(file).is_some_and(|local| local.transfer.is_some())
@@ -144,10 +153,10 @@ impl LocalFiles {
         self.files.remove(file).is_some()
     }
 
-    /// What a [`Have`](crate::pieces::frame::PieceFrame::Have) says about a file: the length of its manifest, and which
-    /// pieces we hold.
-    pub(super) fn held(&self, file: &FileId) -> (u32, HeldPieces) {
-        let Some(local) = self.files.get(file).filter(|local| local.served) else {
+    /// What a [`Have`](crate::pieces::frame::PieceFrame::Have) tells a peer about a file: the length of its manifest,
+    /// and which pieces we hold.
+    pub(super) fn held(&self, peer: &NodeId, file: &FileId) -> (u32, HeldPieces) {
+        let Some(local) = self.get_for(peer, file).filter(|local| local.served) else {
             return (0, HeldPieces::Nothing);
         };
         let held = if local.held.is_full() {
@@ -243,6 +252,7 @@ mod tests {
             manifest_bytes: 200,
             attributes_bytes: 50,
             held,
+            audience: Audience::Public,
         };
         assert!(is_possible(&file));
         let mut local = LocalFile::new(file, None);

@@ -208,7 +208,7 @@ impl Exchange {
                     self.withdraw(now, &file, out);
                 }
                 self.local.end(now, transfer, Ok(&known));
-                for known in std::iter::once(known).chain(same) {
+                for known in std::iter::once(known).chain(same.map(|same| *same)) {
                     self.serve(now, known, out);
                 }
             }

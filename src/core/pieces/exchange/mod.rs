@@ -165,8 +165,8 @@ impl Exchange {
             Event::Copied { transfer, result } => self.copied(now, transfer, result, out),
             Event::Hashing { transfer, done, total } => self.local.progress(transfer, done, total),
             Event::Get { transfer, file, hints } => self.get(now, transfer, file, hints, out),
-            Event::Resume { transfer, file } => {
-                if self.downloads.resume(now, transfer, file, out) {
+            Event::Resume { transfer, file, sender } => {
+                if self.downloads.resume(now, transfer, file, sender, out) {
                     self.start_waiting(now, out);
                 }
             }
@@ -223,7 +223,7 @@ impl Exchange {
             // `Ask`, `Nope` and `Cancel` need no budget: the connection hands over the next frame only after this frame
             // was handled.
             PieceFrame::Ask { request, file, part, offset, bytes } => {
-                let refusal = match self.files.get(&file) {
+                let refusal = match self.files.get_for(&id, &file) {
                     Some(local) => local.refusal(part, offset, bytes),
                     None => Some(Reject::Absent),
                 };

@@ -222,20 +222,26 @@ impl Exchange {
         problem: String,
         out: &mut Vec<Effect>,
     ) {
+        let told = self.downloads.file_of(transfer).map(|file| self.told(&file));
         let Some(file) = self.downloads.end(now, transfer, phase, problem, out) else { return };
         self.forget_holders(&file);
         self.start_waiting(now, out);
         out.push(Effect::Changed);
-        let told = self.peers.iter().filter(|(_, peer)| peer.was_told(&file));
-        let told: Vec<NodeId> = told.map(|(id, _)| *id).collect();
         if phase == TransferPhase::Done {
             self.files.finish(&file);
         } else if self.files.get(&file).is_some_and(|local| local.transfer == Some(transfer)) {
             self.remove_file(now, &file, out);
         }
-        for peer in told {
+        for peer in told.into_iter().flatten() {
             self.tell(now, peer, &file, out);
         }
+    }
+
+    /// The peers that were told about the download of a file.
+    fn told(&self, file: &FileId) -> Vec<NodeId> {
+        let told = self.peers.iter().filter(|(_, peer)| peer.was_told(file)).map(|(id, _)| *id);
+        told.filter(|id| self.downloads.may_ask(id, file) || self.files.get_for(id, file).is_some())
+            .collect()
     }
 
     /// Forgets a file at the request of a person: its download ends, and the file is not served.

@@ -44,7 +44,7 @@ fn a_file_ticket_without_hints_keeps_its_text() {
 fn a_file_ticket_with_holders_keeps_its_text() {
     let holders = vec![(ALICE, v4()), (BOB, v6()), (NodeId([0xc0; 32]), v4())];
     check_text(
-        &file_ticket(Hints { holders, attributes: None }),
+        &file_ticket(Hints { holders, ..Hints::default() }),
         "kith16hy7d4pr6hy7d4pr6hy7d4pr6hy7d4pr6hy7d4pr6hy7d4pr6hy4bdnxaeb2dinbugq2dinbugq2dinbugq2dinbugq2dinbugq2dinbugq2diiayaaaeb5eh6ylbmfqwcylbmfqwcylbmfqwcylbmfqwcylbmfqwcylbmfqwcylaajaaeg3qaaaaaaaaaaaaaaaaaabuu74bqgaydambqgaydambqgaydambqgaydambqgaydambqgaydambqaayaaaeb5eh5w3lgii",
     );
 }
@@ -53,8 +53,16 @@ fn a_file_ticket_with_holders_keeps_its_text() {
 fn a_file_ticket_with_attributes_keeps_its_text() {
     let attributes = Some(AttributesId { hash: [0xa7; 32], bytes: 300 });
     check_text(
-        &file_ticket(Hints { holders: vec![(ALICE, v4())], attributes }),
+        &file_ticket(Hints { holders: vec![(ALICE, v4())], attributes, sender: None }),
         "kith16hy7d4pr6hy7d4pr6hy7d4pr6hy7d4pr6hy7d4pr6hy7d4pr6hy4bdnxaebkpj5hu6t2pj5hu6t2pj5hu6t2pj5hu6t2pj5hu6t2pj5hu6t2pjybaeaaaaaaaaaaaaaaaaaaaaabfqakdinbugq2dinbugq2dinbugq2dinbugq2dinbugq2dinbugq2diiayaaaeb5eh5n3oru4",
+    );
+}
+
+#[test]
+fn a_private_file_ticket_keeps_its_text() {
+    check_text(
+        &file_ticket(Hints { sender: Some(ALICE), ..Hints::default() }),
+        "kith16hy7d4pr6hy7d4pr6hy7d4pr6hy7d4pr6hy7d4pr6hy7d4pr6hy4bdnxaea2dinbugq2dinbugq2dinbugq2dinbugq2dinbugq2dinbugq2diibaeaaaaaaaaaaaaaaaaaaaaaaaaagtavhla",
     );
 }
 

@@ -1,6 +1,7 @@
 //! Helpers for the tests of the store.
 
 mod attributes;
+mod audiences;
 mod downloads;
 mod existing_targets;
 mod full_disks;

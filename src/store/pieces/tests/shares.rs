@@ -297,7 +297,7 @@ fn what_was_moved_and_is_shared_from_there_keeps_its_ticket() {
     for (old, name) in [(old, "e"), (old_film, "e.mkv")] {
         let shared = play.store.share(&play.path(name), &always).unwrap();
         assert_ne!(shared.known.file, old.file);
-        assert_eq!(shared.same.as_ref(), Some(&old));
+        assert_eq!(shared.same.as_deref(), Some(&old));
         assert_eq!(
             piece(&play.store, &old, 0).unwrap(),
             piece(&play.store, &shared.known, 0).unwrap()

@@ -245,7 +245,7 @@ impl Download {
             content: None,
             sources: BTreeMap::new(),
             stats: BTreeMap::new(),
-            search: HolderSearch::new(hints.holders),
+            search: HolderSearch::new(hints.holders, hints.sender),
             disk: DiskState::default(),
             traffic: Traffic {
                 received: 0,
@@ -281,6 +281,11 @@ impl Download {
     /// Whether peers are asked which pieces of the file they hold.
     pub(super) fn is_wanted(&self) -> bool {
         !matches!(self.phase, TransferPhase::Waiting | TransferPhase::Finishing)
+    }
+
+    /// Whether a peer can become a source by claiming pieces.
+    pub(super) fn takes_claims_of(&self, peer: &NodeId) -> bool {
+        self.search.may_ask(peer) && !self.refuses(peer)
     }
 
     /// Whether no linked peer holds any part that the download still needs.
@@ -549,6 +554,7 @@ mod tests {
         download.set_claim(a, 100, PieceClaim::Raw(vec![0b101]));
         download.set_claim(b, 100, PieceClaim::Raw(vec![1, 2, 3]));
         let file = KnownFile {
+            audience: crate::pieces::Audience::Public,
             file: download.file,
             name: String::new(),
             bytes: 3 << 20,

@@ -53,6 +53,8 @@ pub struct SearchRound {
 pub(super) struct HolderSearch {
     /// Holders and their addresses from the ticket.
     hints: Vec<(NodeId, SocketAddr)>,
+    /// The sender of a private file. If there is one, only it and the holders from the ticket learn of the download.
+    sender: Option<NodeId>,
     /// Holders from the index.
     holders: BTreeMap<NodeId, KnownHolder>,
     /// Nodes that keep the index of the file, as of the last round.
@@ -64,9 +66,10 @@ pub(super) struct HolderSearch {
 }
 
 impl HolderSearch {
-    pub(super) fn new(hints: Vec<(NodeId, SocketAddr)>) -> HolderSearch {
+    pub(super) fn new(hints: Vec<(NodeId, SocketAddr)>, sender: Option<NodeId>) -> HolderSearch {
         HolderSearch {
             hints,
+            sender,
             holders: BTreeMap::new(),
             keepers: Vec::new(),
             others: BTreeSet::new(),
@@ -98,15 +101,25 @@ impl HolderSearch {
         self.hurry(now + PATIENT);
     }
 
+    /// Whether a peer may be asked for the file.
+    pub(super) fn may_ask(&self, peer: &NodeId) -> bool {
+        self.sender.is_none() || self.is_named(peer)
+    }
+
+    /// The sender of a private file, if the ticket has no address for it.
+    fn sender_without_address(&self) -> Option<NodeId> {
+        self.sender.filter(|sender| self.hints.iter().all(|(hint, _)| hint != sender))
+    }
+
     /// All nodes that hold the file according to the ticket or the index, and the nodes that keep its index.
     fn named(&self) -> impl Iterator<Item = NodeId> + '_ {
         let hints = self.hints.iter().map(|(peer, _)| *peer);
-        let others = hints.chain(self.keepers.iter().copied());
+        let others = hints.chain(self.sender_without_address()).chain(self.keepers.iter().copied());
         others.filter(|id| !self.holders.contains_key(id)).chain(self.holders.keys().copied())
     }
 
     fn is_named(&self, peer: &NodeId) -> bool {
-        let hinted = self.hints.iter().any(|(id, _)| id == peer);
+        let hinted = self.hints.iter().any(|(id, _)| id == peer) || self.sender == Some(*peer);
         hinted || self.holders.contains_key(peer) || self.is_keeper(peer)
     }
 
@@ -127,14 +140,16 @@ impl HolderSearch {
         let count = self.holders.len() + self.keepers.len();
         let first = usize::try_from(self.rounds).unwrap_or(0) * NEEDS_MAX / 2 % count.max(1);
         let others = others.cycle().skip(first).take(count);
-        hints.chain(others.map(|peer| (*peer, Vec::new())))
+        let others = self.sender_without_address().into_iter().chain(others.copied());
+        hints.chain(others.map(|peer| (peer, Vec::new())))
     }
 
-    /// Adds a holder that `keeper` named. Returns false if it is known already, or if there is no room.
+    /// Adds a holder that `keeper` named. Returns false if it is known already, if there is no room, or if the
+    /// file is private.
     pub(super) fn add_holder(&mut self, holder: NodeId, keeper: NodeId) -> bool {
         let named = self.holders.values().filter(|other| other.keeper == keeper).count();
         let room = self.holders.len() < SOURCES_MAX && named < NAMED_MAX;
-        let new = room && !self.holders.contains_key(&holder);
+        let new = room && self.sender.is_none() && !self.holders.contains_key(&holder);
         if new {
             self.holders.insert(holder, KnownHolder { keeper, vain: 0 });
         }
@@ -146,11 +161,15 @@ impl HolderSearch {
         if self.is_named(&peer) {
             return true;
         }
-        let room = self.others.len() < OTHERS_MAX;
+        let room = self.has_room_for_other();
         if room {
             self.others.insert(peer);
         }
         room
+    }
+
+    fn has_room_for_other(&self) -> bool {
+        self.sender.is_none() && self.others.len() < OTHERS_MAX
     }
 
     /// Removes a peer that does not hold the file, or whose link is down.
@@ -160,7 +179,9 @@ impl HolderSearch {
 
     /// Replaces the nodes that keep the index, and forgets holders to which no link came up.
     pub(super) fn set_keepers(&mut self, keepers: Vec<NodeId>, peers: &BTreeMap<NodeId, Peer>) {
-        self.keepers = keepers;
+        if self.sender.is_none() {
+            self.keepers = keepers;
+        }
         for (peer, holder) in &mut self.holders {
             if peers.contains_key(peer) {
                 holder.vain = 0;
@@ -186,7 +207,7 @@ impl HolderSearch {
             self.others = before.into_iter().filter(|peer| sources.contains_key(peer)).collect();
         }
         for peer in linked {
-            if self.others.len() < OTHERS_MAX && !self.is_named(&peer) {
+            if self.has_room_for_other() && !self.is_named(&peer) {
                 self.others.insert(peer);
             }
         }
@@ -229,7 +250,7 @@ mod tests {
     #[test]
     fn linked_peers_are_asked_and_links_to_the_others_are_requested_a_few_times() {
         let addr = SocketAddr::from(([10, 0, 0, 1], 1));
-        let mut search = HolderSearch::new(vec![(id(1), addr)]);
+        let mut search = HolderSearch::new(vec![(id(1), addr)], None);
         assert!(search.add_holder(id(2), id(3)) && !search.add_holder(id(2), id(3)));
         let peers = BTreeMap::from([(id(3), Peer::new()), (id(4), Peer::new())]);
         for round in 0..VAIN_MAX {
@@ -246,7 +267,7 @@ mod tests {
 
     #[test]
     fn one_keeper_cannot_fill_the_list_of_holders() {
-        let mut search = HolderSearch::new(Vec::new());
+        let mut search = HolderSearch::new(Vec::new(), None);
         assert_eq!((0..200).filter(|n| search.add_holder(id(*n), id(250))).count(), NAMED_MAX);
         assert!(search.add_holder(id(249), id(251)));
     }

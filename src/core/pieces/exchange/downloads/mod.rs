@@ -147,6 +147,16 @@ impl Downloads {
         self.of(file).is_some_and(Download::is_wanted)
     }
 
+    /// Whether a peer may learn that a file is downloaded here.
+    pub(super) fn may_ask(&self, peer: &NodeId, file: &FileId) -> bool {
+        self.of(file).is_some_and(|download| download.search.may_ask(peer))
+    }
+
+    /// Whether this peer is asked which pieces of a file it holds.
+    pub(super) fn wants_from(&self, peer: &NodeId, file: &FileId) -> bool {
+        self.wants(file) && self.may_ask(peer, file)
+    }
+
     /// Bytes in buffers: requested, or received and not yet written.
     fn buffered(&self) -> u64 {
         self.links.requested() + self.disk.bytes()
@@ -234,7 +244,8 @@ impl Downloads {
         manifest_bytes: u32,
         held: HeldPieces,
     ) {
-        if let Some(download) = self.of_mut(file).filter(|download| !download.refuses(&peer)) {
+        if let Some(download) = self.of_mut(file).filter(|download| download.takes_claims_of(&peer))
+        {
             download.set_claim(peer, manifest_bytes, PieceClaim::new(held));
         }
     }
@@ -242,7 +253,8 @@ impl Downloads {
     /// Adds pieces of a file that a peer claims to hold.
     pub(super) fn holds_more(&mut self, peer: NodeId, file: &FileId, pieces: &[u32]) {
         if self.links.get(&peer).is_some()
-            && let Some(download) = self.of_mut(file).filter(|download| !download.refuses(&peer))
+            && let Some(download) =
+                self.of_mut(file).filter(|download| download.takes_claims_of(&peer))
         {
             download.holds_more(peer, pieces);
         }
@@ -317,9 +329,10 @@ impl Downloads {
         now: Time,
         transfer: TransferId,
         file: FileId,
+        sender: Option<NodeId>,
         out: &mut Vec<Effect>,
     ) -> bool {
-        let mut download = Download::new(file, Hints::default(), now);
+        let mut download = Download::new(file, Hints { sender, ..Hints::default() }, now);
         download.manifest = ManifestProgress::Preparing;
         self.begin(now, transfer, download, out)
     }

@@ -16,7 +16,7 @@ const ATTRIBUTES: u32 = 700;
 fn wanting(holders: usize) -> (Alone, Vec<Effect>) {
     let mut alone = Alone::new(holders);
     let attributes = Some(AttributesId { hash: [7; 32], bytes: ATTRIBUTES });
-    let hints = Hints { holders: Vec::new(), attributes };
+    let hints = Hints { attributes, ..Hints::default() };
     alone.tell(Event::Get { transfer: 1, file: FileId([1; 32]), hints });
     let out = (1..=holders).flat_map(|n| alone.hear(n, have(1, HeldPieces::All))).collect();
     (alone, out)

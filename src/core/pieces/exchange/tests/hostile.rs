@@ -133,6 +133,7 @@ fn event() -> impl Strategy<Value = Event> {
             transfer,
             file,
             hints: Hints {
+                sender: None,
                 holders: vec![(id(1), SocketAddr::from(([10, 0, 0, 1], 1)))],
                 attributes: None,
             }

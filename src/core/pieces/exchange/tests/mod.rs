@@ -3,6 +3,7 @@
 mod alone;
 mod asking;
 mod attributes;
+mod audiences;
 mod hostile;
 mod local;
 mod phases;
@@ -20,7 +21,7 @@ use crate::mesh::view::{NodeState, NodeView, View};
 use crate::pieces::event::{KnownFile, Policy};
 use crate::pieces::frame::FilePart;
 use crate::pieces::ticket::Hints;
-use crate::pieces::{Bitmap, FileId};
+use crate::pieces::{Audience, Bitmap, FileId};
 
 pub const MIB: u64 = 1 << 20;
 pub const START_MS: u64 = 1_700_000_000_000;
@@ -80,6 +81,7 @@ pub fn file(n: u8, pieces: u32, held: Bitmap) -> KnownFile {
         manifest_bytes: 100 + 32 * pieces,
         attributes_bytes: 0,
         held,
+        audience: Audience::Public,
     }
 }
 

@@ -111,7 +111,7 @@ fn what_is_whole_is_finished_though_it_is_stopped_but_not_if_it_is_forgotten() {
 #[test]
 fn what_an_earlier_run_began_asks_nobody_for_its_manifest() {
     let mut alone = Alone::new(1);
-    alone.tell(Event::Resume { transfer: 1, file: FileId([1; 32]) });
+    alone.tell(Event::Resume { transfer: 1, file: FileId([1; 32]), sender: None });
     let out = alone.hear(1, have(1, HeldPieces::All));
     assert!(asks(&out).is_empty() && asks(&alone.wait(Duration::from_secs(40))).is_empty());
     let mut held = Bitmap::none(3);

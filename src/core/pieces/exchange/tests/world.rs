@@ -246,7 +246,7 @@ impl World {
 
     pub fn get(&mut self, n: usize, transfer: TransferId, file: FileId, hint: usize) {
         let holders = vec![(id(hint), std::net::SocketAddr::from(([10, 0, 0, 1], 1)))];
-        let hints = Hints { holders, attributes: None };
+        let hints = Hints { holders, ..Hints::default() };
         self.tell(n, Duration::ZERO, Event::Get { transfer, file, hints });
     }
 
