@@ -89,11 +89,15 @@ struct Get {
     left_out: Vec<String>,
     /// The dates, permissions and links that the ticket names.
     attributes: Option<AttributesId>,
+    /// The sender of a private file.
+    sender: Option<NodeId>,
 }
 
 /// A `share` that was requested.
 struct Share {
     path: PathBuf,
+    /// The recipient, if the file is sent.
+    to: Option<NodeId>,
     since_ms: u64,
     progress: Arc<Progress>,
     left_out: Vec<String>,

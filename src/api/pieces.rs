@@ -16,14 +16,16 @@ use utoipa::IntoParams;
 
 use super::answers::{Answer, answer, ask, on_disk};
 use super::context::ApiContext;
+use super::correspondents;
 use super::failure::{Code, Failure, Refusal};
-use super::requests::{AskFile, AskGet, AskShare, Begun, Forgotten, UploadedCopy};
+use super::requests::{AskFile, AskGet, AskShare, Begun, Forgotten, ShareBegun, UploadedCopy};
 use super::resolve_file;
 use super::route_group::routes;
-use super::shapes::{File, HexFile, Pieces, Shaped, Transfer, Transfers};
+use super::shapes::{File, HexFile, HexId, Pieces, Shaped, Transfer, Transfers};
 use crate::actors::messages::{
     self, ClearTransfers, FoldersWanted, Forget, GetFile, PiecesView, Refused, Share, StopTransfer,
 };
+use crate::mesh::NodeId;
 use crate::pieces::event::TransferId;
 use crate::pieces::ticket::Ticket;
 use crate::pieces::{FileId, names};
@@ -77,11 +79,26 @@ pub(super) fn portable(path: &Path) -> String {
     text.unwrap_or_else(|_| path.display().to_string())
 }
 
-/// Shares a file or directory with every node that has its ticket
+/// Resolves the recipient of a file, if there is one. Also returns a warning for the sender.
+pub(super) async fn recipient(
+    context: &ApiContext,
+    to: Option<&str>,
+) -> Result<(Option<NodeId>, Option<String>), Failure> {
+    let Some(to) = to else { return Ok((None, None)) };
+    let (id, warning) = correspondents::reader(context, to).await?;
+    if id == context.facts.id {
+        let remedy = "name another node: node peers lists them";
+        return Err(Failure::usage("the recipient is this node itself", remedy));
+    }
+    Ok((Some(id), warning))
+}
+
+/// Shares a file or directory with one recipient, or with every node that has its ticket
 ///
 /// The daemon hashes the file after this answer. `GET transfers/{transfer}` shows the progress, and then the ticket.
 #[utoipa::path(post, path = "/api/v1/share", tag = "files", request_body = AskShare, responses(
-    (status = 202, description = "it has begun", body = Shaped<Begun>),
+    (status = 202, description = "it has begun", body = Shaped<ShareBegun>),
+    (status = 404, description = "no node matches the recipient", body = Refusal),
     (status = 409, description = "it was refused", body = Refusal),
 ))]
 async fn share(
@@ -89,9 +106,12 @@ async fn share(
     body: web::Json<AskShare>,
 ) -> Result<HttpResponse, Failure> {
     let path = absolute(&body.path)?;
-    let refused = ask("exchange", &context.services.share, Share { path }).await?;
+    let (to, warning) = recipient(&context, body.to.as_deref()).await?;
+    let refused = ask("exchange", &context.services.share, Share { path, to }).await?;
     let what = format!("cannot share {}", body.path);
-    refused.map(begun).map_err(|refused| Failure::refused(&what, refused))
+    let transfer = refused.map_err(|refused| Failure::refused(&what, refused))?;
+    let begun = ShareBegun { transfer, recipient: to.map(HexId), warning };
+    Ok(HttpResponse::Accepted().json(Shaped::new(begun)))
 }
 
 /// Downloads a file from all nodes that hold it

@@ -160,11 +160,40 @@ pub struct Shouted {
     pub links: usize,
 }
 
-/// Answer to `stop` and `leave`: the daemon has begun to stop.
+/// Answer to `stop`: the daemon has begun to stop.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Stopping {
     /// Always true.
     pub stopping: bool,
+}
+
+/// Answer to `leave`: the daemon has begun to stop.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Leaving {
+    /// Always true.
+    pub stopping: bool,
+    /// How the node gets back into the network at its next start. Null if the settings files have errors.
+    #[serde(default)]
+    pub rejoin: Option<Rejoin>,
+}
+
+/// How a node that has left gets back into the network. Even if it dials nobody, former peers that have its address can
+/// dial it, until its `network.secret` or `network.name` is changed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Rejoin {
+    /// The settings that make it dial other nodes.
+    pub dials: Vec<SettingOrigin>,
+    /// Where the network's secret is set; null if there is no secret.
+    pub secret_origin: Option<String>,
+}
+
+/// A setting, and where it is set.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct SettingOrigin {
+    /// Its full key.
+    pub key: String,
+    /// A file with its line, an environment variable or a flag.
+    pub origin: String,
 }
 
 /// Answer to `reload` and `POST settings`: the keys of the changed settings.
@@ -174,11 +203,32 @@ pub struct Reload {
     pub applied: Vec<String>,
     /// Settings that take effect after a restart.
     pub needs_restart: Vec<String>,
+    /// Settings whose values in the files have no effect, because `POST settings` has set them.
+    #[serde(default)]
+    pub overridden: Vec<Overridden>,
+}
+
+/// A setting whose value in the files has no effect. `POST settings` with a null value drops the override.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Overridden {
+    /// Its full key, such as `forward.offer`.
+    pub key: String,
+    /// The file and line of the ignored value; `default` if the line was just removed.
+    pub ignored: String,
+    /// The file and line of the value in force.
+    pub by: String,
+}
+
+impl From<settings::OverriddenSetting> for Overridden {
+    fn from(setting: settings::OverriddenSetting) -> Overridden {
+        Overridden { key: setting.key.into(), ignored: setting.ignored, by: setting.by }
+    }
 }
 
 impl From<messages::Reloaded> for Reload {
     fn from(done: messages::Reloaded) -> Reload {
-        Reload { applied: done.applied, needs_restart: done.needs_restart }
+        let overridden = done.overridden.into_iter().map(Overridden::from).collect();
+        Reload { applied: done.applied, needs_restart: done.needs_restart, overridden }
     }
 }
 
@@ -254,6 +304,23 @@ impl From<&settings::SettingProblem> for Wrong {
 pub struct AskShare {
     /// The absolute path of the file or directory.
     pub path: String,
+    /// The recipient: id, prefix of an id, label, IP or `IP:port`. The file is served only to its recipients, unless it
+    /// is public already. Without a recipient, the file becomes public.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub to: Option<String>,
+}
+
+/// Answer to `share`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ShareBegun {
+    /// The number of the transfer. `GET transfers/{transfer}` shows its progress.
+    pub transfer: u64,
+    /// The node that `to` names. Address the message with the ticket to this id.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recipient: Option<HexId>,
+    /// Why the recipient may not be the intended node; hostile text until escaped.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }
 
 /// Body of `POST get`.
@@ -290,7 +357,7 @@ pub struct UploadedCopy {
     pub path: Option<String>,
 }
 
-/// Answer to `share`, `get` and `transfers/{transfer}/stop`.
+/// Answer to `get` and `transfers/{transfer}/stop`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Begun {
     /// The number of the transfer. `GET transfers/{transfer}` shows its progress.

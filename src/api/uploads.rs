@@ -13,9 +13,9 @@ use super::answers::{Answer, answer, ask};
 use super::bodies::BODY_BYTES_MAX;
 use super::context::ApiContext;
 use super::failure::{Code, Failure, Refusal};
-use super::pieces::portable;
+use super::pieces::{portable, recipient};
 use super::route_group::routes;
-use super::shapes::Shaped;
+use super::shapes::{HexId, Shaped};
 use crate::actors::messages::{Refused, Share};
 use crate::store::uploads::{UploadError, UploadId, Uploads};
 
@@ -52,6 +52,12 @@ pub struct SharedUpload {
     pub path: String,
     /// The number of the transfer that shares the file. The transfer has the ticket when it is done.
     pub transfer: u64,
+    /// The node that `to` names. Address the message with the ticket to this id.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recipient: Option<HexId>,
+    /// Why the recipient may not be the intended node; hostile text until escaped.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }
 
 fn upload(upload: UploadId, received: u64) -> Upload {
@@ -72,6 +78,15 @@ struct Numbered {
 struct PartQuery {
     /// The position in the file where the part begins, in bytes.
     at: u64,
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct ShareQuery {
+    /// The recipient, as in `POST share`. Without a recipient, the file becomes public.
+    #[param(max_length = 256)]
+    to: Option<String>,
 }
 
 /// Runs a function on the uploads. Uses a thread for blocking calls, because the function may wait for the disk.
@@ -162,21 +177,24 @@ async fn upload_part(
 }
 
 /// Ends an upload: moves the complete file to the downloads, and shares it
-#[utoipa::path(post, path = "/api/v1/uploads/{upload}/share", tag = "files", params(Numbered), responses(
+#[utoipa::path(post, path = "/api/v1/uploads/{upload}/share", tag = "files", params(Numbered, ShareQuery), responses(
     (status = 202, description = "sharing it has begun", body = Shaped<SharedUpload>),
-    (status = 404, description = "there is no such upload", body = Refusal),
+    (status = 404, description = "there is no such upload, or no node matches the recipient", body = Refusal),
     (status = 409, description = "it is not whole, or was refused", body = Refusal),
 ))]
 async fn share_upload(
     context: web::Data<ApiContext>,
     numbered: web::Path<Numbered>,
+    query: web::Query<ShareQuery>,
 ) -> Result<HttpResponse, Failure> {
+    let (to, warning) = recipient(&context, query.to.as_deref()).await?;
     let number = numbered.upload;
     let path = on_disk(&context, move |uploads| uploads.finish(number)).await?;
     let shown = portable(&path);
-    let begun = ask("exchange", &context.services.share, Share { path }).await?;
+    let begun = ask("exchange", &context.services.share, Share { path, to }).await?;
     let transfer = begun.map_err(|why| Failure::refused(&format!("cannot share {shown}"), why))?;
-    Ok(HttpResponse::Accepted().json(Shaped::new(SharedUpload { path: shown, transfer })))
+    let shared = SharedUpload { path: shown, transfer, recipient: to.map(HexId), warning };
+    Ok(HttpResponse::Accepted().json(Shaped::new(shared)))
 }
 
 /// Cancels an upload, and removes the parts that were received

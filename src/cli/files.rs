@@ -18,7 +18,7 @@ use super::progress::ProgressDisplay;
 use super::queries::pretty;
 use super::terminal_style::print;
 use super::{daemon, interrupt, table};
-use crate::api::requests::{AskGet, AskShare, Begun};
+use crate::api::requests::{AskGet, AskShare, Begun, ShareBegun};
 use crate::api::shapes::{HexFile, Kind, Phase, Shaped, Transfer};
 use crate::pieces::ticket::{PASTED_BYTES_MAX, Ticket};
 use crate::pieces::{FileId, names};
@@ -108,7 +108,7 @@ pub(super) fn share_all(
         while begun.len() < AHEAD
             && let Some(path) = paths.next()
         {
-            match client.post::<Begun>("share", &AskShare { path }) {
+            match client.post::<Begun>("share", &AskShare { path, to: None }) {
                 Ok(one) => begun.push_back(one),
                 Err(trouble) if trouble.exit() == Exit::NoDaemon => return troubles.push(trouble),
                 Err(trouble) => troubles.push(trouble),
@@ -150,13 +150,12 @@ pub(super) fn shared(done: Transfer) -> Result<ShareOutput, CliError> {
     }
 }
 
-/// Shares one file or directory, and waits until that is done.
-pub(super) fn share_one(
+/// Waits until a file or directory is shared.
+pub(super) fn until_shared(
     client: &Client,
-    path: String,
+    begun: &ShareBegun,
     follow: &Follow,
 ) -> Result<Transfer, CliError> {
-    let begun: Begun = client.post("share", &AskShare { path })?;
     let awaited = Awaited { transfer: begun.transfer, kind: Kind::Share, file: None };
     let done = wait(client, &awaited, follow, None)?;
     done.ok_or_else(|| unsaid("the daemon does not say whether it is shared"))

@@ -1,18 +1,19 @@
-//! `node send`: shares files, and sends their tickets in a letter.
+//! `node send`: shares files with one node, and sends it their tickets in a letter.
 
 use std::path::PathBuf;
 
 use serde::Serialize;
 
 use super::args::{Flags, Follow, SendArgs};
-use super::client::{Client, segment};
-use super::error::{CliError, Exit};
+use super::client::Client;
+use super::error::CliError;
 use super::files::{self, ShareOutput};
 use super::letters::{json, print_note};
 use super::terminal_style::print;
 use super::{daemon, table};
-use crate::api::requests::AskPush;
-use crate::api::shapes::{Letters, Pushed, Shaped, Transfer};
+use crate::api::requests::{AskPush, AskShare, ShareBegun};
+use crate::api::shapes::{Pushed, Shaped, Transfer};
+use crate::pieces::ticket::Ticket;
 
 /// `node send --json`
 #[derive(Serialize)]
@@ -26,22 +27,31 @@ pub fn send(flags: &Flags, args: &SendArgs) -> Result<(), CliError> {
     let paths = args.paths.iter().map(|path: &PathBuf| files::existing(path));
     let paths = paths.collect::<Result<Vec<_>, _>>()?;
     let client = Client::to(daemon::find(flags)?);
-    check_reader(&client, &args.to)?;
     let follow = Follow { progress: args.progress, ..Follow::default() };
     let mut shared = Vec::new();
+    let mut to = args.to.clone();
+    let mut warnings = Vec::new();
     for path in paths {
-        shared.push(files::share_one(&client, path, &follow)?);
+        let begun: ShareBegun = client.post("share", &AskShare { path, to: Some(to.clone()) })?;
+        shared.push(files::until_shared(&client, &begun, &follow)?);
+        // The name is resolved once, so that all files and the letter go to the same key.
+        to = begun.recipient.map_or(to, |id| id.0.to_string());
+        warnings.extend(begun.warning);
     }
-    let asked = AskPush {
-        to: args.to.clone(),
-        text: Some(letter(args.msg.as_deref(), &shared)),
-        ..AskPush::default()
-    };
+    let asked =
+        AskPush { to, text: Some(letter(args.msg.as_deref(), &shared)), ..AskPush::default() };
     let pushed = client.post::<Shaped<Pushed>>("letters", &asked).inspect_err(|_| {
         let shared = shared.iter().map(|file| file.name.as_str()).collect::<Vec<_>>().join(", ");
         print_note(&format!("{shared} stays shared; node forget FILE ends that"));
     })?;
-    let Shaped { body: letter, .. } = pushed;
+    let Shaped { body: mut letter, .. } = pushed;
+    letter.warnings.extend(warnings);
+    for file in shared.iter().filter(|file| is_public(file)) {
+        print_note(&format!(
+            "{} was public already and stays public; to restrict it, run node forget FILE and send it again",
+            file.name
+        ));
+    }
     for warning in &letter.warnings {
         print_note(&format!("warning: {warning}"));
     }
@@ -52,14 +62,10 @@ pub fn send(flags: &Flags, args: &SendArgs) -> Result<(), CliError> {
     print(&table::sent(&letter, &shared))
 }
 
-/// Fails if `who` is a label or id that this node does not know. This is checked before anything is shared. An address
-/// is always accepted, because sending the letter may dial it.
-fn check_reader(client: &Client, who: &str) -> Result<(), CliError> {
-    let found = client.get::<Shaped<Letters>>(&format!("letters?limit=1&with={}", segment(who)));
-    match found {
-        Err(error) if error.exit() == Exit::Failed && who.contains([':', '.']) => Ok(()),
-        found => found.map(|_| ()),
-    }
+/// Whether every member can download a shared file.
+fn is_public(file: &Transfer) -> bool {
+    let ticket = file.ticket.as_deref().and_then(|ticket| ticket.parse::<Ticket>().ok());
+    ticket.is_some_and(|ticket| ticket.hints.sender.is_none())
 }
 
 /// The text of the letter. The page shows a button in place of each ticket.

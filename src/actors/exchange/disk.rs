@@ -9,7 +9,7 @@ use actix::{AsyncContext, Context};
 use super::super::worker::Workers;
 use super::{Exchange, Get};
 use crate::pieces::FileId;
-use crate::pieces::event::{DownloadError, Event, Hindrance, TransferId};
+use crate::pieces::event::{DownloadError, Event, Hindrance, KnownFile, TransferId};
 use crate::store::pieces::{
     CommitError, Download, FinishError, Known, PieceStore, PrepareError, Received, Rehashed,
     Resumed, Target, Unfinished,
@@ -70,8 +70,9 @@ impl Exchange {
         unfinished: Vec<Unfinished>,
         ctx: &mut Context<Self>,
     ) {
-        for Known { known, problem } in whole {
+        for Known { mut known, problem } in whole {
             if problem.is_empty() {
+                self.update_audience(&mut known);
                 self.handle_event(Event::Serve(known), ctx);
             } else {
                 self.rehash(known.file, ctx);
@@ -87,20 +88,35 @@ impl Exchange {
             let target = Target { path, directory: false, force };
             let get = Get::new(file, target, unix_ms());
             self.gets.insert(transfer, Get { resuming: true, ..get });
-            self.handle_event(Event::Resume { transfer, file }, ctx);
+            let sender = self.place.store.audience_of(&file).and_then(|audience| audience.sender());
+            self.handle_event(Event::Resume { transfer, file, sender }, ctx);
             self.resume(transfer, ctx);
         }
         self.show_files(ctx);
+    }
+
+    /// Replaces the audience in a worker's answer by the saved one. Answers of different workers overtake each other,
+    /// and a late one must not bring back an earlier audience.
+    fn update_audience(&self, known: &mut KnownFile) {
+        if let Some(audience) = self.place.store.audience_of(&known.file) {
+            known.audience = audience;
+        }
     }
 
     /// Hashes the file or directory of a new share.
     pub(super) fn hash(&mut self, transfer: TransferId, ctx: &mut Context<Self>) {
         let Some(share) = self.shares.get(&transfer) else { return };
         let (path, progress) = (share.path.clone(), share.progress.clone());
+        let to = share.to;
         let call = move |store: &PieceStore| {
-            store.share(&path, &|done, total| progress.update(done, total))
+            store.share_with(&path, to, &|done, total| progress.update(done, total))
         };
-        self.ports.files.long.run(ctx, call, move |exchange, answer, ctx| {
+        self.ports.files.long.run(ctx, call, move |exchange, mut answer, ctx| {
+            if let Ok(shared) = &mut answer {
+                for known in std::iter::once(&mut shared.known).chain(shared.same.as_deref_mut()) {
+                    exchange.update_audience(known);
+                }
+            }
             if let (Ok(shared), Some(share)) = (&answer, exchange.shares.get_mut(&transfer)) {
                 share.left_out.clone_from(&shared.left_out);
                 share.replaced.clone_from(&shared.replaced);
@@ -169,9 +185,13 @@ impl Exchange {
         let Some(get) = self.gets.get_mut(&transfer) else { return };
         get.manifest.clone_from(&manifest);
         let (file, target, wanted) = (get.file, get.target.clone(), get.attributes);
+        let sender = get.sender;
         self.ports.files.sync.run(
             ctx,
-            move |store| store.prepare(&file, Received::part(manifest, &file, wanted)?, &target),
+            move |store| {
+                let received = Received { sender, ..Received::part(manifest, &file, wanted)? };
+                store.prepare(&file, received, &target)
+            },
             move |exchange, answer, ctx| exchange.prepared(transfer, answer, ctx),
         );
     }
@@ -353,7 +373,8 @@ impl Exchange {
         let call = move |store: &PieceStore| store.rehash(&file, &|_, _| true);
         self.ports.files.long.run(ctx, call, move |exchange, answer, ctx| {
             let event = match answer {
-                Rehashed::Same(known) => {
+                Rehashed::Same(mut known) => {
+                    exchange.update_audience(&mut known);
                     log::info!("file {} is what it was, and is given to others", file.short());
                     Event::Serve(known)
                 }
@@ -420,6 +441,7 @@ impl Get {
             progress: Arc::new(Progress::default()),
             left_out: Vec::new(),
             attributes: None,
+            sender: None,
         }
     }
 

@@ -11,6 +11,7 @@ use super::super::messages::{
     ClearTransfers, Forget, GetFile, Refused, Share as ShareMessage, StopTransfer,
 };
 use super::{Exchange, Get, Share};
+use crate::pieces::Audience;
 use crate::pieces::event::{Event, TransferId};
 use crate::pieces::ticket::Ticket;
 use crate::store::pieces::{PieceStore, Target};
@@ -30,7 +31,7 @@ impl Handler<ShareMessage> for Exchange {
 
     fn handle(
         &mut self,
-        ShareMessage { path }: ShareMessage,
+        ShareMessage { path, to }: ShareMessage,
         ctx: &mut Context<Self>,
     ) -> Self::Result {
         if !path.is_absolute() {
@@ -40,6 +41,7 @@ impl Handler<ShareMessage> for Exchange {
         let (transfer, name) = (self.name_transfer(), name_of(&path));
         let share = Share {
             path,
+            to,
             since_ms: unix_ms(),
             progress: Arc::default(),
             left_out: Vec::new(),
@@ -55,7 +57,9 @@ impl Handler<GetFile> for Exchange {
     type Result = Result<TransferId, Refused>;
 
     fn handle(&mut self, message: GetFile, ctx: &mut Context<Self>) -> Self::Result {
-        let GetFile { ticket, out, force } = message;
+        let GetFile { mut ticket, out, force } = message;
+        let before = self.place.store.audience_of(&ticket.file);
+        ticket.hints.sender = Audience::after_get(before.as_ref(), ticket.hints.sender).sender();
         let directory = out.is_none();
         let Some(path) = out.or_else(|| self.place.dir.clone()) else {
             return Err(refused("say where to: this daemon keeps nothing on disk"));
@@ -99,7 +103,11 @@ impl Exchange {
         }
         self.core.refuses_local().map_or(Ok(()), |why| Err(refused(why)))?;
         let (transfer, name) = (self.name_transfer(), name_of(&target.path));
-        let get = Get { attributes: hints.attributes, ..Get::new(file, target, unix_ms()) };
+        let get = Get {
+            attributes: hints.attributes,
+            sender: hints.sender,
+            ..Get::new(file, target, unix_ms())
+        };
         self.gets.insert(transfer, get);
         self.handle_event(Event::Copy { transfer, file, name, hints }, ctx);
         Ok(transfer)
@@ -109,7 +117,11 @@ impl Exchange {
     fn download(&mut self, ticket: Ticket, target: Target, ctx: &mut Context<Self>) -> TransferId {
         let Ticket { file, hints, .. } = ticket;
         let transfer = self.name_transfer();
-        let get = Get { attributes: hints.attributes, ..Get::new(file, target, unix_ms()) };
+        let get = Get {
+            attributes: hints.attributes,
+            sender: hints.sender,
+            ..Get::new(file, target, unix_ms())
+        };
         self.gets.insert(transfer, get);
         self.handle_event(Event::Get { transfer, file, hints }, ctx);
         transfer

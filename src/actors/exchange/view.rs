@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use actix::{AsyncContext, Context};
 
-use super::super::messages::{File, PiecesView, Receiver, Transfer};
+use super::super::messages::{AudienceMember, File, PiecesView, Receiver, Transfer};
 use super::{Exchange, SHOW_EVERY};
 use crate::mesh::{NodeId, Time};
-use crate::pieces::FileId;
 use crate::pieces::attributes::AttributesId;
 use crate::pieces::event::TransferId;
 use crate::pieces::rows::{Bottleneck, FileRow, ReceiverRow, TransferPhase, TransferRow};
 use crate::pieces::ticket::{Hints, Ticket};
+use crate::pieces::{Audience, FileId};
 use crate::store::pieces::FileInfo;
 
 /// Minimum interval between two updates of the known files, of which there may be thousands.
@@ -138,7 +138,8 @@ impl Exchange {
         let rows = self.core.file_rows().into_iter().map(|row| (row.file, row));
         let mut served: BTreeMap<FileId, FileRow> = rows.collect();
         let shown = |info: FileInfo| {
-            let FileInfo { file, name, bytes, pieces, path, problem, attributes, .. } = info;
+            let FileInfo { file, name, bytes, pieces, path, problem, attributes, audience, .. } =
+                info;
             let idle = FileRow {
                 file,
                 name,
@@ -151,7 +152,8 @@ impl Exchange {
             };
             let row = served.remove(&file).unwrap_or(idle);
             let receivers = self.receivers(&file);
-            File { row, path, ticket: self.ticket(file, bytes, attributes), problem, receivers }
+            let ticket = self.ticket(file, bytes, attributes, &audience);
+            File { row, path, ticket, audience: self.members_of(&audience), problem, receivers }
         };
         let mut files: Vec<File> = self.place.store.rows().into_iter().map(shown).collect();
         files.sort_by(|a, b| (&a.row.name, a.row.file).cmp(&(&b.row.name, b.row.file)));
@@ -207,26 +209,43 @@ impl Exchange {
 
     /// The peers that got pieces of a file from here.
     fn receivers(&self, file: &FileId) -> Vec<Receiver> {
-        let label = |peer: &NodeId| {
-            let node = self.graph.as_ref().and_then(|graph| graph.node(peer));
-            node.map(|node| node.card.label.to_string()).unwrap_or_default()
-        };
         let rows = self.core.receivers(self.now(), file).into_iter();
-        let receiver = |row: ReceiverRow| Receiver { label: label(&row.peer), row };
+        let receiver = |row: ReceiverRow| Receiver { label: self.label(&row.peer), row };
         rows.map(receiver).collect()
     }
 
+    fn members_of(&self, audience: &Audience) -> Option<Vec<AudienceMember>> {
+        let member = |id: &NodeId| AudienceMember { id: *id, label: self.label(id) };
+        Some(audience.recipients()?.iter().map(member).collect())
+    }
+
+    fn label(&self, id: &NodeId) -> String {
+        let node = self.graph.as_ref().and_then(|graph| graph.node(id));
+        node.map(|node| node.card.label.to_string()).unwrap_or_default()
+    }
+
     fn ticket_of(&self, file: FileId, bytes: u64) -> Ticket {
-        self.ticket(file, bytes, self.place.store.attributes_of(&file))
+        let audience = self.place.store.audience_of(&file).unwrap_or_default();
+        self.ticket(file, bytes, self.place.store.attributes_of(&file), &audience)
     }
 
     /// Makes a ticket that names this node as a holder, at the addresses on its card.
-    fn ticket(&self, file: FileId, bytes: u64, attributes: Option<AttributesId>) -> Ticket {
+    fn ticket(
+        &self,
+        file: FileId,
+        bytes: u64,
+        attributes: Option<AttributesId>,
+        audience: &Audience,
+    ) -> Ticket {
         let me = self.place.me;
         let own = self.graph.as_ref().and_then(|graph| graph.node(&me));
         let addrs = own.map(|node| node.card.addrs.to_vec()).unwrap_or_default();
         // Two addresses are enough, and keep the ticket short. A node that has moved is found by its id.
         let holders = addrs.into_iter().take(2).map(|addr| (me, addr)).collect();
-        Ticket { file, bytes, hints: Hints { holders, attributes } }
+        // A received file that is not sent on can be had only from its sender.
+        let sender = audience
+            .recipients()
+            .map(|recipients| audience.sender().filter(|_| recipients.is_empty()).unwrap_or(me));
+        Ticket { file, bytes, hints: Hints { holders, attributes, sender } }
     }
 }

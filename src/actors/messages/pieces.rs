@@ -53,6 +53,15 @@ pub struct Receiver {
     pub label: String,
 }
 
+/// A node that may download a private file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AudienceMember {
+    /// The node.
+    pub id: NodeId,
+    /// Its name; empty if it is unknown. Hostile text until it is escaped.
+    pub label: String,
+}
+
 /// A known file as people see it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct File {
@@ -62,6 +71,8 @@ pub struct File {
     pub path: PathBuf,
     /// The ticket of the file.
     pub ticket: Ticket,
+    /// The only nodes that may download the file; None if the file is public.
+    pub audience: Option<Vec<AudienceMember>>,
     /// What is wrong with the file, for example that it has changed since it was shared; empty without a problem.
     pub problem: String,
     /// The peers that got pieces of the file from here, the fastest first.
@@ -75,6 +86,8 @@ pub struct File {
 pub struct Share {
     /// An absolute path.
     pub path: PathBuf,
+    /// The node that the file is sent to. None: the file becomes public.
+    pub to: Option<NodeId>,
 }
 
 /// To the Exchange: download a file. The answer comes once the transfer has begun. The transfer shows the progress.

@@ -22,7 +22,9 @@ pub use letters::{
     Letter, LetterState, Letters, Mailbox, Missed, OutboxEvent, Pushed, Received, Relay, Relays,
 };
 pub use peers::{LinkWord, Peer, Peers};
-pub use pieces::{File, HexFile, Kind, Phase, Pieces, Receiver, Source, Transfer, Transfers};
+pub use pieces::{
+    AudienceMember, File, HexFile, Kind, Phase, Pieces, Receiver, Source, Transfer, Transfers,
+};
 pub use router::{NatWord, PortProblem, Router};
 
 /// The version of every shape.

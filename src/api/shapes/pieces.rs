@@ -312,6 +312,24 @@ pub struct File {
     /// Up to 16 peers that got pieces of the file from this node since the daemon started, the fastest first.
     #[serde(default)]
     pub receivers: Vec<Receiver>,
+    /// The only nodes that may download it from this node; empty for a received private file. Null if it is public.
+    #[serde(default)]
+    pub audience: Option<Vec<AudienceMember>>,
+}
+
+/// A node that may download a private file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct AudienceMember {
+    /// The node.
+    pub id: HexId,
+    /// Its name; empty if it is unknown, and hostile text until escaped.
+    pub label: String,
+}
+
+impl From<&messages::AudienceMember> for AudienceMember {
+    fn from(member: &messages::AudienceMember) -> AudienceMember {
+        AudienceMember { id: HexId(member.id), label: member.label.clone() }
+    }
 }
 
 impl From<&messages::File> for File {
@@ -329,6 +347,8 @@ impl From<&messages::File> for File {
             holders: row.holders.iter().copied().map(HexId).collect(),
             ticket: shown.ticket.to_string(),
             problem: unless_empty(&shown.problem),
+            audience: (shown.audience.as_ref())
+                .map(|members| members.iter().map(AudienceMember::from).collect()),
             receivers: shown.receivers.iter().map(Receiver::from).collect(),
         }
     }

@@ -163,7 +163,8 @@ async fn pieces_are_the_files_known_here() {
       "holders": [],
       "ticket": "kith1…",
       "problem": "it has changed since it was shared; share it again",
-      "receivers": []
+      "receivers": [],
+      "audience": null
     }
     "#);
 }

@@ -3,7 +3,7 @@
 use super::super::program_name::hint;
 use super::super::terminal_style::TerminalStyle;
 use super::{Cell, Color, Column, Table, join, sentence};
-use crate::api::shapes::{File, HexId, Kind, Phase, Receiver, Transfer};
+use crate::api::shapes::{AudienceMember, File, HexId, Kind, Phase, Receiver, Transfer};
 use crate::text::{UNITS, escape, escape_to, size};
 
 /// If a download still searches for holders after this many seconds, it is shown as lacking them. A successful first
@@ -156,8 +156,22 @@ pub fn pieces(files: &[File], style: TerminalStyle) -> String {
     let uploads =
         |f: &File| uploads(&format!("{} {}", f.file_id.0.short(), named(&f.name)), &f.receivers);
     table.lines()
+        + &files.iter().filter_map(audience).collect::<String>()
         + &files.iter().map(uploads).collect::<String>()
         + &files.iter().filter_map(problem).collect::<String>()
+}
+
+/// A line that says who may download a private file.
+fn audience(file: &File) -> Option<String> {
+    let name = |member: &AudienceMember| match member.label.trim() {
+        "" => member.id.0.short(),
+        label => format!("{} ({})", escape(label), member.id.0.short()),
+    };
+    let who = match file.audience.as_deref()? {
+        [] => "not served to other nodes".into(),
+        members => format!("served only to {}", join(members.iter().map(name), "")),
+    };
+    Some(format!("  * {} {}: private, {who}\n", file.file_id.0.short(), named(&file.name)))
 }
 
 fn held(file: &File) -> Cell {
@@ -332,6 +346,24 @@ mod tests {
           ! cccccccc photos: it has changed since it was shared; share it again
         "#);
         insta::assert_snapshot!(pieces(&[], TerminalStyle::default()), @"no shared or downloaded files yet: node share PATH shares one");
+    }
+
+    #[test]
+    fn private_files_are_listed_with_their_audience() {
+        let mut files: Vec<File> = samples::pieces().files.iter().map(File::from).collect();
+        let member =
+            |n, label: &str| AudienceMember { id: HexId(samples::id(n)), label: label.into() };
+        files[0].audience = Some(Vec::new());
+        files[1].audience = Some(vec![member(2, "bob\u{1b}"), member(3, "")]);
+        let text = pieces(&files, TerminalStyle::default());
+        let lines: Vec<&str> = text.lines().filter(|line| line.starts_with("  *")).collect();
+        assert_eq!(
+            lines,
+            [
+                "  * aaaaaaaa disc.iso: private, not served to other nodes",
+                "  * bbbbbbbb photos: private, served only to bob\\u{1b} (22222222), 33333333",
+            ]
+        );
     }
 
     #[test]
