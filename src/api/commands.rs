@@ -6,18 +6,19 @@ use std::time::{Duration, Instant};
 use actix_web::http::StatusCode;
 use actix_web::web;
 
-use super::answers::{Answer, answer, ask};
+use super::answers::{Answer, answer, ask, on_disk};
 use super::context::ApiContext;
 use super::failure::{Code, Failure, Refusal};
+use super::rejoin::rejoin;
 use super::requests::{
-    AskConnect, AskShout, AskWho, Connected, Ping, Reload, Shouted, Steered, Stopping,
+    AskConnect, AskShout, AskWho, Connected, Leaving, Ping, Reload, Shouted, Steered, Stopping,
 };
 use super::resolve_node;
 use super::route_group::routes;
 use super::shapes::{HexId, Shaped};
 use crate::actors::messages::{
-    self, Connect, Decide, LinkPhase, PeersWanted, PinsWanted, Probe, Shout, Shutdown, Trace,
-    UnpinLabel,
+    self, Connect, Decide, LinkPhase, PeersWanted, PinsWanted, Probe, SettingsWanted, Shout,
+    Shutdown, Trace, UnpinLabel,
 };
 use crate::mesh::NodeId;
 use crate::mesh::peers::Command;
@@ -229,6 +230,8 @@ async fn unpin(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answe
 }
 
 /// Bans a node: closes the link with it, and refuses new links
+///
+/// The ban is local. Other members still accept the node, and pass on its changes to synced folders.
 #[utoipa::path(post, path = "/api/v1/ban", tag = "steer", request_body = AskWho, responses(
     (status = 200, description = "done", body = Shaped<Steered>),
     (status = 404, description = "no node matches", body = Refusal),
@@ -279,11 +282,22 @@ async fn reload(context: web::Data<ApiContext>) -> Answer<Reload> {
 }
 
 /// Leaves the network: says goodbye, forgets all peers, and stops the daemon
+///
+/// The settings stay as they are. The answer says which of them make the node rejoin at its next start.
 #[utoipa::path(post, path = "/api/v1/leave", tag = "steer", responses(
-    (status = 200, description = "the daemon is stopping", body = Shaped<Stopping>),
+    (status = 200, description = "the daemon is stopping", body = Shaped<Leaving>),
 ))]
-async fn leave(context: web::Data<ApiContext>) -> Answer<Stopping> {
-    shut_down(&context, Shutdown { why: "node leave", leave: true }).await
+async fn leave(context: web::Data<ApiContext>) -> Answer<Leaving> {
+    let rejoin = match ask("supervisor", &context.services.settings, SettingsWanted).await? {
+        Ok(settings) => on_disk(move || Ok(rejoin(&settings))).await.map_err(|e| e.to_string()),
+        Err(refused) => Err(refused.why),
+    };
+    // A mistake in the settings must not keep a node from leaving.
+    let rejoin =
+        rejoin.inspect_err(|why| log::warn!("cannot tell whether this node will rejoin: {why}"));
+    let message = Shutdown { why: "node leave", leave: true };
+    ask("supervisor", &context.services.shutdown, message).await?;
+    answer(Leaving { stopping: true, rejoin: rejoin.ok() })
 }
 
 /// Says goodbye to the other nodes, and stops the daemon
@@ -291,10 +305,7 @@ async fn leave(context: web::Data<ApiContext>) -> Answer<Stopping> {
     (status = 200, description = "the daemon is stopping", body = Shaped<Stopping>),
 ))]
 async fn stop(context: web::Data<ApiContext>) -> Answer<Stopping> {
-    shut_down(&context, Shutdown { why: "node stop", leave: false }).await
-}
-
-async fn shut_down(context: &ApiContext, message: Shutdown) -> Answer<Stopping> {
+    let message = Shutdown { why: "node stop", leave: false };
     ask("supervisor", &context.services.shutdown, message).await?;
     answer(Stopping { stopping: true })
 }

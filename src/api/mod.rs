@@ -34,6 +34,7 @@ mod page;
 pub mod path;
 pub mod pieces;
 mod read;
+mod rejoin;
 pub mod requests;
 pub mod resolve_file;
 pub mod resolve_node;

@@ -1,15 +1,23 @@
-//! The verbs that change something. Each prints one line about the result.
+//! The verbs that change something. Each prints the result.
 
 use super::args::Verb;
 use super::client::Client;
 use super::error::CliError;
+use super::program_name::hint;
 use super::terminal_style::print;
 use crate::api::requests::{
-    AskConnect, AskFile, AskShout, AskWho, Begun, Connected, Forgotten, Reload, Shouted, Steered,
-    Stopping,
+    AskConnect, AskFile, AskShout, AskWho, Begun, Connected, Forgotten, Leaving, Overridden,
+    Rejoin, Reload, Shouted, Steered, Stopping,
 };
 use crate::text::typed::name_part;
 use crate::text::{escape, escape_to};
+
+/// Maximum width of a list of keys, or of the origin of a setting, in columns.
+const COLUMNS_MAX: usize = 4000;
+/// What a ban does not do.
+const BAN_IS_LOCAL: &str = "\
+This ban applies only to this machine. Other members still let the banned machine in, and pass on folder changes to and from it.
+To remove it everywhere, run node remove WHO (this needs a member list: node members enable).";
 
 /// Performs the verb and prints the result. Ignores the verbs of other modules.
 pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
@@ -21,7 +29,9 @@ pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
         Verb::Disconnect { who } => change_node(client, "disconnect", who, "disconnected")?,
         Verb::Pin { who } => change_node(client, "pin", who, "pinned")?,
         Verb::Unpin { who } => change_node(client, "unpin", who, "unpinned")?,
-        Verb::Ban { who } => change_node(client, "ban", who, "banned")?,
+        Verb::Ban { who } => {
+            format!("{}\n{}", change_node(client, "ban", who, "banned")?, hint(BAN_IS_LOCAL))
+        }
         Verb::Unban { who } => change_node(client, "unban", who, "unbanned")?,
         Verb::Shout { text } => {
             let told: Shouted = client.post("shout", &AskShout { text: text.join(" ") })?;
@@ -38,8 +48,16 @@ pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
             format!("forgot {} ({})", escape(&done.name), done.file_id.0.short())
         }
         Verb::Reload => reload(&client.post("reload", &())?),
-        Verb::Leave => end(client, "leave", "said goodbye and stopped")?,
-        Verb::Stop => end(client, "stop", "stopped")?,
+        Verb::Leave => {
+            let leaving: Leaving = client.post("leave", &())?;
+            client.wait_for_end()?;
+            format!("said goodbye and stopped\n{}", rejoin(leaving.rejoin.as_ref()))
+        }
+        Verb::Stop => {
+            let _: Stopping = client.post("stop", &())?;
+            client.wait_for_end()?;
+            "stopped".into()
+        }
         Verb::Status { .. }
         | Verb::Peers { .. }
         | Verb::Top
@@ -85,21 +103,60 @@ fn change_node(client: &Client, verb: &str, who: &str, done: &str) -> Result<Str
     })
 }
 
-fn end(client: &Client, verb: &str, done: &str) -> Result<String, CliError> {
-    let _: Stopping = client.post(verb, &())?;
-    client.wait_for_end()?;
-    Ok(done.into())
+/// Whether a node that has left will be back in the network after its next start, and how to prevent that.
+fn rejoin(rejoin: Option<&Rejoin>) -> String {
+    let Some(Rejoin { dials, secret_origin }) = rejoin else {
+        return "This node may rejoin at its next start. To prevent that, set network.secret to a new value.".into();
+    };
+    let mut lines = Vec::new();
+    if dials.is_empty() {
+        lines.push(
+            "At its next start this node dials nobody, but it rejoins if a former peer dials it."
+                .into(),
+        );
+    } else {
+        lines.push(
+            "This node will rejoin at its next start, because it finds peers through:".into(),
+        );
+        for setting in dials {
+            let origin = escape_to(&setting.origin, COLUMNS_MAX);
+            lines.push(format!("  {} (from {origin})", escape(&setting.key)));
+        }
+        lines.push("Without these settings, it still rejoins if a former peer dials it.".into());
+    }
+    lines.push(match secret_origin {
+        Some(origin) => format!(
+            "It still has the network's secret. To prevent rejoining, set network.secret (from {}) to a new value.",
+            escape_to(origin, COLUMNS_MAX)
+        ),
+        None => "The network has no secret. To prevent rejoining, set network.secret to a value of your own.".into(),
+    });
+    lines.join("\n")
 }
 
 fn reload(done: &Reload) -> String {
     let list = |word: &str, keys: &[String]| match keys {
         [] => String::new(),
-        keys => format!("\n{word}: {}", escape_to(&keys.join(", "), 4000)),
+        keys => format!("\n{word}: {}", escape_to(&keys.join(", "), COLUMNS_MAX)),
     };
     let applied = list("applied", &done.applied);
     let waiting = list("needs a restart", &done.needs_restart);
+    let overridden = overridden(&done.overridden);
     if applied.is_empty() && waiting.is_empty() {
-        return "read again: nothing changed".into();
+        return format!("read again: nothing changed{overridden}");
     }
-    format!("read again{applied}{waiting}")
+    format!("read again{applied}{waiting}{overridden}")
+}
+
+/// A line for each setting that the web UI overrides, and one that says how to drop an override.
+fn overridden(settings: &[Overridden]) -> String {
+    if settings.is_empty() {
+        return String::new();
+    }
+    let line = |Overridden { key, ignored, by }: &Overridden| {
+        let line = format!("{key} (from {ignored}) has no effect: the web UI has set it in {by}");
+        format!("\noverridden: {}", escape_to(&line, COLUMNS_MAX))
+    };
+    let remedy = "\nTo drop an override, press Undo beside the setting in the web UI, or delete its line in settings.toml and run node reload.";
+    settings.iter().map(line).collect::<String>() + &hint(remedy)
 }

@@ -63,6 +63,8 @@ pub struct Loaded {
     pub(super) chosen_at: Option<PathBuf>,
     /// The effective value of each key with its layer.
     pub(super) effective: Effective,
+    /// The values that would be effective without [`CHOSEN_FILE`]; empty if there is no such file.
+    pub(super) without_chosen: Effective,
 }
 
 /// A line of `node config`.
@@ -122,7 +124,10 @@ pub fn load(sources: &Sources) -> Result<Loaded, Problems> {
     };
     match text.is_empty() {
         true => Ok(below),
-        false => load_with(sources, Some((dir.join(CHOSEN_FILE), text))),
+        false => {
+            let loaded = load_with(sources, Some((dir.join(CHOSEN_FILE), text)))?;
+            Ok(Loaded { without_chosen: below.effective, ..loaded })
+        }
     }
 }
 
@@ -207,7 +212,17 @@ fn load_with(sources: &Sources, chosen: Option<(PathBuf, String)>) -> Result<Loa
     let explicit = &settings.state.dir;
     let state_dir = state_dir(explicit, sources);
     let state_unused = state_dir.as_deref().and_then(|used| unused_state(explicit, sources, used));
-    Ok(Loaded { settings, targets, files, state_dir, state_unused, warnings, chosen_at, effective })
+    Ok(Loaded {
+        settings,
+        targets,
+        files,
+        state_dir,
+        state_unused,
+        warnings,
+        chosen_at,
+        effective,
+        without_chosen: Effective::new(),
+    })
 }
 
 /// All addresses to dial first, without duplicates.

@@ -51,6 +51,53 @@ fn configured(text: &str) -> (Node, std::path::PathBuf) {
 }
 
 #[test]
+fn a_reload_names_a_value_that_the_web_ui_overrides_until_the_override_is_dropped() {
+    let (node, file) = configured("[network]\nperiod = 5\n");
+    let state = node.json("status")["state_dir"].as_str().expect("a directory").to_owned();
+    let chosen = node.home.path().join(state).join("settings.toml");
+    fs::write(&chosen, "\"network.period\" = 6\n").expect("ours");
+    node.tell(&["reload"]);
+    fs::write(&file, "[network]\nperiod = 7\n").expect("ours");
+    let said = node.tell(&["reload"]);
+    for part in ["overridden: network.period", "bob.toml:2", "settings.toml:1", "delete its line"] {
+        assert!(said.contains(part), "{said}");
+    }
+    fs::write(&chosen, "").expect("ours");
+    assert_eq!(node.tell(&["reload"]).trim(), "read again\napplied: network.period");
+}
+
+#[test]
+fn leave_says_how_a_node_rejoins_and_a_new_secret_prevents_it() {
+    let mut alice = node("alice").set("network.secret=old").start();
+    let mut bob = node("bob").set("network.secret=old").joins(alice.addr).start();
+    wait_until("a link", || alice.linked(&bob.id));
+    let said = bob.tell(&["leave"]);
+    for part in ["will rejoin", "network.controller.target.connect", "set network.secret (from -s)"]
+    {
+        assert!(said.contains(part), "{said}");
+    }
+    bob.end();
+    let again = |secret| node("bob").at(bob.home.clone()).set(secret).joins(alice.addr).start();
+    let rejoined = again("network.secret=old");
+    wait_until("a link again", || rejoined.linked(&alice.id));
+    rejoined.kill();
+    let outside = again("network.secret=new");
+    assert_eq!(outside.ask(&["connect", &alice.addr.to_string()]).code, Some(1));
+
+    let said = alice.tell(&["leave"]);
+    assert!(said.contains("dials nobody") && said.contains("a former peer dials it"), "{said}");
+    alice.end();
+}
+
+#[test]
+fn a_node_with_broken_settings_can_leave() {
+    let (mut node, file) = configured("");
+    fs::write(&file, "nonsense").expect("ours");
+    assert!(node.tell(&["leave"]).contains("may rejoin"));
+    assert_eq!(node.end().code(), Some(0));
+}
+
+#[test]
 fn a_reload_applies_what_it_can_and_says_what_waits_for_a_restart() {
     let (mut node, file) = configured("[network]\nperiod = 5\n");
     let running = |node: &Node, key: &str| {

@@ -14,7 +14,10 @@ fn pair() -> (Node, Node) {
 #[test]
 fn a_banned_node_is_out_until_it_is_unbanned() {
     let (first, second) = pair();
-    first.tell(&["ban", "bob"]);
+    let said = first.tell(&["ban", "bob"]);
+    for part in ["only to this machine", "Other members", "remove WHO", "members enable"] {
+        assert!(said.contains(part), "{said}");
+    }
     wait_until("no link", || !first.linked(&second.id) && !second.linked(&first.id));
     assert_eq!(first.peer(&second.id)["banned"], true);
     let refused = second.ask(&["connect", &first.addr.to_string()]);

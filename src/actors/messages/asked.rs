@@ -9,7 +9,7 @@ use crate::mesh::NodeId;
 pub use crate::mesh::peers::DialError;
 use crate::mesh::peers::{Command, Evidence, Nat, PeerRow, RouterPort};
 pub use crate::mesh::route::TraceReport;
-use crate::settings::ExplainedSetting;
+use crate::settings::{ExplainedSetting, OverriddenSetting};
 
 /// To the PeerRegistry: list all known peers, linked or not.
 #[derive(Message)]
@@ -185,4 +185,6 @@ pub struct Reloaded {
     pub applied: Vec<String>,
     /// The keys that are applied after a restart.
     pub needs_restart: Vec<String>,
+    /// The settings whose values in the files have no effect, because the web UI overrides them.
+    pub overridden: Vec<OverriddenSetting>,
 }

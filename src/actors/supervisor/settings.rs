@@ -14,6 +14,7 @@ use super::Supervisor;
 use crate::logs;
 use crate::settings::{
     CHOSEN_FILE, ExplainedSetting, Loaded, SettingChange, Sources, choose, diff, in_force, load,
+    overridden,
 };
 use crate::store::state_dir::Durability;
 
@@ -64,7 +65,8 @@ impl Supervisor {
             applied.len(),
             needs_restart.len()
         );
-        self.take_settings(loaded, ctx).map(|()| Reloaded { applied, needs_restart })
+        let overridden = overridden(&self.boot.loaded, &loaded);
+        self.take_settings(loaded, ctx).map(|()| Reloaded { applied, needs_restart, overridden })
     }
 
     fn change(
@@ -119,6 +121,11 @@ impl Handler<Reload> for Supervisor {
 
     fn handle(&mut self, _: Reload, ctx: &mut Context<Self>) -> Self::Result {
         let loaded = load(&self.boot.sources).map_err(refused)?;
-        self.reload(loaded, ctx)
+        let reloaded = self.reload(loaded, ctx)?;
+        // After SIGHUP, the log is the only answer.
+        for setting in &reloaded.overridden {
+            log::warn!("{} from {} is overridden by {}", setting.key, setting.ignored, setting.by);
+        }
+        Ok(reloaded)
     }
 }

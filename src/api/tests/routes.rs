@@ -277,7 +277,7 @@ async fn stopping_and_leaving_differ() {
     assert_eq!(asked(&fake), ["shutdown node stop false"]);
     // `curl -X POST` sends no body, so the API must accept that.
     assert_eq!(send(&fake, request(Method::POST, "/api/v1/leave")).await.0, 200);
-    assert_eq!(asked(&fake), ["shutdown node leave true"]);
+    assert_eq!(asked(&fake), ["settings", "shutdown node leave true"]);
 }
 
 #[actix::test]
