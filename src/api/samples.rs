@@ -234,7 +234,7 @@ pub fn shared(transfer: u64) -> Transfer {
 
 fn ticket(seed: u8) -> Ticket {
     let holders = vec![(id(1), ([127, 0, 0, 1], 9001).into())];
-    let hints = Hints { holders, attributes: None };
+    let hints = Hints { holders, ..Hints::default() };
     Ticket { file: file(seed), bytes: 3 * MIB, hints }
 }
 
@@ -253,6 +253,7 @@ pub fn pieces() -> PiecesView {
         },
         path: format!("files/{name}").into(),
         ticket: ticket(seed),
+        audience: None,
         problem: String::new(),
         receivers: if seed == 11 { receivers() } else { vec![] },
     };

@@ -175,6 +175,7 @@ answers!(
     fake.result(Reloaded {
         applied: vec!["log.format".into()],
         needs_restart: vec!["control.listen".into()],
+        overridden: Vec::new(),
     })
 );
 answers!(RefreshRouterPort, |_fake, _m| "refresh router port".into(), {
@@ -187,7 +188,7 @@ answers!(SettingsWanted, |_fake, _m| "settings".into(), Ok(samples::settings()))
 answers!(
     ChangeSetting,
     |fake, m| format!("set {} {:?}", m.key, m.value),
-    fake.result(Reloaded { applied: vec![m.key], needs_restart: Vec::new() })
+    fake.result(Reloaded { applied: vec![m.key], ..Reloaded::default() })
 );
 answers!(Share, |fake, m| format!("share {}", m.path.display()), fake.begin(samples::shared(7)));
 answers!(
