@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Compares kith with other systems in alternating runs: meshes (bench_mesh/), files and forwarded ports
-# (bench_pieces/), folders (bench_folders/), letters (bench_mail/), hashing (bench_hash/), tunnels (bench_tunnels/).
+# (bench_pieces/), folders (bench_folders/), letters (bench_mail/), hashing (bench_hash/), tunnels (bench_tunnels/),
+# the member list (bench_members/).
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -17,6 +18,7 @@ usage: scripts/bench.sh mesh [N...] [--rounds R] [--trials T] [--idle SECONDS]
        scripts/bench.sh start [--stock N]          a daemon with N letters and N files (100,000)
        scripts/bench.sh folders [--help for more]   folders that stay the same
        scripts/bench.sh tunnels [--help for more]   forwarded ports: latency, throughput, memory, outages
+       scripts/bench.sh members [--help for more]   the member list: join time, removal time, memory
        scripts/bench.sh hash [--help for more]
        scripts/bench.sh mail [--help for more]
 
@@ -100,6 +102,14 @@ if [[ $1 == folders ]]; then
         die 'syncthing is missing: apt-get install syncthing, or --only kith'
     build
     in_own_network python3 "$ROOT/scripts/bench_folders" "$@"
+fi
+
+if [[ $1 == members ]]; then
+    shift
+    command -v python3 >/dev/null || die 'python3 is missing'
+    [[ "$*" != *--help* ]] || exec python3 "$ROOT/scripts/bench_members" --help
+    build
+    in_own_network python3 "$ROOT/scripts/bench_members" "$@"
 fi
 
 if [[ $1 == tunnels ]]; then

@@ -35,6 +35,7 @@ install_needs() {
     # Chromium needs a font to draw text.
     has_browser || missing+=(chromium fonts-dejavu-core)
     has_yaml || missing+=(python3-yaml)
+    python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
     lack=$(node_js_lack)
     [[ -n $as_root && (${#missing[@]} -gt 0 || -n $lack) ]] && apt-get update -qq
     if [[ -n $lack ]]; then
@@ -74,6 +75,15 @@ step() { # NAME COMMAND...
 
 lint_scripts() {
     shellcheck -x scripts/*.sh .ci/run dist/debian/p*
+}
+
+# Older Python files predate these checks.
+lint_python() {
+    local venv=${CARGO_TARGET_DIR:-$ROOT/target}/lint-venv checked=(scripts/bench_members)
+    [[ -x $venv/bin/mypy ]] ||
+        { python3 -m venv "$venv" && "$venv/bin/pip" install --quiet ruff==0.14.0 mypy==1.18.2; } || return
+    "$venv/bin/ruff" check --quiet --no-cache --line-length 120 "${checked[@]}" &&
+        "$venv/bin/mypy" --strict --no-error-summary --cache-dir "$venv/cache" "${checked[@]}"
 }
 
 all_can_be_tested() {
@@ -121,6 +131,7 @@ for component in fmt clippy; do
         rustup component add "${component/fmt/rustfmt}"
 done
 step 'scripts' lint_scripts
+step 'python' lint_python
 step 'cargo fmt' cargo fmt --check
 step 'cargo clippy' cargo clippy --quiet --locked --all-targets -- -D warnings
 step 'cargo doc' env RUSTDOCFLAGS='-D warnings' cargo doc --quiet --locked --no-deps --document-private-items

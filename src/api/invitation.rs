@@ -86,7 +86,7 @@ async fn invitation(context: web::Data<ApiContext>) -> Answer<Invitation> {
 /// Asks the router to forward a port, then returns the line with which another machine can join
 ///
 /// Waits up to 10 seconds for the router. Show the line only to people who may join. The body is optional.
-#[utoipa::path(post, path = "/api/v1/invitation", tag = "steer", request_body = Option<AskInvitation>, responses(
+#[utoipa::path(post, path = "/api/v1/invitation", tag = "steer", request_body = AskInvitation, responses(
     (status = 404, description = "no member matches `replace`", body = Refusal),
     (status = 409, description = "it was refused", body = Refusal),
     (status = 200, description = "the line, and its content", body = Shaped<Invitation>),

@@ -237,7 +237,8 @@ mod tests {
 
     #[test]
     fn every_verb_is_on_the_page_and_is_completed() {
-        let page = page(command()).unwrap();
+        // In roff, a hyphen in a command is written with a backslash.
+        let page = page(command()).unwrap().replace("\\-", "-");
         for verb in verbs() {
             let heading = |line: &str| {
                 let line = line.strip_prefix(".SS ").map(|line| line.trim_matches('"'));

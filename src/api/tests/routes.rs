@@ -285,7 +285,7 @@ async fn a_label_is_unpinned_though_its_node_is_gone() {
     let fake = Fake::default();
     let (status, body) = post(&fake, "/api/v1/unpin", json!({"who": "zoe"})).await;
     assert_eq!((status.as_u16(), &body["id"]), (200, &Value::Null));
-    assert_eq!(asked(&fake), ["peers", "unpin label zoe"]);
+    assert_eq!(asked(&fake), ["peers", "members", "unpin label zoe"]);
     *fake.refuse.lock().unwrap() = true;
     assert_eq!(post(&fake, "/api/v1/unpin", json!({"who": "zoe"})).await.0, 404);
 }

@@ -373,7 +373,7 @@ impl Core for Members {
 
     fn next_wake(&self) -> Option<Time> {
         let relays = self.relays.values().map(Relay::until).min();
-        let candidate = self.candidate.as_ref().map(Candidate::until);
+        let candidate = self.candidate.as_ref().map(Candidate::next_wake);
         let timers = [
             self.isolated_at,
             self.confirmation.until(),
@@ -385,7 +385,7 @@ impl Core for Members {
 
     fn wake(&mut self, now: Time, out: &mut Vec<Effect>) {
         self.begin_turn(now, out);
-        self.expire_candidate(out);
+        self.pursue_candidate(out);
         self.expire_relays(out);
         self.repair(out);
         self.end_turn(out);

@@ -24,11 +24,13 @@ pub(super) struct Candidate {
     list: MemberList,
     job: u64,
     until: Time,
+    /// When peers are asked again. A long list does not fit into a link's queue at once.
+    retry_at: Time,
 }
 
 impl Candidate {
-    pub fn until(&self) -> Time {
-        self.until
+    pub fn next_wake(&self) -> Time {
+        self.until.min(self.retry_at)
     }
 }
 
@@ -208,8 +210,12 @@ impl Members {
         if self.candidate.is_some() {
             return Err(Refusal::Busy);
         }
-        self.candidate =
-            Some(Candidate { list: MemberList::new(list), job, until: self.now + FETCH_WITHIN });
+        self.candidate = Some(Candidate {
+            list: MemberList::new(list),
+            job,
+            until: self.now + FETCH_WITHIN,
+            retry_at: self.now + REPAIR_AFTER,
+        });
         self.links.keys().for_each(|peer| self.offer_summary(*peer, out));
         let holders = self
             .graph
@@ -231,7 +237,14 @@ impl Members {
         }
     }
 
-    pub(super) fn expire_candidate(&mut self, out: &mut Vec<Effect>) {
+    /// Asks for the rest of an accepted list, or gives up.
+    pub(super) fn pursue_candidate(&mut self, out: &mut Vec<Effect>) {
+        if let Some(candidate) =
+            self.candidate.as_mut().filter(|candidate| candidate.retry_at <= self.now)
+        {
+            candidate.retry_at = self.now + REPAIR_AFTER;
+            self.links.keys().for_each(|peer| self.offer_summary(*peer, out));
+        }
         if let Some(Candidate { list, job, .. }) =
             self.candidate.take_if(|candidate| candidate.until <= self.now)
         {

@@ -29,6 +29,17 @@ fn a_list_counts_only_where_it_was_accepted_and_only_if_it_has_that_node() {
 }
 
 #[test]
+fn accepting_a_list_survives_lost_frames() {
+    let mut w = World::unlisted(2, 1);
+    w.command(0, Command::Enable { key: owner(), nodes: vec![(id(1), "n1".into())] }).unwrap();
+    w.loss = 100;
+    let job = w.begin(1, Command::Accept(owner().list()));
+    w.loss = 0;
+    w.run(2);
+    assert_eq!(w.answers[&job], Ok(Outcome::Done));
+}
+
+#[test]
 fn a_stale_member_does_not_bring_a_removed_one_back() {
     let mut w = World::new(4, 1);
     w.isolate(3);
