@@ -4,6 +4,7 @@ mod commands;
 mod disk;
 mod requests;
 mod scans;
+mod sharing;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,7 +12,7 @@ use std::sync::Arc;
 use actix::{ActorFutureExt, AsyncContext, Context, fut};
 use tokio::sync::watch;
 
-use self::commands::Reply;
+use self::commands::{Caller, Reply};
 use self::disk::{Batch, ReceivedPart};
 use super::blocks::{Blocks, MovesBlocks};
 use super::core_actor::{CoreActor, Driver};
@@ -28,7 +29,7 @@ use crate::mesh::view::View;
 use crate::pieces::event as exchange;
 use crate::pieces::frame::Reject;
 use crate::settings::Settings;
-use crate::store::folders::FolderStore;
+use crate::store::folders::{FolderStore, OffersFile};
 use crate::wire::Frame;
 use crate::wiring::{self, Signal};
 
@@ -44,6 +45,8 @@ pub struct Ports {
     pub long: Workers<FolderStore>,
     /// Hashes large files.
     pub large: Workers<FolderStore>,
+    /// Reads and writes the offers of folders.
+    pub offers: Workers<OffersFile>,
     /// The other cores.
     pub cores: Cores,
     /// The graph: which members are reachable, and their addresses for tickets.
@@ -72,6 +75,8 @@ pub struct FoldersDriver {
     unreadable: BTreeMap<FolderId, String>,
     /// Who waits for the answer to each command of the core.
     replies: BTreeMap<u64, Reply>,
+    /// Who waits for each change of the offers.
+    sharers: BTreeMap<u64, Caller<()>>,
     last_job: u64,
 }
 
@@ -90,6 +95,7 @@ impl FoldersDriver {
             changed_ms: BTreeMap::new(),
             unreadable: BTreeMap::new(),
             replies: BTreeMap::new(),
+            sharers: BTreeMap::new(),
             last_job: 0,
         }
     }
@@ -172,6 +178,7 @@ impl Driver for FoldersDriver {
     fn started(actor: &mut Folders, ctx: &mut Context<Folders>) {
         actor.watch(ctx);
         actor.follow_graph(ctx);
+        actor.load_offers(ctx);
         for folder in actor.store.folders() {
             actor.open(folder.key.id(), ctx);
         }
@@ -213,14 +220,16 @@ impl Driver for FoldersDriver {
                     link.close(CloseReason::Surplus);
                 }
             }
-            Effect::Remember { folder, member } => {
-                let call = move |store: &FolderStore| store.remember(&folder, &[member]);
+            Effect::Remember { folder, member, writes } => {
+                let call = move |store: &FolderStore| store.remember_key(&folder, member, writes);
                 actor.ports.writer.run(ctx, call, |_, saved, _| {
                     if let Err(error) = saved {
                         log::warn!("a member of a folder is not remembered: {error}");
                     }
                 });
             }
+            Effect::SaveShares(book) => actor.save_offers(book, ctx),
+            Effect::Shared { job, result } => actor.shared(job, result),
             Effect::Scan { folder, scan, scope } => actor.scan(folder, scan, scope, ctx),
             Effect::Reopen(folder) => actor.open(folder, ctx),
             Effect::Tidy { folder, tidy } => actor.tidy(folder, tidy, ctx),

@@ -41,7 +41,7 @@ use crate::net::session::LinkContext;
 use crate::pieces::exchange as pieces;
 use crate::settings::Settings;
 use crate::store::book_db::BookDb;
-use crate::store::folders::FolderStore;
+use crate::store::folders::{FolderStore, OffersFile};
 use crate::store::letters::LetterStore;
 use crate::store::pieces::PieceStore;
 use crate::streams::forwarder as streams;
@@ -280,6 +280,7 @@ impl Generation {
             looks: workers(FILE_THREADS),
             long: workers(2 * FILE_THREADS),
             large: workers(FILE_THREADS),
+            offers: Workers::new(1, OffersFile(config.state.clone()), lifelines(Child::Shelf)),
             cores: mesh.cores.clone(),
             graph,
         };
@@ -356,6 +357,10 @@ impl Generation {
             forwards: to(&self.forwarder),
             add_folder: to(&self.folders),
             leave_folder: to(&self.folders),
+            plan_sharing: to(&self.folders),
+            change_sharing: to(&self.folders),
+            folder_offers: to(&self.folders),
+            accept_folder: to(&self.folders),
             restore_file: to(&self.folders),
             folders: to(&self.folders),
             leftovers: to(&self.folders),

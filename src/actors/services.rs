@@ -3,13 +3,14 @@
 use actix::Recipient;
 
 use super::messages::{
-    Acknowledge, AddFolder, AddOffer, ChangeMembers, ChangeSetting, ClearTransfers, CloseForward,
-    ConfigWanted, Connect, ControlFolder, ConversationWanted, Decide, DeleteLetters, FiguresWanted,
-    FindLetters, FolderLogWanted, FoldersWanted, Forget, ForwardsWanted, GetFile, LeaveFolder,
-    LeftoversWanted, LetterWanted, LettersWanted, MembersWanted, OpenForward, OpenPort,
-    PeersWanted, PendingRestartWanted, PinsWanted, Probe, Pull, Push, RefreshRouterPort,
-    RelaysWanted, Reload, RestoreFile, SettingsWanted, Share, Shout, Shutdown, StatusWanted,
-    StopOffer, StopTransfer, Trace, UnpinLabel, VersionsWanted, WhyWanted,
+    AcceptFolder, Acknowledge, AddFolder, AddOffer, ChangeMembers, ChangeSetting, ChangeSharing,
+    ClearTransfers, CloseForward, ConfigWanted, Connect, ControlFolder, ConversationWanted, Decide,
+    DeleteLetters, FiguresWanted, FindLetters, FolderLogWanted, FolderOffersWanted, FoldersWanted,
+    Forget, ForwardsWanted, GetFile, LeaveFolder, LeftoversWanted, LetterWanted, LettersWanted,
+    MembersWanted, OpenForward, OpenPort, PeersWanted, PendingRestartWanted, PinsWanted,
+    PlanSharing, Probe, Pull, Push, RefreshRouterPort, RelaysWanted, Reload, RestoreFile,
+    SettingsWanted, Share, Shout, Shutdown, StatusWanted, StopOffer, StopTransfer, Trace,
+    UnpinLabel, VersionsWanted, WhyWanted,
 };
 
 /// The recipients. Each field is named after its request.
@@ -84,6 +85,14 @@ pub struct Services {
     pub add_folder: Recipient<AddFolder>,
     /// Folders: leaves a folder.
     pub leave_folder: Recipient<LeaveFolder>,
+    /// Folders: checks a request to share or unshare a folder.
+    pub plan_sharing: Recipient<PlanSharing>,
+    /// Folders: makes, withdraws or declines offers.
+    pub change_sharing: Recipient<ChangeSharing>,
+    /// Folders: lists the offers that wait for the user.
+    pub folder_offers: Recipient<FolderOffersWanted>,
+    /// Folders: joins an offered folder.
+    pub accept_folder: Recipient<AcceptFolder>,
     /// Folders: restores versions from the history.
     pub restore_file: Recipient<RestoreFile>,
     /// Folders: lists the versions of files.

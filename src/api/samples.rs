@@ -404,6 +404,7 @@ pub fn folder() -> ShownFolder {
         ..FolderRow::unread(ticket.key.id(), false)
     };
     ShownFolder {
+        shares: Vec::new(),
         name: "notes".into(),
         path: "/srv/notes".into(),
         row,
@@ -464,6 +465,15 @@ pub fn leftovers() -> Leftovers {
     let path = "/srv/notes/old.txt".into();
     let trash = vec![TrashedFile { path, bytes: 9, replaced_ms: 1_800_000_000_000 }];
     Leftovers { conflicts: vec![LostVersion { lost, stayed }], trash, more: false }
+}
+
+/// A folder that bob offers.
+pub fn folder_offer() -> crate::folders::sharing::OfferRow {
+    use crate::folders::sharing::{Offer, OfferRow};
+    let name = Text::first_of("photos");
+    let offer =
+        Offer { number: 1, key: FolderKey::Read([8; 32]), name, writers: Default::default() };
+    OfferRow { from: id(2), offer, upgrade: false }
 }
 
 /// The ticket of [`folder`].

@@ -17,7 +17,9 @@ pub use self::forwards::{ForwardArgs, OfferArgs};
 pub use self::members::{
     AdminArgs, InviteArgs, Limit, MembersArgs, MembersVerb, RemoveArgs, RenameArgs,
 };
-pub use folders::{FolderMode, FolderVerb, OneFolder, OnePath, RestoreArgs, WaitArgs};
+pub use folders::{
+    AcceptArgs, FolderMode, FolderVerb, OneFolder, OnePath, RestoreArgs, ShareArgs, WaitArgs,
+};
 pub use letters::{DeleteArgs, LettersArgs, OneLetter, PullArgs, PushArgs, ReadArgs, SendArgs};
 
 use super::error::CliError;

@@ -6,7 +6,7 @@ use crate::folders::event as folders;
 use crate::mail::event as courier;
 use crate::members;
 use crate::mesh::access::Access;
-use crate::mesh::record::{FOLDERS, HISTORY, MEMBERS, Record};
+use crate::mesh::record::{FOLDERS, HISTORY, MEMBERS, Record, SHARING};
 use crate::mesh::{NodeId, failure_detector, peers, topology};
 use crate::pieces::event as exchange;
 use crate::streams::forwarder;
@@ -104,6 +104,7 @@ fn folders_link_up(peer: NodeId, card: &Record, relayed: bool) -> Signal {
         peer,
         speaks: speaks(FOLDERS),
         history: speaks(HISTORY),
+        sharing: speaks(SHARING),
         relayed,
     })
 }

@@ -12,6 +12,7 @@ mod liveness;
 mod machine;
 mod mounts;
 mod privacy;
+mod sharing;
 mod status;
 
 use std::fs;

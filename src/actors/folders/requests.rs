@@ -14,6 +14,7 @@ use crate::folders::event::Event;
 use crate::folders::status::{LogEntry, Stop};
 use crate::folders::ticket::FolderTicket;
 use crate::folders::{FolderKey, FolderRow};
+use crate::mesh::access::FolderRole;
 use crate::mesh::{NodeId, peers};
 use crate::pieces::names::portable;
 use crate::store::folders::{AddError, Folder, FolderStore, LeftOut, Leftovers, NewFolder};
@@ -45,7 +46,8 @@ impl Folders {
         };
         let others = members.flat_map(|member| addrs(member, 1));
         // Nodes that join take changes from the members in the ticket, so only members that can write are named.
-        let own = addrs(graph.me, if folder.key.writes() { 2 } else { 0 });
+        let writes = folder.key.writes() && self.core.role(&id, &graph.me) == FolderRole::Write;
+        let own = addrs(graph.me, if writes { 2 } else { 0 });
         let hints = List::first_of(own.chain(others));
         // Tickets are only accepted with a portable name.
         let name = Text::first_of(
@@ -88,6 +90,9 @@ impl Handler<AddFolder> for Folders {
                 Err(why) => return caller.answer(Err(why)),
             };
             for (peer, addr) in ticket.into_iter().flat_map(|ticket| ticket.hints.into_vec()) {
+                if actor.core.role(&folder.key.id(), &peer) == FolderRole::Excluded {
+                    continue;
+                }
                 // If this event is lost, the peer is not dialled for this folder, and the folder waits for the next
                 // link with the peer.
                 let need = peers::Event::NeedLink { peer, addrs: vec![addr] };
@@ -185,6 +190,7 @@ impl Handler<FoldersWanted> for Folders {
                 confirm_deletes: options.confirm_deletes,
                 excluded: options.excluded.into_iter().collect(),
                 unsaved: self.store.save_error(),
+                shares: self.core.shares(&id),
                 name: folder.name,
                 row,
             }

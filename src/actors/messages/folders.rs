@@ -8,11 +8,13 @@ use std::path::PathBuf;
 use actix::Message;
 
 use super::Refused;
-use crate::folders::FolderRow;
 use crate::folders::restore::{RestoreOptions, RestoreReport, Versions};
+use crate::folders::sharing::{self, Grant, ShareCommand, ShareError, SharePlan, ShareRow};
 use crate::folders::status::LogEntry;
 use crate::folders::ticket::FolderTicket;
-use crate::store::folders::Leftovers;
+use crate::folders::{FolderId, FolderRow};
+use crate::mesh::NodeId;
+use crate::store::folders::{Destination, Leftovers};
 
 /// To the Folders actor: make a new folder from a directory, or join another node's folder and keep its files in this
 /// directory. The answer is the folder's ticket.
@@ -37,6 +39,51 @@ pub struct AddFolder {
 pub struct LeaveFolder {
     /// The folder's name or path.
     pub folder: String,
+}
+
+/// To the Folders actor: check a request to share or unshare a folder. Nothing changes.
+#[derive(Message)]
+#[rtype(result = "Result<SharingPlan, Refused>")]
+pub struct PlanSharing {
+    /// The folder's name or path.
+    pub folder: String,
+    /// The nodes.
+    pub nodes: Vec<NodeId>,
+    /// What they should get.
+    pub grant: Grant,
+}
+
+/// The answer to [`PlanSharing`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SharingPlan {
+    /// The folder.
+    pub folder: FolderId,
+    /// Its name.
+    pub name: String,
+    /// What the request takes for each node, in the same order.
+    pub plans: Vec<Result<SharePlan, ShareError>>,
+}
+
+/// To the Folders actor: make, withdraw or decline offers. The answer comes once that is saved.
+#[derive(Message)]
+#[rtype(result = "Result<(), Refused>")]
+pub struct ChangeSharing(pub ShareCommand);
+
+/// To the Folders actor: list the offers that wait for the user.
+#[derive(Message)]
+#[rtype(result = "Vec<sharing::OfferRow>")]
+pub struct FolderOffersWanted;
+
+/// To the Folders actor: join an offered folder. The answer is its directory.
+#[derive(Message)]
+#[rtype(result = "Result<PathBuf, Refused>")]
+pub struct AcceptFolder {
+    /// The folder.
+    pub folder: FolderId,
+    /// Where it goes, unless it is here already.
+    pub to: Destination,
+    /// Whether to only receive changes.
+    pub receive_only: bool,
 }
 
 /// To the Folders actor: restore a file, a directory or a whole folder from the history of this node and its members.
@@ -156,6 +203,8 @@ pub struct ShownFolder {
     pub withheld: Vec<String>,
     /// Why the index cannot be saved, if it cannot.
     pub unsaved: Option<String>,
+    /// The nodes to which it is offered, and those that are excluded from it.
+    pub shares: Vec<ShareRow>,
 }
 
 /// To the Folders actor: list the versions that lost a conflict in a folder, and its trash.

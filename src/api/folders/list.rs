@@ -3,9 +3,11 @@
 use actix_web::web;
 
 use super::notices::notices;
+use super::offers::offers;
 use super::shapes::{
-    Folder, FolderHistory, FolderHold, FolderMember, FolderState, FolderStop, Folders, HoldCause,
-    LocalChange, MassChangeAlert, MemberPresence, MemberProgress, PathAction, PollingReason,
+    Folder, FolderAccess, FolderHistory, FolderHold, FolderMember, FolderState, FolderStop,
+    Folders, HoldCause, LocalChange, MassChangeAlert, MemberPresence, MemberProgress, PathAction,
+    PollingReason,
 };
 use crate::actors::messages::{FoldersWanted, PeerRow, PeersWanted, ShownFolder};
 use crate::api::answers::{Answer, answer, ask};
@@ -18,16 +20,17 @@ use crate::folders::status::{
     Action, HistoryUsage, Hold, HoldReason, MassChange, MemberStatus, Polling, Presence, Stop,
 };
 use crate::mesh::NodeId;
+use crate::mesh::access::FolderRole;
 use crate::mesh::view::View;
 
 routes![folders];
 
-/// Lists the synced folders
+/// Lists the synced folders, and those that are offered to this node
 #[utoipa::path(get, path = "/api/v1/folders", tag = "files", responses(
     (status = 200, description = "the folders", body = Shaped<Folders>),
 ))]
 async fn folders(context: web::Data<ApiContext>) -> Answer<Folders> {
-    answer(Folders { folders: current(&context).await? })
+    answer(Folders { folders: current(&context).await?, offers: offers(&context).await? })
 }
 
 /// The current status of all folders.
@@ -99,6 +102,11 @@ pub(in crate::api) fn described(shown: ShownFolder, view: &View, peers: &[PeerRo
         excluded: shown.excluded,
         withheld: shown.withheld,
         unsaved: shown.unsaved,
+        restriction: match row.role {
+            FolderRole::Write => None,
+            FolderRole::Read => Some(FolderAccess::ReadOnly),
+            FolderRole::Excluded => Some(FolderAccess::Excluded),
+        },
         notices: Vec::new(),
     };
     folder.notices = notices(&folder);

@@ -2,7 +2,10 @@
 
 use std::path::Path;
 
+use actix_web::http::StatusCode;
+
 use super::Folder;
+use crate::api::failure::{Code, Failure};
 
 /// Why a text does not name exactly one folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -13,6 +16,17 @@ pub enum FolderLookupError {
     /// Several folders have the name.
     #[error("several folders have this name; use the path")]
     Ambiguous,
+}
+
+impl FolderLookupError {
+    /// The error answer. `what` says what has failed.
+    pub(super) fn failure(self, what: String) -> Failure {
+        let (status, code) = match self {
+            FolderLookupError::Unknown => (StatusCode::NOT_FOUND, Code::NotFound),
+            FolderLookupError::Ambiguous => (StatusCode::CONFLICT, Code::Ambiguous),
+        };
+        Failure::new(status, code, what, self.to_string(), "node folders lists them")
+    }
 }
 
 /// Finds a folder by its name, its absolute path, or the absolute path of anything in it.

@@ -6,8 +6,11 @@ mod list;
 mod lookup;
 mod membership;
 mod notices;
+mod offers;
 mod progress;
+mod roster;
 mod shapes;
+mod sharing;
 mod wait;
 
 pub use control::{
@@ -23,10 +26,16 @@ pub(super) use list::described;
 pub use lookup::{FolderLookupError, find};
 pub use membership::{AddedFolder, AskFolder, AskLeaveFolder, LeftFolder};
 pub use notices::{FixAction, FolderFix, FolderNotice, NoticeKind, quantity, restore_command};
-pub use shapes::{
-    Folder, FolderHistory, FolderHold, FolderMember, FolderState, FolderStop, Folders, HoldCause,
-    LocalChange, MassChangeAlert, MemberPresence, MemberProgress, PathAction, PollingReason,
+pub use offers::{
+    AcceptedFolder, AcceptedFolders, AskAccept, AskAcceptAll, AskDecline, FolderOffer,
 };
+pub use roster::{FolderParticipant, FolderParticipants, OfferState};
+pub use shapes::{
+    Folder, FolderAccess, FolderHistory, FolderHold, FolderMember, FolderState, FolderStop,
+    Folders, HoldCause, LocalChange, MassChangeAlert, MemberPresence, MemberProgress, PathAction,
+    PollingReason,
+};
+pub use sharing::{AskShareFolder, AskUnshareFolder, FolderShared, ShareOutcome, SharedWith};
 pub use wait::{AskFolderWait, FolderWait, FolderWaited, WAIT_TIMEOUT_MS_MAX};
 
 use actix_web::http::Method;
@@ -34,8 +43,17 @@ use actix_web::http::Method;
 use super::route_group::Group;
 
 /// All routes of synced folders.
-pub(super) fn routes() -> [Group; 5] {
-    [list::routes(), membership::routes(), control::routes(), history::routes(), wait::routes()]
+pub(super) fn routes() -> [Group; 8] {
+    [
+        list::routes(),
+        membership::routes(),
+        control::routes(),
+        history::routes(),
+        wait::routes(),
+        sharing::routes(),
+        offers::routes(),
+        roster::routes(),
+    ]
 }
 
 /// Whether a request may take longer than the usual timeout, because it waits for a scan, a transfer or other members.

@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::shapes::{
-    Folder, FolderHold, FolderStop, HoldCause, MassChangeAlert, MemberPresence, MemberProgress,
-    PollingReason,
+    Folder, FolderAccess, FolderHold, FolderStop, HoldCause, MassChangeAlert, MemberPresence,
+    MemberProgress, PollingReason,
 };
 use crate::text::{in_shell, size};
 
@@ -48,6 +48,10 @@ pub enum NoticeKind {
     Withheld,
     /// Paths are excluded on this machine.
     Excluded,
+    /// The member list excludes this node from the folder.
+    Unshared,
+    /// The member list lets this node only read the folder.
+    ReadOnly,
     /// Clients use this kind for kinds that they do not know.
     #[serde(other)]
     Other,
@@ -140,6 +144,7 @@ impl Folder {
 /// All notices about a folder, problems first.
 pub(super) fn notices(folder: &Folder) -> Vec<FolderNotice> {
     let mut all = Vec::new();
+    all.extend(unshared(folder));
     all.extend(stopped(folder));
     all.extend(held(folder));
     // A stopped folder cannot restore anything.
@@ -151,7 +156,13 @@ pub(super) fn notices(folder: &Folder) -> Vec<FolderNotice> {
             fix(FixAction::Resume, "resume it", format!("node folder resume {}", root(folder)));
         all.push(FolderNotice::info(NoticeKind::Paused, "it is paused".into(), vec![resume]));
     }
-    if folder.receive_only && folder.local_changes > 0 {
+    if folder.restriction == Some(FolderAccess::ReadOnly) {
+        let text = "an admin has made it read-only for this machine; changes made here stay here";
+        all.push(FolderNotice::info(NoticeKind::ReadOnly, text.into(), Vec::new()));
+    }
+    // An excluded node cannot revert anything, because no member delivers the files.
+    let excluded = folder.restriction == Some(FolderAccess::Excluded);
+    if folder.receive_only && folder.local_changes > 0 && !excluded {
         let text = format!(
             "this receive-only copy differs: it has {}",
             quantity(folder.local_changes, "local change")
@@ -163,6 +174,13 @@ pub(super) fn notices(folder: &Folder) -> Vec<FolderNotice> {
     all.extend(lags.map(|text| FolderNotice::info(NoticeKind::Member, text, Vec::new())));
     coverage(folder, &mut all);
     all
+}
+
+fn unshared(folder: &Folder) -> Option<FolderNotice> {
+    let text = "it is no longer shared with this machine, and its files stay here. \
+                Ask an admin to share it again, or leave the folder";
+    (folder.restriction == Some(FolderAccess::Excluded))
+        .then(|| FolderNotice::problem(NoticeKind::Unshared, text.into(), Vec::new()))
 }
 
 fn stopped(folder: &Folder) -> Option<FolderNotice> {

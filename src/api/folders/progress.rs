@@ -7,7 +7,7 @@ use crate::api::shapes::HexId;
 /// Why a wait cannot succeed without the user.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Obstacle {
-    /// The folder is paused or stopped, or holds changes.
+    /// The folder is paused, stopped or unshared, or holds changes.
     #[error("{}", .0.text)]
     Notice(FolderNotice),
     /// Nobody has joined the folder.
@@ -40,7 +40,8 @@ impl Obstacle {
 
 /// Fails if the folder does not sync until the user acts.
 pub(super) fn check_running(folder: &Folder) -> Result<(), Obstacle> {
-    let blocking = [NoticeKind::Paused, NoticeKind::Stopped, NoticeKind::Held];
+    let blocking =
+        [NoticeKind::Unshared, NoticeKind::Paused, NoticeKind::Stopped, NoticeKind::Held];
     match folder.notices.iter().find(|notice| blocking.contains(&notice.kind)) {
         Some(notice) => Err(Obstacle::Notice(notice.clone())),
         None => Ok(()),
@@ -85,6 +86,7 @@ pub(super) fn pending(folder: &Folder, chosen: &[HexId]) -> Result<Vec<String>, 
 /// The differences that remain after a successful wait.
 pub(super) fn warnings(folder: &Folder, chosen: &[HexId]) -> Vec<String> {
     let relevant = [
+        NoticeKind::ReadOnly,
         NoticeKind::LocalChanges,
         NoticeKind::LimitReached,
         NoticeKind::Unsaved,

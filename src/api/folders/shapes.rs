@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::notices::FolderNotice;
+use super::offers::FolderOffer;
 use crate::api::shapes::HexId;
 
 /// Answer to `GET folders`.
@@ -11,6 +12,37 @@ use crate::api::shapes::HexId;
 pub struct Folders {
     /// The folders, sorted by id.
     pub folders: Vec<Folder>,
+    /// The folders that other nodes offer to this one.
+    #[serde(default)]
+    pub offers: Vec<FolderOffer>,
+}
+
+/// What a node may do in a folder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum FolderAccess {
+    /// It receives and makes changes.
+    ReadWrite,
+    /// It receives changes.
+    ReadOnly,
+    /// The member list excludes it.
+    Excluded,
+}
+
+impl FolderAccess {
+    /// The access of a node that is not excluded.
+    pub fn of(writes: bool) -> FolderAccess {
+        if writes { FolderAccess::ReadWrite } else { FolderAccess::ReadOnly }
+    }
+
+    /// The word used in tables.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            FolderAccess::ReadWrite => "read-write",
+            FolderAccess::ReadOnly => "read-only",
+            FolderAccess::Excluded => "excluded",
+        }
+    }
 }
 
 /// The state of a folder on this node. Whether other members are behind is in `members`.
@@ -121,6 +153,9 @@ pub struct Folder {
     /// Why the index cannot be saved, if it cannot.
     #[serde(default)]
     pub unsaved: Option<String>,
+    /// How the member list restricts this node in the folder, if it does.
+    #[serde(default)]
+    pub restriction: Option<FolderAccess>,
     /// Everything that a user should know about it, problems first, each with its remedies.
     #[serde(default)]
     pub notices: Vec<FolderNotice>,

@@ -10,7 +10,7 @@ use utoipa::ToSchema;
 
 use super::control::control;
 use super::progress::{Obstacle, check_running, pending, warnings};
-use super::{Folder, FolderLookupError, FolderMember, current, find};
+use super::{Folder, FolderMember, current, find};
 use crate::actors::messages::FolderAction;
 use crate::api::answers::{Answer, answer};
 use crate::api::commands::named;
@@ -127,7 +127,10 @@ impl Wait<'_> {
     /// The folders to wait for.
     fn select<'f>(&self, all: &'f [Folder]) -> Result<Vec<&'f Folder>, Failure> {
         if let Some(text) = self.folder {
-            return Ok(vec![find(all, text).map_err(|error| unknown(text, error))?]);
+            return Ok(vec![
+                find(all, text)
+                    .map_err(|error| error.failure(format!("cannot wait for {text}")))?,
+            ]);
         }
         if all.is_empty() {
             let remedy = "node folder add DIR creates one";
@@ -217,13 +220,4 @@ impl Wait<'_> {
 
 fn has_member(folder: &Folder, who: &FolderMember) -> bool {
     folder.members.iter().any(|member| member.id == who.id)
-}
-
-fn unknown(text: &str, error: FolderLookupError) -> Failure {
-    let (status, code) = match error {
-        FolderLookupError::Unknown => (StatusCode::NOT_FOUND, Code::NotFound),
-        FolderLookupError::Ambiguous => (StatusCode::CONFLICT, Code::Ambiguous),
-    };
-    let what = format!("cannot wait for {text}");
-    Failure::new(status, code, what, error.to_string(), "node folders lists them")
 }

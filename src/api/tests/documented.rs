@@ -96,7 +96,9 @@ fn example(path: &str) -> String {
     let path = path.replace("{file}", "disc.iso");
     match path.as_str() {
         "/api/v1/uploads/{upload}" => "/api/v1/uploads/1?at=0".into(),
-        "/api/v1/folders/leftovers" => format!("{path}?folder=/srv/notes"),
+        "/api/v1/folders/leftovers" | "/api/v1/folders/members" => {
+            format!("{path}?folder=/srv/notes")
+        }
         "/api/v1/folders/versions" => format!("{path}?path=/srv/notes"),
         _ => path.replace("{upload}", "1").replace("{key}", "a"),
     }
@@ -203,6 +205,11 @@ fn bodies() -> BTreeMap<&'static str, Value> {
         ("/api/v1/folders", json!({"path": "/srv/notes"})),
         ("/api/v1/folders/leave", json!({"folder": "notes"})),
         ("/api/v1/folders/restore", json!({"path": "/srv/notes/todo.txt"})),
+        ("/api/v1/folders/share", json!({"folder": "notes", "with": ["bob"]})),
+        ("/api/v1/folders/unshare", json!({"folder": "notes", "with": ["bob"]})),
+        ("/api/v1/folders/accept", json!({"offer": "photos", "parent": "/srv"})),
+        ("/api/v1/folders/accept-all", json!({"parent": "/srv"})),
+        ("/api/v1/folders/decline", json!({"offer": "photos"})),
         ("/api/v1/folders/pause", json!({"folder": "notes"})),
         ("/api/v1/folders/resume", json!({"folder": "notes"})),
         ("/api/v1/folders/rescan", json!({"folder": "notes"})),

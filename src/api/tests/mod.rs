@@ -36,7 +36,9 @@ use super::{DaemonInfo, Drain, Services, Token};
 use crate::actors::messages::*;
 use crate::alarms::Alarms;
 use crate::api::join_info::JoinInfo;
+use crate::folders::FolderId;
 use crate::folders::restore::{RestoreOptions, RestoreReport, Versions};
+use crate::folders::sharing::SharePlan;
 use crate::folders::status::{Action, LogEntry};
 use crate::mesh::view::View;
 
@@ -292,6 +294,13 @@ answers!(
     fake.result(samples::leftovers())
 );
 answers!(FoldersWanted, |fake, _m| "folders".into(), fake.folders.lock().unwrap().clone());
+answers!(PlanSharing, |fake, m| format!("plan {} {:?}", m.folder, m.grant), {
+    let plans = vec![Ok(SharePlan { change: None, joined: false }); m.nodes.len()];
+    fake.result(SharingPlan { folder: FolderId([1; 16]), name: "notes".into(), plans })
+});
+answers!(ChangeSharing, |fake, m| format!("{:?}", m.0), fake.result(()));
+answers!(FolderOffersWanted, |_fake, _m| "folder offers".into(), vec![samples::folder_offer()]);
+answers!(AcceptFolder, |fake, m| format!("accept {:?}", m.to), fake.result("/srv/photos".into()));
 answers!(RelaysWanted, |_fake, _m| "relays".into(), samples::relays());
 answers!(FiguresWanted, |_fake, _m| "figures".into(), samples::figures());
 answers!(Shutdown, |_fake, m| format!("shutdown {} {}", m.why, m.leave), ());
@@ -353,6 +362,10 @@ pub fn services(fake: &Fake) -> Services {
         forwards: addr.clone().recipient(),
         add_folder: addr.clone().recipient(),
         leave_folder: addr.clone().recipient(),
+        plan_sharing: addr.clone().recipient(),
+        change_sharing: addr.clone().recipient(),
+        folder_offers: addr.clone().recipient(),
+        accept_folder: addr.clone().recipient(),
         restore_file: addr.clone().recipient(),
         folders: addr.clone().recipient(),
         control_folder: addr.clone().recipient(),

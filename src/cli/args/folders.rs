@@ -36,6 +36,30 @@ pub enum FolderVerb {
         #[arg(long)]
         read_only: bool,
     },
+    /// Offer a folder to other machines, or change their access
+    Share {
+        /// The folder and the machines.
+        #[command(flatten)]
+        args: ShareArgs,
+        /// They receive changes, but cannot make any
+        #[arg(long)]
+        read_only: bool,
+    },
+    /// Withdraw an offer, or exclude a machine from a folder; its copy of the files stays
+    Unshare(ShareArgs),
+    /// List who has a folder, who is offered it, and who is excluded
+    Members(OneFolder),
+    /// Join a folder that another machine offers
+    Accept(AcceptArgs),
+    /// Decline an offered folder; it can be offered again
+    Decline {
+        /// The offer's name or id
+        #[arg(value_name = "NAME")]
+        offer: String,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
     /// Stop syncing a folder; its files stay
     Leave {
         /// Its name or its directory
@@ -150,6 +174,39 @@ pub struct OneFolder {
 pub struct OnePath {
     /// A file or directory in a folder
     pub path: PathBuf,
+    /// Print JSON
+    #[arg(long)]
+    pub json: bool,
+}
+
+/// The arguments of `folder share` and `folder unshare`.
+#[derive(Clone, Debug, PartialEq, Eq, Args)]
+pub struct ShareArgs {
+    /// The folder.
+    #[command(flatten)]
+    pub one: OneFolder,
+    /// The machine, by name or id; may be repeated
+    #[arg(long, value_name = "WHO", required = true)]
+    pub with: Vec<String>,
+}
+
+/// The arguments of `folder accept`.
+#[derive(Clone, Debug, PartialEq, Eq, Args)]
+pub struct AcceptArgs {
+    /// The offer's name or id
+    #[arg(value_name = "NAME", required_unless_present = "all")]
+    pub offer: Option<String>,
+    /// The directory here [default: a new one in the current directory]
+    pub dir: Option<PathBuf>,
+    /// Accept all offers, each into a new directory in the current directory
+    #[arg(long, conflicts_with = "offer")]
+    pub all: bool,
+    /// Allow a directory that has files; they are sent to all members
+    #[arg(long, requires = "dir")]
+    pub merge: bool,
+    /// Do not publish changes made here
+    #[arg(long)]
+    pub receive_only: bool,
     /// Print JSON
     #[arg(long)]
     pub json: bool,

@@ -4,6 +4,7 @@ mod control;
 mod history;
 mod membership;
 mod naming;
+mod sharing;
 mod time;
 mod wait;
 
@@ -27,6 +28,11 @@ pub fn folder(flags: &Flags, verb: &FolderVerb, style: TerminalStyle) -> Result<
         FolderVerb::Add { dir, mode } => membership::add(client, dir, *mode),
         FolderVerb::Join { ticket, dir, mode } => membership::join(client, ticket, dir, *mode),
         FolderVerb::Ticket { folder, read_only } => membership::ticket(client, folder, *read_only),
+        FolderVerb::Share { args, read_only } => sharing::share(client, args, *read_only),
+        FolderVerb::Unshare(args) => sharing::unshare(client, args),
+        FolderVerb::Members(one) => sharing::members(client, one, style),
+        FolderVerb::Accept(args) => sharing::accept(client, args),
+        FolderVerb::Decline { offer, json } => sharing::decline(client, offer, *json),
         FolderVerb::Leave { folder } => membership::leave(client, folder),
         FolderVerb::Versions { path, json } => history::versions(client, path, *json, style),
         FolderVerb::Restore(args) => history::restore(client, args),

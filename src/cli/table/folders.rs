@@ -1,8 +1,10 @@
 //! Formats the status of synced folders.
 
+use super::folder_sharing::offers;
 use super::{Cell, Column, SENTENCE_COLUMNS_MAX, Table, ago, sentence};
 use crate::api::folders::{
-    Folder, FolderNotice, FolderState, FolderStop, Folders, MemberPresence, NoticeKind, quantity,
+    Folder, FolderAccess, FolderNotice, FolderState, FolderStop, Folders, MemberPresence,
+    NoticeKind, quantity,
 };
 use crate::cli::program_name::hint;
 use crate::cli::terminal_style::TerminalStyle;
@@ -32,10 +34,13 @@ const MEMBERS: [Column; 6] = [
 
 /// `node folders`
 pub fn folders(all: &Folders, style: TerminalStyle) -> String {
-    if all.folders.is_empty() {
-        return hint("no folders; node folder add DIR begins one\n");
+    let here = || overview(&all.folders.iter().collect::<Vec<_>>(), FILES_SHOWN, style);
+    match (all.folders.is_empty(), all.offers.is_empty()) {
+        (true, true) => hint("no folders; node folder add DIR begins one\n"),
+        (true, false) => offers(&all.offers, style),
+        (false, true) => here(),
+        (false, false) => format!("{}\n{}", here(), offers(&all.offers, style)),
     }
-    overview(&all.folders.iter().collect::<Vec<_>>(), FILES_SHOWN, style)
 }
 
 /// `node folders NAME`
@@ -130,7 +135,7 @@ fn members(folder: &Folder, now_ms: u64, style: TerminalStyle) -> String {
             escape(&member.label).into(),
             member.id.0.short().into(),
             member.presence.as_str().into(),
-            if member.writer { "read-write" } else { "read-only" }.into(),
+            FolderAccess::of(member.writer).as_str().into(),
             Cell::number(member.backlog.map_or("unknown".into(), |count| count.to_string())),
             contact.into(),
         ]);
@@ -178,6 +183,9 @@ fn state(folder: &Folder) -> String {
         FolderState::Missing => "not there".into(),
         FolderState::Syncing => format!("{} to come", folder.wanted),
         FolderState::UpToDate => "up to date".into(),
+        FolderState::Alone if folder.restriction == Some(FolderAccess::Excluded) => {
+            "unshared".into()
+        }
         FolderState::Alone => "no other linked".into(),
     }
 }
@@ -221,7 +229,7 @@ mod tests {
 
     #[test]
     fn files_that_wait_or_are_left_out_are_named() {
-        let all = Folders { folders: vec![folder("notes"), folder("photos")] };
+        let all = Folders { offers: Vec::new(), folders: vec![folder("notes"), folder("photos")] };
         let style = TerminalStyle::default();
         insta::assert_snapshot!(folders(&all, style), @r#"
         NAME    HERE         STATE      FILES  SIZE     WITH
@@ -251,7 +259,10 @@ mod tests {
     #[test]
     fn a_healthy_folder_takes_one_row() {
         let healthy = described_folder(|shown| shown.skipped.clear());
-        let text = folders(&Folders { folders: vec![healthy] }, TerminalStyle::default());
+        let text = folders(
+            &Folders { offers: Vec::new(), folders: vec![healthy] },
+            TerminalStyle::default(),
+        );
         assert_eq!(text.lines().count(), 2, "{text}");
         assert!(text.contains("up to date") && text.contains(" bob"), "{text}");
     }
@@ -263,7 +274,7 @@ mod tests {
             shown.row.stopped = Some(Stop::RootMissing);
             shown.skipped.clear();
         });
-        let all = Folders { folders: vec![missing] };
+        let all = Folders { offers: Vec::new(), folders: vec![missing] };
         insta::assert_snapshot!(folders(&all, TerminalStyle::default()), @r#"
         NAME   HERE                    STATE      FILES  SIZE     WITH
         notes  /srv/bob's node status  not there  1204   310 MiB  bob   1 file lost a conflict and lies beside the other

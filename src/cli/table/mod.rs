@@ -4,6 +4,7 @@
 
 mod conversations;
 mod files;
+mod folder_sharing;
 mod folders;
 mod forwards;
 mod history;
@@ -16,6 +17,7 @@ pub use conversations::{conversation, deleted};
 pub use files::{
     counted, eta, getting_names, moving_rate, percent, pieces, progress, rate, standing, transfers,
 };
+pub use folder_sharing::folder_members;
 pub use folders::{folder, folder_details, folder_options, folders};
 pub use forwards::{forwards, offers};
 #[cfg(test)]

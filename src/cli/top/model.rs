@@ -85,7 +85,7 @@ impl Model {
             News::Status(status) => self.stand(*status, now_ms),
             News::Peers(peers) => self.meet(peers, now_ms),
             News::Letters(letters) => self.sort(letters),
-            News::Folders(Folders { mut folders }) => {
+            News::Folders(Folders { mut folders, .. }) => {
                 folders.truncate(FOLDERS_MAX);
                 self.folders = folders;
             }

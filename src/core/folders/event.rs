@@ -13,6 +13,7 @@ use super::layout::Part;
 use super::restore::{Refusal, RestoreOptions, RestoreReport, Versions};
 pub use super::scan::Found;
 use super::scan::{Conditions, Notice, ScanReport, Scope};
+use super::sharing::{ShareBook, ShareCommand, ShareError};
 use super::state::FolderState;
 use super::status::{HistoryUsage, Hold, MassChange, Stop};
 use crate::mesh::NodeId;
@@ -26,6 +27,8 @@ use crate::pieces::frame::Reject;
 pub struct OpenFolder {
     /// The key of the folder.
     pub key: FolderKey,
+    /// The name of the folder on this node.
+    pub name: String,
     /// Whether this node sends no changes of its own to other members.
     pub receive_only: bool,
     /// Whether the user has paused the folder.
@@ -38,6 +41,8 @@ pub struct OpenFolder {
     pub state: FolderState,
     /// Other nodes that may change the folder, as far as this node knows them.
     pub members: Vec<NodeId>,
+    /// Nodes whose last greeting showed that they have only the `Read` key.
+    pub readers: Vec<NodeId>,
 }
 
 /// A request of the user. [`Effect::Answer`] follows.
@@ -162,6 +167,8 @@ pub enum Event {
         speaks: bool,
         /// Whether it also understands the frames from [`FolderFrame::Status`] on.
         history: bool,
+        /// Whether it also understands the frames from [`FolderFrame::BlindJoin`] on.
+        sharing: bool,
         /// Whether a relay carries the link.
         relayed: bool,
     },
@@ -243,6 +250,17 @@ pub enum Event {
         job: u64,
         /// The request.
         command: Command,
+    },
+    /// The saved offers, or why they cannot be read. No offer is made or taken before this event.
+    SharesLoaded(Result<ShareBook, String>),
+    /// [`Effect::SaveShares`] is done, or has failed for this reason.
+    SharesSaved(Result<(), String>),
+    /// The user makes, withdraws or declines offers. [`Effect::Shared`] follows.
+    Share {
+        /// The number under which the answer comes.
+        job: u64,
+        /// The request.
+        command: ShareCommand,
     },
     /// The system has reported changes.
     Noticed {
@@ -417,12 +435,23 @@ pub enum Effect {
         /// The peer.
         peer: NodeId,
     },
-    /// Remember that another node may change the folder.
+    /// Remember which key another node has.
     Remember {
         /// The folder.
         folder: FolderId,
         /// The node.
         member: NodeId,
+        /// Whether it has the `Write` key.
+        writes: bool,
+    },
+    /// Replace the saved offers, and sync them. `SharesSaved` follows.
+    SaveShares(ShareBook),
+    /// The answer to [`Event::Share`]. After an error nothing has changed.
+    Shared {
+        /// The number of the request.
+        job: u64,
+        /// The result.
+        result: Result<(), ShareError>,
     },
     /// Compare the disk with the index. `Conditions` and `Found` follow any number of times, and then `Scanned`.
     Scan {

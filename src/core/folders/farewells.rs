@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::event::Effect;
-use super::folder::Peers;
 use super::frame::{Absence, FolderFrame};
 use super::key::FolderId;
+use super::peer::Peers;
+use crate::mesh::access::{Access, FolderRole};
 use crate::mesh::{NodeId, Time};
 
 /// How long a member that cannot be reached is tried. Later, it finds out when its `Join` gets no answer.
@@ -35,10 +36,16 @@ impl Farewells {
         self.0.keys().map(|(_, member)| *member)
     }
 
-    /// Tells the members that are linked.
-    pub fn send(&mut self, peers: &Peers, now: Time, out: &mut Vec<Effect>) {
+    /// Tells the members that are linked, and forgets those that are excluded.
+    pub fn send(&mut self, peers: &Peers, access: &Access, now: Time, out: &mut Vec<Effect>) {
         self.0.retain(|&(folder, peer), &mut (why, until)| {
-            if peers.get(&peer) == Some(&true) {
+            if access.folder_role(&folder.0, &peer) == FolderRole::Excluded {
+                return false;
+            }
+            if access.is_held(&peer) {
+                return now < until;
+            }
+            if peers.get(&peer).is_some_and(|peer| peer.history) {
                 out.push(Effect::Send { peer, frame: FolderFrame::Gone { folder, why } });
             }
             !peers.contains_key(&peer) && now < until

@@ -1,6 +1,6 @@
 //! The frames about folders. A node sends such frames only to peers whose card says
 //! [`FOLDERS`](crate::mesh::record::FOLDERS). Until a peer has proved that it has the ticket, its frames are ignored,
-//! except [`FolderFrame::Join`].
+//! except greetings and the frames about offers.
 //!
 //! ```text
 //! A: join(folder, proof)             B: join(folder, proof)    each has the ticket
@@ -18,6 +18,7 @@ use super::history::{Cursor, Page};
 use super::index::BUCKETS;
 use super::key::FolderId;
 use super::layout::Part;
+use super::sharing::{Offer, OfferReply};
 use crate::mesh::NodeId;
 use crate::pieces::frame::Reject;
 use crate::pieces::names::PATH_BYTES_MAX;
@@ -151,6 +152,60 @@ pub enum FolderFrame {
     },
     /// The sender's folders do not need this relayed link. The receiver closes it, unless it uses the link.
     Release,
+    /// A `Join` with `known` unset, for a peer that may not have the ticket. It lacks the folder id: the receiver finds
+    /// the folder by checking the proof with each of its keys. This and all later frames go only to peers whose card
+    /// says [`SHARING`](crate::mesh::record::SHARING).
+    BlindJoin {
+        /// As in `Join`.
+        proof: [u8; 32],
+        /// As in `Join`.
+        writer: Option<[u8; 32]>,
+    },
+    /// Offers a folder. It replaces the sender's earlier offer of that folder.
+    Offer(Box<Offer>),
+    /// Ends an offer: the sender has withdrawn it, or has saved the receiver's decision.
+    EndOffer {
+        /// The folder.
+        folder: FolderId,
+        /// The number of the offer.
+        number: u64,
+    },
+    /// The answer to `Offer` and `EndOffer`. It is also sent when the user has decided.
+    OfferReply {
+        /// The folder.
+        folder: FolderId,
+        /// The number of the offer.
+        number: u64,
+        /// What has become of the offer.
+        reply: OfferReply,
+    },
+}
+
+impl FolderFrame {
+    /// The folder to whose conversation the frame belongs, if it names one.
+    pub(super) fn conversation(&self) -> Option<FolderId> {
+        match self {
+            FolderFrame::Join { folder, .. }
+            | FolderFrame::Leave { folder }
+            | FolderFrame::Digest { folder, .. }
+            | FolderFrame::Entries { folder, .. }
+            | FolderFrame::Taken { folder, .. }
+            | FolderFrame::Members { folder, .. }
+            | FolderFrame::Status { folder, .. }
+            | FolderFrame::Gone { folder, .. }
+            | FolderFrame::AskHistory { folder, .. }
+            | FolderFrame::History { folder, .. }
+            | FolderFrame::Synced { folder, .. } => Some(*folder),
+            // A request always gets an answer.
+            FolderFrame::Ask { .. }
+            | FolderFrame::Nope { .. }
+            | FolderFrame::Release
+            | FolderFrame::BlindJoin { .. }
+            | FolderFrame::Offer(_)
+            | FolderFrame::EndOffer { .. }
+            | FolderFrame::OfferReply { .. } => None,
+        }
+    }
 }
 
 /// What a member still has to do.

@@ -23,11 +23,13 @@ mod key;
 pub mod layout;
 mod link_budget;
 mod member;
+mod peer;
 mod requests;
 pub mod restore;
 pub mod retention;
 pub mod scan;
 mod schedule;
+pub mod sharing;
 pub mod state;
 pub mod status;
 pub mod ticket;
@@ -44,20 +46,22 @@ use self::event::{Effect, Event, FileState, Limits, OpenFolder, Reader};
 use self::farewells::Farewells;
 pub use self::filter::OWN_DIRECTORY;
 pub use self::folder::{CONFLICT_COPIES_MAX, PATHS_MAX, TOMBSTONES_MAX};
-use self::folder::{Folder, Miss, Peers, Turn};
+use self::folder::{Folder, Miss, Turn};
 use self::frame::{Absence, FolderFrame};
 use self::history::Page;
 use self::index::{Index, Row};
 pub use self::key::{FolderId, FolderKey};
 use self::layout::Part;
 use self::link_budget::LinkBudget;
+use self::peer::{Peer, Peers};
 pub use self::requests::FOLDER_REQUEST;
 use self::requests::{Request, Requests};
 use self::restore::Refusal;
+use self::sharing::{Sharing, Surroundings};
 pub use self::status::FolderRow;
 use self::uploads::{Uploads, nope};
 pub use self::version::{Author, Version};
-use crate::mesh::access::Access;
+use crate::mesh::access::{Access, FolderRole};
 use crate::mesh::record::LABEL_BYTES_MAX;
 use crate::mesh::seeded_rng::SeededRng;
 use crate::mesh::view::View;
@@ -100,6 +104,7 @@ pub struct Folders {
     access: Arc<Access>,
     links: LinkBudget,
     farewells: Farewells,
+    sharing: Sharing,
     folders: BTreeMap<FolderId, Folder>,
     requests: Requests,
     uploads: Uploads,
@@ -124,6 +129,7 @@ impl Folders {
             access: Arc::default(),
             links: LinkBudget::default(),
             farewells: Farewells::default(),
+            sharing: Sharing::default(),
             folders: BTreeMap::new(),
             requests: Requests::new(limits.download),
             uploads: Uploads::new(&limits),
@@ -147,6 +153,31 @@ impl Folders {
         let folder = self.folders.get(folder).into_iter();
         let writers = folder.flat_map(|folder| folder.online().filter(|id| folder.may_write(id)));
         writers.collect()
+    }
+
+    /// The most that a node may do in a folder. The node may be this one.
+    pub fn role(&self, folder: &FolderId, id: &NodeId) -> FolderRole {
+        if *id == self.home.me {
+            folder::own_role(&self.access, folder, id)
+        } else {
+            self.access.folder_role(&folder.0, id)
+        }
+    }
+
+    /// Runs a function on the offers.
+    fn on_sharing<T>(
+        &mut self,
+        run: impl FnOnce(&mut Sharing, &Surroundings, &mut SeededRng) -> T,
+    ) -> T {
+        let around = Surroundings {
+            me: self.home.me,
+            now: self.now,
+            folders: &self.folders,
+            access: &self.access,
+            peers: &self.peers,
+            graph: &self.graph,
+        };
+        run(&mut self.sharing, &around, &mut self.rng)
     }
 
     /// The index of a folder.
@@ -198,7 +229,7 @@ impl Folders {
 
     fn route(&mut self, event: Event, out: &mut Vec<Effect>) {
         match event {
-            Event::LinkUp { peer, speaks, history, relayed } => {
+            Event::LinkUp { peer, speaks, history, sharing, relayed } => {
                 self.link_down(&peer, out);
                 self.links.link_up(peer, speaks && history && relayed, self.now);
                 if !relayed {
@@ -207,7 +238,8 @@ impl Folders {
                     self.links.forget_failures(|_| self.direct.len() == 1);
                 }
                 if speaks {
-                    self.peers.insert(peer, history);
+                    self.peers.insert(peer, Peer::new(history, sharing));
+                    self.sharing.linked(peer);
                     self.on_all(out, |folder, turn| folder.linked(peer, turn));
                 }
             }
@@ -215,9 +247,14 @@ impl Folders {
                 let old = std::mem::replace(&mut self.graph, graph);
                 let new = &self.graph;
                 self.links.forget_failures(|id| Sighting::of(&old, id) != Sighting::of(new, id));
+                self.sharing.forget_failures(|id| Sighting::of(&old, id) != Sighting::of(new, id));
                 self.on_all(out, Folder::graph_changed);
             }
-            Event::Access(access) => self.access = access,
+            Event::Access(access) => self.set_access(access, out),
+            Event::SharesLoaded(book) => self.sharing.loaded(book),
+            Event::SharesSaved(result) => self.sharing.saved(result, self.now, out),
+            Event::Share { job, command } => self
+                .on_sharing(|sharing, around, rng| sharing.command(job, command, around, rng, out)),
             Event::ReleasedInUse { peer } => self.links.released(peer, true, self.now, out),
             Event::LinkDown { peer } => self.link_down(&peer, out),
             Event::FromPeer { peer, frame } => self.handle_frame(peer, frame, out),
@@ -249,6 +286,7 @@ impl Folders {
             Event::Close(id) => {
                 self.tell(id, out, |folder, turn| folder.halt(Absence::Left, turn));
                 self.folders.remove(&id);
+                self.sharing.folder_left(&id);
             }
             Event::Pause(id) => {
                 self.tell(id, out, |folder, turn| folder.halt(Absence::Paused, turn))
@@ -314,6 +352,20 @@ impl Folders {
         }
     }
 
+    fn set_access(&mut self, access: Arc<Access>, out: &mut Vec<Effect>) {
+        if self.access == access {
+            return;
+        }
+        for id in self.folders.keys().copied().collect::<Vec<_>>() {
+            let changed = self.on(&id, out, |folder, turn| folder.set_access(access.clone(), turn));
+            for peer in changed.into_iter().flatten() {
+                self.uploads.cancel(peer, &id, out);
+            }
+        }
+        self.access = access;
+        self.sharing.access_changed(&self.peers);
+    }
+
     fn open(&mut self, opened: OpenFolder, out: &mut Vec<Effect>) {
         let id = opened.key.id();
         let why = if opened.paused { Absence::Paused } else { Absence::Stopped };
@@ -324,7 +376,10 @@ impl Folders {
         if self.folders.contains_key(&id) || self.folders.len() < FOLDERS_MAX {
             // The index may be older than changes that this run has made in the same folder.
             self.renew_author(0);
-            self.folders.insert(id, Folder::new(opened, self.now, self.calendar.unix_ms(self.now)));
+            let unix_ms = self.calendar.unix_ms(self.now);
+            let folder = Folder::new(opened, &self.home.me, self.access.clone(), self.now, unix_ms);
+            self.folders.insert(id, folder);
+            self.sharing.review_soon();
             self.tell(id, out, Folder::graph_changed);
         }
     }
@@ -357,7 +412,12 @@ impl Folders {
     }
 
     fn handle_frame(&mut self, peer: NodeId, frame: FolderFrame, out: &mut Vec<Effect>) {
-        if !self.peers.contains_key(&peer) {
+        let Some(link) = self.peers.get_mut(&peer) else { return };
+        if let FolderFrame::Join { folder, .. } = &frame {
+            link.note_named(*folder);
+        }
+        let about = frame.conversation().and_then(|id| self.folders.get(&id));
+        if about.is_some_and(|folder| !folder.talks_to(&peer)) {
             return;
         }
         if matches!(frame, FolderFrame::Entries { .. } | FolderFrame::Taken { .. }) {
@@ -368,6 +428,26 @@ impl Folders {
                 self.tell(folder, out, |folder, turn| {
                     folder.greeted(peer, (&proof, writer.as_ref()), known, turn)
                 });
+            }
+            FolderFrame::BlindJoin { proof, writer } => {
+                let me = self.home.me;
+                let found =
+                    self.folders.iter().find(|(_, f)| f.key.is_proved_by(&proof, &peer, &me));
+                let Some(folder) = found.map(|(id, _)| *id) else { return };
+                self.tell(folder, out, |folder, turn| {
+                    folder.greeted(peer, (&proof, writer.as_ref()), false, turn)
+                });
+            }
+            FolderFrame::Offer(offer) => {
+                self.on_sharing(|sharing, around, _| sharing.offered(peer, *offer, around))
+            }
+            FolderFrame::EndOffer { folder, number } => {
+                self.on_sharing(|sharing, around, _| sharing.ended(peer, folder, number, around))
+            }
+            FolderFrame::OfferReply { folder, number, reply } => {
+                self.on_sharing(|sharing, around, _| {
+                    sharing.replied(peer, folder, number, reply, around)
+                })
             }
             FolderFrame::Leave { folder } => {
                 self.tell(folder, out, |folder, turn| folder.parted(&peer, None, turn))
@@ -395,7 +475,10 @@ impl Folders {
                     .is_some_and(|folder| folder.may_write(&peer)) =>
             {
                 self.tell(folder, out, |folder, turn| {
-                    members.into_vec().into_iter().for_each(|member| folder.meet(member, turn))
+                    members
+                        .into_vec()
+                        .into_iter()
+                        .for_each(|member| folder.writer_named(member, turn))
                 });
             }
             FolderFrame::Taken { folder, number } => {
@@ -476,6 +559,9 @@ impl Folders {
         content: Content,
         part: Part,
     ) -> Result<FileState, Reject> {
+        if self.access.is_held(peer) {
+            return Err(Reject::Busy);
+        }
         let folder = self.shared_with(peer, &id).ok_or(Reject::Absent)?;
         let row = folder.index.get(path);
         let current = row.filter(|row| {
@@ -483,7 +569,7 @@ impl Folders {
         });
         let earlier = row.is_some_and(Row::is_shared)
             && folder.may_write(peer)
-            && self.peers.get(peer) == Some(&true);
+            && self.peers.get(peer).is_some_and(|peer| peer.history);
         if current.is_none() && !earlier {
             // `Absent` withdraws the entry, so it is not the answer to a mere local change.
             let listed = row.is_some_and(|row| row.entry.kind.content() == Some(content));
@@ -514,14 +600,14 @@ impl Folders {
         };
         self.pages.entry(peer).and_modify(|reading| *reading = reading.saturating_sub(1));
         self.pages.retain(|_, reading| *reading > 0);
-        if self.shared_with(&peer, &folder).is_some() {
+        if let Some(shared) = self.shared_with(&peer, &folder) {
             out.push(Effect::Send {
                 peer,
                 frame: FolderFrame::History {
                     folder,
                     query: reader.query,
                     now_ms,
-                    page: page.ok(),
+                    page: page.ok().filter(|_| shared.may_write(&peer)),
                 },
             });
         }
@@ -534,7 +620,8 @@ impl Folders {
         }
         self.on_all(out, Folder::settle);
         self.uploads.read(self.now, out);
-        self.farewells.send(&self.peers, self.now, out);
+        self.farewells.send(&self.peers, &self.access, self.now, out);
+        self.on_sharing(|sharing, around, rng| sharing.settle(around, rng, out));
         self.settle_links(out);
     }
 
@@ -543,17 +630,19 @@ impl Folders {
         let now = self.now;
         for peer in self.links.peers() {
             let need = self.folders.values_mut().filter_map(|folder| folder.need(&peer, now)).max();
-            self.links.set_need(&peer, need, now);
+            self.links.set_need(&peer, need.max(self.sharing.need(&peer, now)), now);
             if self.requests.is_delivering(&peer) {
                 self.links.progress(&peer, now);
             }
         }
         let farewells =
             self.farewells.members().filter(|id| Sighting::of(&self.graph, id).is_some());
-        let farewells = farewells.map(|member| (member, Urgency::Change));
+        let offers = self.sharing.demands(&self.graph, now);
+        let notified = farewells.chain(offers).filter(|id| !self.access.is_held(id));
+        let notified = notified.map(|member| (member, Urgency::Change));
         let contacts = self.folders.values().flat_map(|folder| folder.demands(self.home.me, now));
         let mut demands = BTreeMap::new();
-        for (peer, urgency) in contacts.chain(farewells) {
+        for (peer, urgency) in contacts.chain(notified) {
             if !self.peers.contains_key(&peer) {
                 let known = demands.entry(peer).or_insert(urgency);
                 *known = urgency.min(*known);
@@ -578,7 +667,9 @@ impl Core for Folders {
         let folders = self.folders.values().filter_map(|folder| folder.next_wake(self.now));
         let limits = self.uploads.next_wake().filter(|at| *at > self.now);
         let links = self.links.next_wake(self.now);
-        folders.chain(self.requests.next_wake(self.now)).chain(limits).chain(links).min()
+        let others =
+            [self.requests.next_wake(self.now), limits, links, self.sharing.next_wake(self.now)];
+        folders.chain(others.into_iter().flatten()).min()
     }
 
     fn wake(&mut self, now: Time, out: &mut Vec<Effect>) {

@@ -6,6 +6,7 @@ use super::entry::Kind;
 use super::index::Totals;
 use super::key::FolderId;
 use crate::mesh::NodeId;
+use crate::mesh::access::FolderRole;
 
 /// Maximum length of each list of paths in a [`FolderRow`].
 pub const PATHS_SHOWN: usize = 100;
@@ -21,6 +22,8 @@ pub struct FolderRow {
     pub scanning: bool,
     /// Whether this node publishes no changes.
     pub receive_only: bool,
+    /// The most that the member list lets this node do in the folder.
+    pub role: FolderRole,
     /// Whether the user has paused the folder.
     pub paused: bool,
     /// Why the folder has stopped, if it has.
@@ -59,6 +62,7 @@ impl FolderRow {
             scanned: false,
             scanning: true,
             receive_only,
+            role: FolderRole::Write,
             paused: false,
             stopped: None,
             totals: Totals::default(),

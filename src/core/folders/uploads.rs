@@ -5,6 +5,7 @@ use std::ops::Bound;
 
 use super::event::{Effect, FileState, Limits};
 use super::frame::FolderFrame;
+use super::key::FolderId;
 use super::layout::Part;
 use crate::mesh::{NodeId, Time};
 use crate::pieces::frame::Reject;
@@ -113,6 +114,20 @@ impl Uploads {
         self.peers.remove(id);
     }
 
+    /// Ends a peer's requests about one folder. If it asks again, its access is checked again.
+    pub fn cancel(&mut self, id: NodeId, folder: &FolderId, out: &mut Vec<Effect>) {
+        let Some(peer) = self.peers.get_mut(&id) else { return };
+        let mut keep = |request: u64, upload: &Upload| {
+            // No block may follow a refusal. A request with a chunk on its way times out instead.
+            if upload.file.folder == *folder && upload.chunk == 0 {
+                out.push(nope(id, request, Reject::Busy));
+            }
+            upload.file.folder != *folder
+        };
+        peer.waiting.retain(|(request, upload)| keep(*request, upload));
+        peer.reading.retain(|request, upload| keep(*request, upload));
+    }
+
     /// Reads as much as lanes and limits allow.
     pub fn read(&mut self, now: Time, out: &mut Vec<Effect>) {
         while self.limit.ready(now)
@@ -179,7 +194,6 @@ pub(super) fn nope(peer: NodeId, request: u64, why: Reject) -> Effect {
 
 #[cfg(test)]
 mod tests {
-    use super::super::FolderId;
     use super::super::entry::Content;
     use super::*;
 

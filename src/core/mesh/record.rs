@@ -36,8 +36,8 @@ pub const EPOCH_MAX: u64 = 1 << 53;
 
 /// What this version of the program can do beyond version 0.1.0, as words on a node's card. A node closes a link on
 /// which an unknown frame arrives. So newer frames are only sent to nodes whose card has the word for them.
-pub const CAPABILITIES: [&str; 7] =
-    [STREAMS, FOLDERS, WITHDRAWALS, READ_RECEIPTS, HISTORY, TUNNELS, MEMBERS];
+pub const CAPABILITIES: [&str; 8] =
+    [STREAMS, FOLDERS, WITHDRAWALS, READ_RECEIPTS, HISTORY, TUNNELS, MEMBERS, SHARING];
 /// The key of the tag that names a node's member list and its digest.
 pub const LIST_TAG: &str = "list";
 /// The node supports member lists.
@@ -50,6 +50,8 @@ pub const TUNNELS: &str = "tunnels";
 pub const FOLDERS: &str = "folders";
 /// The node reports its backlog in a folder, serves the folder's history, and opens links for folders on demand.
 pub const HISTORY: &str = "history";
+/// The node understands folder greetings without a folder id, and offers of folders.
+pub const SHARING: &str = "sharing";
 /// The node deletes an unread letter when its sender withdraws it.
 pub const WITHDRAWALS: &str = "withdrawals";
 /// The node confirms read receipts.

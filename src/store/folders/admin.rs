@@ -53,6 +53,12 @@ pub enum AddError {
          prints; to start a new folder, first delete {0}/.kith/folder"
     )]
     Marked(String),
+    /// The directory for an offered folder has files.
+    #[error(
+        "{} is not empty, and its files would be sent to all members. Choose another directory, or add --merge",
+        .0.display()
+    )]
+    NotEmpty(PathBuf),
     /// This node has the folder already.
     #[error("this folder is here already, at {}", .0.display())]
     Here(PathBuf),
@@ -109,7 +115,7 @@ pub struct NewFolder {
     pub create: bool,
 }
 
-fn unusable(path: &Path) -> impl Fn(io::Error) -> AddError {
+pub(super) fn unusable(path: &Path) -> impl Fn(io::Error) -> AddError {
     move |source| AddError::Unusable { path: path.to_owned(), source }
 }
 
@@ -170,7 +176,7 @@ impl FolderStore {
         self.install(folder)
     }
 
-    fn install(&self, folder: Folder) -> Result<Folder, AddError> {
+    pub(super) fn install(&self, folder: Folder) -> Result<Folder, AddError> {
         let site = Site::load(folder.clone(), Arc::clone(&self.0.shared))?;
         self.0
             .sites
@@ -253,7 +259,7 @@ impl FolderStore {
         Ok((site.folder.clone(), inside.into()))
     }
 
-    fn existing(&self, id: &FolderId) -> Result<Arc<Site>, AddError> {
+    pub(super) fn existing(&self, id: &FolderId) -> Result<Arc<Site>, AddError> {
         self.site(id).ok_or_else(|| AddError::Unknown("any more".to_owned()))
     }
 

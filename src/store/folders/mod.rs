@@ -9,13 +9,16 @@
 //! - `staging` collects new content, `sources` reads what is here, and `applier` changes the folder.
 //! - `history` keeps what was replaced.
 //! - `tables` is the database, `site` what all of these share, and `admin` the user's commands.
+//! - `offers` keeps the offers of folders, and `accept` finds a directory for one.
 
+mod accept;
 mod admin;
 mod applier;
 mod guard;
 mod hash;
 mod history;
 mod leftovers;
+mod offers;
 mod root;
 mod scanner;
 mod site;
@@ -30,10 +33,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError, RwLock};
 
+pub use self::accept::Destination;
 pub use self::admin::{AddError, NewFolder};
 use self::applier::Applier;
 use self::history::History;
 pub use self::leftovers::{FoundFile, Leftovers, LostVersion, TrashedFile};
+pub use self::offers::OffersFile;
 use self::scanner::Scanner;
 pub use self::site::Options;
 use self::site::{Shared, Site, locked};
@@ -133,7 +138,12 @@ impl FolderStore {
 
     /// Remembers nodes that may change a folder.
     pub fn remember(&self, id: &FolderId, members: &[NodeId]) -> Result<(), DbError> {
-        self.0.shared.tables.put_members(id, members)
+        self.0.shared.tables.put_members(id, members, true)
+    }
+
+    /// Remembers which key a member of a folder has.
+    pub fn remember_key(&self, id: &FolderId, member: NodeId, writes: bool) -> Result<(), DbError> {
+        self.0.shared.tables.put_members(id, &[member], writes)
     }
 
     /// Finishes the changes that an earlier run has begun, and returns the folder with its index.
@@ -162,12 +172,14 @@ impl FolderStore {
             let Folder { key, receive_only, .. } = site.folder;
             Ok(OpenFolder {
                 key,
+                name: site.folder.name.clone(),
                 receive_only,
                 paused,
                 confirm_deletes,
                 index: tables.index(id)?,
                 state,
                 members: tables.members(id)?,
+                readers: tables.readers(id)?,
             })
         };
         read().map_err(|error: DbError| io::Error::other(error))

@@ -16,6 +16,7 @@ use crate::folders::index::FolderPath;
 use crate::folders::link_budget::Need;
 use crate::folders::member::Member;
 use crate::folders::status::PATHS_SHOWN;
+use crate::mesh::access::FolderRole;
 use crate::mesh::{NodeId, Time};
 use crate::wire::bounded::List;
 
@@ -63,8 +64,7 @@ impl Folder {
 
     /// Follows the graph. A member that comes back gets its missing changes at once.
     pub fn graph_changed(&mut self, turn: &mut Turn) {
-        let known = self.writers.iter().chain(self.state.members.keys()).chain(self.members.keys());
-        let known: BTreeSet<NodeId> = known.copied().collect();
+        let known: BTreeSet<NodeId> = self.known().filter(|id| !self.is_excluded(id)).collect();
         self.contacts.retain(|id, _| known.contains(id));
         for id in known {
             let behind = self.backlog_of(&id) != Some(0);
@@ -114,12 +114,12 @@ impl Folder {
         for id in apart.copied().collect::<Vec<NodeId>>() {
             let behind = self.backlog_of(&id) != Some(0);
             let status = self.news.status;
+            let linked = turn.peers.contains_key(&id) && self.talks_to(&id);
             let contact = self.contact(id, turn);
             contact.expire(turn.now);
             if check && (behind || contact.reported != status) {
                 contact.request(Urgency::Routine, turn.now);
             }
-            let linked = turn.peers.contains_key(&id);
             if linked && contact.due(turn.now).is_some() && !contact.is_greeted() {
                 contact.greeted(turn.now);
                 self.greet(id, false, turn);
@@ -142,7 +142,7 @@ impl Folder {
         // Number of syncing writers between this node and the member.
         let mut between = 0;
         for (id, contact) in ring {
-            let Some(sighting) = contact.sighting else { continue };
+            let Some(sighting) = contact.sighting.filter(|_| self.talks_to(id)) else { continue };
             let writes = self.may_write(id);
             let most = if sighting.modern { WRITERS_CONTACTED } else { LEGACY_LINKS };
             if between < most || !writes || contact.is_awaited() {
@@ -236,7 +236,8 @@ impl Folder {
         let stamp = (self.state.changes, self.confirmations);
         let is_due =
             |member: &Member| member.informed != Some(stamp) && member.backlog() == Some(0);
-        if !self.key.writes() || !self.members.values().any(is_due) {
+        let writes = self.key.writes() && self.own_role == FolderRole::Write;
+        if !writes || !self.members.values().any(is_due) {
             return;
         }
         let syncing = |id: &&NodeId| self.members.contains_key(id) || self.is_idle(id);

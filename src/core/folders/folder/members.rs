@@ -11,7 +11,7 @@ use crate::folders::frame::{Absence, FolderFrame, MEMBERS_MAX, NamedEntry, Progr
 use crate::folders::member::{Member, Outlook};
 use crate::folders::status::Presence;
 use crate::mesh::NodeId;
-use crate::wire::bounded::List;
+use crate::mesh::access::FolderRole;
 
 /// How often [`Folder::join`] sends a `Join` to peers that are not members yet, and requests links to members.
 const JOIN_EVERY: Duration = Duration::from_secs(300);
@@ -40,13 +40,14 @@ impl Folder {
         // does not reach. If none of them answers, the members after them are tried.
         let me = *turn.me;
         let after = self.writers.range((Excluded(me), Unbounded)).chain(self.writers.range(..me));
+        let after: Vec<NodeId> = after.copied().filter(|id| !self.is_excluded(id)).collect();
         if !self.members.is_empty() {
             self.sought = 0;
         }
-        let first = self.sought % self.writers.len().max(1);
+        let first = self.sought % after.len().max(1);
         self.sought += SOUGHT_MAX;
         let mut linked = 0;
-        for peer in after.cycle().skip(first).take(self.writers.len().min(SOUGHT_MAX)) {
+        for peer in after.iter().cycle().skip(first).take(after.len().min(SOUGHT_MAX)) {
             let direct = turn.direct.contains(peer);
             if direct || !turn.peers.contains_key(peer) && Sighting::of(turn.graph, peer).is_none()
             {
@@ -69,57 +70,54 @@ impl Folder {
         turn.out.extend(unreachable.take(SOUGHT_MAX).map(|peer| Effect::NeedLink { peer }));
     }
 
-    /// Whether a member may change the folder. A node with a `Read` key cannot check another member's proof. It trusts
-    /// the members in its ticket, and each member that a trusted member names.
-    pub fn may_write(&self, member: &NodeId) -> bool {
-        self.writers.contains(member)
+    /// All nodes that have or had the ticket, as far as this node knows. A node may occur more than once.
+    pub(super) fn known(&self) -> impl Iterator<Item = NodeId> {
+        self.writers.iter().chain(self.state.members.keys()).chain(self.members.keys()).copied()
     }
 
-    /// Learns of another member that may change the folder.
-    pub fn meet(&mut self, member: NodeId, turn: &mut Turn) {
-        if member == *turn.me || self.writers.len() >= MEMBERS_MAX || !self.writers.insert(member) {
-            return;
-        }
-        let folder = self.id;
-        turn.out.push(Effect::Remember { folder, member });
-        if let Some(linked) = self.members.get_mut(&member) {
-            // The entries of this member were ignored before.
-            linked.unverified = false;
-            linked.recheck(turn.now);
-        }
-        for peer in self.members.keys().filter(|peer| **peer != member) {
-            let frame = FolderFrame::Members { folder, members: List::first_of([member]) };
-            turn.out.push(Effect::Send { peer: *peer, frame });
-        }
-        // A writer finds the other writers itself, but it is not told of members that can only read.
-        for (_, reader) in self.contacts.iter_mut().filter(|(id, _)| !self.writers.contains(id)) {
-            reader.request(Urgency::Change, turn.now);
-        }
-        self.contact(member, turn);
-        // The mesh may not reach the new member, so `join` dials it.
-        self.join_at = turn.now;
+    /// Whether a node has or had the ticket.
+    pub fn knows(&self, id: &NodeId) -> bool {
+        self.writers.contains(id) || self.has_met(id)
+    }
+
+    /// Whether a node has ever proved to this node that it has the ticket.
+    pub fn has_met(&self, id: &NodeId) -> bool {
+        self.members.contains_key(id) || self.state.members.contains_key(id)
+    }
+
+    /// Whether a node has the ticket and has not left the folder, whatever its role.
+    pub fn has_joined(&self, id: &NodeId) -> bool {
+        let left = self.state.members.get(id).is_some_and(|record| record.left);
+        self.members.contains_key(id) || self.knows(id) && !left
     }
 
     /// Greets a linked peer. A known member is expected to answer.
     pub fn linked(&mut self, peer: NodeId, turn: &mut Turn) {
-        if let Some(contact) = self.contacts.get_mut(&peer).filter(|_| self.phase == Phase::Running)
-        {
+        let greets = self.phase == Phase::Running && self.talks_to(&peer);
+        if let Some(contact) = self.contacts.get_mut(&peer).filter(|_| greets) {
             contact.greeted(turn.now);
         }
         self.greet(peer, false, turn);
     }
 
     /// Proves to a peer that this node has the ticket. `known`: whether the peer has already sent its own proof.
+    /// Only a peer that knows the folder's id is sent that id.
     pub fn greet(&self, peer: NodeId, known: bool, turn: &mut Turn) {
-        if self.phase != Phase::Running {
+        let Some(link) = turn.peers.get(&peer) else { return };
+        if self.phase != Phase::Running || !self.talks_to(&peer) {
             return;
         }
         let proof = self.key.proof(turn.me, &peer);
         let writer = self.key.writer_proof(turn.me, &peer);
-        turn.out.push(Effect::Send {
-            peer,
-            frame: FolderFrame::Join { folder: self.id, proof, known, writer },
-        });
+        let frame = if known || self.knows(&peer) || link.has_named(&self.id) {
+            FolderFrame::Join { folder: self.id, proof, known, writer }
+        } else if link.sharing {
+            FolderFrame::BlindJoin { proof, writer }
+        } else {
+            // If an older version has the ticket, it greets all its peers itself.
+            return;
+        };
+        turn.out.push(Effect::Send { peer, frame });
     }
 
     /// Handles a peer's [`FolderFrame::Join`]. `proof` shows that the peer has the ticket, `writer` that it may change
@@ -131,7 +129,7 @@ impl Folder {
         known: bool,
         turn: &mut Turn,
     ) {
-        if !self.key.is_proved_by(proof, &peer, turn.me) {
+        if !self.talks_to(&peer) || !self.key.is_proved_by(proof, &peer, turn.me) {
             return;
         }
         match self.phase {
@@ -142,16 +140,16 @@ impl Folder {
         }
         if !known {
             self.greet(peer, true, turn);
-        } else if self.members.contains_key(&peer) {
+        }
+        self.check_writer(peer, writer, turn);
+        if known && self.members.contains_key(&peer) {
             return;
         }
-        if writer.is_some_and(|proof| self.key.is_writer_proved_by(proof, &peer, turn.me)) {
-            self.meet(peer, turn);
-        }
         // A peer that does not know this node has started afresh, so this side does, too.
-        let modern = turn.peers.get(&peer) == Some(&true);
+        let modern = turn.peers.get(&peer).is_some_and(|peer| peer.history);
         let mut member = Member::new(modern, self.joining, turn.now);
-        member.unverified = writer.is_some() && !self.may_write(&peer);
+        member.unverified =
+            writer.is_some() && !self.has_write_key(&peer) && self.role(&peer) == FolderRole::Write;
         self.members.insert(peer, member);
         self.contact(peer, turn).met();
         self.state_changed(turn.now);
@@ -159,16 +157,6 @@ impl Folder {
             want.add_holder(peer);
         }
         self.name_writers(peer, turn);
-    }
-
-    fn name_writers(&self, peer: NodeId, turn: &mut Turn) {
-        let members = List::first_of(self.writers.iter().copied().filter(|other| *other != peer));
-        if !members.is_empty() {
-            turn.out.push(Effect::Send {
-                peer,
-                frame: FolderFrame::Members { folder: self.id, members },
-            });
-        }
     }
 
     /// Compares a member's digest with the index.
@@ -329,7 +317,7 @@ impl Folder {
     }
 
     /// Drops the wants that only a former member of `members` could deliver.
-    fn end_conversation(&mut self, peer: &NodeId, turn: &mut Turn) {
+    pub(super) fn end_conversation(&mut self, peer: &NodeId, turn: &mut Turn) {
         self.save_state_now(turn);
         let mut lost = Vec::new();
         for (path, want) in self.wants.iter_mut() {
@@ -373,7 +361,7 @@ impl Folder {
 
     fn say_gone(&self, peer: NodeId, why: Absence, turn: &mut Turn) {
         let folder = self.id;
-        let modern = turn.peers.get(&peer) == Some(&true);
+        let modern = turn.peers.get(&peer).is_some_and(|peer| peer.history);
         let frame =
             if modern { FolderFrame::Gone { folder, why } } else { FolderFrame::Leave { folder } };
         turn.out.push(Effect::Send { peer, frame });

@@ -1,12 +1,14 @@
 //! One folder: its index, its members, and the work between the two and the disk.
 //!
 //! - `scanning` runs the scans, and `publisher` turns what they find into entries, or holds it.
+//! - `access` applies the member list, and `writers` tracks who has which key.
 //! - `members` exchanges entries with linked members, and `contacts` decides when the others need a link.
 //! - `puller` brings their changes to this disk, with `fetcher` for the content and `conflicts` for what loses.
 //! - `restoring` lists and restores versions; `upkeep` removes what is not needed any more.
 //!
 //! A remote entry comes into the index only after its content is on this disk.
 
+mod access;
 mod conflicts;
 mod contacts;
 mod fetcher;
@@ -18,11 +20,13 @@ mod scanning;
 mod status;
 mod upkeep;
 mod wants;
+mod writers;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+pub(super) use self::access::{own_role, restriction};
 use self::contacts::News;
 pub(super) use self::fetcher::Miss;
 use self::publisher::Settling;
@@ -40,6 +44,7 @@ use super::frame::{Absence, MEMBERS_MAX};
 use super::index::{FolderPath, Index, Row, Seen};
 use super::key::{FolderId, FolderKey};
 use super::member::Member;
+use super::peer::Peers;
 use super::requests::Requests;
 use super::restore::Refusal;
 use super::scan::Conditions;
@@ -47,6 +52,7 @@ use super::schedule::Schedule;
 use super::state::FolderState;
 use super::status::Stop;
 use super::version::{Author, Version};
+use crate::mesh::access::{Access, FolderRole};
 use crate::mesh::record::LABEL_BYTES_MAX;
 use crate::mesh::seeded_rng::SeededRng;
 use crate::mesh::view::View;
@@ -59,9 +65,6 @@ pub const PATHS_MAX: usize = 1 << 20;
 const COMMANDS_MAX: usize = 64;
 /// Minimum interval at which the state is saved. The first change after a pause is saved at once.
 const SAVE_EVERY: Duration = Duration::from_secs(1);
-
-/// Linked peers that understand folders, and whether each understands progress reports and history queries.
-pub(super) type Peers = BTreeMap<NodeId, bool>;
 
 /// What a folder needs from outside while it handles an event.
 pub(super) struct Turn<'a> {
@@ -133,7 +136,14 @@ enum Phase {
 #[derive(Debug)]
 pub(super) struct Folder {
     id: FolderId,
-    key: FolderKey,
+    pub key: FolderKey,
+    pub name: String,
+    access: Arc<Access>,
+    /// The most that the member list lets this node do.
+    pub own_role: FolderRole,
+    /// Whether the user's choice or the key keeps this node from publishing.
+    never_publishes: bool,
+    /// Whether that or `own_role` does.
     receive_only: bool,
     pub confirm_deletes: bool,
     pub index: Index,
@@ -162,8 +172,10 @@ pub(super) struct Folder {
     /// Whether paths were left out because the index is full.
     limit_reached: bool,
     pub members: BTreeMap<NodeId, Member>,
-    /// All other nodes that may change the folder, linked or not.
+    /// All other nodes that have the `Write` key, linked or not. [`Folder::may_write`] also checks their role.
     writers: BTreeSet<NodeId>,
+    /// Nodes whose last greeting showed that they have only the `Read` key.
+    readers: BTreeSet<NodeId>,
     /// When each known member is contacted while it is not in `members`.
     contacts: BTreeMap<NodeId, Contact>,
     news: News,
@@ -182,9 +194,26 @@ pub(super) struct Folder {
 }
 
 impl Folder {
-    pub fn new(opened: OpenFolder, now: Time, unix_ms: u64) -> Folder {
-        let OpenFolder { key, receive_only, paused, confirm_deletes, index, mut state, members } =
-            opened;
+    pub fn new(
+        opened: OpenFolder,
+        me: &NodeId,
+        access: Arc<Access>,
+        now: Time,
+        unix_ms: u64,
+    ) -> Folder {
+        let OpenFolder {
+            key,
+            name,
+            receive_only,
+            paused,
+            confirm_deletes,
+            index,
+            mut state,
+            members,
+            readers,
+        } = opened;
+        let own_role = own_role(&access, &key.id(), me);
+        let never_publishes = receive_only || !key.writes();
         let first_start = state.tracked_since_ms == 0;
         if first_start {
             state.tracked_since_ms = unix_ms;
@@ -194,7 +223,11 @@ impl Folder {
         Folder {
             id: key.id(),
             key,
-            receive_only: receive_only || !key.writes(),
+            name,
+            access,
+            own_role,
+            never_publishes,
+            receive_only: never_publishes || own_role < FolderRole::Write,
             confirm_deletes,
             index,
             phase: if paused { Phase::Paused } else { Phase::Starting },
@@ -215,6 +248,7 @@ impl Folder {
             limit_reached: false,
             members: BTreeMap::new(),
             writers: members.into_iter().take(MEMBERS_MAX).collect(),
+            readers: readers.into_iter().take(MEMBERS_MAX).collect(),
             contacts: BTreeMap::new(),
             news: News::default(),
             confirmations: 0,

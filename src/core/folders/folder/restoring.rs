@@ -91,6 +91,14 @@ impl Folder {
         self.jobs.insert(number, Job { path, options, step, unasked: BTreeSet::new() });
     }
 
+    /// Discards the histories that were gathered so far, because a member that sent one may not be trusted any more.
+    pub(super) fn restart_gathering(&mut self, now: Time) {
+        for job in self.jobs.values_mut().filter(|job| matches!(job.step, Step::Gathering { .. })) {
+            job.step = Step::Waiting { until: now + START_AWAITED };
+            job.unasked.clear();
+        }
+    }
+
     /// Takes each job to its next step, if it is ready for that.
     pub(super) fn advance_jobs(&mut self, turn: &mut Turn) {
         for number in self.jobs.keys().copied().collect::<Vec<u64>>() {

@@ -31,8 +31,9 @@ impl Folder {
                 && (self.schedule.is_behind()
                     || settling
                     || writers().any(|member| member.is_comparing(now))
-                    || self.writers.iter().any(|id| self.is_awaited(id))),
+                    || self.trusted_writers().any(|id| self.is_awaited(&id))),
             receive_only: self.receive_only,
+            role: self.own_role,
             paused: self.phase == Phase::Paused,
             stopped: if let Phase::Stopped { why, .. } = &self.phase {
                 Some(why.clone())
@@ -83,12 +84,9 @@ impl Folder {
         LocalChanges { count: self.index.strays().len(), paths: paths.collect() }
     }
 
-    /// All members that have not left, as far as this node knows.
+    /// All members that have not left and are not excluded, as far as this node knows.
     pub(super) fn member_ids(&self) -> BTreeSet<NodeId> {
-        let known = self.writers.iter().chain(self.state.members.keys());
-        let stayed =
-            known.filter(|id| self.state.members.get(id).is_none_or(|record| !record.left));
-        stayed.chain(self.members.keys()).copied().collect()
+        self.known().filter(|id| self.has_joined(id) && !self.is_excluded(id)).collect()
     }
 
     pub(super) fn backlog_of(&self, id: &NodeId) -> Option<u64> {
@@ -99,10 +97,13 @@ impl Folder {
         Some(record.backlog? + self.state.changes.saturating_sub(record.changes))
     }
 
-    /// Whether a command waits for a fresh report of a member that was syncing.
+    /// Whether a fresh report of a member is awaited: by a command, or because the member is reachable but held.
     fn is_awaited(&self, id: &NodeId) -> bool {
         let contact = self.contacts.get(id).filter(|_| self.phase == Phase::Running);
-        contact.is_some_and(|contact| contact.is_awaited() && contact.standing != Standing::Absent)
+        contact.is_some_and(|contact| {
+            contact.is_awaited() && contact.standing != Standing::Absent
+                || contact.sighting.is_some() && self.access.is_held(id)
+        })
     }
 
     /// The members that are syncing, linked or not.

@@ -9,6 +9,7 @@ use crate::folders::event::{Effect, RowUpdate, Tidy};
 use crate::folders::index::{FolderPath, Row, above};
 use crate::folders::status::HistoryUsage;
 use crate::mesh::Time;
+use crate::mesh::access::FolderRole;
 
 /// An emptied directory stays for this long. If a file was only renamed in it, the directory keeps its permissions.
 const PRUNE_AFTER: Duration = Duration::from_millis(300);
@@ -144,8 +145,8 @@ impl Folder {
     }
 
     fn tidy(&mut self, turn: &mut Turn) {
-        let informed = self.writers.iter().any(|id| {
-            (self.members.contains_key(id) || self.is_idle(id)) && self.backlog_of(id) == Some(0)
+        let informed = self.trusted_writers().any(|id| {
+            (self.members.contains_key(&id) || self.is_idle(&id)) && self.backlog_of(&id) == Some(0)
         });
         let complete = informed && self.wants.len() == 0 && self.owed() == 0;
         let upkeep = &mut self.upkeep;
@@ -170,7 +171,10 @@ impl Folder {
 
     /// Whether every known member has confirmed every change.
     fn is_confirmed_by_all(&self) -> bool {
-        self.wants.len() == 0 && self.member_ids().iter().all(|id| self.backlog_of(id) == Some(0))
+        // An excluded node sees no members, and they have confirmed nothing.
+        self.own_role != FolderRole::Excluded
+            && self.wants.len() == 0
+            && self.member_ids().iter().all(|id| self.backlog_of(id) == Some(0))
     }
 
     /// Forgets the oldest deletions. All members have applied them, so none has the files.

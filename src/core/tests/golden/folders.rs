@@ -5,6 +5,7 @@ use kith_core::folders::frame::{Absence, FolderFrame, Progress};
 use kith_core::folders::history::{Cursor, Fate, Listed, Page, Record};
 use kith_core::folders::index::{Index, Row, Seen, Stamp};
 use kith_core::folders::layout::Part;
+use kith_core::folders::sharing::{Offer, OfferReply, Received, Share, ShareBook, ShareState};
 use kith_core::folders::{FolderId, FolderKey, Version};
 use kith_core::mesh::NodeId;
 use kith_core::pieces::frame::Reject;
@@ -121,6 +122,34 @@ fn frames_for_links_on_demand_keep_their_bytes() {
     let synced = FolderFrame::Synced { folder, digest: 300, members: list([NodeId([7; 32])]) };
     let frames = [("synced", synced), ("release", FolderFrame::Release)];
     check_frames("folders-links", Frame::Folders, &frames);
+}
+
+#[test]
+fn blind_greetings_and_offers_keep_their_bytes() {
+    let folder = FolderId([0xf0; 16]);
+    let key = FolderKey::Read([0x77; 32]);
+    let writers = list([NodeId([7; 32])]);
+    let offer = Offer { number: 300, key, name: text("notes"), writers };
+    let reply = |reply| FolderFrame::OfferReply { folder, number: 300, reply };
+    check_frames(
+        "folders-sharing",
+        Frame::Folders,
+        &[
+            ("blind-join", FolderFrame::BlindJoin { proof: [1; 32], writer: Some([2; 32]) }),
+            ("offer", FolderFrame::Offer(Box::new(offer.clone()))),
+            ("end", FolderFrame::EndOffer { folder, number: 300 }),
+            ("pending", reply(OfferReply::Pending)),
+            ("accepted", reply(OfferReply::Accepted)),
+            ("declined", reply(OfferReply::Declined)),
+            ("full", reply(OfferReply::Full)),
+            ("ended", reply(OfferReply::Ended)),
+        ],
+    );
+    let at = (NodeId([7; 32]), folder);
+    let share = Share { number: 300, read_only: true, state: ShareState::Withdrawn };
+    let received = Received { offer, reply: OfferReply::Declined };
+    let book = ShareBook { sent: [(at, share)].into(), received: [(at, received)].into() };
+    check_postcard("folder-offers", &[("book", book)]);
 }
 
 #[test]

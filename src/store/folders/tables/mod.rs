@@ -32,8 +32,10 @@ const ROWS: Table = TableDefinition::new("folders.rows.1");
 const CONTENTS: Table = TableDefinition::new("folders.contents.1");
 /// Key: the hash of a content with several pieces. Value: the hashes of these pieces. This is a cache.
 const LISTS: Table = TableDefinition::new("folders.lists.1");
-/// Key: the id of another node that may change the folder. The value is empty.
+/// Key: the id of another node that may change the folder, or the id and [`READER`] for one that may not. Older versions
+/// skip the longer keys. The value is empty.
 const MEMBERS: Table = TableDefinition::new("folders.members.1");
+const READER: &[u8] = b"r";
 /// Key: an [`Item`]. Version 0.2.0 does not know this table and sets the file aside. That is intended: it would publish
 /// held deletions, and delete excluded paths everywhere.
 const ITEMS: Table = TableDefinition::new("folders.items.1");
@@ -173,19 +175,34 @@ impl Tables {
         self.guarded(|database| commit(database, &[item_change(id, item, Some(encode(value)))]))
     }
 
-    /// The other members of a folder.
+    /// The other members of a folder that have the `Write` key.
     pub fn members(&self, id: &FolderId) -> Result<Vec<NodeId>, DbError> {
         self.all(MEMBERS, &id.0, |key, _| Some(NodeId(key.get(id.0.len()..)?.try_into().ok()?)))
     }
 
-    /// Remembers nodes that take part in a folder.
-    pub fn put_members(&self, id: &FolderId, members: &[NodeId]) -> Result<(), DbError> {
-        let change = |member: &NodeId| RowChange {
+    /// The members that have only the `Read` key.
+    pub fn readers(&self, id: &FolderId) -> Result<Vec<NodeId>, DbError> {
+        self.all(MEMBERS, &id.0, |key, _| {
+            Some(NodeId(key.get(id.0.len()..)?.strip_suffix(READER)?.try_into().ok()?))
+        })
+    }
+
+    /// Remembers nodes that take part in a folder, and whether they have the `Write` key.
+    pub fn put_members(
+        &self,
+        id: &FolderId,
+        members: &[NodeId],
+        writes: bool,
+    ) -> Result<(), DbError> {
+        let row = |member: &NodeId, suffix: &[u8], present: bool| RowChange {
             table: MEMBERS,
-            key: key(id, &member.0),
-            value: Some(Vec::new()),
+            key: key(id, &[&member.0, suffix].concat()),
+            value: present.then(Vec::new),
         };
-        let changes: Vec<RowChange> = members.iter().map(change).collect();
+        let rows = members
+            .iter()
+            .flat_map(|member| [row(member, &[], writes), row(member, READER, !writes)]);
+        let changes: Vec<RowChange> = rows.collect();
         self.guarded(|database| commit(database, &changes))
     }
 

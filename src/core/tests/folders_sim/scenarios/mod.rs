@@ -1,7 +1,10 @@
 //! One thing at a time, with an exact expectation. The seeds vary only the timing.
 
+mod access;
 mod causality;
 mod deletions;
+mod greetings;
+mod offers;
 mod on_demand;
 mod privacy;
 mod progress;
@@ -9,15 +12,19 @@ mod restore;
 mod tombstones;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use kith_core::folders::FolderRow;
 use kith_core::folders::entry::Kind;
-use kith_core::folders::event::{Answer, Command};
+use kith_core::folders::event::{Answer, Command, Event};
 use kith_core::folders::restore::Refusal;
+use kith_core::folders::status::MemberStatus;
+use kith_core::mesh::access::{Access, FolderRole, Roster};
 
 use crate::accidents::Accident;
 use crate::for_each_seed;
-use crate::world::{SECOND, Setup, World};
+use crate::store::Db;
+use crate::world::{KEY, Machine, SECOND, Setup, World, id_of};
 
 /// Time in which any single change or accident has had all its effects.
 const A_WHILE: u64 = 45 * SECOND;
@@ -63,6 +70,59 @@ impl World {
         let job = self.command(i, command);
         self.wait();
         self.answers.remove(&job).expect("an answer")
+    }
+
+    /// Starts a machine that has no ticket.
+    fn add_stranger(&mut self, legacy: bool) -> usize {
+        let mut machine = Machine::default();
+        machine.left = true;
+        machine.legacy = legacy;
+        self.machines.push(machine);
+        let i = self.machines.len() - 1;
+        self.machines[i].recorded = Some(Vec::new());
+        self.boot(i);
+        i
+    }
+
+    /// A running machine joins with a ticket that names `hint`.
+    fn join(&mut self, i: usize, hint: Option<usize>) {
+        self.machines[i].store.sync();
+        self.machines[i].store.db = Db::joining(hint.map(id_of));
+        self.machines[i].left = false;
+        self.open(i);
+    }
+
+    /// What machine `i` shows about another member.
+    fn listed(&self, i: usize, other: usize) -> Option<MemberStatus> {
+        self.row(i).members.into_iter().find(|member| member.id == id_of(other))
+    }
+
+    /// Changes the member list on all machines. Creates it if there is none.
+    fn change_list(&mut self, change: impl FnOnce(&mut Roster)) {
+        let mut roster = self.machines[0].access.roster.as_deref().cloned().unwrap_or_default();
+        change(&mut roster);
+        let members = self.all().map(id_of).filter(|id| !roster.removed.contains(id));
+        roster.members = members.map(|id| (id, id.short())).collect();
+        let roster = Some(Arc::new(roster));
+        for i in self.all() {
+            self.set_access(i, Access { roster: roster.clone(), ..Access::default() });
+        }
+    }
+
+    fn set_role(&mut self, i: usize, role: FolderRole) {
+        self.change_list(|roster| {
+            roster.folders.insert((KEY.id().0, id_of(i)), role);
+        });
+    }
+
+    fn set_access(&mut self, i: usize, access: Access) {
+        self.machines[i].access = Arc::new(access);
+        self.tell(i, Event::Access(self.machines[i].access.clone()));
+    }
+
+    fn restart(&mut self, i: usize) {
+        self.crash(i, 0);
+        self.boot(i);
     }
 
     /// An accident begins and ends.

@@ -50,6 +50,7 @@ pub struct Db {
     /// Paths that are excluded or withheld.
     pub excluded: BTreeSet<String>,
     pub members: BTreeSet<NodeId>,
+    pub readers: BTreeSet<NodeId>,
 }
 
 impl Db {

@@ -37,6 +37,10 @@ impl World {
         machine.booted_at = self.now;
         machine.busy_until = self.now;
         machine.wake_at = None;
+        let access = Event::Access(machine.access.clone());
+        let shares = Event::SharesLoaded(Ok(machine.shares.clone()));
+        self.tell(i, access);
+        self.tell(i, shares);
         self.open(i);
         self.spread_graph();
         let at = self.now + self.rng.below(SECOND);
@@ -75,6 +79,7 @@ impl World {
         machine.filter = None;
         let opened = OpenFolder {
             key: if machine.reads_only { KEY.reader() } else { KEY },
+            name: "notes".into(),
             // A `Read` key makes a folder receive-only even if this setting is off.
             receive_only: machine.receive_only && !machine.reads_only,
             paused: machine.paused,
@@ -82,6 +87,7 @@ impl World {
             index: machine.store.index(),
             state: machine.store.db.state.clone(),
             members: machine.store.db.members.iter().copied().collect(),
+            readers: machine.store.db.readers.iter().copied().collect(),
         };
         self.tell(i, Event::Open(Box::new(opened)));
     }
@@ -202,9 +208,19 @@ impl World {
                 let at = self.now + self.rng.below(SECOND);
                 self.at(at, Next::Link(i, number_of(&peer)));
             }
-            Effect::Remember { member, .. } => {
+            Effect::Remember { member, writes, .. } => {
                 machine.store.sync();
-                machine.store.db.members.insert(member);
+                let db = &mut machine.store.db;
+                if writes {
+                    db.members.insert(member);
+                    db.readers.remove(&member);
+                } else {
+                    db.members.remove(&member);
+                    db.readers.insert(member);
+                }
+            }
+            Effect::Shared { job, result } => {
+                assert!(self.share_results.insert(job, result).is_none(), "answered twice");
             }
             Effect::Answer { job, answer } => {
                 assert!(machine.jobs.remove(&job).is_some(), "command {job} is answered twice");
@@ -259,6 +275,15 @@ impl World {
                 return self.save(i, Write::Row(path, update, at_ms));
             }
             Effect::SaveState { state, .. } => return self.save(i, Write::State(state)),
+            Effect::SaveShares(book) => {
+                let machine = &mut self.machines[i];
+                if machine.failing.contains(&Operation::SaveShares) {
+                    Event::SharesSaved(Err(IO_ERROR.into()))
+                } else {
+                    machine.shares = book;
+                    Event::SharesSaved(Ok(()))
+                }
+            }
             Effect::Release { path, .. } => return drop(store.partials.remove(&path)),
             Effect::Reopen(_) if fails => return,
             Effect::Reopen(_) => return self.open(i),

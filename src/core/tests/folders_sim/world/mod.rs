@@ -12,8 +12,10 @@ use kith_core::folders::event::{Answer, Command, Effect, Event};
 use kith_core::folders::filter::Filter;
 use kith_core::folders::frame::FolderFrame;
 use kith_core::folders::restore::Refusal;
+use kith_core::folders::sharing::{ShareBook, ShareError};
 use kith_core::folders::{FolderKey, FolderRow, Folders};
 use kith_core::mesh::NodeId;
+use kith_core::mesh::access::Access;
 use kith_core::mesh::seeded_rng::SeededRng;
 
 pub use self::relay::Relay;
@@ -63,6 +65,7 @@ pub enum Operation {
     Prune,
     Tidy,
     History,
+    SaveShares,
 }
 
 /// Something that will happen on one machine, unless it restarts first.
@@ -135,6 +138,11 @@ pub struct Machine {
     pub forgot_at: Option<u64>,
     /// When the last progress report of each other machine arrived.
     pub heard_at: BTreeMap<usize, u64>,
+    pub access: Arc<Access>,
+    /// The saved offers.
+    pub shares: ShareBook,
+    /// The frames that have arrived since a scenario began to record them.
+    pub recorded: Option<Vec<FolderFrame>>,
     /// Number of turns of its core.
     pub turns: u64,
     /// Number of starts.
@@ -158,6 +166,7 @@ pub struct World {
     /// Whether frames and notices are lost, and scans are slow.
     pub stormy: bool,
     pub answers: BTreeMap<u64, Result<Answer, Refusal>>,
+    pub share_results: BTreeMap<u64, Result<(), ShareError>>,
     /// The epoch of each link that is up, and when its last message arrives.
     pub links: BTreeMap<(usize, usize), (u64, u64)>,
     pub relay: Relay,
@@ -207,6 +216,7 @@ impl World {
             ledger: Ledger::default(),
             stormy: false,
             answers: BTreeMap::new(),
+            share_results: BTreeMap::new(),
             links: BTreeMap::new(),
             relay: Relay::default(),
             steps: 0,

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use kith_core::folders::event::Event;
 use kith_core::folders::frame::FolderFrame;
 use kith_core::mesh::Ver;
-use kith_core::mesh::record::{Card, FOLDERS, HISTORY};
+use kith_core::mesh::record::{Card, FOLDERS, HISTORY, SHARING};
 use kith_core::mesh::view::{NodeState, NodeView, View};
 use kith_core::pieces::frame::Reject;
 use kith_core::wire::bounded::Text;
 
-use super::{Message, Next, SECOND, World, id_of};
+use super::{KEY, Message, Next, SECOND, World, id_of};
 
 pub(super) fn pair(a: usize, b: usize) -> (usize, usize) {
     (a.min(b), a.max(b))
@@ -43,7 +43,8 @@ impl World {
         let nodes = self.all().map(|other| {
             let machine = &self.machines[other];
             let modern = !machine.legacy && !self.machines[i].legacy;
-            let tags = if modern { format!("{FOLDERS} {HISTORY}") } else { FOLDERS.into() };
+            let tags =
+                if modern { format!("{FOLDERS} {HISTORY} {SHARING}") } else { FOLDERS.into() };
             let ver = Ver { epoch: machine.boot, ..Ver::default() };
             let card = Arc::new(Card { ver, tags: Text::first_of(&tags), ..Card::default() });
             let alive = self.is_reachable(i) && self.is_reachable(other);
@@ -71,14 +72,30 @@ impl World {
             let peer = id_of(other);
             self.machines[i].open.retain(|(from, _)| *from != other);
             let relayed = self.setup.relay.is_some();
-            let linked = Event::LinkUp { peer, speaks: true, history, relayed };
+            // A legacy machine greets every peer. `send_frame` adds the folder id.
+            let sharing = history || self.machines[i].legacy;
+            let linked = Event::LinkUp { peer, speaks: true, history, sharing, relayed };
             self.tell(i, if up { linked } else { Event::LinkDown { peer } });
         }
     }
 
     /// Sends a frame. A full lane may drop any frame except `Nope`, which ends a request.
     pub(super) fn send_frame(&mut self, from: usize, to: usize, frame: FolderFrame) {
-        let new = matches!(frame, FolderFrame::Synced { .. } | FolderFrame::Release);
+        let frame = match frame {
+            FolderFrame::BlindJoin { proof, writer } if self.machines[from].legacy => {
+                FolderFrame::Join { folder: KEY.id(), proof, known: false, writer }
+            }
+            frame => frame,
+        };
+        let new = matches!(
+            frame,
+            FolderFrame::Synced { .. }
+                | FolderFrame::Release
+                | FolderFrame::BlindJoin { .. }
+                | FolderFrame::Offer(_)
+                | FolderFrame::EndOffer { .. }
+                | FolderFrame::OfferReply { .. }
+        );
         assert!(!new || !self.machines[to].legacy, "member {to} does not know {frame:?}");
         if matches!(frame, FolderFrame::Nope { .. }) || !self.mishap(50) {
             self.send(from, to, Message::Frame(frame));
@@ -121,6 +138,9 @@ impl World {
                 self.tell(to, Event::ReleasedInUse { peer });
             }
             Message::Frame(frame) => {
+                if let Some(recorded) = &mut self.machines[to].recorded {
+                    recorded.push(frame.clone());
+                }
                 if let FolderFrame::Nope { request, .. } = frame {
                     self.machines[to].open.remove(&(from, request));
                 }

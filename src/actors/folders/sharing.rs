@@ -1,0 +1,138 @@
+//! Handles requests from the API about offers of folders, and saves the offers.
+
+use std::path::{Path, PathBuf};
+
+use actix::{Context, Handler, MessageResult};
+
+use super::super::messages::{
+    AcceptFolder, ChangeSharing, FolderOffersWanted, PlanSharing, SharingPlan,
+};
+use super::Folders;
+use super::commands::Caller;
+use super::requests::{Later, refused};
+use crate::folders::FolderKey;
+use crate::folders::event::Event;
+use crate::folders::sharing::{Offer, ShareBook, ShareError};
+use crate::mesh::NodeId;
+use crate::store::folders::{AddError, Destination, FolderStore, OffersFile};
+
+impl Folders {
+    pub(super) fn load_offers(&mut self, ctx: &mut Context<Self>) {
+        self.ports.offers.run(ctx, OffersFile::read, |actor, book, ctx| {
+            let book = book.map_err(|error| error.to_string());
+            if let Err(why) = &book {
+                log::error!("folders cannot be offered or accepted: {why}");
+            }
+            actor.handle_event(Event::SharesLoaded(book), ctx);
+        });
+    }
+
+    pub(super) fn save_offers(&mut self, book: ShareBook, ctx: &mut Context<Self>) {
+        let write = move |file: &OffersFile| file.write(&book).map_err(|error| error.to_string());
+        self.ports.offers.run(ctx, write, |actor, saved, ctx| {
+            if let Err(why) = &saved {
+                log::warn!("the offers of folders are not saved: {why}");
+            }
+            actor.handle_event(Event::SharesSaved(saved), ctx);
+        });
+    }
+
+    pub(super) fn shared(&mut self, job: u64, result: Result<(), ShareError>) {
+        if let Some(caller) = self.sharers.remove(&job) {
+            caller.answer(result.map_err(refused));
+        }
+    }
+
+    fn join_offered(
+        &mut self,
+        offer: Offer,
+        to: Destination,
+        receive_only: bool,
+        caller: Caller<PathBuf>,
+        ctx: &mut Context<Self>,
+    ) {
+        let id = offer.key.id();
+        let me = self.ports.graph.borrow().me;
+        let writers: Vec<NodeId> = offer.writers.iter().copied().filter(|id| *id != me).collect();
+        let call = move |store: &FolderStore| {
+            let folder = store.accept(&offer, &to, receive_only)?;
+            store.remember(&id, &writers)?;
+            Ok::<_, AddError>(folder.root())
+        };
+        self.ports.writer.run(ctx, call, move |actor, joined, ctx| match joined {
+            Ok(root) => actor.open_then(id, ctx, |_, _| caller.answer(Ok(root))),
+            Err(error) => caller.answer(Err(refused(error))),
+        });
+    }
+
+    /// Gives a read-only copy the `Write` key.
+    fn upgrade(&mut self, key: FolderKey, caller: Caller<PathBuf>, ctx: &mut Context<Self>) {
+        self.handle_event(Event::Pause(key.id()), ctx);
+        let call = move |store: &FolderStore| store.upgrade(key);
+        self.ports.writer.run(ctx, call, move |actor, upgraded, ctx| {
+            let result = upgraded.map(|folder| folder.root()).map_err(refused);
+            actor.open_then(key.id(), ctx, |_, _| caller.answer(result));
+        });
+    }
+}
+
+impl Handler<PlanSharing> for Folders {
+    type Result = Later<SharingPlan>;
+
+    fn handle(&mut self, message: PlanSharing, ctx: &mut Context<Self>) -> Self::Result {
+        let PlanSharing { folder: named, nodes, grant } = message;
+        self.with_folder(Path::new(&named), ctx, move |actor, known, path, caller, _| {
+            if !path.is_empty() {
+                return caller.answer(Err(refused(
+                    "only a whole folder can be shared; name the folder itself",
+                )));
+            }
+            let folder = known.key.id();
+            let plans = nodes.iter().map(|node| actor.core.plan_sharing(&folder, node, grant));
+            caller.answer(Ok(SharingPlan { folder, name: known.name, plans: plans.collect() }));
+        })
+    }
+}
+
+impl Handler<ChangeSharing> for Folders {
+    type Result = Later<()>;
+
+    fn handle(
+        &mut self,
+        ChangeSharing(command): ChangeSharing,
+        ctx: &mut Context<Self>,
+    ) -> Self::Result {
+        let (caller, later) = Caller::new();
+        self.last_job += 1;
+        let job = self.last_job;
+        self.sharers.insert(job, caller);
+        self.handle_event(Event::Share { job, command }, ctx);
+        later
+    }
+}
+
+impl Handler<FolderOffersWanted> for Folders {
+    type Result = MessageResult<FolderOffersWanted>;
+
+    fn handle(&mut self, _: FolderOffersWanted, _: &mut Context<Self>) -> Self::Result {
+        MessageResult(self.core.offers())
+    }
+}
+
+impl Handler<AcceptFolder> for Folders {
+    type Result = Later<PathBuf>;
+
+    fn handle(&mut self, message: AcceptFolder, ctx: &mut Context<Self>) -> Self::Result {
+        let AcceptFolder { folder, to, receive_only } = message;
+        let (caller, later) = Caller::new();
+        match self.core.offers().into_iter().find(|row| row.offer.key.id() == folder) {
+            None => caller.answer(Err(refused(ShareError::NoOffer))),
+            Some(row) if !row.upgrade => self.join_offered(row.offer, to, receive_only, caller, ctx),
+            Some(_) if receive_only || matches!(to, Destination::At { .. }) => caller.answer(Err(refused(
+                "this offer adds write access to a folder that is here already, so it takes no directory or options",
+            ))),
+            Some(row) => self.upgrade(row.offer.key, caller, ctx),
+        }
+        later
+    }
+}

@@ -1,0 +1,244 @@
+//! Routes to accept and decline the folders that other nodes offer.
+
+use std::path::PathBuf;
+
+use actix_web::http::StatusCode;
+use actix_web::web;
+use data_encoding::HEXLOWER;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::FolderMember;
+use super::list::{labelled, peers_for};
+use crate::actors::messages::{AcceptFolder, ChangeSharing, FolderOffersWanted, Refused};
+use crate::api::answers::{Answer, answer, ask, ask_patiently};
+use crate::api::context::ApiContext;
+use crate::api::failure::{Code, Failure, Refusal};
+use crate::api::pieces::absolute;
+use crate::api::route_group::routes;
+use crate::api::shapes::Shaped;
+use crate::folders::FolderId;
+use crate::folders::sharing::{ShareCommand, directory_name};
+use crate::store::folders::Destination;
+
+/// Minimum length of the beginning of an id that names an offer.
+const ID_PREFIX_MIN: usize = 8;
+
+routes![accept_folder, accept_all_folders, decline_folder];
+
+/// A folder that another node offers to this one.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FolderOffer {
+    /// The folder's id, 32 hex digits.
+    pub id: String,
+    /// The sender's name for it, made safe as a directory name. Untrusted text until it is escaped.
+    pub name: String,
+    /// The sender.
+    pub from: FolderMember,
+    /// Whether this node could only receive changes.
+    pub read_only: bool,
+    /// Whether the offer adds write access to a folder that is here already.
+    pub upgrade: bool,
+}
+
+/// Body of `POST folders/accept`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AskAccept {
+    /// The offer's name, its id, or the first 8 or more digits of its id.
+    pub offer: String,
+    /// The absolute path of the folder's directory. By default, a new one is created in `parent`.
+    #[serde(default)]
+    pub path: Option<String>,
+    /// The absolute path of the directory in which that happens; the daemon's home directory by default.
+    #[serde(default)]
+    pub parent: Option<String>,
+    /// Whether `path` may have files already. They are sent to all members.
+    #[serde(default)]
+    pub merge: bool,
+    /// Whether changes made here stay here.
+    #[serde(default)]
+    pub receive_only: bool,
+}
+
+/// Body of `POST folders/accept-all`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AskAcceptAll {
+    /// The absolute path of the directory in which each folder gets a new one; the daemon's home directory by default.
+    #[serde(default)]
+    pub parent: Option<String>,
+    /// Whether changes made here stay here.
+    #[serde(default)]
+    pub receive_only: bool,
+}
+
+/// Body of `POST folders/decline`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AskDecline {
+    /// The offer's name, its id, or the first 8 or more digits of its id.
+    pub offer: String,
+}
+
+/// Answer to `POST folders/accept` and `POST folders/accept-all`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct AcceptedFolders {
+    /// The result for each offer.
+    pub folders: Vec<AcceptedFolder>,
+}
+
+/// The result of accepting one offer.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct AcceptedFolder {
+    /// The offer.
+    pub offer: FolderOffer,
+    /// The folder's directory; none if it was not accepted.
+    pub path: Option<String>,
+    /// Why it was not accepted. The offer then remains.
+    pub error: Option<String>,
+}
+
+/// Joins an offered folder
+#[utoipa::path(post, path = "/api/v1/folders/accept", tag = "files", request_body = AskAccept, responses(
+    (status = 200, description = "it is joined", body = Shaped<AcceptedFolders>),
+    (status = 404, description = "there is no such offer", body = Refusal),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn accept_folder(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskAccept>,
+) -> Answer<AcceptedFolders> {
+    let to = match &body.path {
+        Some(path) => Destination::At { path: absolute(path)?, merge: body.merge },
+        None if body.merge => {
+            return Err(Failure::usage("merging needs a directory", "name the directory"));
+        }
+        None => Destination::Below(parent(body.parent.as_deref())?),
+    };
+    let (folder, offer) = find(with_ids(&context).await?, &body.offer)?;
+    let path = accept(&context, folder, to, body.receive_only).await?;
+    let path =
+        path.map_err(|why| Failure::refused(&format!("cannot accept {}", offer.name), why))?;
+    answer(AcceptedFolders {
+        folders: vec![AcceptedFolder { offer, path: Some(path), error: None }],
+    })
+}
+
+/// Joins all offered folders, each in a new directory
+#[utoipa::path(post, path = "/api/v1/folders/accept-all", tag = "files", request_body = AskAcceptAll, responses(
+    (status = 200, description = "the result for each offer", body = Shaped<AcceptedFolders>),
+))]
+async fn accept_all_folders(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskAcceptAll>,
+) -> Answer<AcceptedFolders> {
+    let to = Destination::Below(parent(body.parent.as_deref())?);
+    let mut folders = Vec::new();
+    for (folder, offer) in with_ids(&context).await? {
+        folders.push(match accept(&context, folder, to.clone(), body.receive_only).await? {
+            Ok(path) => AcceptedFolder { offer, path: Some(path), error: None },
+            Err(refused) => AcceptedFolder { offer, path: None, error: Some(refused.why) },
+        });
+    }
+    answer(AcceptedFolders { folders })
+}
+
+/// Declines an offered folder
+///
+/// It can be offered again.
+#[utoipa::path(post, path = "/api/v1/folders/decline", tag = "files", request_body = AskDecline, responses(
+    (status = 200, description = "the declined offer", body = Shaped<FolderOffer>),
+    (status = 404, description = "there is no such offer", body = Refusal),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn decline_folder(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskDecline>,
+) -> Answer<FolderOffer> {
+    let (folder, offer) = find(with_ids(&context).await?, &body.offer)?;
+    let message = ChangeSharing(ShareCommand::Decline(folder));
+    let declined = ask_patiently(&context, "folders", &context.services.change_sharing, message);
+    declined
+        .await?
+        .map_err(|why| Failure::refused(&format!("cannot decline {}", offer.name), why))?;
+    answer(offer)
+}
+
+async fn accept(
+    context: &ApiContext,
+    folder: FolderId,
+    to: Destination,
+    receive_only: bool,
+) -> Result<Result<String, Refused>, Failure> {
+    let message = AcceptFolder { folder, to, receive_only };
+    let path = ask_patiently(context, "folders", &context.services.accept_folder, message).await?;
+    Ok(path.map(|path| path.display().to_string()))
+}
+
+fn parent(text: Option<&str>) -> Result<PathBuf, Failure> {
+    match text {
+        Some(text) => absolute(text),
+        None => std::env::home_dir()
+            .filter(|home| home.is_absolute())
+            .ok_or_else(|| Failure::usage("kith has no home directory", "name a directory")),
+    }
+}
+
+/// The offers that wait for the user.
+pub(super) async fn offers(context: &ApiContext) -> Result<Vec<FolderOffer>, Failure> {
+    Ok(with_ids(context).await?.into_iter().map(|(_, offer)| offer).collect())
+}
+
+async fn with_ids(context: &ApiContext) -> Result<Vec<(FolderId, FolderOffer)>, Failure> {
+    let rows = ask("folders", &context.services.folder_offers, FolderOffersWanted).await?;
+    let peers = peers_for(context, rows.iter().map(|row| &row.from)).await;
+    let view = context.view();
+    let offers = rows.iter().map(|row| {
+        let id = row.offer.key.id();
+        let offer = FolderOffer {
+            id: HEXLOWER.encode(&id.0),
+            name: directory_name(&row.offer.name).to_owned(),
+            from: labelled(row.from, &view, &peers),
+            read_only: !row.offer.key.writes(),
+            upgrade: row.upgrade,
+        };
+        (id, offer)
+    });
+    Ok(offers.collect())
+}
+
+/// The one offer that a text names. A full id wins, so that no sender can shadow another's offer with a name.
+fn find(
+    mut offers: Vec<(FolderId, FolderOffer)>,
+    text: &str,
+) -> Result<(FolderId, FolderOffer), Failure> {
+    if let Some(at) = offers.iter().position(|(_, offer)| offer.id == text) {
+        return Ok(offers.swap_remove(at));
+    }
+    offers.retain(|(_, offer)| {
+        offer.name == text || text.len() >= ID_PREFIX_MIN && offer.id.starts_with(text)
+    });
+    let what = format!("cannot find the offer {text}");
+    if offers.len() > 1 {
+        let ids = offers.iter().map(|(_, offer)| format!("{} from {}", offer.id, offer.from.label));
+        let why = format!("several offers match: {}", ids.collect::<Vec<_>>().join(", "));
+        return Err(Failure::new(
+            StatusCode::CONFLICT,
+            Code::Ambiguous,
+            what,
+            why,
+            "use the offer's id",
+        ));
+    }
+    offers.pop().ok_or_else(|| {
+        let why = "no offer has this name or id";
+        Failure::new(
+            StatusCode::NOT_FOUND,
+            Code::NotFound,
+            what,
+            why,
+            "node folders lists the offers",
+        )
+    })
+}

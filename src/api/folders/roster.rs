@@ -1,0 +1,143 @@
+//! The route that lists who has a folder, who is offered it, and who is excluded from it.
+
+use std::collections::BTreeMap;
+
+use actix_web::web;
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use super::list::{described, labelled, peers_for};
+use super::{Folder, FolderAccess, FolderMember, MemberPresence, find};
+use crate::actors::messages::FoldersWanted;
+use crate::api::answers::{Answer, answer, ask};
+use crate::api::context::ApiContext;
+use crate::api::failure::Refusal;
+use crate::api::route_group::routes;
+use crate::api::shapes::{HexId, Shaped};
+use crate::folders::sharing::{ShareRow, ShareState};
+use crate::mesh::NodeId;
+
+routes![folder_members];
+
+/// Query of `GET folders/members`.
+#[derive(Debug, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+struct MembersQuery {
+    /// The folder's name, or its path as `GET folders` lists it.
+    folder: String,
+}
+
+/// Answer to `GET folders/members`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FolderParticipants {
+    /// The folder's name.
+    pub name: String,
+    /// The other nodes, sorted by label. Only this node's own offers are known.
+    pub members: Vec<FolderParticipant>,
+}
+
+/// A node that has a folder, is offered it, or is excluded from it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FolderParticipant {
+    /// Its id.
+    pub id: HexId,
+    /// Its label.
+    pub label: String,
+    /// What it may do, or could do if it accepted.
+    pub access: FolderAccess,
+    /// Whether it is syncing; none if it has not joined, or is excluded.
+    pub presence: Option<MemberPresence>,
+    /// The state of this node's offer to it, if there is one.
+    pub offer: Option<OfferState>,
+    /// When it was last connected, Unix milliseconds; none if it never was.
+    pub last_contact_ms: Option<u64>,
+}
+
+/// The state of an offer, as its sender knows it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum OfferState {
+    /// It is not delivered yet.
+    Queued,
+    /// It waits for the recipient's user.
+    Offered,
+    /// The recipient has too many offers. It is sent again on the next connection.
+    Full,
+    /// The recipient has accepted it, and has yet to sync with this node.
+    Accepted,
+    /// The recipient has declined it.
+    Declined,
+}
+
+impl OfferState {
+    fn of(state: ShareState) -> Option<OfferState> {
+        match state {
+            ShareState::Queued => Some(OfferState::Queued),
+            ShareState::Offered => Some(OfferState::Offered),
+            ShareState::Full => Some(OfferState::Full),
+            ShareState::Accepted => Some(OfferState::Accepted),
+            ShareState::Declined => Some(OfferState::Declined),
+            ShareState::Withdrawing | ShareState::Withdrawn => None,
+        }
+    }
+}
+
+/// Lists the members of a folder, this node's offers of it, and the excluded nodes
+#[utoipa::path(get, path = "/api/v1/folders/members", tag = "files", params(MembersQuery), responses(
+    (status = 200, description = "the nodes", body = Shaped<FolderParticipants>),
+    (status = 404, description = "there is no such folder", body = Refusal),
+    (status = 409, description = "several folders have this name", body = Refusal),
+))]
+async fn folder_members(
+    context: web::Data<ApiContext>,
+    query: web::Query<MembersQuery>,
+) -> Answer<FolderParticipants> {
+    let rows = ask("folders", &context.services.folders, FoldersWanted).await?;
+    let members = rows.iter().flat_map(|shown| &shown.row.members).map(|member| &member.id);
+    let others = rows.iter().flat_map(|shown| &shown.shares).map(|row| &row.node);
+    let peers = peers_for(&context, members.chain(others)).await;
+    let view = context.view();
+    let folders: Vec<Folder> =
+        rows.iter().map(|shown| described(shown.clone(), &view, &peers)).collect();
+    let folder = find(&folders, &query.folder)
+        .map_err(|error| error.failure(format!("cannot find the folder {}", query.folder)))?;
+    let found = folders.iter().zip(&rows).filter(|(other, _)| other.path == folder.path);
+    let shares = found.flat_map(|(_, shown)| &shown.shares);
+    let members = participants(folder, shares.map(|row| (labelled(row.node, &view, &peers), row)));
+    answer(FolderParticipants { name: folder.name.clone(), members })
+}
+
+fn participants<'a>(
+    folder: &Folder,
+    shares: impl Iterator<Item = (FolderMember, &'a ShareRow)>,
+) -> Vec<FolderParticipant> {
+    let mut all: BTreeMap<NodeId, FolderParticipant> = BTreeMap::new();
+    for member in &folder.members {
+        let participant = FolderParticipant {
+            id: member.id,
+            label: member.label.clone(),
+            access: FolderAccess::of(member.writer),
+            presence: Some(member.presence),
+            offer: None,
+            last_contact_ms: member.last_contact_ms,
+        };
+        all.insert(member.id.0, participant);
+    }
+    for (FolderMember { id, label }, row) in shares {
+        let access =
+            row.share.map_or(FolderAccess::Excluded, |share| FolderAccess::of(!share.read_only));
+        let new = FolderParticipant {
+            id,
+            label,
+            access,
+            presence: None,
+            offer: None,
+            last_contact_ms: None,
+        };
+        all.entry(id.0).or_insert(new).offer =
+            row.share.and_then(|share| OfferState::of(share.state));
+    }
+    let mut all: Vec<FolderParticipant> = all.into_values().collect();
+    all.sort_by(|a, b| a.label.cmp(&b.label));
+    all
+}

@@ -1,0 +1,219 @@
+//! Routes to share a folder with nodes, and to take that back.
+
+use actix_web::web;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::list::{labelled, peers_for};
+use crate::actors::messages::{ChangeMembers, ChangeSharing, PlanSharing, Refused, SharingPlan};
+use crate::api::answers::{Answer, answer, ask_patiently};
+use crate::api::commands::named;
+use crate::api::context::ApiContext;
+use crate::api::failure::{Failure, Refusal};
+use crate::api::route_group::routes;
+use crate::api::shapes::{HexId, Shaped};
+use crate::folders::FolderId;
+use crate::folders::frame::MEMBERS_MAX;
+use crate::folders::sharing::{Grant, ShareCommand, ShareError, SharePlan};
+use crate::members::Command;
+use crate::mesh::NodeId;
+use crate::mesh::access::FolderRole;
+
+routes![share_folder, unshare_folder];
+
+/// Body of `POST folders/share`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AskShareFolder {
+    /// The folder's name or path.
+    pub folder: String,
+    /// The nodes, by name or id.
+    pub with: Vec<String>,
+    /// Whether they only receive changes.
+    #[serde(default)]
+    pub read_only: bool,
+}
+
+/// Body of `POST folders/unshare`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AskUnshareFolder {
+    /// The folder's name or path.
+    pub folder: String,
+    /// The nodes, by name or id.
+    pub with: Vec<String>,
+}
+
+/// Answer to `POST folders/share` and `POST folders/unshare`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FolderShared {
+    /// The folder's name.
+    pub name: String,
+    /// The result for each node.
+    pub nodes: Vec<SharedWith>,
+}
+
+/// The result for one node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct SharedWith {
+    /// Its id.
+    pub id: HexId,
+    /// Its label.
+    pub label: String,
+    /// What has happened.
+    pub outcome: ShareOutcome,
+    /// Why the member list could not be changed, so that a key from an earlier offer still works.
+    pub warning: Option<String>,
+}
+
+/// What sharing or unsharing has done for a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum ShareOutcome {
+    /// It is offered the folder, now or when it is next online.
+    Offered,
+    /// It has the folder already, and now has the requested access.
+    Member,
+    /// Its offer is withdrawn.
+    Withdrawn,
+    /// The member list excludes it from the folder.
+    Excluded,
+}
+
+/// Offers a folder to nodes, or changes the access of members
+///
+/// Making a writer read-only, and restoring access, need a member list and an admin.
+#[utoipa::path(post, path = "/api/v1/folders/share", tag = "files", request_body = AskShareFolder, responses(
+    (status = 200, description = "it is saved", body = Shaped<FolderShared>),
+    (status = 404, description = "there is no such node", body = Refusal),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn share_folder(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskShareFolder>,
+) -> Answer<FolderShared> {
+    let grant = if body.read_only { Grant::Read } else { Grant::Write };
+    answer(Request { context: &context, folder: &body.folder, grant }.run(&body.with).await?)
+}
+
+/// Withdraws offers of a folder, and excludes nodes from it
+///
+/// Excluding a node that has accepted needs a member list and an admin. Its copy of the files stays.
+#[utoipa::path(post, path = "/api/v1/folders/unshare", tag = "files", request_body = AskUnshareFolder, responses(
+    (status = 200, description = "it is saved", body = Shaped<FolderShared>),
+    (status = 404, description = "there is no such node", body = Refusal),
+    (status = 409, description = "it was refused", body = Refusal),
+))]
+async fn unshare_folder(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskUnshareFolder>,
+) -> Answer<FolderShared> {
+    answer(
+        Request { context: &context, folder: &body.folder, grant: Grant::Nothing }
+            .run(&body.with)
+            .await?,
+    )
+}
+
+/// A request to share or unshare.
+struct Request<'a> {
+    context: &'a ApiContext,
+    folder: &'a str,
+    grant: Grant,
+}
+
+impl Request<'_> {
+    /// Checks the request for all nodes, then changes the member list, and then the offers.
+    async fn run(&self, with: &[String]) -> Result<FolderShared, Failure> {
+        let context = self.context;
+        let nodes = self.nodes(with).await?;
+        let message =
+            PlanSharing { folder: self.folder.into(), nodes: nodes.clone(), grant: self.grant };
+        let planned = ask_patiently(context, "folders", &context.services.plan_sharing, message);
+        let SharingPlan { folder, name, plans } =
+            planned.await?.map_err(|why| self.refusal(None, why))?;
+        let peers = peers_for(context, nodes.iter()).await;
+        let mut steps = Vec::new();
+        for (id, plan) in nodes.iter().zip(plans) {
+            let node = labelled(*id, &context.view(), &peers);
+            let plan = plan.map_err(|error| self.objection(&node.label, &error))?;
+            let outcome = self.outcome(&plan);
+            steps.push((
+                plan.change,
+                SharedWith { id: node.id, label: node.label, outcome, warning: None },
+            ));
+        }
+        // Required changes come first, so that a node that is no admin is refused before anything has changed.
+        steps.sort_by_key(|(change, _)| !change.is_some_and(|change| change.required));
+        for (change, node) in &mut steps {
+            let Some(change) = change else { continue };
+            match self.set_role(folder, node.id.0, change.role).await? {
+                Ok(()) if change.role == FolderRole::Excluded => {
+                    node.outcome = ShareOutcome::Excluded
+                }
+                Ok(()) => {}
+                Err(why) if change.required => return Err(self.refusal(Some(&node.label), why)),
+                Err(refused) => node.warning = Some(refused.why),
+            }
+        }
+        let message = ChangeSharing(ShareCommand::Set { folder, nodes, grant: self.grant });
+        let changed = ask_patiently(context, "folders", &context.services.change_sharing, message);
+        changed.await?.map_err(|why| self.refusal(None, why))?;
+        Ok(FolderShared { name, nodes: steps.into_iter().map(|(_, node)| node).collect() })
+    }
+
+    async fn nodes(&self, with: &[String]) -> Result<Vec<NodeId>, Failure> {
+        if !(1..=MEMBERS_MAX).contains(&with.len()) {
+            let why = format!("the request must name between 1 and {MEMBERS_MAX} nodes");
+            return Err(Failure::usage(why, "node peers lists the nodes"));
+        }
+        let mut nodes = Vec::new();
+        for who in with {
+            let id = named(self.context, who).await?;
+            if !nodes.contains(&id) {
+                nodes.push(id);
+            }
+        }
+        Ok(nodes)
+    }
+
+    async fn set_role(
+        &self,
+        folder: FolderId,
+        member: NodeId,
+        role: FolderRole,
+    ) -> Result<Result<(), Refused>, Failure> {
+        let message = ChangeMembers(Command::FolderRole { folder: folder.0, member, role });
+        let service = &self.context.services.change_members;
+        Ok(ask_patiently(self.context, "member list", service, message).await?.map(drop))
+    }
+
+    /// The outcome if the member list does not change.
+    fn outcome(&self, plan: &SharePlan) -> ShareOutcome {
+        match (self.grant, plan.joined) {
+            (Grant::Nothing, true) => ShareOutcome::Excluded,
+            (Grant::Nothing, false) => ShareOutcome::Withdrawn,
+            (_, true) => ShareOutcome::Member,
+            (_, false) => ShareOutcome::Offered,
+        }
+    }
+
+    fn objection(&self, who: &str, error: &ShareError) -> Failure {
+        let failure = self.refusal(Some(who), Refused { why: error.to_string() });
+        match error {
+            ShareError::NeedsMemberList => {
+                failure.trying("node members enable creates one; then repeat this on an admin")
+            }
+            ShareError::OlderVersion => failure
+                .trying("upgrade it, or give it the ticket that node folder ticket NAME prints"),
+            ShareError::NotShared => failure.trying("node folder members NAME lists who has it"),
+            _ => failure,
+        }
+    }
+
+    fn refusal(&self, who: Option<&str>, why: Refused) -> Failure {
+        let action = if self.grant == Grant::Nothing { "unshare" } else { "share" };
+        let with = who.map(|who| format!(" with {who}")).unwrap_or_default();
+        Failure::refused(&format!("cannot {action} {}{with}", self.folder), why)
+    }
+}

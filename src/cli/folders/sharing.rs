@@ -1,0 +1,140 @@
+//! `folder share`, `unshare`, `members`, `accept` and `decline`.
+
+use std::path::Path;
+
+use super::membership::MARKER;
+use super::naming::{SANDBOXED, absolute, around, is_missing, whole};
+use super::{post_and_print, print_answer};
+use crate::api::folders::{
+    AcceptedFolders, AskAccept, AskAcceptAll, AskDecline, AskShareFolder, AskUnshareFolder,
+    FolderAccess, FolderOffer, FolderParticipants, FolderShared, ShareOutcome, quantity,
+};
+use crate::cli::args::{AcceptArgs, OneFolder, ShareArgs};
+use crate::cli::client::{Client, segment};
+use crate::cli::error::{CliError, Exit};
+use crate::cli::program_name::hint;
+use crate::cli::table::{folder_members, sentence};
+use crate::cli::terminal_style::TerminalStyle;
+use crate::store::unix_ms;
+use crate::text::escape;
+
+pub fn share(client: &Client, args: &ShareArgs, read_only: bool) -> Result<(), CliError> {
+    let folder = whole(client, &args.one.folder)?.key().to_owned();
+    let ask = AskShareFolder { folder, with: args.with.clone(), read_only };
+    let access = FolderAccess::of(!read_only);
+    post_and_print(client, "share", &ask, args.one.json, |done| outcomes(done, access)).map(drop)
+}
+
+pub fn unshare(client: &Client, args: &ShareArgs) -> Result<(), CliError> {
+    let folder = whole(client, &args.one.folder)?.key().to_owned();
+    let ask = AskUnshareFolder { folder, with: args.with.clone() };
+    let describe = |done: &FolderShared| outcomes(done, FolderAccess::Excluded);
+    post_and_print(client, "unshare", &ask, args.one.json, describe).map(drop)
+}
+
+fn outcomes(done: &FolderShared, access: FolderAccess) -> String {
+    let name = escape(&done.name);
+    let access = access.as_str();
+    let mut text = String::new();
+    for node in &done.nodes {
+        let who = escape(&node.label);
+        text += &match node.outcome {
+            ShareOutcome::Offered => {
+                let next = hint("node folder accept NAME joins it there");
+                format!("offered {name} to {who}, {access}; {next}\n")
+            }
+            ShareOutcome::Member => format!("{who} has {access} access to {name}\n"),
+            ShareOutcome::Withdrawn => format!("{name} is no longer offered to {who}\n"),
+            ShareOutcome::Excluded => {
+                format!("{who} is excluded from {name}; files that it already has stay there\n")
+            }
+        };
+        if let Some(why) = &node.warning {
+            text += &format!(
+                "  ! a key that {who} has already received still works: {}\n",
+                sentence(why)
+            );
+        }
+    }
+    text
+}
+
+pub fn members(client: &Client, one: &OneFolder, style: TerminalStyle) -> Result<(), CliError> {
+    let folder = around(client, &one.folder)?;
+    let text = client.text(&format!("folders/members?folder={}", segment(folder.key())))?;
+    let describe = |all: &FolderParticipants| folder_members(all, unix_ms(), style);
+    print_answer(&text, one.json, describe).map(drop)
+}
+
+pub fn accept(client: &Client, args: &AcceptArgs) -> Result<(), CliError> {
+    let receive_only = args.receive_only;
+    let path = args.dir.as_deref().map(absolute).transpose()?;
+    let parent = path.is_none().then(|| absolute(Path::new("."))).transpose()?;
+    let done = match args.offer.clone() {
+        Some(offer) => {
+            let ask = AskAccept { offer, path, parent, merge: args.merge, receive_only };
+            post_and_print(client, "accept", &ask, args.json, accepted)?
+        }
+        None => post_and_print(
+            client,
+            "accept-all",
+            &AskAcceptAll { parent, receive_only },
+            args.json,
+            accepted,
+        )?,
+    };
+    let new = done.folders.iter().filter(|folder| !folder.offer.upgrade);
+    let mut paths = new.filter_map(|folder| folder.path.as_deref());
+    if let Some(path) = paths.find(|path| is_missing(&Path::new(path).join(MARKER))) {
+        let remedy = "node folder move NAME DIR moves it to a directory that both can see";
+        return Err(CliError::new(
+            Exit::Failed,
+            format!("cannot see {path}"),
+            SANDBOXED.into(),
+            remedy,
+        ));
+    }
+    let failed = done.folders.iter().filter(|folder| folder.error.is_some()).count() as u64;
+    if failed > 0 {
+        let why = format!("{} could not be accepted", quantity(failed, "offer"));
+        let remedy = "node folder accept NAME DIR chooses another directory";
+        return Err(CliError::new(
+            Exit::Failed,
+            "cannot accept all offers".to_owned(),
+            why,
+            remedy,
+        ));
+    }
+    Ok(())
+}
+
+fn accepted(done: &AcceptedFolders) -> String {
+    if done.folders.is_empty() {
+        return "no folders are offered\n".into();
+    }
+    let mut text = String::new();
+    for folder in &done.folders {
+        let offer = described(&folder.offer);
+        text += &match &folder.path {
+            Some(path) if folder.offer.upgrade => {
+                format!("accepted write access to {offer} in {}\n", sentence(path))
+            }
+            Some(path) => format!("accepted {offer} into {}\n", sentence(path)),
+            None => format!(
+                "not accepted: {offer}: {}\n",
+                sentence(folder.error.as_deref().unwrap_or_default())
+            ),
+        };
+    }
+    text
+}
+
+pub fn decline(client: &Client, offer: &str, json: bool) -> Result<(), CliError> {
+    let ask = AskDecline { offer: offer.to_owned() };
+    let describe = |offer: &FolderOffer| format!("declined {}\n", described(offer));
+    post_and_print(client, "decline", &ask, json, describe).map(drop)
+}
+
+fn described(offer: &FolderOffer) -> String {
+    format!("{} from {}", escape(&offer.name), escape(&offer.from.label))
+}

@@ -1,0 +1,117 @@
+//! Applies the access check to a folder, again after each change.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::publisher::Settling;
+use super::{Folder, Phase, Turn};
+use crate::folders::event::Effect;
+use crate::folders::folder::Miss;
+use crate::folders::frame::FolderFrame;
+use crate::folders::key::FolderId;
+use crate::mesh::NodeId;
+use crate::mesh::access::{Access, FolderRole};
+
+/// The role that the member list gives a node in a folder, whether or not the node is permitted otherwise.
+pub(in crate::folders) fn restriction(
+    access: &Access,
+    folder: &FolderId,
+    id: &NodeId,
+) -> FolderRole {
+    let listed = access.roster.as_ref().and_then(|roster| roster.folders.get(&(folder.0, *id)));
+    listed.copied().unwrap_or(FolderRole::Write)
+}
+
+/// The most that this node may do in a folder. Its own pins and bans apply only to others.
+pub(in crate::folders) fn own_role(access: &Access, folder: &FolderId, me: &NodeId) -> FolderRole {
+    if access.is_removed(me) { FolderRole::Excluded } else { restriction(access, folder, me) }
+}
+
+impl Folder {
+    /// The most that another node may do. While this node is excluded, it deals with nobody.
+    pub(super) fn role(&self, id: &NodeId) -> FolderRole {
+        match self.own_role {
+            FolderRole::Excluded => FolderRole::Excluded,
+            _ => self.access.folder_role(&self.id.0, id),
+        }
+    }
+
+    pub(super) fn is_excluded(&self, id: &NodeId) -> bool {
+        self.role(id) == FolderRole::Excluded
+    }
+
+    /// Whether frames about the folder may pass between this node and another one now.
+    pub fn talks_to(&self, id: &NodeId) -> bool {
+        !self.is_excluded(id) && !self.access.is_held(id)
+    }
+
+    /// The role under which a conversation runs; none if there must be no conversation.
+    fn terms(&self, id: &NodeId) -> Option<FolderRole> {
+        self.talks_to(id).then(|| self.role(id))
+    }
+
+    /// Applies a new access check. Returns the linked peers whose rights have changed.
+    pub fn set_access(&mut self, access: Arc<Access>, turn: &mut Turn) -> Vec<NodeId> {
+        let known: BTreeSet<NodeId> = self.known().chain(turn.peers.keys().copied()).collect();
+        let before: Vec<_> = known.into_iter().map(|id| (id, self.terms(&id))).collect();
+        self.own_role = own_role(&access, &self.id, turn.me);
+        self.access = access;
+        self.follow_own_role(turn);
+        let changed = before.into_iter().filter(|(id, terms)| self.terms(id) != *terms);
+        let mut changed: Vec<NodeId> = changed.map(|(id, _)| id).collect();
+        if changed.is_empty() {
+            return changed;
+        }
+        for id in &changed {
+            self.break_off(id, turn);
+        }
+        // Members get fresh schedules, so those that may sync again are contacted at once.
+        self.graph_changed(turn);
+        self.join_at = turn.now;
+        for id in &changed {
+            if self.may_write(id) {
+                self.announce_writer(*id, turn);
+            }
+        }
+        changed.retain(|id| turn.peers.contains_key(id));
+        changed
+    }
+
+    /// A node that may not write keeps its changes to itself, and publishes them when it may again.
+    fn follow_own_role(&mut self, turn: &mut Turn) {
+        let receive_only = self.never_publishes || self.own_role < FolderRole::Write;
+        if std::mem::replace(&mut self.receive_only, receive_only) == receive_only {
+            return;
+        }
+        self.settling = Settling::default();
+        self.local_burst = None;
+        if !receive_only && self.phase == Phase::Running {
+            self.resume_settling(turn);
+        }
+    }
+
+    /// Ends everything that is under way with a node, because it began under other rights.
+    fn break_off(&mut self, id: &NodeId, turn: &mut Turn) {
+        self.contacts.remove(id);
+        for (peer, number) in turn.requests.of(self.id, None) {
+            if peer == *id
+                && let Some(request) = turn.requests.take(id, number)
+            {
+                turn.out.push(Effect::Drop { peer, request: number });
+                self.missed(&request, id, Miss::Lacks);
+            }
+        }
+        if !self.members.contains_key(id) {
+            return;
+        }
+        self.record_members(turn);
+        self.members.remove(id);
+        self.end_conversation(id, turn);
+        self.restart_gathering(turn.now);
+        if !self.talks_to(id) {
+            // Otherwise the peer would go on showing this node as online and up to date.
+            turn.out
+                .push(Effect::Send { peer: *id, frame: FolderFrame::Leave { folder: self.id } });
+        }
+    }
+}

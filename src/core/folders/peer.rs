@@ -1,0 +1,37 @@
+//! What is known about a linked peer that understands frames about folders.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{FOLDERS_MAX, FolderId};
+use crate::mesh::NodeId;
+
+/// The linked peers that understand frames about folders.
+pub(super) type Peers = BTreeMap<NodeId, Peer>;
+
+/// One of them.
+#[derive(Debug)]
+pub(super) struct Peer {
+    /// Whether it understands progress reports and history queries.
+    pub history: bool,
+    /// Whether it understands greetings without a folder id, and offers.
+    pub sharing: bool,
+    /// The folder ids that it has sent in greetings on this link. Sending one of them back reveals nothing new.
+    named: BTreeSet<FolderId>,
+}
+
+impl Peer {
+    pub fn new(history: bool, sharing: bool) -> Peer {
+        Peer { history, sharing, named: BTreeSet::new() }
+    }
+
+    /// Notes that the peer knows a folder id.
+    pub fn note_named(&mut self, folder: FolderId) {
+        if self.named.len() < FOLDERS_MAX {
+            self.named.insert(folder);
+        }
+    }
+
+    pub fn has_named(&self, folder: &FolderId) -> bool {
+        self.named.contains(folder)
+    }
+}

@@ -1,0 +1,114 @@
+//! Decides what it takes to give a node more or less access to a folder.
+//!
+//! An offer only adds. A key cannot be taken back, so less access needs a role on the member list.
+
+use super::sender::grants_writing;
+use super::{ShareError, ShareState};
+use crate::folders::folder::restriction;
+use crate::folders::{FolderId, Folders};
+use crate::mesh::NodeId;
+use crate::mesh::access::FolderRole;
+use crate::mesh::record::SHARING;
+use crate::mesh::view::View;
+
+/// The access that the user wants a node to have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Grant {
+    /// None.
+    Nothing,
+    /// It receives changes.
+    Read,
+    /// It also makes changes.
+    Write,
+}
+
+/// A change of the member list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RoleChange {
+    /// The new role.
+    pub role: FolderRole,
+    /// Whether the command must fail without it. If not, it only guards against a key in an offer that is not accepted.
+    pub required: bool,
+}
+
+/// What a command takes for one node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SharePlan {
+    /// The change of the member list that must come first.
+    pub change: Option<RoleChange>,
+    /// Whether the node has the folder already, with a key that allows what it is granted.
+    pub joined: bool,
+}
+
+/// Whether a node understands offers. One whose version is unknown is assumed to.
+pub(super) fn takes_offers(graph: &View, node: &NodeId) -> bool {
+    graph.node(node).is_none_or(|node| node.card.speaks(SHARING))
+}
+
+impl Folders {
+    /// Checks a request to share or unshare a folder, and says what it takes. Changes nothing.
+    pub fn plan_sharing(
+        &self,
+        id: &FolderId,
+        node: &NodeId,
+        grant: Grant,
+    ) -> Result<SharePlan, ShareError> {
+        self.sharing.check_loaded()?;
+        let folder = self.folders.get(id).ok_or(ShareError::NotReady)?;
+        if *node == self.home.me {
+            return Err(ShareError::Itself);
+        }
+        let share = self.sharing.book.sent.get(&(*node, *id));
+        let accepted = share.filter(|share| share.state == ShareState::Accepted);
+        let member = folder.has_joined(node) || accepted.is_some();
+        let writer = folder.has_joined(node) && folder.has_write_key(node)
+            || accepted.is_some_and(|share| !share.read_only);
+        let joined = if grant == Grant::Write { writer } else { member };
+        if grant != Grant::Nothing {
+            if folder.own_role == FolderRole::Excluded {
+                return Err(ShareError::ExcludedHere);
+            }
+            if grant == Grant::Write && !grants_writing(folder) {
+                return Err(ShareError::ReadOnlyHere);
+            }
+            if !self.access.permits(node) {
+                return Err(ShareError::NotPermitted);
+            }
+            if !joined && !takes_offers(&self.graph, node) {
+                return Err(ShareError::OlderVersion);
+            }
+        }
+        let listed = self.access.roster.is_some();
+        let current = restriction(&self.access, id, node);
+        let required = |role| Some(RoleChange { role, required: true });
+        let precaution = |role| listed.then_some(RoleChange { role, required: false });
+        let change = match grant {
+            Grant::Write => required(FolderRole::Write),
+            // A node that has left still has its ticket.
+            Grant::Read
+                if writer
+                    || current == FolderRole::Excluded
+                    || listed && folder.has_write_key(node) =>
+            {
+                required(FolderRole::Read)
+            }
+            Grant::Read if share.is_some_and(|share| !share.read_only) => {
+                precaution(FolderRole::Read)
+            }
+            Grant::Read => None,
+            Grant::Nothing if self.access.is_removed(node) => None,
+            Grant::Nothing if member => required(FolderRole::Excluded),
+            Grant::Nothing if share.is_some_and(|share| share.state != ShareState::Withdrawn) => {
+                precaution(FolderRole::Excluded)
+            }
+            // The node may have a ticket that this node does not know of.
+            Grant::Nothing if listed => required(FolderRole::Excluded),
+            Grant::Nothing => return Err(ShareError::NotShared),
+        };
+        let change = change.filter(|change| change.role != current);
+        if change.is_some() && !listed {
+            return Err(ShareError::NeedsMemberList);
+        }
+        Ok(SharePlan { change, joined })
+    }
+}

@@ -1,0 +1,144 @@
+//! Chooses the directory of an offered folder.
+
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+
+use super::admin::unusable;
+use super::guard::{marker_text, read_marker};
+use super::tables::{Folder, Item};
+use super::{AddError, FolderStore, NewFolder};
+use crate::folders::sharing::{Offer, directory_name};
+use crate::folders::{FolderId, FolderKey};
+use crate::os::{Dir, unless_gone};
+use crate::store::database::encode;
+
+/// Maximum number of names that are tried for a new directory.
+const NAMES_TRIED: usize = 1_000;
+
+/// Where an offered folder goes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Destination {
+    /// Into a new or empty directory below this one, named after the offer.
+    Below(PathBuf),
+    /// Into this directory.
+    At {
+        /// The directory.
+        path: PathBuf,
+        /// Whether it may have files, which are then published.
+        merge: bool,
+    },
+}
+
+impl FolderStore {
+    /// Joins an offered folder.
+    pub fn accept(
+        &self,
+        offer: &Offer,
+        to: &Destination,
+        receive_only: bool,
+    ) -> Result<Folder, AddError> {
+        let path = match to {
+            Destination::Below(parent) => {
+                self.free_directory(parent, directory_name(&offer.name))?
+            }
+            Destination::At { path, merge } => {
+                if !merge
+                    && !self.is_vacant_or_marked(path, &offer.key.id()).map_err(unusable(path))?
+                {
+                    return Err(AddError::NotEmpty(path.clone()));
+                }
+                path.clone()
+            }
+        };
+        self.add(&NewFolder {
+            key: offer.key,
+            path,
+            receive_only,
+            confirm_deletes: false,
+            create: true,
+        })
+    }
+
+    /// Replaces the `Read` key of a folder with its `Write` key. The folder must be opened again afterwards.
+    pub fn upgrade(&self, key: FolderKey) -> Result<Folder, AddError> {
+        let site = self.existing(&key.id())?;
+        let folder = Folder { key, ..site.folder.clone() };
+        site.tables().put_folder(&folder, &[(Item::Age, encode(&site.age_ms()))])?;
+        self.0.shared.watcher.forget(&site.root);
+        self.install(folder)
+    }
+
+    /// The first of NAME, NAME-2, NAME-3 and so on that is missing or an empty directory, and is no folder's name.
+    fn free_directory(&self, parent: &Path, name: &str) -> Result<PathBuf, AddError> {
+        let folders = self.folders();
+        let numbered = (2..=NAMES_TRIED).map(|number| format!("{name}-{number}"));
+        for name in std::iter::once(name.to_owned()).chain(numbered) {
+            let path = parent.join(&name);
+            let free = match path.symlink_metadata() {
+                Ok(found) => found.is_dir() && is_empty(&path).map_err(unusable(&path))?,
+                Err(error) if error.kind() == ErrorKind::NotFound => true,
+                Err(error) => return Err(unusable(&path)(error)),
+            };
+            if free && folders.iter().all(|folder| folder.name != name && folder.root() != path) {
+                return Ok(path);
+            }
+        }
+        Err(unusable(&parent.join(name))(ErrorKind::AlreadyExists.into()))
+    }
+
+    /// Whether a directory is missing, empty, or a copy of this folder.
+    fn is_vacant_or_marked(&self, path: &Path, id: &FolderId) -> io::Result<bool> {
+        let Some(root) = unless_gone(Dir::open(path, &self.0.shared.faults))? else {
+            return Ok(true);
+        };
+        Ok(read_marker(&root)? == Some(marker_text(id)) || is_empty(path)?)
+    }
+}
+
+fn is_empty(directory: &Path) -> io::Result<bool> {
+    Ok(directory.read_dir()?.next().is_none())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+    use crate::os::Faults;
+    use crate::wire::bounded::{List, Text};
+
+    #[test]
+    fn offers_never_share_a_directory_nor_leave_the_parent_nor_take_existing_files() {
+        let home = tempfile::tempdir().unwrap();
+        let parent = home.path().canonicalize().unwrap().join("parent");
+        fs::create_dir_all(parent.join("private")).unwrap();
+        fs::write(parent.join("private/diary"), "mine").unwrap();
+        fs::create_dir(home.path().join("outside")).unwrap();
+        std::os::unix::fs::symlink("../outside", parent.join("link")).unwrap();
+        let (store, _) = FolderStore::open(None, Vec::new(), Faults::default()).unwrap();
+        let offer = |n: u8, name: &str| Offer {
+            number: 0,
+            key: FolderKey::Write([n; 32]),
+            name: Text::first_of(name),
+            writers: List::default(),
+        };
+        let cases = [
+            ("notes", "notes"),
+            ("notes", "notes-2"),
+            ("", "folder"),
+            ("..", "folder-2"),
+            ("../outside", "folder-3"),
+            ("private", "private-2"),
+            ("link", "link-2"),
+        ];
+        for (n, (name, expected)) in (0..).zip(cases) {
+            let folder = store.accept(&offer(n, name), &Destination::Below(parent.clone()), false);
+            assert_eq!(folder.unwrap().root(), parent.join(expected));
+        }
+        let at = |merge| Destination::At { path: parent.join("private"), merge };
+        let refused = store.accept(&offer(99, "x"), &at(false), false);
+        assert!(matches!(refused, Err(AddError::NotEmpty(_))));
+        assert!(!parent.join("private/.kith").exists());
+        store.accept(&offer(99, "x"), &at(true), false).unwrap();
+    }
+}

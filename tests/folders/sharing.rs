@@ -1,0 +1,140 @@
+//! Offers of folders, and the roles on the member list.
+
+use serde_json::Value;
+
+use crate::common::{Done, wait_or_say};
+use crate::machine::{Machine, column, converge, list, mentions, row_of, running, sharing};
+
+fn offers(machine: &Machine) -> Value {
+    machine.node().json("folders")["offers"].take()
+}
+
+fn until_offered(machine: &Machine, count: usize) -> Value {
+    let what = format!("{} has {count} offers", machine.label);
+    wait_or_say(&what, || list(&offers(machine)).len() == count, || offers(machine).to_string());
+    offers(machine)
+}
+
+/// Waits until `folder members` shows a value for another machine.
+fn until_listed(machine: &Machine, other: &Machine, field: &str, value: &str) {
+    let members = || machine.folder_json(&["members", "notes"]);
+    let shown = || row_of(&members(), other)[field] == value;
+    wait_or_say(&format!("{field} is {value}"), shown, || members().to_string());
+}
+
+#[track_caller]
+fn assert_refused(done: Done, why: &str) {
+    assert!(done.code != Some(0) && done.stderr.contains(why), "{done:?}");
+}
+
+#[test]
+fn an_offer_survives_restarts_and_nothing_is_written_before_it_is_accepted() {
+    let [mut desk, mut lap] = running(["desk", "lap"]);
+    desk.add(&[]);
+    desk.write("todo", "milk");
+    lap.stop();
+    desk.folder(&["share", "notes", "--with", &lap.id]);
+    desk.crash();
+    desk.start();
+    until_listed(&desk, &lap, "offer", "queued");
+    lap.start();
+    until_listed(&desk, &lap, "offer", "offered");
+    lap.crash();
+    lap.start();
+    assert_eq!(until_offered(&lap, 1)[0]["from"]["id"], desk.id.as_str());
+    assert!(lap.node().tell(&["folders"]).contains("notes"));
+    assert!(!lap.path("").exists());
+
+    lap.folder(&["accept", "notes"]);
+    lap.until_has("todo", "milk");
+    lap.write("reply", "done");
+    assert_eq!(converge(&[&lap, &desk]).len(), 2);
+    until_offered(&lap, 0);
+    assert!(desk.folder(&["members", "notes"]).contains("read-write"));
+}
+
+#[test]
+fn an_offer_can_be_declined_withdrawn_and_made_again_with_more_access() {
+    let [desk, lap] = running(["desk", "lap"]);
+    desk.add(&[]);
+    desk.write("todo", "milk");
+    let share = ["share", "notes", "--with", &lap.id];
+    desk.folder(&share);
+    until_offered(&lap, 1);
+    lap.folder(&["decline", "notes"]);
+    until_listed(&desk, &lap, "offer", "declined");
+    desk.folder(&share);
+    until_offered(&lap, 1);
+    desk.folder(&["unshare", "notes", "--with", &lap.id]);
+    until_offered(&lap, 0);
+    assert_refused(lap.try_folder(&["accept", "notes"]), "no offer");
+
+    desk.folder(&[&share[..], &["--read-only"]].concat());
+    assert_eq!(until_offered(&lap, 1)[0]["read_only"], true);
+    lap.folder(&["accept", "--all"]);
+    lap.until_has("todo", "milk");
+    lap.write("own", "later");
+    lap.until("the change stays here", |status| status["local_changes"] == 1);
+    assert_refused(lap.try_folder(&["share", "notes", "--with", &desk.id]), "--read-only");
+    desk.folder(&share);
+    assert_eq!(until_offered(&lap, 1)[0]["upgrade"], true);
+    lap.folder(&["accept", "notes"]);
+    desk.until_has("own", "later");
+    desk.write("todo", "bread");
+    lap.until_has("todo", "bread");
+}
+
+#[test]
+fn accepting_publishes_no_existing_directory_and_equal_names_stay_apart() {
+    let [desk, nas, lap] = running(["desk", "nas", "lap"]);
+    lap.write("diary", "private");
+    for sender in [&desk, &nas] {
+        sender.add(&[]);
+        sender.write("from", &sender.label);
+        sender.folder(&["share", "notes", "--with", &lap.id]);
+    }
+    let ids = column(&until_offered(&lap, 2), "id");
+    assert_refused(lap.try_folder(&["accept", "notes"]), "several offers");
+    assert_refused(lap.try_folder(&["accept", &ids[0][..8], "notes"]), "not empty");
+    lap.folder(&["accept", "--all"]);
+    lap.folder(&["wait"]);
+    assert_eq!(lap.sh("cat notes-2/from notes-3/from | wc -c").trim(), "7");
+    assert_eq!(lap.sh("ls -A notes"), "diary\n");
+    assert_eq!((desk.files().len(), nas.files().len()), (1, 1));
+}
+
+#[test]
+fn without_a_member_list_access_cannot_be_taken_back() {
+    let [desk, lap] = sharing(["desk", "lap"]);
+    assert_refused(desk.try_folder(&["unshare", "notes", "--with", "lap"]), "member list");
+    assert_refused(
+        desk.try_folder(&["share", "notes", "--with", "lap", "--read-only"]),
+        "member list",
+    );
+    lap.write("todo", "milk");
+    desk.until_has("todo", "milk");
+}
+
+#[test]
+fn a_writer_that_rejoins_read_only_stays_a_reader_after_a_restart() {
+    let [mut desk, mut lap] = sharing(["desk", "lap"]);
+    lap.folder(&["leave", "notes"]);
+    let ticket = desk.folder(&["ticket", "notes", "--read-only"]);
+    lap.folder(&["join", ticket.trim(), "notes"]);
+    until_listed(&desk, &lap, "access", "read_only");
+    desk.wait_for(&[&lap]);
+    lap.stop();
+    desk.stop();
+    desk.start();
+    until_listed(&desk, &lap, "access", "read_only");
+}
+
+#[test]
+fn a_banned_member_leaves_the_status_and_does_not_block_a_wait() {
+    let [desk, nas, lap] = sharing(["desk", "nas", "lap"]);
+    desk.node().tell(&["ban", &lap.id]);
+    desk.until("lap is gone", |status| !mentions(&status["members"], &lap.id));
+    desk.write("todo", "milk");
+    desk.folder(&["wait"]);
+    assert_eq!(nas.read("todo").as_deref(), Some("milk"));
+}
