@@ -263,7 +263,7 @@ impl Generation {
             net: config.net,
             view: graph.clone(),
             counters: shared.counters.clone(),
-            state: config.state,
+            state: config.state.clone(),
             remembered,
             labels,
             alarms: config.alarms.clone(),

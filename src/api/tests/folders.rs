@@ -4,6 +4,7 @@ use serde_json::json;
 
 use super::*;
 use crate::folders::status::{Hold, HoldReason, MassChange, Presence, Stop};
+use crate::mesh::access::FolderRole;
 
 type Change = fn(&mut ShownFolder);
 
@@ -239,4 +240,16 @@ fn only_requests_that_wait_for_folders_have_no_timeout() {
     ] {
         assert_eq!(super::super::folders::may_take_long(&method, path), long, "{path}");
     }
+}
+
+#[actix::test]
+async fn a_restricted_node_says_so_and_an_excluded_one_cannot_wait() {
+    let fake = fake_with(|shown| shown.row.role = FolderRole::Read);
+    let (_, body) = get(&fake, "/api/v1/folders").await;
+    assert_eq!(body["folders"][0]["restriction"], "read_only");
+    assert_eq!(body["folders"][0]["notices"][0]["kind"], "read_only");
+    let fake = fake_with(|shown| shown.row.role = FolderRole::Excluded);
+    let (status, answer) = wait(&fake, json!({})).await;
+    assert_eq!(status, 409);
+    assert!(answer.to_string().contains("no longer shared"), "{answer}");
 }

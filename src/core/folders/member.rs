@@ -76,6 +76,9 @@ pub(super) struct Member {
     /// Paths at which the member's entry wins a conflict that this node has yet to settle. Until then, the member lacks
     /// this node's side of it.
     pub contested: BTreeSet<FolderPath>,
+    /// Paths at which the member's newer entry was ignored because of its role. They are reported as wanted, so that a
+    /// member that does not know its role never takes its changes for delivered.
+    pub refused: BTreeSet<FolderPath>,
     /// Whether wants depend on the member, and whether those of a restore do.
     pub supplies: bool,
     pub restores: bool,
@@ -120,6 +123,7 @@ impl Member {
             unverified: false,
             news: BTreeSet::new(),
             contested: BTreeSet::new(),
+            refused: BTreeSet::new(),
             supplies: true,
             restores: false,
             searched_at: now,
@@ -186,6 +190,13 @@ impl Member {
     pub fn tell(&mut self, path: FolderPath, kind: &Kind) {
         self.news.insert((Priority::of(&path, kind), path));
         self.unprobed = true;
+    }
+
+    /// Notes that the member's entry for this path was ignored because of its role.
+    pub fn refuse(&mut self, path: FolderPath) {
+        if self.refused.len() < ENTRIES_MAX {
+            self.refused.insert(path);
+        }
     }
 
     /// The member has received a message.
@@ -322,7 +333,10 @@ impl Member {
             compared: self.compared,
             rechecks: self.rechecks,
             unsent: u32::try_from(unsent).unwrap_or(u32::MAX),
-            wanted: outlook.progress.wanted.max(self.unverified.into()),
+            wanted: outlook
+                .progress
+                .wanted
+                .max((self.unverified || !self.refused.is_empty()).into()),
             ..outlook.progress
         };
         self.report_at = None;

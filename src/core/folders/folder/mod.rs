@@ -392,6 +392,7 @@ impl Folder {
         if row.is_shared() && self.index.get(path).is_none_or(|old| old.entry != row.entry) {
             for (id, member) in &mut self.members {
                 member.contested.remove(path);
+                member.refused.remove(path);
                 if !but.contains(id) || member.has_forgotten() {
                     member.tell(path.clone(), &row.entry.kind);
                 }

@@ -12,6 +12,7 @@ use crate::folders::index::{FolderPath, Row, Seen, Stamp, is_within};
 use crate::folders::status::HoldReason;
 use crate::folders::version::Version;
 use crate::mesh::NodeId;
+use crate::mesh::access::FolderRole;
 use crate::pieces::names::check_path;
 
 /// Maximum number of changes that are being made at once.
@@ -48,7 +49,12 @@ impl Folder {
                 }
             }
             // New entries from a member that can only read are ignored.
-            Verdict::Take { .. } if !self.may_write(peer) => {}
+            Verdict::Take { .. } if !self.may_write(peer) => {
+                let restricted = self.role(peer) < FolderRole::Write;
+                if let Some(member) = self.members.get_mut(peer).filter(|_| restricted) {
+                    member.refuse(path);
+                }
+            }
             Verdict::Take { .. } => {
                 self.drop_want(&path, turn);
                 let collected =

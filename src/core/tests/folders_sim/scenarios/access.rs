@@ -118,6 +118,7 @@ fn the_changes_of_a_node_with_the_role_read_are_ignored() {
                 assert!(!world.files(i).contains_key("planted"));
                 let member = world.listed(i, 2).unwrap();
                 assert!(!member.writer && member.backlog == Some(0), "{member:?}");
+                assert_ne!(world.listed(2, i).unwrap().backlog, Some(0));
             }
         });
     }
