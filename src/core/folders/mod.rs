@@ -377,7 +377,7 @@ impl Folders {
             // The index may be older than changes that this run has made in the same folder.
             self.renew_author(0);
             let unix_ms = self.calendar.unix_ms(self.now);
-            let folder = Folder::new(opened, &self.home.me, self.access.clone(), self.now, unix_ms);
+            let folder = Folder::new(opened, &self.home, self.access.clone(), self.now, unix_ms);
             self.folders.insert(id, folder);
             self.sharing.review_soon();
             self.tell(id, out, Folder::graph_changed);

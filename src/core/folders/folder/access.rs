@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::publisher::Settling;
 use super::{Folder, Phase, Turn};
+use crate::folders::entry::Entry;
 use crate::folders::event::Effect;
 use crate::folders::folder::Miss;
 use crate::folders::frame::FolderFrame;
@@ -43,6 +44,12 @@ impl Folder {
     /// Whether frames about the folder may pass between this node and another one now.
     pub fn talks_to(&self, id: &NodeId) -> bool {
         !self.is_excluded(id) && !self.access.is_held(id)
+    }
+
+    /// Whether an entry is a change that this node made before it learned of its restriction. The members may have
+    /// ignored it.
+    pub(super) fn may_be_ignored(&self, entry: &Entry) -> bool {
+        self.own_role < FolderRole::Write && entry.by == self.label
     }
 
     /// The role under which a conversation runs; none if there must be no conversation.
@@ -85,7 +92,10 @@ impl Folder {
         }
         self.settling = Settling::default();
         self.local_burst = None;
-        if !receive_only && self.phase == Phase::Running {
+        if receive_only {
+            // Entries that have lost against this node's changes count now.
+            self.recheck(turn);
+        } else if self.phase == Phase::Running {
             self.resume_settling(turn);
         }
     }

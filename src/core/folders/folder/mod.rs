@@ -35,6 +35,7 @@ use self::scanning::AfterScan;
 use self::upkeep::Upkeep;
 use self::wants::Wants;
 pub use self::{conflicts::CONFLICT_COPIES_MAX, upkeep::TOMBSTONES_MAX};
+use super::LocalNode;
 use super::burst::Burst;
 use super::contact::Contact;
 use super::entry::Entry;
@@ -138,6 +139,8 @@ pub(super) struct Folder {
     id: FolderId,
     pub key: FolderKey,
     pub name: String,
+    /// The name of this node.
+    label: Text<LABEL_BYTES_MAX>,
     access: Arc<Access>,
     /// The most that the member list lets this node do.
     pub own_role: FolderRole,
@@ -196,7 +199,7 @@ pub(super) struct Folder {
 impl Folder {
     pub fn new(
         opened: OpenFolder,
-        me: &NodeId,
+        home: &LocalNode,
         access: Arc<Access>,
         now: Time,
         unix_ms: u64,
@@ -212,7 +215,7 @@ impl Folder {
             members,
             readers,
         } = opened;
-        let own_role = own_role(&access, &key.id(), me);
+        let own_role = own_role(&access, &key.id(), &home.me);
         let never_publishes = receive_only || !key.writes();
         let first_start = state.tracked_since_ms == 0;
         if first_start {
@@ -224,6 +227,7 @@ impl Folder {
             id: key.id(),
             key,
             name,
+            label: home.label.clone(),
             access,
             own_role,
             never_publishes,

@@ -23,7 +23,15 @@ const ATTEMPTS_MAX: u8 = 40;
 impl Folder {
     /// How a member's entry compares with the index.
     fn judge(&self, path: &str, entry: &Entry) -> Verdict {
-        self.index.get(path).map_or(Verdict::Take { conflict: false }, |row| row.entry.judge(entry))
+        let Some(row) = self.index.get(path) else { return Verdict::Take { conflict: false } };
+        let is_concurrent = || row.entry.version.partial_cmp(&entry.version).is_none();
+        match row.entry.judge(entry) {
+            // A change that nobody takes must not keep the members' version out.
+            Verdict::Keep if self.may_be_ignored(&row.entry) && is_concurrent() => {
+                Verdict::Take { conflict: true }
+            }
+            verdict => verdict,
+        }
     }
 
     /// Handles an entry that a member has sent.
@@ -72,6 +80,7 @@ impl Folder {
         let Some((member, row)) = self.members.get_mut(peer).zip(self.index.get(path)) else {
             return;
         };
+        member.refused.remove(path);
         let descends = entry.version > row.entry.version;
         if !descends && matches!(row.entry.judge(entry), Verdict::Take { .. }) {
             member.contested.insert(path.clone());
@@ -375,7 +384,9 @@ impl Folder {
         let replaced = self.index.get(path).is_some_and(|old| old.kind().has_content());
         self.finish_job_item(path, replaced, turn);
         let Some(want) = self.wants.remove(path) else { return };
-        let holders = if want.entry == row.entry { want.holders } else { Vec::new() };
+        // The holders wait to hear that a change which they ignore is gone.
+        let yields = self.index.get(path).is_some_and(|old| self.may_be_ignored(&old.entry));
+        let holders = if want.entry == row.entry && !yields { want.holders } else { Vec::new() };
         let directory = *row.kind() == Kind::Directory;
         self.set(path, row, &holders, turn.now);
         // The rules may have changed while the disk made the change.
@@ -443,8 +454,8 @@ impl Folder {
             Origin::Aside => true,
             Origin::Remote if old.stray.is_some() => true,
             Origin::Remote => {
-                !self.receive_only
-                    && old.entry.judge(&want.entry) == Verdict::Take { conflict: true }
+                (!self.receive_only || self.may_be_ignored(&old.entry))
+                    && self.judge(path, &want.entry) == Verdict::Take { conflict: true }
             }
         };
         match (lost && differs).then(|| self.place_beside(path, old, turn)) {

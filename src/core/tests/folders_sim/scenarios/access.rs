@@ -68,7 +68,10 @@ fn an_exclusion_ends_the_transfers_under_way_in_both_directions() {
             world.run_for(3 * SECOND);
             assert!(world.row(to).wanted > 0);
             restrict_unaware(world, 1, FolderRole::Excluded);
+            // A chunk that is already on the link still arrives.
+            world.run_for(SECOND / 10);
             let before = world.files(to);
+            assert_ne!(before, world.files(from));
             world.tell(from, Event::Configure(Limits::default()));
             world.wait();
             assert_eq!(world.files(to), before);
@@ -144,6 +147,31 @@ fn a_restricted_node_says_so_and_keeps_its_changes_for_later() {
             world.check_all_have(&files);
         });
     }
+}
+
+#[test]
+fn changes_made_before_a_node_learns_that_it_only_reads_stay_beside_the_members_versions() {
+    play(members(2), |world| {
+        restrict_unaware(world, 1, FolderRole::Read);
+        world.crash(0, 0);
+        world.write(0, "a");
+        world.delete(0, "d/a");
+        let mut own = vec![world.write(1, "b.txt"), world.write(1, "d/a")];
+        world.run_for(SECOND);
+        own.push(world.write(1, "a"));
+        world.run_for(SECOND);
+        world.boot(0);
+        world.wait();
+        world.set_role(1, FolderRole::Read);
+        world.write(0, "b.txt");
+        world.wait();
+        let files = world.files(1);
+        assert!(world.files(0).iter().all(|(path, kind)| files.get(path) == Some(kind)));
+        assert!(own.iter().all(|own| files.values().any(|kind| kind == own)), "{files:?}");
+        assert!(!files.contains_key("d/a"));
+        assert_eq!(world.listed(0, 1).unwrap().backlog, Some(0));
+        assert_eq!(world.listed(1, 0).unwrap().backlog, Some(0));
+    });
 }
 
 #[test]
