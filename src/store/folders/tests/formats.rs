@@ -70,7 +70,7 @@ fn every_row_of_format_2_is_read_and_written_as_released() {
         [tables::Source::Live("x".into())]
     );
     tables.put_folder(&folder, &[]).unwrap();
-    tables.put_members(&bench.id, &[NodeId([2; 32])]).unwrap();
+    tables.put_members(&bench.id, &[NodeId([2; 32])], true).unwrap();
     drop(bench.store);
     let database = Database::open(bench.home.path().join(FOLDERS_FILE)).unwrap();
     for (name, key, value) in rows {
