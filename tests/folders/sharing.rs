@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::common::{Done, wait_or_say};
+use crate::common::{Done, node, text, wait_or_say};
 use crate::machine::{Machine, column, converge, list, mentions, row_of, running, sharing};
 
 fn offers(machine: &Machine) -> Value {
@@ -20,6 +20,20 @@ fn until_listed(machine: &Machine, other: &Machine, field: &str, value: &str) {
     let members = || machine.folder_json(&["members", "notes"]);
     let shown = || row_of(&members(), other)[field] == value;
     wait_or_say(&format!("{field} is {value}"), shown, || members().to_string());
+}
+
+/// Creates a member list with the first machine as its admin, and has the others enforce it.
+fn enable_list(admin: &Machine, others: &[&Machine]) {
+    admin.node().tell(&["members", "enable"]);
+    let id = text(&admin.node().json("members")["list"]);
+    for other in others {
+        let members = || other.node().json("members");
+        let offered = || !list(&members()["offered"]).is_empty();
+        wait_or_say("the list is offered", offered, || members().to_string());
+        other.node().tell(&["members", "accept", &id]);
+        let enforced = || members()["list"] == id.as_str();
+        wait_or_say("the list is enforced", enforced, || members().to_string());
+    }
 }
 
 #[track_caller]
@@ -137,4 +151,49 @@ fn a_banned_member_leaves_the_status_and_does_not_block_a_wait() {
     desk.write("todo", "milk");
     desk.folder(&["wait"]);
     assert_eq!(nas.read("todo").as_deref(), Some("milk"));
+}
+
+#[test]
+fn an_admin_restricts_excludes_and_readmits_a_member_on_all_machines() {
+    let [desk, nas, lap] = sharing(["desk", "nas", "lap"]);
+    enable_list(&desk, &[&nas, &lap]);
+    assert_refused(nas.try_folder(&["unshare", "notes", "--with", "lap"]), "admin");
+
+    desk.folder(&["share", "notes", "--with", "lap", "--read-only"]);
+    until_listed(&nas, &lap, "access", "read_only");
+    lap.until("it only reads", |status| status["restriction"] == "read_only");
+    lap.write("own", "kept");
+    nas.write("first", "1");
+    lap.until_has("first", "1");
+
+    desk.folder(&["unshare", "notes", "--with", "lap"]);
+    until_listed(&nas, &lap, "access", "excluded");
+    lap.until("it is excluded", |status| status["restriction"] == "excluded");
+    assert_refused(lap.try_folder(&["wait"]), "no longer shared");
+    assert_refused(nas.try_folder(&["share", "notes", "--with", "lap"]), "admin");
+    nas.write("second", "2");
+    nas.folder(&["wait"]);
+    assert_eq!((lap.read("second"), desk.read("own")), (None, None));
+
+    desk.folder(&["share", "notes", "--with", "lap"]);
+    lap.until_has("second", "2");
+    nas.until_has("own", "kept");
+    assert_eq!(converge(&[&desk, &nas, &lap]).len(), 3);
+    until_offered(&lap, 0);
+}
+
+#[test]
+fn a_machine_that_replaces_another_is_offered_its_folders() {
+    let [desk, mut lap] = sharing(["desk", "lap"]);
+    enable_list(&desk, &[&lap]);
+    desk.write("todo", "milk");
+    lap.crash();
+    let invitation = desk.node().tell(&["invite", "--replace", "lap"]);
+    let new = node("new").joins_by(&invitation).start();
+    let offered = || new.json("folders")["offers"][0]["name"] == "notes";
+    wait_or_say("the folder is offered", offered, || new.stderr());
+    new.tell(&["folder", "accept", "--all"]);
+    new.tell(&["folder", "wait"]);
+    assert!(new.home.path().join("notes/todo").exists());
+    desk.folder(&["wait"]);
 }

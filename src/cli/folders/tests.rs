@@ -14,7 +14,7 @@ fn client(fake: &Fake) -> Client {
 
 fn asked(fake: &Fake) -> Vec<String> {
     let mut asked = std::mem::take(&mut *fake.asked.lock().unwrap());
-    asked.retain(|what| what != "folders");
+    asked.retain(|what| what != "folders" && what != "folder offers");
     asked
 }
 
