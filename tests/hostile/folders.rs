@@ -315,7 +315,10 @@ fn a_peer_without_the_ticket_learns_nothing_and_changes_nothing() {
     assert_eq!(peer.ask(shared.folder, "diary", content_of(CURRENT), Part::Piece(0)), None);
 
     let tells_nothing = |frame: &FolderFrame| {
-        matches!(frame, FolderFrame::Join { .. } | FolderFrame::Nope { why: Reject::Absent, .. })
+        matches!(
+            frame,
+            FolderFrame::BlindJoin { .. } | FolderFrame::Nope { why: Reject::Absent, .. }
+        )
     };
     assert!(peer.frames().iter().all(tells_nothing), "{:#?}", peer.frames());
     assert_eq!(shared.status()["members"].as_array().map(Vec::len), Some(1));
