@@ -130,8 +130,8 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
     let (book_db, mut book) = open_book(state.as_deref())?;
     let member_store = MemberStore::new(state.clone(), settings.network.member_list);
     let members = member_store.load().map_err(|error| {
-        let remedy = "restore it from a backup, or move it away and set network.member_list to the id that node \
-                      members shows on another machine";
+        let remedy = "restore it from a backup, or move it away and set network.member_list to the list's id, which \
+                      another machine shows (there: node members)";
         failed("cannot read the member list", &error, remedy)
     })?;
     let start_ms = unix_ms();

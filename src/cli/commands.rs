@@ -131,6 +131,9 @@ fn rejoin(rejoin: Option<&Rejoin>) -> String {
         ),
         None => "The network has no secret. To prevent rejoining, set network.secret to a value of your own.".into(),
     });
+    lines.push(
+        "With a member list, it stays a member until it is removed (node remove WHO).".into(),
+    );
     lines.join("\n")
 }
 

@@ -129,7 +129,7 @@ async fn listed(context: &ApiContext, what: &str, who: Option<&str>) -> Result<N
             .or_else(|error| report.access.member_named(bare(who)).ok_or(error)),
         error => Err(error),
     });
-    found.map_err(|error| Failure::who(who, error).trying("node members lists names and ids"))
+    found.map_err(|error| Failure::who(who, error).trying("list names and ids with: node members"))
 }
 
 /// The nodes that a new list starts with. Where labels collide, the node that the label is pinned to comes first.
@@ -189,7 +189,7 @@ async fn accept_members(
 ) -> Answer<Members> {
     let list = joined(&body.list).parse::<members::ListId>();
     let list = list.map_err(|error| {
-        Failure::usage(error.to_string(), "node members shows it on an admin's machine")
+        Failure::usage(error.to_string(), "copy it from the list on an admin (there: node members)")
     })?;
     changed(&context, "cannot accept the member list", Command::Accept(list)).await
 }

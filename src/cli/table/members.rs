@@ -170,7 +170,7 @@ pub fn removal(removed: &RemovedMember) -> String {
     let mut lines = vec![format!("removed {} ({})", escape(&removed.name), id.short())];
     for (state, label, advice) in [
         (ListState::Confirmed, "confirmed", String::new()),
-        (ListState::Pending, "not confirmed yet", hint("\n  node members shows when they have")),
+        (ListState::Pending, "not confirmed yet", hint("\n  check again with: node members")),
         (
             ListState::Offline,
             "offline",

@@ -226,7 +226,7 @@ pub enum Refusal {
     Enabled,
     /// Other nodes have a list.
     #[error(
-        "this network already has a member list; to use it here, run node members accept with the id that node members shows on an admin"
+        "this network already has a member list; to use it here, compare its id on an admin and on this node (node members), and accept it"
     )]
     Offered,
     /// A list could not be kept.
