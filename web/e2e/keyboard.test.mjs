@@ -8,7 +8,7 @@ import { until } from "./harness/wait.mjs";
 
 /** Of a file that nobody has. */
 const TICKET = "kith1dm5z4l2kwfyxojry24mm73uw6mbjhpvxon3pjgh6sh3zysdxq45mbouzayasxhjze3qygbf57exicknvmyepgyeol6bbuxfqcrqueflpmxt37oybaaaaaaaaaaaaaaaaaaaaaaaaagnd6xstarfq";
-const PANELS = ["peers", "transfers", "files", "letters", "relays", "log", "folders"];
+const PANELS = ["peers", "transfers", "files", "letters", "relays", "log", "folders", "members"];
 const world = suite();
 const focused = (page) => page.evaluate(() => document.activeElement?.getAttribute("data-node") ?? document.activeElement?.id);
 

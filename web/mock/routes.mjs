@@ -26,6 +26,8 @@ export async function answer(world, method, path, asked, query) {
   const label = (id) => world.nodes.get(id)?.label ?? "";
   const [head, ...rest] = path.split("/");
   const arg = decodeURIComponent(rest.join("/"));
+  const ofMembers = world.membership.answer(method, path, asked, query);
+  if (ofMembers) return ofMembers;
   if (method === "GET") {
     if (head === "status") return [200, world.status()];
     if (head === "graph") return [200, { self: world.me, nodes: [...world.nodes.values()], links: [...world.links.values()], changed_ms: 0 }];
@@ -54,7 +56,7 @@ export async function answer(world, method, path, asked, query) {
     if (path === "folders/leftovers") return [200, leftovers(world, query.get("folder"))];
     if (path === "folders/versions") return [200, { versions: [0, 1].map(version), more: false, unasked: [] }];
     if (path === "folders/log") return [200, { changes: [{ at_ms: Date.now() - 60_000, path: "chapter 1.tex", action: "deleted", by: "alice", bytes: 0 }] }];
-    if (head === "folders") return [200, { folders: world.folders }];
+    if (head === "folders") return [200, { folders: world.folders, offers: world.membership.offers }];
     if (head === "browse") return browse(query.get("path") ?? "/home/alice");
     if (head === "settings") return [200, { settings: SETTINGS }];
     if (head === "forwards") return [200, { forwards: world.forwards, offers: world.offers }];
@@ -73,7 +75,7 @@ export async function answer(world, method, path, asked, query) {
     }
     if (head === "uploads") {
       const to = `/home/alice/received/${world.uploads[rest[0]].name}`;
-      return [202, { path: to, ...begin(world, "share", { path: to })[1] }];
+      return [202, { path: to, ...begin(world, "share", { path: to }, query.has("to") && named(query.get("to")))[1] }];
     }
     if (head === "save") return [200, { url: asked.path === "/srv/share/photos" && !asked.archive ? null : "/api/v1/saved/film" }];
     if (path === "transfers/clear") {
@@ -123,7 +125,7 @@ export async function answer(world, method, path, asked, query) {
     if (head === "unban") { world.banned.delete(who.id); world.act("revive", { node: who.id }); return [200, { id: who.id }]; }
     if (head === "connect") return asked.addr.includes(":") ? [200, { id: world.act("join", {}).id, addr: asked.addr }] : [400, failure("usage", "cannot read the request", `"${asked.addr}" is not an address with a port`, "write IP:port, [IPv6]:port or host:port")];
     if (head === "shout") { world.say("info", "kith::shout", `alice says: ${JSON.stringify(asked.text)}`); return [200, { links: world.status().links }]; }
-    if (head === "share" || head === "get") return begin(world, head, asked);
+    if (head === "share" || head === "get") return asked.to && !named(asked.to) ? unknown(asked.to) : begin(world, head, asked, asked.to && named(asked.to));
     if (head === "transfers") {
       const row = world.transfers.get(Number(rest[0]));
       Object.assign(row, { phase: "stopped", bytes_per_second: 0, eta_s: null });
@@ -259,7 +261,7 @@ function relays(world) {
   return { volunteer: true, mailbox: true, nodes, mailboxes: others.slice(0, 2).map(({ id, label }) => ({ id, label })), kept: { readers: 1, letters: 3 }, counters: {} };
 }
 
-function begin(world, kind, asked) {
+function begin(world, kind, asked, recipient) {
   if (kind === "share" && !asked.path.startsWith("/")) return [400, failure("usage", "cannot read the request", `the path "${asked.path}" is not absolute`, "send the whole path, from the root")];
   if (kind === "get" && !/kith1/i.test(asked.ticket)) return [400, failure("usage", "cannot read the request", "that is no ticket", "copy it again, whole, from where node share printed it")];
   const transfer = Math.max(...world.transfers.keys()) + 1;
@@ -269,11 +271,13 @@ function begin(world, kind, asked) {
   world.transfers.set(transfer, row);
   world.tell("transfer", row);
   if (kind === "share") {
-    const file = { file_id: row.file_id, name, path: asked.path, bytes: row.bytes, pieces: 29, pieces_held: 29, served: true, bytes_given: 0, receivers: [], holders: [], ticket: row.ticket, problem: null };
+    const earlier = world.files.has(row.file_id) ? world.files.get(row.file_id).audience : [];
+    const audience = recipient && earlier ? [...earlier, { id: recipient.id, label: recipient.label }] : null;
+    const file = { audience, file_id: row.file_id, name, path: asked.path, bytes: row.bytes, pieces: 29, pieces_held: 29, served: true, bytes_given: 0, receivers: [], holders: [], ticket: row.ticket, problem: null };
     world.files.set(file.file_id, file);
     world.tell("piece", file);
   }
-  return [202, { transfer }];
+  return [202, { transfer, ...(recipient && { recipient: recipient.id }) }];
 }
 
 function push(world, asked, named, label) {

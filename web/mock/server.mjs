@@ -7,6 +7,7 @@ import { readFile } from "node:fs/promises";
 import { extname, join, normalize } from "node:path";
 import { parseArgs } from "node:util";
 import { World } from "./world.mjs";
+import { Membership } from "./members.mjs";
 import { answer } from "./routes.mjs";
 
 const { values: flags } = parseArgs({
@@ -32,6 +33,7 @@ const world = new World({
   hostile: flags.hostile,
   offline: Number(flags.offline),
 });
+world.membership = new Membership(world);
 const streams = new Set();
 let pageKey = "feed".repeat(16);
 

@@ -119,7 +119,7 @@ export class World {
     const receivers = [receiver(bob, "bob", 5_200_000), receiver(carol, "carol", 0)].filter((one) => one.id);
     const file = (name, more = {}) => {
       const file_id = idOf(name);
-      this.files.set(file_id, { file_id, name, path: `/srv/share/${name}`, bytes: 3_400_000, pieces: 4, pieces_held: 4, served: true, bytes_given: 120_000_000, holders: [bob].filter(Boolean), receivers, ticket: ticketOf(file_id, more.bytes ?? 3_400_000), problem: null, ...more });
+      this.files.set(file_id, { file_id, name, path: `/srv/share/${name}`, bytes: 3_400_000, pieces: 4, pieces_held: 4, served: true, bytes_given: 120_000_000, holders: [bob].filter(Boolean), receivers, ticket: ticketOf(file_id, more.bytes ?? 3_400_000), problem: null, audience: null, ...more });
     };
     file("holiday.tar", { bytes: 734_003_200, pieces: 700, pieces_held: 700 });
     file("notes.pdf", { served: false, receivers: [], problem: "it was changed on the disk; share it again" });

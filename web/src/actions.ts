@@ -18,7 +18,7 @@ export async function disconnect(id: string, name: string): Promise<void> {
 }
 
 export async function ban(id: string, name: string): Promise<void> {
-  const words = `The link to ${name} is closed, and this node refuses it from now on, also after a restart, until you unban it. Other nodes decide for themselves.`;
+  const words = `A ban is local: this node refuses it from now on, until you unban it. ${name} can still reach other nodes, and synced folders through them. To remove it everywhere, use the Members tab.`;
   if (!(await confirmed(`Ban ${name}?`, words, "Ban"))) return;
   await attempt(post<Steered>("ban", { who: id }), () => `${name} is banned`);
 }

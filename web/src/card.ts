@@ -161,7 +161,7 @@ export class Card {
       linked && button("disconnect", "Disconnect…", () => again(disconnect(id, name)), "hurts"),
       peer?.banned
         ? button("unban", "Unban", () => again(unban(id, name)))
-        : button("ban", "Ban…", () => again(ban(id, name)), "hurts"),
+        : button("ban", "Ban locally…", () => again(ban(id, name)), "hurts"),
     ];
     this.#buttons.replaceChildren(...(self ? [] : buttons.filter((one) => one !== false)));
   }

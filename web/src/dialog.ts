@@ -7,12 +7,14 @@ import { icon } from "./icons";
 export interface Field {
   name: string;
   label: string;
-  kind?: "text" | "lines" | "check";
+  kind?: "text" | "lines" | "check" | "time";
   hint?: string;
   required?: boolean;
   max?: number;
   /** Values to choose from, each with its description. Looked up when the field is entered. */
   suggest?: () => [string, string][];
+  /** The only values allowed, each with its description. The first is the default. */
+  choices?: readonly [string, string][];
   /** What stands beside the input. */
   beside?: (input: HTMLInputElement) => HTMLElement;
 }
@@ -20,13 +22,17 @@ export interface Field {
 let lists = 0;
 
 /** A form field with a label. */
-export function field({ name, label, kind = "text", hint, required, max, suggest, beside }: Field): HTMLElement {
+export function field({ name, label, kind = "text", hint, required, max, suggest, choices, beside }: Field): HTMLElement {
   const shared = { name, required: required ?? false, maxlength: max, placeholder: hint };
-  if (kind === "check") return h("label", { class: "check" }, h("input", { type: "checkbox", name }), label);
+  if (kind === "check") return h("label", { class: "check" }, h("input", { type: "checkbox", name, required }), label);
+  if (choices) {
+    const options = choices.map(([value, words]) => h("option", { value }, words));
+    return h("label", { class: "field" }, h("span", {}, label), h("select", { name }, ...options));
+  }
   const input =
     kind === "lines"
       ? h("textarea", { ...shared, rows: 4 })
-      : h("input", { type: "text", autocomplete: "off", spellcheck: "false", ...shared });
+      : h("input", { type: kind === "time" ? "datetime-local" : "text", autocomplete: "off", spellcheck: "false", ...shared });
   const known = suggest && h("datalist", { id: `known-${(lists += 1)}` });
   if (known) {
     input.setAttribute("list", known.id);
@@ -39,6 +45,9 @@ export function field({ name, label, kind = "text", hint, required, max, suggest
   }
   return h("label", { class: "field" }, h("span", {}, label), input, known);
 }
+
+/** The trimmed text of a form field; empty if the form has none of that name. */
+export const textIn = (data: FormData, name: string): string => String(data.get(name) ?? "").trim();
 
 function open(dialog: HTMLDialogElement): void {
   const before = document.activeElement;

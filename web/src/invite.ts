@@ -2,12 +2,15 @@
 
 import { encode } from "uqr";
 import { connectForm } from "./actions";
-import { post } from "./api";
+import { get, post } from "./api";
 import { sheet } from "./dialog";
 import { h, s } from "./dom";
 import { failureOf } from "./failure";
-import type { Invitation } from "./shapes";
-import { copy } from "./toast";
+import { invitationForm, InvitationList } from "./members/invitations";
+import { copyable } from "./members/parts";
+import { standingOf } from "./members/standing";
+import { adminNames, invitationFacts } from "./members/words";
+import type { Invitation, Member, Members } from "./shapes";
 import { PROGRAM, visible } from "./words";
 
 /** Light cells around the code, which cameras need. */
@@ -17,29 +20,57 @@ const BORDER = 4;
 export const modulesOf = (line: string): boolean[][] => encode(line.toUpperCase(), { ecc: "L", border: BORDER }).data;
 
 export function addMachine(): void {
-  const box = h("div", { class: "invitation" }, h("p", { class: "muted" }, "Writing the invitation…"));
+  const box = h("div", { class: "invitation" }, h("p", { class: "muted" }, "Loading…"));
   const dialog = sheet("Add a machine", box, h("hr"), connectForm(() => dialog.close()));
-  post<Invitation>("invitation").then((invitation) => show(box, invitation), (error) => box.replaceChildren(failureOf(error)));
+  fill(box).catch((error) => box.replaceChildren(failureOf(error)));
 }
 
-function show(box: HTMLElement, { line, has_secret, reachable, known_only, private_only }: Invitation): void {
+/** Invites the successor of a machine that was reinstalled or lost. */
+export function replaceMachine(member: Member): void {
+  const name = visible(member.name);
+  const box = h("div", { class: "invitation" });
+  box.append(
+    h("p", {}, `The machine that joins with this invitation takes over the name, grants and forwards of ${name}. The old key is removed at that moment.`),
+    invitationForm((invitation) => show(box, invitation), member));
+  sheet(`Replace ${name}`, box);
+}
+
+/** Without a member list, the invitation is always the same. With one, each is recorded, so the user asks for it. */
+async function fill(box: HTMLElement): Promise<void> {
+  const members = await get<Members>("members");
+  if (!members.list) return show(box, await post<Invitation>("invitation"));
+  if (!standingOf(members).isAdmin) {
+    return box.replaceChildren(h("p", { class: "peer" }, `Only an admin can invite a machine: ${adminNames(members)}.`));
+  }
+  const latest = h("div", { class: "invitation" });
+  let shownId = "";
+  const list = new InvitationList((id) => id === shownId && latest.replaceChildren(form));
+  const form = invitationForm((invitation) => {
+    shownId = invitation.terms?.id ?? "";
+    show(latest, invitation);
+    latest.querySelector("button")?.focus();
+    void list.refresh();
+  });
+  latest.append(form);
+  box.replaceChildren(latest, list.element);
+  await list.refresh();
+}
+
+function show(box: HTMLElement, { line, has_secret, reachable, known_only, private_only, terms }: Invitation): void {
   const warnings = [
-    has_secret
+    terms ? `Invitation ${visible(terms.id)}: ${invitationFacts(terms)}. It is shown only once.` : false,
+    has_secret || terms
       ? "Whoever has this line can join your network: send it only to people you trust."
       : "This network has no secret: whoever reaches one of its addresses can join, even without this line.",
     !reachable && "It works on this machine only, because no other machine can dial this node. The setting network.controller.listen.addr changes that.",
     reachable && private_only === true && "It only has private addresses, so it only works in this local network or VPN. Enable UPnP or PCP on the router to invite a machine elsewhere.",
     known_only && "The settings admit known nodes only: pin the new one here, too.",
   ];
-  const command = `${PROGRAM} join ${line}`;
-  // A dialog lies above the notifications, so the button says it.
-  const button = h("button", { type: "button", class: "primary" }, "Copy");
-  button.addEventListener("click", () => void copy(command, "The line").then(() => (button.textContent = "Copied")));
   box.replaceChildren(
     h("p", {}, "On the other machine install kith, and run:"),
-    h("div", { class: "line" }, h("code", {}, visible(command, 4000)), button),
+    copyable(`${PROGRAM} join ${line}`, "The line", "primary"),
     draw(line),
-    ...warnings.filter((words) => words !== false).map((words) => h("p", { class: "muted" }, words)),
+    ...warnings.filter((words) => typeof words === "string").map((words) => h("p", { class: "muted" }, words)),
   );
 }
 

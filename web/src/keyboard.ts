@@ -15,7 +15,7 @@ export const KEYS: readonly [string, string][] = [
   ["+ −", "larger, smaller"],
   ["r", "arrange the network anew"],
   ["x", "nodes and links as text"],
-  ["1 … 7", "peers, transfers, files, letters, relays, log, folders"],
+  ["1 … 8", "peers, transfers, files, letters, relays, log, folders, members"],
   ["s", "settings"],
   ["t", "dark or light"],
   ["?", "this help"],

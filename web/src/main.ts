@@ -14,6 +14,7 @@ import { filesPanel } from "./panels/files";
 import { foldersPanel } from "./panels/folders";
 import { lettersPanel } from "./panels/letters";
 import { logPanel } from "./panels/log";
+import { membersPanel } from "./panels/members";
 import { peersPanel } from "./panels/peers";
 import { Ports } from "./panels/ports";
 import { relaysPanel } from "./panels/relays";
@@ -90,6 +91,7 @@ function build(store: Store, left: AbortController): void {
     logPanel(app),
     // Last, so that the number keys of the others stay.
     foldersPanel(app, () => tabs.isShown("folders") && !document.hidden),
+    membersPanel(app, () => tabs.isShown("members") && !document.hidden),
   ];
   const card = new Card(app, peers, ports);
   const tabs: Tabs = new Tabs(panels, () => store.state, () => card.uncover());

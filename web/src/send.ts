@@ -2,9 +2,9 @@
 
 import { post } from "./api";
 import type { App } from "./app";
-import { formDialog, type Field } from "./dialog";
-import type { Pushed } from "./shapes";
-import { noted, said } from "./toast";
+import { formDialog, textIn, type Field } from "./dialog";
+import type { Pushed, ShareBegun } from "./shapes";
+import { attempt, noted, said } from "./toast";
 import { nameOf, size, visible } from "./words";
 
 interface Sent {
@@ -33,11 +33,21 @@ export const whoField = (app: App, more: Partial<Field>): Field => ({
   },
 });
 
-/** Asks who gets a shared file. */
-export function askWhoGets(app: App, file: Sent): void {
-  const words = `A letter tells them about ${file.name}, with a button to download it.`;
+/** Asks who gets a shared file. The recipient of a private file is first added to its audience. */
+export function askWhoGets(app: App, fileId: string, file: Sent): void {
+  const row = app.store.state.files.get(fileId);
+  const access = row?.audience ? "Only its recipients can download it." : "The file is public: every member with its ticket can download it.";
+  const words = `A message tells them about ${file.name}, with a button to download it. ${row ? access : ""}`;
   const fields = [whoField(app, { required: true }), { name: "text", label: "Message (optional)", kind: "lines", max: 10_000 } as const];
-  formDialog("Send to", words, fields, "Send", (data) => sendFile(app, String(data.get("to")).trim(), file, String(data.get("text"))));
+  formDialog("Send to", words, fields, "Send", async (data) => {
+    const to = textIn(data, "to");
+    const message = textIn(data, "text");
+    if (!row?.audience) return sendFile(app, to, file, message);
+    const { transfer, recipient, warning } = await post<ShareBegun>("share", { path: row.path, to });
+    if (warning) noted(visible(warning, 300));
+    said(`Preparing ${file.name}; keep this page open until it is sent`);
+    void attempt(sendWhenShared(app, transfer, recipient ?? to, message));
+  });
 }
 
 /** Asks who may take part in a folder. */
@@ -61,11 +71,13 @@ export async function sendFile(app: App, to: string, file: Sent, message = ""): 
 }
 
 /** Sends a file as soon as its transfer has made the ticket. */
-export async function sendWhenShared(app: App, transfer: number, to: string): Promise<void> {
+export async function sendWhenShared(app: App, transfer: number, to: string, message = ""): Promise<void> {
   const row = await app.store.until(({ transfers }) => {
     const row = transfers.get(transfer);
     return row && ["done", "failed", "stopped"].includes(row.phase) ? row : undefined;
   });
-  // The panel of transfers says why it failed.
-  if (row.ticket) await sendFile(app, to, { name: visible(row.name, 200), bytes: row.bytes, ticket: row.ticket });
+  const name = visible(row.name, 200);
+  if (!row.ticket) return noted(`${name} was not sent; the Transfers tab says why`);
+  await sendFile(app, to, { name, bytes: row.bytes, ticket: row.ticket }, message);
+  if (app.store.state.files.get(row.file_id ?? "")?.audience === null) noted(`${name} was public already and stays public. To restrict it, forget it and send it again.`);
 }

@@ -113,7 +113,8 @@ export class Uploads {
       this.#show();
     }
     if (one.stopped) return;
-    const { transfer } = await post<SharedUpload>(`uploads/${upload}/share`);
+    const query = to ? `?to=${encodeURIComponent(to)}` : "";
+    const { transfer } = await post<SharedUpload>(`uploads/${upload}/share${query}`);
     if (to) void attempt(sendWhenShared(this.#app as App, transfer, to));
   }
 

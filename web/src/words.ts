@@ -43,7 +43,7 @@ function clipped(text: unknown, max: number, clean: (raw: string) => string): st
 export const PROGRAM = globalThis.document?.documentElement.dataset["program"] || "kith";
 
 const COMMANDS =
-  /\bnode (?=(?:status|peers|top|graph|path|ping|why|share|get|transfers|pieces|forget|push|pull|letters|relays|open|invite|join|connect|disconnect|pin|unpin|ban|unban|leave|stop|reload|check|config|init|doctor|forwards?|offer|folders?|send|shout)\b)/g;
+  /\bnode (?=(?:status|peers|top|graph|path|ping|why|share|get|transfers|pieces|forget|push|pull|letters|relays|open|invite|join|connect|disconnect|pin|unpin|ban|unban|leave|stop|reload|check|config|init|doctor|forwards?|offer|folders?|send|shout|members|remove|rename)\b)/g;
 
 /** Text of the daemon with its commands as people type them. */
 export const commands = (text: string): string => text.replace(COMMANDS, `${PROGRAM} `);
@@ -109,5 +109,7 @@ export function time(ms: number, now = Date.now()): string {
     ? hours
     : `${at.getFullYear()}-${two(at.getMonth() + 1)}-${two(at.getDate())} ${hours}`;
 }
+
+export const capitalized = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 
 export const count = (n: number, one: string, many = `${one}s`): string => `${n} ${n === 1 ? one : many}`;

@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { chromium } from "playwright-core";
+import { LIST, RECOVERY_CODE } from "../mock/members.mjs";
 
 const executablePath = process.env.CHROMIUM ?? "/usr/bin/chromium";
 if (!existsSync(executablePath)) throw new Error(`no ${executablePath}: install chromium, or name it in CHROMIUM`);
@@ -267,7 +268,7 @@ const tests = {
     await act("kill", { node: "<script>document.title='pwned'</script>" });
     await page.waitForSelector('[data-state="failed"]');
     await page.click('tr[data-peer]:has-text("onerror")');
-    for (const tab of ["peers", "transfers", "files", "folders", "letters", "relays", "log"]) await page.click(`#tab-${tab}`);
+    for (const tab of ["peers", "transfers", "files", "folders", "letters", "relays", "log", "members"]) await page.click(`#tab-${tab}`);
     await page.keyboard.press("x");
     assert.equal(await page.title(), "(2) alice · kith");
     assert.equal(await page.locator("#main img, #main b, main script, [onload], [onerror]").count(), 0);
@@ -360,6 +361,7 @@ const tests = {
     await page.click('form[name="share"] button[type="submit"]');
     await page.waitForSelector('.toast:has-text("notes.txt is sent to bob")');
     await page.click("#tab-files");
+    await page.waitForSelector('[data-file]:has-text("notes.txt"):has-text("private, shared with bob")');
     await page.locator('[data-file]:has-text("holiday.tar") .send').click();
     await page.fill('dialog [name="to"]', "bob");
     await page.fill('dialog [name="text"]', "The pictures!");
@@ -412,6 +414,69 @@ const tests = {
     await act("letter", { node: "bob", text: "hello?" });
     await page.waitForSelector('.preview:text-is("hello?")');
     assert.equal(await page.evaluate(() => notices.length), 1, "not to who looks at the page");
+    assert.deepEqual(odd, []);
+  },
+
+  async "an admin renames, promotes and replaces members, and a changed removal is previewed again"() {
+    const { page, odd } = await enter(["--still"], PHONE);
+    const member = (name) => page.locator(`[data-member]:has(.name:text-is("${name}"))`);
+    await page.click("#tab-members");
+    await page.click("[name=enable-members]");
+    await page.click("dialog [name=yes]");
+    await page.click('dialog:has-text("Store this code") .dismiss');
+    await member("bob").locator("[name=rename]").click();
+    await page.fill("dialog [name=name]", "<b>attic</b>");
+    await page.keyboard.press("Enter");
+    await member("<b>attic</b>").locator("[name=promote]").click();
+    await page.click("dialog [type=submit]");
+    await member("<b>attic</b>").locator("[name=demote]").waitFor();
+    await member("carol").locator("[name=replace]").click();
+    await page.click("dialog [type=submit]");
+    await page.click('dialog:has-text("replaces carol") .dismiss');
+    await member("<b>attic</b>").locator("[name=remove]").click();
+    await page.waitForSelector('.plan:has-text("Revokes 1 open invitation")');
+    await page.click("dialog summary");
+    await page.check("[name=keep_invitations]");
+    await page.click('dialog button:text-is("Preview")');
+    assert.doesNotMatch(await page.locator(".plan:not(:empty)").textContent(), /invitation/);
+    await page.click("dialog button.danger");
+    assert.match(await page.locator(".removal").textContent(), /Offline: carol\..*Too old to enforce it: erin\..*kith ban \w{64}.*Not enforced on dave.*kith members accept \w{32}/);
+    assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 390);
+    assert.deepEqual(odd, []);
+  },
+
+  async "a list is accepted only by its id, and a member needs the recovery code to act as an admin"() {
+    const { page, odd } = await enter(["--still"]);
+    await page.click("#tab-members");
+    await page.click("[name=accept-list]");
+    assert.equal(await page.inputValue("dialog [name=list]"), "");
+    await page.fill("dialog [name=list]", LIST);
+    await page.keyboard.press("Enter");
+    await page.waitForSelector('#panel-members :text("Only an admin (bob)")');
+    assert.equal(await page.locator("[name=rename], [name=promote], [name=invite-member], [name=recovery-code]").count(), 0);
+    await page.click("#connect");
+    await page.click('dialog:has-text("Only an admin can invite a machine: bob.") .dismiss');
+    await page.click("[data-role=admin] [name=remove]");
+    await page.fill("dialog [name=recovery_code]", RECOVERY_CODE);
+    await page.keyboard.press("Enter");
+    await page.click('dialog:has-text("The owner key is on the disk of bob") .dismiss');
+    await page.click("[name=recover]");
+    await page.fill("dialog [name=recovery_code]", RECOVERY_CODE);
+    await page.keyboard.press("Enter");
+    await page.waitForSelector("[name=invite-member]");
+    assert.deepEqual(odd, []);
+  },
+
+  async "folder offers are declined, or accepted all at once"() {
+    const { page, odd } = await enter(["--still"]);
+    await page.click("#tab-folders");
+    await page.click('[data-folder-offer]:has-text("scans") .decline');
+    await drawn(page, "[data-folder-offer]", 2);
+    await page.click("[name=accept-all]");
+    await page.waitForFunction(() => document.querySelector("dialog [name=parent]").value === "/home/alice");
+    await page.click("dialog [type=submit]");
+    await page.waitForSelector('[data-folder="/home/alice/music"]');
+    assert.equal(await page.locator('.folder-offers:visible, [data-folder$="scans"]').count(), 0);
     assert.deepEqual(odd, []);
   },
 
@@ -614,7 +679,7 @@ const tests = {
   async "a phone shows all of it without scrolling sideways"() {
     const { page, node, act, odd } = await enter(["--still"], PHONE);
     await act("log", { text: `the path ${"/srv/films/".repeat(30)} and the id ${"9dae25dc".repeat(8)}` });
-    for (const tab of ["peers", "transfers", "files", "folders", "letters", "relays", "log"]) {
+    for (const tab of ["peers", "transfers", "files", "folders", "letters", "relays", "log", "members"]) {
       await page.tap(`#tab-${tab}`);
       if (tab === "log") await page.waitForSelector('.log li:has-text("9dae25dc9dae25dc")');
       const wide = () => [...document.querySelectorAll("html, .panel:not([hidden]), .panel:not([hidden]) *")].filter((one) => one.scrollWidth > one.clientWidth && one.clientWidth > 0 && getComputedStyle(one).overflowX !== "visible" && getComputedStyle(one).textOverflow !== "ellipsis").map((one) => one.className || one.tagName);

@@ -2,7 +2,7 @@
 
 import { h, keyed, setText } from "../dom";
 import type { Folder, FolderFix, FolderNotice } from "../shapes";
-import { count, size, visible } from "../words";
+import { capitalized, count, size, visible } from "../words";
 import { type Action, actionOf, include } from "./actions";
 import { memberLine } from "./words";
 
@@ -11,8 +11,6 @@ export type Run = (action: Action) => void;
 
 /** The lists of members and files already show these. */
 const SHOWN_ELSEWHERE: readonly FolderNotice["kind"][] = ["member", "failing"];
-
-const capitalized = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 
 function fixButton(fix: FolderFix, run: Run): HTMLElement | null {
   const action = actionOf(fix);

@@ -8,10 +8,10 @@ import { field, onSubmit, type Field } from "../dialog";
 import { h, keyed, setText } from "../dom";
 import { save } from "../save";
 import { askWhoGets, sendWhenShared, whoField } from "../send";
-import type { FileRow, Transfer, Why } from "../shapes";
+import type { FileRow, ShareBegun, Why } from "../shapes";
 import type { Panel } from "../tabs";
 import { attempt, copy, said } from "../toast";
-import { count, size, visible } from "../words";
+import { count, nameOf, size, visible } from "../words";
 import { fillPlace, fillReceivers, hint } from "./parts";
 
 const SHOWN_MAX = 300;
@@ -39,7 +39,7 @@ export function filesPanel(app: App): Panel {
       const to = String(data.get("to")).trim();
       // An unknown name is refused before the file is read, which may take long.
       const reader = to && (await fetched<Why>(`why/${encodeURIComponent(to)}`)).id;
-      const { transfer } = await post<Pick<Transfer, "transfer">>("share", { path: String(data.get("path")).trim() });
+      const { transfer } = await post<ShareBegun>("share", { path: String(data.get("path")).trim(), ...(reader ? { to: reader } : {}) });
       if (reader) void attempt(sendWhenShared(app, transfer, reader));
       said(reader ? "The file is being read, and then sent; keep this page open" : "The file is being read; its ticket appears when that is done");
       app.showTab("transfers");
@@ -101,13 +101,19 @@ function make(row: FileRow): HTMLElement {
   );
 }
 
+function audienceOf({ served, audience }: FileRow): string {
+  if (audience?.length === 0) return "private, not shared";
+  if (!served) return "not shared";
+  return audience ? `private, shared with ${audience.map((member) => nameOf(member)).join(", ")}` : "shared with every member";
+}
+
 function change(app: App, element: HTMLElement, row: FileRow): void {
   const part = <T extends HTMLElement>(selector: string): T => element.querySelector(selector) as T;
   const name = visible(row.name, 80) || row.file_id.slice(0, 8);
   setText(part(".name"), name);
   fillPlace(part(".place"), row.path);
   const held = row.pieces_held === row.pieces ? "all here" : `${row.pieces_held} of ${count(row.pieces, "piece")} here`;
-  const parts = [size(row.bytes), held, row.served ? "shared" : "not shared"];
+  const parts = [size(row.bytes), held, audienceOf(row)];
   if (row.bytes_given) parts.push(`${size(row.bytes_given)} uploaded`);
   if (row.holders.length) parts.push(`complete on ${count(row.holders.length, "other node")}`);
   setText(part(".numbers"), parts.join(" · "));
@@ -120,8 +126,9 @@ function change(app: App, element: HTMLElement, row: FileRow): void {
   part(".resume").hidden = whole || runs;
   part(".resume").onclick = () => void resume(row.ticket, row.path, name);
   const send = part<HTMLButtonElement>(".send");
-  send.hidden = !row.served;
-  send.onclick = () => askWhoGets(app, { name, bytes: row.bytes, ticket: row.ticket });
+  // A private file that was received is served to nobody until it is sent on.
+  send.hidden = !row.served && !(whole && row.audience?.length === 0);
+  send.onclick = () => askWhoGets(app, row.file_id, { name, bytes: row.bytes, ticket: row.ticket });
   part<HTMLButtonElement>(".ticket").onclick = () => void copy(row.ticket, "The ticket");
   part<HTMLButtonElement>(".forget").onclick = () => void forget(row.file_id, name);
 }

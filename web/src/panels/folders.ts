@@ -8,6 +8,7 @@ import { h, keyed, setAttr, setText } from "../dom";
 import { failureOf } from "../failure";
 import { type Action, exclude, move, options, pause, purge, rescan, resume, wait } from "../folders/actions";
 import { openHistory, openLog } from "../folders/history";
+import { FolderOffers } from "../folders/offers";
 import { fillDetails, fillMembers, fillNotices, type Run } from "../folders/status";
 import { joinFolder } from "../join";
 import { Polled } from "../poll";
@@ -15,7 +16,7 @@ import { save } from "../save";
 import { askWhoJoins } from "../send";
 import type { AddedFolder, Folder, Folders, FoundFile, Leftovers, LeftFolder, LostVersion, Restored, TrashedFile } from "../shapes";
 import type { Panel } from "../tabs";
-import { attempt, copy } from "../toast";
+import { attempt, copy, failed } from "../toast";
 import { ago, commands, count, nameOf, size, time, visible } from "../words";
 import { fillPlace, hint } from "./parts";
 
@@ -36,7 +37,9 @@ export function foldersPanel(app: App, shown: () => boolean): Panel {
   const list = h("div", { class: "list" });
   const none = hint("No folders yet. A folder that you add here stays the same on all your machines: what is saved on one is on the others at once, and deletions can be taken back.");
   none.hidden = true;
-  const folders = new Polled<Folders>("folders", shown, ({ folders: rows }) => {
+  const offers = new FolderOffers(() => void folders.now());
+  const folders: Polled<Folders> = new Polled("folders", shown, ({ folders: rows, offers: offered = [] }) => {
+    offers.show(offered);
     none.hidden = rows.length > 0;
     keyed(list, rows, (row) => row.path, (row) => make(app, row, () => void folders.now()), (item, row) => change(item, row));
   });
@@ -66,7 +69,7 @@ export function foldersPanel(app: App, shown: () => boolean): Panel {
       h("div", { class: "buttons above" },
         h("button", { type: "button", class: "primary", name: "add-folder", onclick: add }, "Add a folder…"),
         h("button", { type: "button", name: "join-folder", onclick: join }, "Join with a ticket…")),
-      none, list),
+      offers.element, none, list),
     // The status comes every 2 seconds.
     update: (state, before) => {
       if (!before || state.status !== before.status) folders.stale();
@@ -105,7 +108,8 @@ function make(app: App, row: Folder, changed: () => void): HTMLElement {
       button("changes", "Changes…", openLog),
       button("wait", "Check sync…", wait),
       button("pause", "Pause", (now) => (now.paused ? resume : pause)(now, changed)),
-      h("button", { type: "button", class: "small send" }, "Invite…"),
+      button("share", "Share…", (now) => import("../folders/sharing").then((part) => part.openSharing(app, now, changed), failed)),
+      h("button", { type: "button", class: "small send" }, "Send ticket…"),
       h("button", { type: "button", class: "small ticket" }, "Copy ticket"),
       h("button", { type: "button", class: "small leave" }, "Leave…")),
     details);

@@ -82,7 +82,7 @@ function change(app: App, element: HTMLElement, row: Transfer): void {
   ticket.onclick = () => void copy(row.ticket ?? "", "The ticket");
   const send = part<HTMLButtonElement>(".send");
   send.hidden = row.phase !== "done" || !row.ticket;
-  send.onclick = () => askWhoGets(app, { name: title, bytes: row.bytes, ticket: row.ticket ?? "" });
+  send.onclick = () => askWhoGets(app, row.file_id ?? "", { name: title, bytes: row.bytes, ticket: row.ticket ?? "" });
   const done = row.bytes > 0 ? Math.min(1, row.bytes_done / row.bytes) : row.phase === "done" ? 1 : 0;
   const bar = part(".bar");
   (bar.firstElementChild as HTMLElement).style.width = `${(done * 100).toFixed(1)}%`;

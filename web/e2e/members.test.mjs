@@ -1,0 +1,107 @@
+// The member list and folder offers, on five daemons that only this file uses. The tests build on each other.
+
+import assert from "node:assert/strict";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { ails } from "./harness/axe.mjs";
+import { suite } from "./harness/suite.mjs";
+import { until } from "./harness/wait.mjs";
+
+const SYNC_MS = 30_000;
+const world = suite();
+
+async function accessible(visit, name) {
+  await until("nothing moves", () => visit.page.evaluate(() => document.getAnimations().every((one) => one.playState !== "running")));
+  assert.deepEqual((await ails(visit.page)).found, [], name);
+  await visit.shot(name);
+}
+
+test("a file that is sent is served to its recipients only", world.page({}, async ({ page }, t, five) => {
+  const audience = async () => (await five.alice.json("pieces")).pieces[0].audience.map(({ id }) => id).sort();
+  await page.click("#tab-files");
+  const [chooser] = await Promise.all([page.waitForEvent("filechooser"), page.click("[name=choose-files]")]);
+  await chooser.setFiles({ name: "payslip.txt", mimeType: "text/plain", buffer: Buffer.from("private\n") });
+  await page.fill("dialog [name=to]", "bob");
+  await page.click("dialog [type=submit]");
+  await page.waitForSelector('.toast:has-text("is sent to bob")');
+  assert.deepEqual(await audience(), [five.bob.id]);
+  await page.click('[data-file]:has-text("private, shared with bob") .send');
+  await page.fill("dialog [name=to]", "carol");
+  await page.click("dialog [type=submit]");
+  await page.waitForSelector('.toast:has-text("is sent to carol")');
+  assert.deepEqual(await audience(), [five.bob.id, five.carol.id].sort());
+}));
+
+test("a list is enabled, an invitation is made and revoked, and a member is removed", world.page({}, async (visit, t, five) => {
+  const { page } = visit;
+  await visit.tab("members");
+  await page.click("[name=enable-members]");
+  await page.click("dialog [name=yes]");
+  const code = await page.locator("dialog .line code").textContent();
+  await accessible(visit, "members-recovery-code");
+  await page.check("dialog [name=stored]");
+  await page.click("dialog [type=submit]");
+  await page.waitForSelector('dialog :text("only copy")');
+  await page.keyboard.press("Escape");
+  await page.waitForSelector("dialog", { state: "detached" });
+  const kept = await page.evaluate(() => JSON.stringify([{ ...localStorage }, { ...sessionStorage }, document.body.innerHTML]));
+  assert.ok(!kept.includes(code), "the browser does not keep the recovery code");
+
+  const list = await page.locator(".list-id code").textContent();
+  await Promise.all([five.bob, five.carol, five.erin].map((node) => node.ask("members", "accept", list)));
+  await page.waitForSelector(`[data-member="${five.bob.id}"][data-state=confirmed]`);
+  await page.waitForSelector('#panel-members .advice:has-text("Not enforced on dave.")');
+  await accessible(visit, "members");
+
+  const invitations = async () => (await five.alice.json("invite", "--list")).invitations;
+  await page.click("#connect");
+  await page.fill("dialog [name=uses]", "3");
+  assert.deepEqual(await invitations(), [], "opening the dialog issues nothing");
+  await page.click("form[name=invite] [type=submit]");
+  assert.match(await page.locator("dialog .line code").textContent(), / join kithjoin2/);
+  await page.waitForSelector("[data-invitation]");
+  await accessible(visit, "members-invitation");
+  await page.click("[data-invitation] .revoke");
+  await page.waitForSelector("[data-invitation][data-state=revoked]");
+  assert.deepEqual((await invitations()).map(({ uses, state }) => [uses, state]), [[3, "revoked"]]);
+  await page.keyboard.press("Escape");
+
+  const roleOfErin = async () => (await five.bob.json("members")).members.find(({ id }) => id === five.erin.id).role;
+  await page.click(`[data-member="${five.erin.id}"] [name=remove]`);
+  await page.waitForSelector('dialog .plan:has-text("This removes erin")');
+  await accessible(visit, "members-remove");
+  assert.equal(await roleOfErin(), "member", "the preview changes nothing");
+  await page.click("dialog button.danger");
+  assert.match(await page.locator("dialog .removal").textContent(), /Confirmed: bob, carol\..*Not enforced on dave/);
+  assert.equal(await roleOfErin(), "removed");
+}));
+
+test("an offered folder is accepted, shared with another member and unshared", world.page({ enter: false }, async (visit, t, five) => {
+  const { page } = visit;
+  const theirs = join(five.home, "recipes");
+  const mine = join(five.home, "recipes-of-alice");
+  mkdirSync(theirs);
+  writeFileSync(join(theirs, "soup.txt"), "leeks\n");
+  await five.bob.ask("folder", "add", theirs);
+  await five.bob.ask("folder", "share", "recipes", "--with", "alice");
+  await page.goto(await five.alice.link());
+  await visit.tab("folders");
+  await page.click('[data-folder-offer]:has-text("from bob") .accept');
+  await until("a directory is proposed", () => page.inputValue("dialog [name=path]"));
+  await page.fill("dialog [name=path]", mine);
+  await page.click("dialog [type=submit]");
+  await until("the file has arrived", () => existsSync(join(mine, "soup.txt")), SYNC_MS);
+  await page.waitForSelector("[data-folder-offer]", { state: "detached" });
+
+  await page.click(`[data-folder="${mine}"] .share`);
+  await page.fill("dialog [name=to]", "carol");
+  await page.check("dialog [name=read_only]");
+  await page.click("dialog [type=submit]");
+  await until("carol has a read-only offer", async () => (await five.carol.json("folders")).offers[0]?.read_only);
+  await page.waitForSelector(`[data-participant="${five.carol.id}"][data-access=read_only]`);
+  await accessible(visit, "folder-sharing");
+  await page.click(`[data-participant="${five.bob.id}"] .unshare`);
+  await page.click("dialog [name=yes]");
+  await page.waitForSelector(`[data-participant="${five.bob.id}"][data-access=excluded]`);
+}));

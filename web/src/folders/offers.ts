@@ -1,0 +1,76 @@
+// The folders that other nodes offer to this one. Nothing is written until an offer is accepted.
+
+import { post } from "../api";
+import { browseButton, home } from "../browse";
+import { type Field, formDialog, textIn } from "../dialog";
+import { h, keyed } from "../dom";
+import type { AcceptedFolders, FolderOffer } from "../shapes";
+import { attempt, noted, said } from "../toast";
+import { commands, count, nameOf, short, visible } from "../words";
+
+const RECEIVE_ONLY: Field = { name: "receive_only", label: "Receive only: do not send changes made here", kind: "check" };
+
+const directoryField = (name: string, label: string): Field =>
+  ({ name, label, required: true, max: 4096, beside: browseButton({ title: "Choose a directory", folders: true }) });
+
+/** Proposes a path below the home directory in the dialog's first field. Without one, the user types it. */
+function propose(dialog: HTMLElement, below: string): void {
+  const input = dialog.querySelector("input") as HTMLInputElement;
+  void home().then((at) => (input.value ||= at + below), () => undefined);
+}
+
+function report({ folders }: AcceptedFolders): void {
+  const accepted = folders.filter((folder) => folder.path).map(({ offer }) => visible(offer.name, 80));
+  const errors = folders.filter((folder) => !folder.path).map(({ offer, error }) => `${visible(offer.name, 80)}: ${commands(visible(error, 300))}`);
+  if (accepted.length > 0) said(`Accepted ${accepted.join(", ")}`);
+  if (errors.length > 0) noted(`Not accepted: ${errors.join("; ")}`);
+}
+
+export class FolderOffers {
+  readonly #list = h("div", { class: "list" });
+  readonly #all = h("button", { type: "button", class: "small", name: "accept-all", onclick: () => this.#acceptAll() }, "Accept all…");
+  readonly element = h("section", { class: "folder-offers", hidden: true }, h("header", {}, h("h2", {}, "Offered to this machine"), this.#all), this.#list);
+  #offers: FolderOffer[] = [];
+
+  constructor(readonly changed: () => void) {}
+
+  show(offers: FolderOffer[]): void {
+    this.#offers = offers;
+    this.element.hidden = offers.length === 0;
+    this.#all.hidden = offers.length < 2;
+    keyed(this.#list, offers, (offer) => JSON.stringify(offer), (offer) => this.#card(offer), () => undefined);
+  }
+
+  #card(offer: FolderOffer): HTMLElement {
+    const name = visible(offer.name, 80);
+    const decline = (): Promise<void> => attempt(post("folders/decline", { offer: offer.id }), () => `Declined ${name}`).then(this.changed);
+    const access = offer.upgrade ? "adds write access to a folder that is here" : offer.read_only ? "read-only" : "read-write";
+    return h("article", { class: "item", "data-folder-offer": offer.id },
+      h("header", {},
+        h("strong", { class: "peer name" }, name),
+        h("button", { type: "button", class: "small primary accept", onclick: () => this.#accept(offer) }, "Accept…"),
+        h("button", { type: "button", class: "small decline", onclick: decline }, "Decline")),
+      h("p", { class: "numbers peer" }, `from ${nameOf(offer.from)} (${short(offer.from.id)}) · ${access}`));
+  }
+
+  #accept({ id, name, upgrade, read_only: readOnly }: FolderOffer): void {
+    const words = upgrade ? "Changes made here are then sent to all members." : "The directory is created if it is missing.";
+    const merge: Field = { name: "merge", label: `Merge with files that are already there${readOnly ? "" : ", and send them to all members"}`, kind: "check" };
+    const fields = upgrade ? [] : [directoryField("path", "Directory"), merge, ...(readOnly ? [] : [RECEIVE_ONLY])];
+    const dialog = formDialog(`Accept ${visible(name, 80)}`, words, fields, "Accept", async (data) => {
+      const place = upgrade ? {} : { path: textIn(data, "path"), merge: data.has("merge") };
+      report(await post<AcceptedFolders>("folders/accept", { offer: id, ...place, receive_only: data.has("receive_only") }));
+      this.changed();
+    }, "accept folder");
+    if (!upgrade) propose(dialog, `/${name}`);
+  }
+
+  #acceptAll(): void {
+    const fields = [directoryField("parent", "Parent directory"), RECEIVE_ONLY];
+    const dialog = formDialog(`Accept ${count(this.#offers.length, "folder")}`, "Each folder gets a new directory with its name.", fields, "Accept all", async (data) => {
+      report(await post<AcceptedFolders>("folders/accept-all", { parent: textIn(data, "parent"), receive_only: data.has("receive_only") }));
+      this.changed();
+    }, "accept folders");
+    propose(dialog, "");
+  }
+}

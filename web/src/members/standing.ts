@@ -1,0 +1,30 @@
+// What this node may do with the member list. The daemon decides; this only chooses what to offer.
+
+import type { Member, Members } from "../shapes";
+
+export interface Standing {
+  me: string;
+  isAdmin: boolean;
+  isRemoved: boolean;
+  hasKey: boolean;
+}
+
+export type MemberAction = "rename" | "promote" | "demote" | "replace" | "remove";
+
+export function standingOf({ me, members }: Members): Standing {
+  const own = members.find((member) => member.id === me);
+  return { me, isAdmin: own?.role === "admin", isRemoved: own?.role === "removed", hasKey: own?.has_owner_key ?? false };
+}
+
+/** The actions on a member. Any node may remove one, because the recovery code works everywhere. */
+export function actionsOn(member: Member, { isAdmin }: Standing): MemberAction[] {
+  if (member.role === "removed") return isAdmin ? ["replace"] : [];
+  if (!isAdmin) return ["remove"];
+  return member.role === "admin" ? ["rename", "demote", "remove"] : ["rename", "promote", "replace", "remove"];
+}
+
+/** Whether removing the member needs the recovery code, even without undoing its changes. */
+export function removalNeedsCode(member: Member, { me, isAdmin, hasKey }: Standing): boolean {
+  if (hasKey) return false;
+  return member.role === "admin" || (!isAdmin && member.id !== me);
+}

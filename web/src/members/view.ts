@@ -1,0 +1,112 @@
+// The content of the Members tab.
+
+import { h, keyed, setAttr, setText } from "../dom";
+import { addMachine, replaceMachine } from "../invite";
+import { hint } from "../panels/parts";
+import type { Member, Members } from "../shapes";
+import { capitalized, commands, visible } from "../words";
+import { accept, addById, enable, recover, rename, reset, switchRole } from "./actions";
+import { adviceBox, copyable } from "./parts";
+import { showRecoveryCode } from "./recovery";
+import { removeMember } from "./remove";
+import { actionsOn, type MemberAction, type Standing, standingOf } from "./standing";
+import { type Advice, adminNames, LIST_STATES, memberFacts, unenforced } from "./words";
+
+/** Most members that are shown. The search finds the others. */
+const SHOWN_MAX = 400;
+
+const ACTIONS: Record<MemberAction, (member: Member, standing: Standing, changed: () => void) => void> = {
+  rename: (member, _, changed) => rename(member, changed),
+  promote: switchRole,
+  demote: switchRole,
+  replace: replaceMachine,
+  remove: removeMember,
+};
+
+export class MembersView {
+  readonly #head = h("div");
+  readonly #notices = h("div", { class: "stack" });
+  readonly #members = h("div", { class: "list" });
+  readonly #more = h("p", { class: "muted more" });
+  readonly #removed = h("div", { class: "list" });
+  readonly #fold = h("details", { class: "removed" }, h("summary", {}, "Removed nodes"), this.#removed);
+  readonly element = h("div", { class: "stack" }, this.#head, this.#notices, this.#members, this.#more, this.#fold);
+
+  constructor(readonly changed: () => void) {}
+
+  /** `wanted` is the text of the search box. */
+  show(all: Members, wanted: string): void {
+    const standing = standingOf(all);
+    const headKey = JSON.stringify([all.list, standing, all.offered.length > 0, adminNames(all)]);
+    keyed(this.#head, [all], () => headKey, () => (all.list ? this.#withList(all, all.list, standing) : this.#withoutList(all)), () => undefined);
+    keyed(this.#notices, noticesOf(all), (notice) => JSON.stringify(notice), adviceBox, () => undefined);
+    const text = wanted.trim().toLowerCase();
+    const found = all.members.filter((member) => member.name.toLowerCase().includes(text) || member.id.startsWith(text));
+    const current = found.filter((member) => member.role !== "removed");
+    const removed = found.filter((member) => member.role === "removed");
+    this.#fill(this.#members, current, standing);
+    this.#fill(this.#removed, removed, standing);
+    const rest = all.members.length - Math.min(current.length, SHOWN_MAX) - Math.min(removed.length, SHOWN_MAX);
+    setText(this.#more, rest > 0 ? `${rest} more; change the search to see them` : "");
+    this.#fold.hidden = removed.length === 0;
+  }
+
+  #button(name: string, label: string, action: (changed: () => void) => unknown, style = ""): HTMLElement {
+    return h("button", { type: "button", name, class: style, onclick: () => void action(this.changed) }, label);
+  }
+
+  #withoutList({ offered }: Members): HTMLElement {
+    const isOffered = offered.length > 0;
+    return h("div", {},
+      hint("This node has no member list: whoever knows the network's secret can join. With a signed member list, you can remove a lost machine everywhere at once, and invitations expire and can be revoked."),
+      h("div", { class: "buttons" },
+        !isOffered && this.#button("enable-members", "Enable…", enable, "primary"),
+        this.#button("accept-list", "Accept a list…", accept, isOffered ? "primary" : "")));
+  }
+
+  #withList(all: Members, list: string, standing: Standing): HTMLElement {
+    const { isAdmin, isRemoved, hasKey } = standing;
+    return h("div", { class: "stack" },
+      h("div", { class: "buttons" },
+        isAdmin && this.#button("invite-member", "Invite…", addMachine, "primary"),
+        isAdmin && this.#button("add-member", "Add by id…", addById),
+        hasKey && this.#button("recovery-code", "Recovery code…", showRecoveryCode),
+        !isAdmin && !isRemoved && this.#button("recover", "Recover admin access…", (changed) => recover(standing, changed)),
+        all.offered.length > 0 && this.#button("accept-list", "Accept another list…", accept),
+        !isRemoved && this.#button("reset-members", "Reset…", reset, "hurts")),
+      !isAdmin && h("p", { class: "muted peer" }, `Only an admin (${adminNames(all) || "none is known yet"}) can invite, rename and replace members. Removing another member here needs the recovery code.`),
+      h("div", { class: "field list-id" }, h("span", {}, "List id"), copyable(list, "The list id")));
+  }
+
+  #fill(list: HTMLElement, members: Member[], standing: Standing): void {
+    // A card is rebuilt when anything changes that its buttons depend on.
+    const key = ({ id, name, role }: Member): string => JSON.stringify([id, name, role, standing]);
+    keyed(list, members.slice(0, SHOWN_MAX), key, (member) => this.#card(member, standing), (card, member) => {
+      const state = card.querySelector(".state") as Element;
+      setText(state, member.state ? LIST_STATES[member.state] : "");
+      setAttr(state, "data-kind", member.state ?? null);
+      setAttr(card, "data-state", member.state ?? null);
+      setText(card.querySelector(".numbers") as Element, memberFacts(member, standing.me));
+    });
+  }
+
+  #card(member: Member, standing: Standing): HTMLElement {
+    const buttons = actionsOn(member, standing).map((action) =>
+      this.#button(action, `${capitalized(action)}…`, (changed) => ACTIONS[action](member, standing, changed), action === "remove" ? "small hurts" : "small"));
+    return h("article", { class: "item member", "data-member": member.id, "data-role": member.role },
+      h("header", {},
+        h("strong", { class: "peer name" }, visible(member.name)),
+        h("span", { class: "pill", "data-kind": member.role }, member.role),
+        h("span", { class: "pill state" })),
+      h("p", { class: "numbers peer" }),
+      h("div", { class: "buttons" }, ...buttons));
+  }
+}
+
+function noticesOf({ list, members, offered, problems }: Members): Advice[] {
+  return [
+    ...problems.map((problem) => ({ text: commands(visible(problem, 600)), warning: true })),
+    ...offered.map((other) => ({ text: `${visible(other.used_by)} uses the list ${visible(other.list, 80)}. Accept it only if an admin's own machine shows the same id.` })),
+    ...(list ? unenforced(members, list) : []),
+  ];
+}

@@ -1,0 +1,102 @@
+// Texts about the member list. All text of peers goes through `visible`.
+
+import type { IssuedInvitation, ListState, Member, Members, RemovedMember } from "../shapes";
+import { ago, count, PROGRAM, short, time, visible } from "../words";
+
+/** A sentence, and the command that it asks for. */
+export interface Advice {
+  text: string;
+  command?: string;
+  warning?: boolean;
+}
+
+const NAMES_MAX = 20;
+
+export const LIST_STATES: Record<ListState, string> = {
+  confirmed: "enforces the list",
+  pending: "updating",
+  offline: "updates when it returns",
+  "not-accepted": "list not accepted",
+  "too-old": "version too old",
+};
+
+export function names(all: readonly string[]): string {
+  const shown = all.slice(0, NAMES_MAX).map((name) => visible(name)).join(", ");
+  return all.length > NAMES_MAX ? `${shown} and ${all.length - NAMES_MAX} more` : shown;
+}
+
+const inState = (members: readonly Member[], state: ListState): string =>
+  names(members.filter((member) => member.state === state).map((member) => member.name));
+
+const present = (all: (Advice | false | "")[]): Advice[] => all.filter((one): one is Advice => Boolean(one));
+
+export const adminNames = ({ members }: Members): string =>
+  names(members.filter((member) => member.role === "admin").map((member) => member.name));
+
+export function memberFacts(member: Member, me: string, now = Date.now()): string {
+  const seen = member.last_contact_ms ? `last contact ${ago(member.last_contact_ms, now)} ago` : "never seen";
+  const parts = [
+    short(member.id),
+    member.id === me ? "this node" : member.online ? "online" : seen,
+    member.version && `version ${visible(member.version)}`,
+    member.invited_by && `invited by ${visible(member.invited_by)}`,
+    member.has_owner_key && "has the owner key",
+  ];
+  return parts.filter(Boolean).join(" · ");
+}
+
+/** What to run on the members that do not enforce the list. */
+export function unenforced(members: readonly Member[], list: string): Advice[] {
+  const command = `${PROGRAM} members accept ${list}`;
+  const waiting = inState(members, "not-accepted");
+  const old = inState(members, "too-old");
+  return present([
+    waiting && { text: `Not enforced on ${waiting}. There, accept the list in the Members tab, or run:`, command, warning: true },
+    old && { text: `Not enforced on ${old}. Upgrade kith there, then run:`, command, warning: true },
+  ]);
+}
+
+/** What else a removal changes. */
+function consequences(removed: RemovedMember): Advice[] {
+  const name = visible(removed.name);
+  const listed = (label: string, members: string[]): Advice | false => members.length > 0 && { text: `${label}: ${names(members)}.` };
+  return present([
+    removed.becomes_admin && { text: `This node takes over as admin, because ${name} was the last one.` },
+    listed("Admission undone", removed.dropped),
+    listed("Removal undone", removed.restored),
+    listed(`Invited by ${name} and still members (remove any that you do not know)`, removed.invited),
+    removed.revoked_invitations > 0 && { text: `${removed.dry_run ? "Revokes" : "Revoked"} ${count(removed.revoked_invitations, "open invitation")}.` },
+    removed.has_owner_key && { text: `The owner key is on the disk of ${name}, and whoever reads it can undo this. Reset the member list afterwards.`, warning: true },
+  ]);
+}
+
+export function removalPlan(plan: RemovedMember): Advice[] {
+  const who = `${plan.was_admin ? "the admin " : ""}${visible(plan.name)} (${short(plan.id)})`;
+  return [{ text: `This removes ${who} from all machines, permanently.` }, ...consequences(plan)];
+}
+
+export function removalResult(removed: RemovedMember): Advice[] {
+  const { members } = removed;
+  const confirmed = inState(members, "confirmed");
+  const pending = inState(members, "pending");
+  const offline = inState(members, "offline");
+  const old = inState(members, "too-old");
+  return present([
+    confirmed && { text: `Confirmed: ${confirmed}.` },
+    pending && { text: `Not confirmed yet: ${pending}. The Members tab shows when they have.` },
+    offline && { text: `Offline: ${offline}. They learn of it from any other member when they return.` },
+    old && { text: `Too old to enforce it: ${old}. Until they are upgraded, ban it there; a new key gets past a ban.`, command: `${PROGRAM} ban ${removed.id}`, warning: true },
+    ...unenforced(members, removed.list),
+    ...consequences(removed),
+  ]);
+}
+
+export function invitationFacts({ state, uses, used_by: usedBy, expires_ms: expires, name, replaces }: IssuedInvitation): string {
+  const parts = [
+    `used ${usedBy.length} of ${uses ?? "unlimited"}`,
+    state === "open" && (expires ? `expires ${time(expires)}` : "never expires"),
+    replaces ? `replaces ${visible(replaces)}` : name && `for ${visible(name)}`,
+    usedBy.length > 0 && `joined: ${names(usedBy)}`,
+  ];
+  return parts.filter(Boolean).join(" · ");
+}
