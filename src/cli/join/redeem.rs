@@ -246,7 +246,11 @@ impl Attempt<'_> {
 fn is_final(rejection: Rejection) -> bool {
     !matches!(
         rejection,
-        Rejection::OtherList | Rejection::Offline | Rejection::Busy | Rejection::NotSaved
+        Rejection::Banned
+            | Rejection::OtherList
+            | Rejection::Offline
+            | Rejection::Busy
+            | Rejection::NotSaved
     )
 }
 

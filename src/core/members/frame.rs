@@ -80,6 +80,9 @@ pub enum Rejection {
     /// The inviter's disk has failed.
     #[error("the inviting machine cannot save its member list")]
     NotSaved,
+    /// The node that answered has banned the newcomer.
+    #[error("this machine is banned there")]
+    Banned,
 }
 
 /// A message about the member list.

@@ -86,6 +86,15 @@ impl Members {
         out: &mut Vec<Effect>,
     ) {
         let reply = Reply::Direct { job, newcomer, commit: request.commit };
+        // The answer contains the secret, so a returning member passes the same check as for a link.
+        if self.access.banned.contains(&newcomer) {
+            return self.reply(reply, Err(Rejection::Banned), out);
+        }
+        let is_held = [Hold::Everybody, Hold::Only(newcomer)].contains(&self.hold());
+        if self.is_member(&newcomer) && is_held {
+            self.seek_witnesses(out);
+            return self.reply(reply, Err(Rejection::Busy), out);
+        }
         if request.inviter == self.me || self.judge_by_list(&newcomer, &request).is_some() {
             return self.decide(reply, newcomer, &request, out);
         }

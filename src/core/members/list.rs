@@ -71,6 +71,8 @@ pub struct Merged {
 pub struct MemberList {
     id: ListId,
     charter: Option<StatementId>,
+    /// The charter's admins, without those that the owner key has removed.
+    admins: Vec<NodeId>,
     /// The statements that count, including the charter.
     entries: BTreeMap<StatementId, Box<Entry>>,
     waiting: VecDeque<(StatementId, Box<Entry>)>,
@@ -84,6 +86,7 @@ impl MemberList {
         MemberList {
             id,
             charter: None,
+            admins: Vec::new(),
             summary: summarize(id, &entries),
             entries,
             waiting: VecDeque::new(),
@@ -105,7 +108,7 @@ impl MemberList {
 
     /// The admins.
     pub fn admins(&self) -> &[NodeId] {
-        self.charter().map_or(&[], |charter| &charter.admins)
+        &self.admins
     }
 
     /// The statements that count.
@@ -171,8 +174,10 @@ impl MemberList {
         }
         let counted: BTreeSet<StatementId> = self.entries.keys().copied().collect();
         let mut candidates = Vec::new();
-        if self.charter != old_charter {
-            merged.added.extend(self.charter);
+        let admins = self.admins_with(&fresh);
+        if self.charter != old_charter || self.admins != admins {
+            self.admins = admins;
+            merged.added.extend(self.charter.filter(|_| self.charter != old_charter));
             let (charter, others) = std::mem::take(&mut self.entries)
                 .into_iter()
                 .partition(|(id, _)| Some(*id) == self.charter);
@@ -185,6 +190,21 @@ impl MemberList {
         merged.added.extend(self.entries.keys().filter(|id| !counted.contains(*id)));
         self.summary = summarize(self.id, &self.entries);
         merged
+    }
+
+    /// The admins once these statements are added. A charter that was signed without knowing of an admin's removal
+    /// does not bring that admin back.
+    fn admins_with(&self, fresh: &BTreeMap<StatementId, Box<Entry>>) -> Vec<NodeId> {
+        let mut admins = self.charter().map(|charter| charter.admins.to_vec()).unwrap_or_default();
+        for entry in self.entries.values().chain(fresh.values()) {
+            if let Statement::Remove { id, .. } = entry.statement
+                && admins.contains(&id)
+                && self.is_by_owner(entry)
+            {
+                admins.retain(|admin| *admin != id);
+            }
+        }
+        admins
     }
 
     /// Keeps the charter with the highest generation, and on a tie the one with the lower id.
@@ -218,9 +238,9 @@ impl MemberList {
         candidates.sort_by_key(|(_, entry)| entry.is_resignation());
         for (id, entry) in candidates {
             let signer = entry.signer();
-            let authorised = self.charter().is_some_and(|charter| {
-                charter.admins.contains(&signer) || charter.kept.binary_search(&id).is_ok()
-            }) || self.is_by_owner(&entry)
+            let authorised = self.admins.contains(&signer)
+                || self.charter().is_some_and(|charter| charter.kept.binary_search(&id).is_ok())
+                || self.is_by_owner(&entry)
                 || entry.is_resignation() && admitted.contains(&signer);
             if !authorised {
                 if self.waiting.len() == WAITING_MAX {

@@ -257,3 +257,19 @@ fn a_full_list_still_removes_members_and_admins() {
     w.command(1, remove_with_code(0, None)).unwrap();
     assert_eq!(w.names(1).len(), 2_997);
 }
+
+#[test]
+fn a_charter_signed_without_knowing_of_a_removal_does_not_bring_the_admin_back() {
+    let mut w = World::new(4, 1);
+    w.command(0, set_admin(3, true)).unwrap();
+    w.isolate(0);
+    w.command(1, remove_with_code(3, None)).unwrap();
+    for command in [set_admin(1, true), set_admin(2, true)] {
+        w.command(0, command).unwrap();
+    }
+    w.link_all();
+    for n in 0..3 {
+        assert_eq!(w.names(n), ["n0", "n1", "n2"]);
+    }
+    assert!(matches!(w.command(3, add(9)), Err(Refusal::NotAdmin(_))));
+}

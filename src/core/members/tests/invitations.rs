@@ -4,8 +4,8 @@ use super::world::World;
 use super::{id, name, owner, remove, remove_with_code, set_admin};
 use crate::members::frame::Rejection;
 use crate::members::invitation::{MemberInvitation, Terms, Token};
-use crate::members::{Command, Refusal};
-use crate::mesh::access::FolderRole;
+use crate::members::{Command, Event, Refusal};
+use crate::mesh::access::{Access, FolderRole};
 
 const ONCE: Terms = Terms { uses: Some(1), lifetime_ms: Some(60_000), name: None, replaces: None };
 
@@ -182,4 +182,18 @@ fn a_replacement_gets_the_name_and_the_restrictions_and_the_old_key_is_out() {
     assert_eq!((access.successor(id(2)), access.member_named("n2")), (id(9), Some(id(9))));
     assert!(access.is_removed(&id(2)) && access.is_removed(&id(8)));
     assert_eq!(access.folder_role(&[1; 16], &id(9)), FolderRole::Excluded);
+}
+
+#[test]
+fn a_member_that_may_have_been_removed_or_is_banned_does_not_get_the_secret_again() {
+    let mut w = World::new(3, 1);
+    let line = invite(&mut w, 0, ONCE);
+    assert_eq!(join(&mut w, 0, &line, 8), Ok(true));
+    w.crash(2);
+    w.command(0, remove(8)).unwrap();
+    assert_eq!(join(&mut w, 2, &line, 8), Err(Rejection::Busy));
+    w.link_all();
+    assert_eq!(join(&mut w, 2, &line, 8), Err(Rejection::Removed));
+    w.tell(2, Event::Access(Access { banned: [id(1)].into(), ..Access::default() }.into()));
+    assert_eq!(join(&mut w, 2, &line, 1), Err(Rejection::Banned));
 }

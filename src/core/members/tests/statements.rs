@@ -62,15 +62,17 @@ fn statement() -> impl Strategy<Value = Statement> {
 
 /// Statements of all nodes, and competing charters that keep some of them.
 fn history() -> impl Strategy<Value = Vec<Signed>> {
-    let statements = prop::collection::vec((0..NODES, statement()), 1..24);
+    let statements = prop::collection::vec((0..=NODES, statement()), 1..24);
     let charters = (
         0..3_u64,
         prop::collection::vec(0..NODES, 1..3),
         prop::collection::vec(any::<prop::sample::Index>(), 0..6),
     );
     (statements, prop::collection::vec(charters, 1..4)).prop_map(|(statements, charters)| {
-        let signed: Vec<Signed> =
-            statements.iter().map(|(by, statement)| sign(statement, &key(*by))).collect();
+        let signed: Vec<Signed> = statements
+            .iter()
+            .map(|(by, statement)| sign(statement, &if *by == NODES { owner() } else { key(*by) }))
+            .collect();
         let charters = charters.iter().map(|(generation, admins, kept)| {
             sign(
                 &charter(*generation, admins, kept.iter().map(|at| at.get(&signed).id()).collect()),
