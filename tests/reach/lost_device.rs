@@ -96,7 +96,13 @@ fn lose_a_machine(is_first_admin: bool) {
 
     let ticket = folder::add(&desk);
     folder::save(&desk, "before", 1);
-    for node in [&vps, &laptop, &nas, &attic] {
+    // The desk and the nas reach each other only through a relay.
+    desk.tell(&["folder", "share", "shared", "--with", "nas"]);
+    wait_until("the offer", || nas.json("folders")["offers"][0]["name"] == "shared");
+    assert!(!has(&nas, ""));
+    nas.tell(&["folder", "accept", "shared"]);
+    folder::receive(&nas, "before", 1).unwrap();
+    for node in [&vps, &laptop, &attic] {
         folder::join(node, &ticket);
         folder::receive(node, "before", 1).unwrap();
     }
@@ -112,7 +118,6 @@ fn lose_a_machine(is_first_admin: bool) {
     wait_until("the attic is offline", || {
         desk.sees(&attic_id) != "alive" && desk.sees(&attic_id) != "suspect"
     });
-    let thief_admitted = "ab".repeat(32);
 
     let args = ["remove", "laptop", "--yes", "--json", "--recovery-code"];
     let done = with_input(&desk, &desk_at, &args[..if is_first_admin { 5 } else { 4 }], &code);
@@ -131,11 +136,11 @@ fn lose_a_machine(is_first_admin: bool) {
     assert!(session.echo("after").is_err(), "the ssh session has ended");
     assert_eq!(nas.ask(&["push", "--to", &laptop.id, "--msg", "after"]).code, Some(1));
 
-    // The thief deletes a file and writes a message. As an admin, it also tries to admit another key.
+    // The thief deletes a file, writes a message, and tries to admit another key.
     fs::remove_file(laptop.home.path().join("shared/before")).unwrap();
     folder::save(&laptop, "planted", 1);
     laptop.tell(&["push", "--to", &nas.id, "--msg", "after"]);
-    assert_eq!(laptop.ask(&["members", "add", &thief_admitted, "second"]).code, Some(1));
+    assert_eq!(laptop.ask(&["members", "add", &"ab".repeat(32), "second"]).code, Some(1));
     folder::save(&desk, "after", 1);
     folder::receive(&nas, "after", 1).unwrap();
 

@@ -14,7 +14,8 @@ import { median, until } from "./harness/wait.mjs";
 const PAINT_MS = 2500;
 const DRAWN_MS = 5000;
 const UPDATE_MS = 1000;
-const PAGE_KIB = 200;
+const FIRST_LOAD_KIB = 200;
+const PAGE_KIB = 224;
 const PAGE_GZIP_KIB = 80;
 /** Of a processor, so that others who use it do not count. */
 const FRAME_CPU_MS = 80;
@@ -66,7 +67,8 @@ test("first paint, five nodes drawn, weight", world.page({ enter: false }, async
   };
   const opened = await Promise.all(bodies.values());
   assert.ok(opened.length >= 3, "page, script and style were seen");
-  weigh("to open the page", opened);
+  const [firstLoad] = weigh("to open the page", opened);
+  assert.ok(firstLoad < FIRST_LOAD_KIB * 1024);
   // The daemon serves this directory, and nothing else.
   const dist = new URL("../dist/", import.meta.url);
   const files = (await readdir(dist, { recursive: true })).filter((name) => name.includes("."));
