@@ -247,6 +247,7 @@ impl Peers {
         };
         let known = self.book.entries.insert(id, entry).is_some();
         let dialled = (dir == Direction::Out && !met).then_some(addr);
+        self.seeds.linked(id, dialled);
         self.successors.inherit(id, &card.label, out);
         self.apply_successions(now, &id, card, out);
         if !known && let Some(addr) = dialled {

@@ -225,6 +225,15 @@ impl Seeds {
         self.names.confirm(seed.addr);
     }
 
+    /// Forgets the failed dials to a node that is linked now, whichever end has dialled.
+    pub(super) fn linked(&mut self, id: NodeId, dialled: Option<SocketAddr>) {
+        for seed in self.seeds.iter_mut().filter(|seed| seed.refusals == 0 && !seed.myself) {
+            if dialled == Some(seed.addr) || seed.id == Some(id) {
+                (seed.id, seed.problem) = (Some(id), None);
+            }
+        }
+    }
+
     /// Records a failed dial to a seed, and plans the next dial. Returns false if the connection was no dial to a seed.
     /// `eager` means that this node never had a link.
     pub(super) fn dial_failed(
@@ -471,6 +480,18 @@ mod tests {
         seeds.answered(now, 1, BOB, ME, &mut rng);
         assert_eq!(dial(&mut seeds, alone(now + DELAY.1), Some(BOB)), 0);
         assert!(seeds.contains(&BOB));
+    }
+
+    #[test]
+    fn a_failed_dial_is_no_problem_once_another_dial_has_linked_there() {
+        let (mut seeds, mut rng) = (seeds(1), SeededRng::new(1));
+        let now = Time::from_ms(10_000);
+        assert_eq!(dial(&mut seeds, alone(now), None), 1);
+        seeds.dial_failed(now, 1, &ConnectionEnd::Refused, false, &mut rng, &mut Vec::new());
+        seeds.linked(BOB, Some(addr(2)));
+        assert_eq!(seeds.problems().count(), 1);
+        seeds.linked(BOB, Some(addr(1)));
+        assert_eq!((seeds.problems().count(), seeds.unsolved().count()), (0, 0));
     }
 
     #[test]
