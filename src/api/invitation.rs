@@ -156,9 +156,12 @@ async fn places_with_list(
     view.nodes.retain(|node| list_of(&node.card).is_some_and(|(theirs, _)| theirs == list));
     let rows = ask("registry", &context.services.peers, PeersWanted).await?;
     let dialled = rows.iter().filter(|row| {
-        row.direction == Some(Direction::Out)
-            && row.carriers.is_empty()
-            && row.id.is_some_and(|id| view.node(&id).is_some())
+        // A port that is not on the card was opened by hole punching, and only for this node.
+        let listens =
+            row.id.and_then(|id| view.node(&id)).zip(row.addr).is_some_and(|(node, addr)| {
+                node.card.addrs.iter().any(|own| own.port() == addr.port())
+            });
+        row.direction == Some(Direction::Out) && row.carriers.is_empty() && listens
     });
     let dialled = dialled.filter_map(|row| row.addr).filter(|addr| !addr.ip().is_loopback());
     own.sort_by_key(|addr| !interfaces::is_public(addr.ip()));

@@ -24,14 +24,14 @@ use crate::api::members::Members;
 use crate::api::shapes::{Peers, Shaped};
 use crate::members::ListSetting;
 use crate::members::invitation::MemberInvitation;
-use crate::mesh::invitation::{BadInvitation, Invitation};
+use crate::mesh::invitation::{BadInvitation, Invitation, Place};
 use crate::settings::{Loaded, Sources, config_home, load, process_environment};
 use crate::store::book_db::{BOOK_FILE, BookDb};
 use crate::store::members::MEMBERS_FILE;
 use crate::store::state_dir::StateDir;
 use crate::text::typed::decode;
 use crate::text::{escape, in_shell};
-use crate::wire::bounded::Text;
+use crate::wire::bounded::{List, Text};
 
 /// The name of the default profile.
 const HOME: &str = "home";
@@ -319,9 +319,12 @@ impl OwnNode {
         match redeem::redeem(line, &self.wanted_name(settings), &key, settings, |same| {
             approve(same || has_joined)
         }) {
-            Ok(welcome) => {
+            Ok((welcome, answered)) => {
                 print(&format!("joined as {}\n", escape(&welcome.name)))?;
-                Ok(with_secret(line, &welcome.secret))
+                // A private address of another network would be reported as a problem for ever.
+                let usable = |place: &&Place| **place == answered || place.may_be_public();
+                let places = List::first_of(line.places.iter().filter(usable).cloned());
+                Ok(Invitation { places, ..with_secret(line, &welcome.secret) })
             }
             // A container runs the same command at every start, also while the other members are offline.
             Err(redeem::Failure::Unreachable(_)) if has_joined => {

@@ -18,6 +18,7 @@ use crate::members::HOLD_MAX;
 use crate::members::frame::{Redemption, Rejection};
 use crate::members::invitation::MemberInvitation;
 use crate::members::statement::Name;
+use crate::mesh::invitation::Place;
 use crate::mesh::peers::ConnectionEnd;
 use crate::mesh::proxy::Proxy;
 use crate::net::names::look_up;
@@ -122,14 +123,15 @@ impl NodeKey {
     }
 }
 
-/// Uses the invitation. `approve` is told whether the node is in that network already, before anything changes.
+/// Uses the invitation, and also returns the place that answered. `approve` is told whether the node is in that network
+/// already, before anything changes.
 pub fn redeem(
     invitation: &MemberInvitation,
     name: &str,
     key: &NodeKey,
     settings: &Loaded,
     approve: impl FnOnce(bool) -> Result<(), CliError>,
-) -> Result<Welcome, Failure> {
+) -> Result<(Welcome, Place), Failure> {
     let network = &settings.settings.network;
     let shared = LinkContext {
         tls: Tls::new(&key.identity).map_err(|error| cannot(error, ""))?,
@@ -148,11 +150,11 @@ pub fn redeem(
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime.map_err(|error| cannot(error, ""))?.block_on(async {
-        let sponsor = attempt.find_sponsor().await?;
+        let (sponsor, place) = attempt.find_sponsor().await?;
         approve(sponsor.same_network)?;
         key.save()?;
         match timeout(ANSWER_WITHIN, sponsor.redeem(&key.identity, attempt.request(true))).await {
-            Ok(Ok(welcome)) => Ok(welcome),
+            Ok(Ok(welcome)) => Ok((welcome, place)),
             Ok(Err(RedeemError::Rejected(rejection))) if is_final(rejection) => {
                 Err(attempt.rejected(rejection))
             }
@@ -176,18 +178,19 @@ impl Attempt<'_> {
     }
 
     /// Asks at all addresses at once, and takes the first member that finds the invitation valid.
-    async fn find_sponsor(&self) -> Result<Sponsor, Failure> {
-        let places = self.invitation.places.iter().map(ToString::to_string);
-        let mut asked: FuturesUnordered<_> =
-            places.map(|place| async { (self.ask_patiently(&place).await, place) }).collect();
+    async fn find_sponsor(&self) -> Result<(Sponsor, Place), Failure> {
+        let places = self.invitation.places.iter().map(|place| (place, place.to_string()));
+        let mut asked: FuturesUnordered<_> = places
+            .map(|(place, text)| async move { (self.ask_patiently(&text).await, place, text) })
+            .collect();
         let mut reasons = Vec::new();
-        while let Some((result, place)) = asked.next().await {
+        while let Some((result, place, text)) = asked.next().await {
             match result {
-                Ok(sponsor) => return Ok(sponsor),
+                Ok(sponsor) => return Ok((sponsor, place.clone())),
                 Err(RedeemError::Rejected(rejection)) if is_final(rejection) => {
                     return Err(self.rejected(rejection));
                 }
-                Err(error) => reasons.push(format!("{}: {}", escape(&place), describe(&error))),
+                Err(error) => reasons.push(format!("{}: {}", escape(&text), describe(&error))),
             }
         }
         let remedy = "nothing was changed; check that kith runs on the inviting machine and that this one can reach it, \
@@ -233,7 +236,7 @@ impl Attempt<'_> {
     fn rejected(&self, rejection: Rejection) -> Failure {
         let remedy = match (rejection, &self.key.state_dir) {
             (Rejection::Removed, Some(dir)) => format!(
-                "to join as a new machine, stop kith, delete identity.key and identity.crt in {}, and use a new invitation",
+                "to join as a new machine, stop kith, move {} and the synced folders aside, and use a new invitation",
                 dir.display()
             ),
             _ => "ask an admin for a new invitation (there: node invite)".into(),
