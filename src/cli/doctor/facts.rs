@@ -174,6 +174,8 @@ pub struct DaemonFacts {
     pub peers: Peers,
     /// The synced folders of the daemon.
     pub folders: Vec<Folder>,
+    /// Whether the daemon enforces a member list.
+    pub has_member_list: bool,
 }
 
 /// A listening TCP socket.

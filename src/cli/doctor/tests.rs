@@ -56,6 +56,7 @@ fn well() -> Facts {
             status: from_value(status).expect("a status"),
             peers: from_value(peers).expect("peers"),
             folders: Vec::new(),
+            has_member_list: false,
         })),
         listeners: Some(vec![listener("127.0.0.1:4000"), listener("[::]:8100")]),
         mdns: Vec::new(),
@@ -314,6 +315,15 @@ fn a_disk_that_keeps_no_permissions() {
     // Even on such a disk, the daemon refuses a configured key that others can read.
     facts.values.key = Some("profiles/alice/identity.key".into());
     assert!(wrong(&facts).contains("the daemon does not start with it"));
+}
+
+#[test]
+fn a_member_list_counts_before_the_secret() {
+    let mut facts = well();
+    answers(&mut facts).has_member_list = true;
+    let mut all = checks::all(&facts);
+    all.retain(|check| check.name == "trust");
+    assert!(shown(&all, TerminalStyle::default()).contains("only nodes on the member list"));
 }
 
 #[test]

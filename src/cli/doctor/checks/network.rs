@@ -160,6 +160,9 @@ fn trust(facts: &Facts, out: &mut Vec<Check>) {
         (_, true, allowed @ 1..) => {
             ok("trust", format!("only the {allowed} nodes of network.allow may connect"))
         }
+        _ if matches!(&facts.daemon, DaemonAnswer::Answers(answers) if answers.has_member_list) => {
+            ok("trust", "only nodes on the member list may connect")
+        }
         (true, ..) => ok("trust", "nodes that know the network's secret may connect"),
         _ if only_here(facts) => ok("trust", "any node on this machine may connect"),
         _ => warning(

@@ -20,6 +20,7 @@ use super::facts::CheckedValues;
 use super::facts::{DaemonAnswer, DaemonFacts, Facts, SettingsFacts};
 use super::values::read;
 use crate::api::folders::Folders;
+use crate::api::members::Members;
 use crate::api::requests::{Config, Setting};
 use crate::api::shapes::{Peers, Shaped, Status};
 use crate::cli::args::Flags;
@@ -138,9 +139,11 @@ fn ask(flags: &Flags) -> (DaemonAnswer, Option<Asked>) {
     let client = Client::to(found);
     let asked = client.get::<Shaped<Status>>("status").and_then(|status| {
         let peers: Shaped<Peers> = client.get("peers")?;
-        // Older daemons have no folders.
+        // Older daemons have no folders and no member list.
         let folders = client.get::<Folders>("folders").map(|all| all.folders).unwrap_or_default();
-        Ok(DaemonFacts { addr, pid: None, status: status.body, peers: peers.body, folders })
+        let has_member_list = client.get::<Members>("members").is_ok_and(|all| all.list.is_some());
+        let (status, peers) = (status.body, peers.body);
+        Ok(DaemonFacts { addr, pid: None, status, peers, folders, has_member_list })
     });
     match asked {
         Ok(answers) => {
