@@ -65,7 +65,7 @@ impl Forwarder {
         let origin = Origin::Offer(offer.port());
         let connected = clients.get(&origin).into_iter().flat_map(BTreeMap::values);
         OfferRow {
-            offer: offer.clone(),
+            offer: offer.inherited(|id| self.core.access().successor(id)),
             source,
             clients: connected.copied().collect(),
             usage: self.usage(origin, clients),

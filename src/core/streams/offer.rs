@@ -112,6 +112,11 @@ impl Offer {
         })
     }
 
+    /// The offer with each id replaced by its successor.
+    pub fn inherited(&self, successor: impl Fn(NodeId) -> NodeId) -> Offer {
+        self.bound(|_| None, successor)
+    }
+
     /// The offer with each label that has a key replaced by it, and each id by its successor.
     pub(super) fn bound(
         &self,

@@ -202,6 +202,10 @@ impl Forwarder {
         if peer == self.me {
             return out.push(Effect::Refuse { ticket, why: "that is this node itself".into() });
         }
+        if self.access.is_removed(&self.me) {
+            let why = "this node was removed from the network".into();
+            return out.push(Effect::Refuse { ticket, why });
+        }
         if let Err(reason) = self.access.check(&peer) {
             return out.push(Effect::Refuse { ticket, why: reason.to_string() });
         }
