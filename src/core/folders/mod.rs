@@ -353,6 +353,9 @@ impl Folders {
     }
 
     fn set_access(&mut self, access: Arc<Access>, out: &mut Vec<Effect>) {
+        if let Some(name) = access.name(&self.home.me) {
+            self.home.label = Text::first_of(name);
+        }
         if self.access == access {
             return;
         }

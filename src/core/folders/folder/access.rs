@@ -49,7 +49,8 @@ impl Folder {
     /// Whether an entry is a change that this node made before it learned of its restriction. The members may have
     /// ignored it.
     pub(super) fn may_be_ignored(&self, entry: &Entry) -> bool {
-        self.own_role < FolderRole::Write && entry.by == self.label
+        self.own_role < FolderRole::Write
+            && (entry.by == self.label || self.access.member_named(&entry.by) == Some(self.me))
     }
 
     /// The role under which a conversation runs; none if there must be no conversation.

@@ -139,7 +139,8 @@ pub(super) struct Folder {
     id: FolderId,
     pub key: FolderKey,
     pub name: String,
-    /// The name of this node.
+    me: NodeId,
+    /// The name of this node when the folder was opened.
     label: Text<LABEL_BYTES_MAX>,
     access: Arc<Access>,
     /// The most that the member list lets this node do.
@@ -227,6 +228,7 @@ impl Folder {
             id: key.id(),
             key,
             name,
+            me: home.me,
             label: home.label.clone(),
             access,
             own_role,
