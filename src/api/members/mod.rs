@@ -27,7 +27,7 @@ use super::route_group::routes;
 use super::shapes::{HexId, Shaped};
 use crate::actors::messages::{ChangeMembers, MembersWanted, PeersWanted, PinsWanted, Refused};
 use crate::members::statement::Name;
-use crate::members::{self, Command, Outcome, OwnerKey, Report, Role};
+use crate::members::{self, Command, MemberRow, Outcome, OwnerKey, Report, Role};
 use crate::mesh::NodeId;
 use crate::store::random_secret;
 use crate::text::typed::{bare, folded, joined};
@@ -104,7 +104,7 @@ fn name(text: &str) -> Result<Name, Failure> {
 }
 
 /// Finds a node on the list by name or id; this node if none is given. Unlike elsewhere, being online never decides
-/// between two matches. A member counts before a removed node with the same name.
+/// between two matches. A member counts before a removed node with the same name, and a node before its predecessors.
 async fn listed(context: &ApiContext, what: &str, who: Option<&str>) -> Result<NodeId, Failure> {
     let report = report(context).await?;
     if report.list.is_none() {
@@ -113,23 +113,26 @@ async fn listed(context: &ApiContext, what: &str, who: Option<&str>) -> Result<N
             .trying("without a list, node ban WHO refuses a node on this machine only"));
     }
     let Some(who) = who else { return Ok(context.facts.id) };
-    let known = |removed: bool| -> Vec<KnownNode> {
-        let rows = report.rows.iter().filter(|row| (row.role == Role::Removed) == removed);
-        rows.map(|row| KnownNode {
+    let among = |which: fn(&MemberRow) -> bool| {
+        let rows = report.rows.iter().filter(|row| which(row));
+        let known = rows.map(|row| KnownNode {
             id: row.id,
             label: row.name.clone(),
             alive: false,
             addrs: Vec::new(),
             pinned: false,
-        })
-        .collect()
+        });
+        resolve_node::resolve(who, &known.collect::<Vec<_>>())
     };
-    let found = resolve_node::resolve(who, &known(false)).or_else(|error| match error {
-        resolve_node::NodeLookupError::Nobody => resolve_node::resolve(who, &known(true))
+    let found = among(|row| row.role != Role::Removed).or_else(|error| match error {
+        resolve_node::NodeLookupError::Nobody => among(|row| !row.replaced)
+            .or_else(|_| among(|_| true))
             .or_else(|error| report.access.member_named(bare(who)).ok_or(error)),
         error => Err(error),
     });
-    found.map_err(|error| Failure::who(who, error).trying("list names and ids with: node members"))
+    found.map_err(|error| {
+        Failure::who(who, error).trying("list names and ids with: node members --all")
+    })
 }
 
 /// The nodes that a new list starts with. Where labels collide, the node that the label is pinned to comes first.
@@ -191,7 +194,8 @@ async fn accept_members(
     let list = list.map_err(|error| {
         Failure::usage(error.to_string(), "copy it from the list on an admin (there: node members)")
     })?;
-    changed(&context, "cannot accept the member list", Command::Accept(list)).await
+    let command = if body.force { Command::Return(list) } else { Command::Accept(list) };
+    changed(&context, "cannot accept the member list", command).await
 }
 
 /// Replaces the member list by one with a new owner key

@@ -11,6 +11,9 @@ use crate::api::shapes::HexId;
 pub struct AskAcceptList {
     /// The id of the list, as an admin's machine shows it.
     pub list: String,
+    /// Whether to return to a list that this node has replaced.
+    #[serde(default)]
+    pub force: bool,
 }
 
 /// Body of `POST members/add`.

@@ -187,6 +187,7 @@ impl Member {
             _ if row.online => ListState::Pending,
             _ => ListState::Offline,
         };
+        let seen = row.contact.as_ref().filter(|contact| contact.was_seen());
         Member {
             id: HexId(row.id),
             name: row.name.clone(),
@@ -198,8 +199,8 @@ impl Member {
             has_owner_key: row.has_owner_key,
             invited_by: row.invited_by.map(|id| name(report, &id)),
             online: row.online,
-            last_contact_ms: row.contact.as_ref().map(|contact| contact.seen_ms),
-            version: row.contact.as_ref().map(|contact| contact.version.to_string()),
+            last_contact_ms: seen.map(|contact| contact.seen_ms),
+            version: seen.map(|contact| contact.version.to_string()),
             state: (row.role != Role::Removed).then_some(state),
         }
     }

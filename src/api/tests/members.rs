@@ -19,6 +19,7 @@ pub fn enable(fake: &Fake) {
         name: name.into(),
         role,
         has_owner_key: n == 1,
+        replaced: false,
         invited_by: (n != 1).then(|| id(1)),
         online: n < 4,
         confirmed: n < 3,

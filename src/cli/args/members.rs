@@ -59,6 +59,9 @@ pub enum MembersVerb {
     Accept {
         /// The id of the list, as shown on an admin's machine
         list: String,
+        /// Return to a list that this node has replaced
+        #[arg(long)]
+        force: bool,
     },
     /// Admit a node that has the network's secret, such as one of an older version
     Add {

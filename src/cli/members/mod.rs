@@ -29,9 +29,10 @@ pub fn members(flags: &Flags, args: &MembersArgs, style: TerminalStyle) -> Resul
     let answer = match &args.verb {
         None => client.text("members")?,
         Some(MembersVerb::Enable) => client.post_patiently("members/enable", &())?,
-        Some(MembersVerb::Accept { list }) => {
-            client.post_patiently("members/accept", &AskAcceptList { list: list.clone() })?
-        }
+        Some(MembersVerb::Accept { list, force }) => client.post_patiently(
+            "members/accept",
+            &AskAcceptList { list: list.clone(), force: *force },
+        )?,
         Some(MembersVerb::Add { id, name }) => {
             let id = HexId::try_from(joined(id)).map_err(|error| {
                 CliError::usage(

@@ -59,7 +59,9 @@ pub fn members(all: &Members, with_removed: bool, now_ms: u64, style: TerminalSt
         Some(list) => {
             lines.push(member_table(all, with_removed, now_ms, style).trim_end().to_owned());
             lines.push(format!("member list {list}"));
-            if let Some(names) = in_state(&all.members, ListState::NotAccepted) {
+            // If others use another list, this one may be the old one.
+            let is_only_list = all.offered.is_empty();
+            if let Some(names) = in_state(&all.members, ListState::NotAccepted).filter(|_| is_only_list) {
                 lines.push(format!("! Not enforced yet on {names}. Run there: {kith} members accept {list}"));
             }
             if let Some(names) = in_state(&all.members, ListState::TooOld) {
@@ -136,7 +138,8 @@ fn consequences(removed: &RemovedMember) -> Vec<String> {
     }
     if removed.revoked_invitations > 0 {
         lines.push(format!(
-            "revoked: {}",
+            "{}: {}",
+            if removed.dry_run { "to be revoked" } else { "revoked" },
             counted(
                 u32::try_from(removed.revoked_invitations).unwrap_or(u32::MAX),
                 "open invitation"
@@ -174,7 +177,8 @@ pub fn removal(removed: &RemovedMember) -> String {
         (
             ListState::Offline,
             "offline",
-            "\n  they learn of it from any other member when they return".into(),
+            "\n  if they have accepted the list, they learn of it from any member when they return"
+                .into(),
         ),
         (
             ListState::NotAccepted,

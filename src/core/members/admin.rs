@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::invitation::{Issued, Terms, Token};
 use super::list::MemberList;
 use super::membership::unique_name;
-use super::presence::list_of;
+use super::presence::{Contact, Enforcement, list_of};
 use super::saving::Waiter;
 use super::statement::{Admit, Charter, Name, Signed, Statement};
 use super::{Command, Effect, Members, Outcome, OwnerKey, Refusal};
@@ -24,15 +24,23 @@ impl Members {
     pub(super) fn command(&mut self, job: u64, command: Command, out: &mut Vec<Effect>) {
         let changes =
             !matches!(command, Command::ExportKey | Command::Remove { dry_run: true, .. });
-        let starts =
-            matches!(command, Command::Enable { .. } | Command::Reset { .. } | Command::Accept(_));
+        let starts = matches!(
+            command,
+            Command::Enable { .. }
+                | Command::Reset { .. }
+                | Command::Accept(_)
+                | Command::Return(_)
+        );
         let result = match command {
             _ if self.saving.is_crowded() => Err(Refusal::Busy),
             _ if starts && !self.home.persistent => Err(Refusal::Disabled),
-            Command::Accept(list) if self.list.as_ref().is_some_and(|ours| ours.id() == list) => {
+            Command::Accept(list) | Command::Return(list)
+                if self.list.as_ref().is_some_and(|ours| ours.id() == list) =>
+            {
                 Ok(Outcome::Done)
             }
-            Command::Accept(list) => match self.accept(job, list, out) {
+            Command::Accept(list) if self.retired.contains(&list) => Err(Refusal::Retired),
+            Command::Accept(list) | Command::Return(list) => match self.accept(job, list, out) {
                 Ok(()) => return,
                 Err(refusal) => Err(refusal),
             },
@@ -180,6 +188,13 @@ impl Members {
         let mut list = MemberList::new(id);
         list.merge(signed.map(|signed| (signed, self.now_ms())), crypto);
         self.owner_keys.push(key);
+        // No other node can have accepted the list yet, including those that are offline.
+        for member in list.roster().members.into_keys().filter(|member| *member != self.me) {
+            let contact = self.contacts.entry(member).or_insert_with(Contact::unseen);
+            if contact.enforcement == Enforcement::Enforcing {
+                contact.enforcement = Enforcement::NotAccepted;
+            }
+        }
         self.adopt(list, out);
         Outcome::Done
     }
@@ -261,7 +276,7 @@ impl Members {
     pub(super) fn check_replaceable(&self, id: &NodeId) -> Result<(), Refusal> {
         if self.is_admin(id) {
             Err(Refusal::ReplacesAdmin)
-        } else if self.roster.as_ref().is_some_and(|roster| roster.successors.contains_key(id)) {
+        } else if self.list()?.admits().any(|admit| admit.replaces == Some(*id)) {
             Err(Refusal::AlreadyReplaced)
         } else if self.is_member(id) || self.is_removed(id) {
             Ok(())

@@ -118,6 +118,8 @@ pub enum Command {
     },
     /// Fetch a list from peers and enforce it from then on.
     Accept(ListId),
+    /// Like [`Command::Accept`], but also for a list that this node has replaced.
+    Return(ListId),
     /// Admit a node by its id.
     Add {
         /// The node.
@@ -265,6 +267,11 @@ pub enum Refusal {
     /// An admin cannot be replaced.
     #[error("it is an admin; remove or demote it first")]
     ReplacesAdmin,
+    /// This node has replaced that list by another one.
+    #[error(
+        "this node has replaced that list, and its removals would be lost; accept the current list on the other machines, or use --force"
+    )]
+    Retired,
     /// The node has a successor.
     #[error("it has been replaced already")]
     AlreadyReplaced,

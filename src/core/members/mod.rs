@@ -235,6 +235,7 @@ impl Members {
     fn adopt(&mut self, list: MemberList, out: &mut Vec<Effect>) {
         out.push(Effect::Notice(format!("the member list {} is in force", list.id())));
         self.roster = Some(Arc::new(list.roster()));
+        self.retired.retain(|retired| *retired != list.id());
         self.retired.extend(self.list.replace(list).map(|old| old.id()));
         self.invitations.clear();
         self.confirmation = Confirmation::default();

@@ -31,6 +31,16 @@ pub struct Contact {
 }
 
 impl Contact {
+    /// Stands for a member of a new list that has never been seen.
+    pub(super) fn unseen() -> Contact {
+        Contact { seen_ms: 0, version: Text::default(), enforcement: Enforcement::NotAccepted }
+    }
+
+    /// Whether the time and the version are known.
+    pub fn was_seen(&self) -> bool {
+        !self.version.is_empty()
+    }
+
     pub(super) fn of(card: &Card, list: ListId, seen_ms: u64) -> Contact {
         let released = if card.speaks(STREAMS) { "0.2.0" } else { "0.1.0" };
         let enforcement = match list_of(card) {
@@ -38,7 +48,11 @@ impl Contact {
             _ if card.speaks(MEMBERS) => Enforcement::NotAccepted,
             _ => Enforcement::Unsupported,
         };
-        Contact { seen_ms, version: Text::first_of(card.tag("v").unwrap_or(released)), enforcement }
+        Contact {
+            seen_ms,
+            version: Text::first_of(card.tag("v").filter(|v| !v.is_empty()).unwrap_or(released)),
+            enforcement,
+        }
     }
 }
 

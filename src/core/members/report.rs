@@ -1,6 +1,6 @@
 //! The list as people see it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::invitation::Issued;
@@ -40,6 +40,8 @@ pub struct MemberRow {
     pub has_owner_key: bool,
     /// The admin that let it in.
     pub invited_by: Option<NodeId>,
+    /// Whether another node has taken its place.
+    pub replaced: bool,
     /// Whether it is online.
     pub online: bool,
     /// Whether it has stored exactly the statements that this node has.
@@ -95,6 +97,7 @@ impl Members {
         let ours = Some((list.id(), list.summary().digest()));
         let online: BTreeMap<NodeId, _> =
             self.graph.alive().map(|node| (node.id, list_of(&node.card))).collect();
+        let replaced: BTreeSet<NodeId> = list.admits().filter_map(|admit| admit.replaces).collect();
         let row = |id: &NodeId| {
             let admit = admits.get(id);
             let is_me = *id == self.me;
@@ -114,6 +117,7 @@ impl Members {
                     .charter()
                     .is_some_and(|charter| charter.key_holder == Some(*id)),
                 invited_by: admit.map(|admit| admit.invited_by).filter(|inviter| inviter != id),
+                replaced: replaced.contains(id),
                 online: is_online,
                 confirmed: is_me || online.get(id) == Some(&ours),
                 contact: contact.map(|old| Contact {

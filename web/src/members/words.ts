@@ -84,7 +84,7 @@ export function removalResult(removed: RemovedMember): Advice[] {
   return present([
     confirmed && { text: `Confirmed: ${confirmed}.` },
     pending && { text: `Not confirmed yet: ${pending}. The Members tab shows when they have.` },
-    offline && { text: `Offline: ${offline}. They learn of it from any other member when they return.` },
+    offline && { text: `Offline: ${offline}. If they have accepted the list, they learn of it from any member when they return.` },
     old && { text: `Too old to enforce it: ${old}. Until they are upgraded, ban it there; a new key gets past a ban.`, command: `${PROGRAM} ban ${removed.id}`, warning: true },
     ...unenforced(members, removed.list),
     ...consequences(removed),

@@ -194,6 +194,22 @@ fn a_reset_needs_no_key_keeps_the_members_and_never_recommends_the_old_list() {
 }
 
 #[test]
+fn after_a_reset_offline_members_count_as_not_enforcing_and_the_old_list_needs_force() {
+    let mut w = World::new(3, 1);
+    w.isolate(2);
+    w.command(1, Command::Reset { key: key(50) }).unwrap();
+    let report = w.hosts[1].core.report(w.now);
+    let away = report.rows.iter().find(|row| row.id == id(2)).unwrap();
+    assert_eq!(
+        away.contact.as_ref().map(|contact| contact.enforcement),
+        Some(crate::members::presence::Enforcement::NotAccepted)
+    );
+    assert_eq!(w.command(1, Command::Accept(owner().list())).err(), Some(Refusal::Retired));
+    w.command(1, Command::Return(owner().list())).unwrap();
+    assert_eq!(w.hosts[1].core.report(w.now).list, Some(owner().list()));
+}
+
+#[test]
 fn a_former_name_keeps_leading_to_its_member_and_cannot_be_given_to_another() {
     let mut w = World::new(3, 1);
     w.command(0, Command::Rename { id: id(1), name: name("attic") }).unwrap();
