@@ -29,7 +29,10 @@ fn a_refused_node_says_why_in_its_peers_and_its_status() {
         (CloseReason::Banned, format!("banned there (there: node unban {me})")),
         (
             CloseReason::NotNamed,
-            format!("only named nodes in, and this one is not (there: node pin {})", id(0)),
+            format!(
+                "only named nodes in, and this one is not (there: node pin {}; with a member list, ask an admin for an invitation)",
+                id(0)
+            ),
         ),
         (CloseReason::LabelTaken, "label belongs to another identity there".into()),
         (CloseReason::Full, "it has no free slot".into()),

@@ -10,6 +10,7 @@ use crate::mail::rows::{LetterState, Shards};
 use crate::mail::work::RealSealer;
 use crate::mesh::access::Access;
 use crate::mesh::record::Crypto;
+use crate::mesh::trust::DenialReason;
 
 /// Signs by repeating the key, which is enough for tests without forgery.
 struct Plain([u8; 32]);
@@ -203,10 +204,11 @@ fn a_banned_node_writes_in_vain_and_is_not_told_that_it_arrived() {
     let shards = Some(Shards { k: 2, n: 3 });
     let asks = [w.letter(0, 1, b"hello"), w.push(0, Draft { shards, ..draft(1, b"in parts") })];
     w.letter(2, 1, b"from another one");
-    w.letter(1, 0, b"the other way");
+    let back = w.letter(1, 0, b"the other way");
     w.run_for(secs(60));
     assert_eq!(w.nodes[1].disk.came.len(), 1);
-    assert_eq!(w.nodes[0].disk.came.len(), 1);
+    assert_eq!(refused(&w, 1, back), PushError::Denied(DenialReason::Banned));
+    assert!(w.nodes[0].disk.came.is_empty());
     for ask in asks {
         assert_eq!(w.nodes[0].turned[&taken(&w, 0, ask)], LetterState::Sent);
     }
