@@ -10,6 +10,7 @@ use super::super::worker::Workers;
 use super::{Exchange, Get};
 use crate::pieces::FileId;
 use crate::pieces::event::{DownloadError, Event, Hindrance, KnownFile, TransferId};
+use crate::pieces::ticket::Hints;
 use crate::store::pieces::{
     CommitError, Download, FinishError, Known, PieceStore, PrepareError, Received, Rehashed,
     Resumed, Target, Unfinished,
@@ -442,6 +443,15 @@ impl Get {
             left_out: Vec::new(),
             attributes: None,
             sender: None,
+        }
+    }
+
+    /// A download that starts now, from a ticket with these hints.
+    pub(super) fn with_hints(file: FileId, target: Target, hints: &Hints) -> Get {
+        Get {
+            attributes: hints.attributes,
+            sender: hints.sender,
+            ..Get::new(file, target, unix_ms())
         }
     }
 

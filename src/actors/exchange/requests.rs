@@ -103,12 +103,7 @@ impl Exchange {
         }
         self.core.refuses_local().map_or(Ok(()), |why| Err(refused(why)))?;
         let (transfer, name) = (self.name_transfer(), name_of(&target.path));
-        let get = Get {
-            attributes: hints.attributes,
-            sender: hints.sender,
-            ..Get::new(file, target, unix_ms())
-        };
-        self.gets.insert(transfer, get);
+        self.gets.insert(transfer, Get::with_hints(file, target, &hints));
         self.handle_event(Event::Copy { transfer, file, name, hints }, ctx);
         Ok(transfer)
     }
@@ -117,12 +112,7 @@ impl Exchange {
     fn download(&mut self, ticket: Ticket, target: Target, ctx: &mut Context<Self>) -> TransferId {
         let Ticket { file, hints, .. } = ticket;
         let transfer = self.name_transfer();
-        let get = Get {
-            attributes: hints.attributes,
-            sender: hints.sender,
-            ..Get::new(file, target, unix_ms())
-        };
-        self.gets.insert(transfer, get);
+        self.gets.insert(transfer, Get::with_hints(file, target, &hints));
         self.handle_event(Event::Get { transfer, file, hints }, ctx);
         transfer
     }
