@@ -174,7 +174,7 @@ pub enum Event {
     },
     /// The graph has changed. It shows which members are reachable.
     Graph(Arc<View>),
-    /// Which nodes may take part in which folders.
+    /// Which nodes may access which folders.
     Access(Arc<Access>),
     /// A peer has sent [`FolderFrame::Release`] on a link that streams or file transfers use, so the link must stay.
     ReleasedInUse {

@@ -98,7 +98,7 @@ pub enum Statement {
     Charter(Charter),
     /// A key is a member.
     Admit(Admit),
-    /// A key is out for good. This beats every `Admit`, but only the owner key can remove an admin.
+    /// A key is removed permanently. This overrides every `Admit`, but only the owner key can remove an admin.
     Remove {
         /// The node.
         id: NodeId,

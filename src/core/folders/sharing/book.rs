@@ -12,7 +12,7 @@ use crate::wire::bounded::{List, Text};
 /// Maximum number of writers that an offer names.
 pub const WRITERS_NAMED: usize = 8;
 
-/// An offer of a folder. It takes the place of a ticket.
+/// An offer of a folder. It is used instead of a ticket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Offer {
     /// A random number. It tells a repeated offer from a new one.

@@ -187,7 +187,7 @@ impl Tables {
         })
     }
 
-    /// Remembers nodes that take part in a folder, and whether they have the `Write` key.
+    /// Remembers the members of a folder, and whether they have the `Write` key.
     pub fn put_members(
         &self,
         id: &FolderId,
