@@ -13,6 +13,8 @@ pub mod alarms;
 pub mod api;
 pub mod cli;
 pub mod daemon;
+pub mod hooks;
+pub mod link;
 pub mod logs;
 pub mod net;
 pub mod os;

@@ -119,7 +119,7 @@ fn none(wrong: Vec<String>) {
 }
 
 /// The rooms (top-level modules) that each room may use. Rooms that are not listed may use none.
-const MAY_KNOW: [(&str, &[&str]); 22] = [
+const MAY_KNOW: [(&str, &[&str]); 24] = [
     ("mesh", &["mesh", "wire", "text", "streams", "seconds"]),
     ("wire", &["wire", "mesh", "pieces", "mail", "streams", "folders", "members"]),
     ("members", &["members", "wire", "mesh", "text"]),
@@ -132,6 +132,8 @@ const MAY_KNOW: [(&str, &[&str]); 22] = [
     ("wiring", &["mesh", "wire", "pieces", "mail", "streams", "folders", "members"]),
     ("os", &["os"]),
     ("logs", &["logs"]),
+    ("hooks", &["hooks", "os", "mesh", "text", "settings", "alarms"]),
+    ("link", &["link", "os", "store", "net", "text", "pieces"]),
     ("alarms", &["alarms"]),
     (
         "settings",
@@ -155,21 +157,21 @@ const MAY_KNOW: [(&str, &[&str]); 22] = [
         "actors",
         &[
             "actors", "net", "store", "settings", "logs", "mesh", "wire", "pieces", "mail",
-            "alarms", "folders", "text", "wiring", "streams", "os", "members",
+            "alarms", "folders", "text", "wiring", "streams", "os", "members", "hooks",
         ],
     ),
     (
         "api",
         &[
             "api", "actors", "settings", "store", "net", "logs", "mesh", "pieces", "mail",
-            "alarms", "folders", "wire", "text", "streams", "members",
+            "alarms", "folders", "wire", "text", "streams", "members", "hooks",
         ],
     ),
     (
         "cli",
         &[
             "cli", "api", "settings", "store", "mesh", "pieces", "mail", "text", "actors",
-            "streams", "os", "members", "net", "wire",
+            "streams", "os", "members", "net", "wire", "hooks", "link",
         ],
     ),
     (

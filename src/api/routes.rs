@@ -9,8 +9,8 @@ use super::bodies::{self, LETTER_BODY_BYTES_MAX};
 use super::failure::Failure;
 use super::route_group::{Group, ServedRoute};
 use super::{
-    browse, commands, conversations, events, folders, forwards, invitation, leftovers, letters,
-    members, metrics, openapi, pieces, read, save, session, settings, uploads,
+    browse, commands, conversations, events, folders, forwards, hooks, invitation, leftovers,
+    letters, members, metrics, openapi, pieces, read, remote_ui, save, session, settings, uploads,
 };
 
 /// Path parameters that match the rest of the path including slashes, because labels may contain slashes.
@@ -34,6 +34,8 @@ pub(super) fn all() -> Vec<Group> {
         letters::routes().body_max("/api/v1/letters", LETTER_BODY_BYTES_MAX),
         conversations::routes(),
         events::routes(),
+        hooks::routes(),
+        remote_ui::routes(),
         metrics::routes(),
         openapi::routes(),
         session::routes(),

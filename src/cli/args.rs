@@ -3,8 +3,12 @@
 mod folders;
 mod forwards;
 mod help;
+pub mod hooks;
 mod letters;
+pub mod link;
 mod members;
+pub mod open;
+mod receive;
 
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
@@ -14,9 +18,13 @@ use clap::{Args, Command, CommandFactory, FromArgMatches, Parser, Subcommand, Va
 use clap_complete::Shell;
 
 pub use self::forwards::{ForwardArgs, OfferArgs};
+pub use self::hooks::{EventsArgs, HooksArgs};
+pub use self::link::LinkArgs;
 pub use self::members::{
     AdminArgs, InviteArgs, Limit, MembersArgs, MembersVerb, RemoveArgs, RenameArgs,
 };
+pub use self::open::OpenArgs;
+pub use self::receive::ReceiveArgs;
 pub use folders::{
     AcceptArgs, FolderMode, FolderVerb, OneFolder, OnePath, RestoreArgs, ShareArgs, WaitArgs,
 };
@@ -313,7 +321,12 @@ pub enum Verb {
         /// How to wait for the transfer.
         #[command(flatten)]
         follow: Follow,
+        /// Options of a link for a browser.
+        #[command(flatten)]
+        link: LinkArgs,
     },
+    /// Download the files that were sent to this node
+    Receive(ReceiveArgs),
     /// Download a shared file or directory, and print its path
     #[command(after_help = help::GET)]
     Get {
@@ -366,13 +379,12 @@ pub enum Verb {
         #[command(flatten)]
         show: ShowLive,
     },
-    /// Print a link to this node's page, for a browser on this machine
-    #[command(after_help = help::OPEN)]
-    Open {
-        /// Print JSON
-        #[arg(long)]
-        json: bool,
-    },
+    /// Print a sign-in link for the web UI of this node or another one
+    Open(OpenArgs),
+    /// Print events as they happen
+    Events(EventsArgs),
+    /// List or test the commands that run on events
+    Hooks(HooksArgs),
     /// List the members of the network, and manage the signed member list
     #[command(after_help = members::MEMBERS)]
     Members(MembersArgs),

@@ -74,7 +74,10 @@ pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
         | Verb::Pull(_)
         | Verb::Letters(_)
         | Verb::Relays { .. }
-        | Verb::Open { .. }
+        | Verb::Open(_)
+        | Verb::Events(_)
+        | Verb::Hooks(_)
+        | Verb::Receive(_)
         | Verb::Invite(_)
         | Verb::Members(_)
         | Verb::Remove(_)

@@ -16,14 +16,17 @@ mod error;
 mod files;
 mod folders;
 mod forward;
+mod hooks;
 mod interrupt;
 mod invite;
 mod join;
 mod letters;
+mod link;
 mod manual;
 mod members;
 mod notify;
 pub mod offline;
+mod open;
 mod program_name;
 mod progress;
 mod queries;
@@ -71,7 +74,12 @@ fn perform(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Result<(), Cl
         Verb::Completions { shell } => manual::completions(*shell),
         Verb::Man => manual::man(),
         Verb::Doctor(args) => doctor::doctor(flags, args, style),
-        Verb::Share { paths, follow } => files::share(flags, paths, follow),
+        Verb::Share { paths, follow, link } if link.link => link::share(paths, link, follow.json),
+        Verb::Share { paths, follow, .. } => files::share(flags, paths, follow),
+        Verb::Receive(args) => link::receive(args.out.as_deref(), &args.link),
+        Verb::Open(args) => open::open(flags, args),
+        Verb::Events(args) => hooks::events(flags, args),
+        Verb::Hooks(args) => hooks::hooks(flags, args),
         Verb::Get { ticket, out, force, follow } => {
             files::get(flags, ticket, out.as_deref(), *force, follow)
         }

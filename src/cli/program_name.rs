@@ -39,6 +39,7 @@ fn name(started: Option<OsString>) -> &'static str {
 pub fn found_by(flags: &Flags) {
     // The flags are set once, because a process performs one verb.
     let _ = FINDS.set(flags.finding());
+    crate::text::program::set(called(), flags.finding());
 }
 
 /// Adapts the commands in a text, such as `node peers` or `node -c config`.

@@ -10,7 +10,7 @@ use super::terminal_style::{TerminalStyle, print};
 use super::watch::{PERIOD, Snapshot, repeat, watch};
 use super::{folders, offline, table};
 use crate::api::folders::Folders;
-use crate::api::requests::{AskWho, Config, Forwards, Link, Ping};
+use crate::api::requests::{AskWho, Config, Forwards, Ping};
 use crate::api::shapes::{
     Graph, Letter, Letters, Path, Peers, Pieces, Relays, Shaped, Status, Transfers, Why,
 };
@@ -71,11 +71,6 @@ pub fn show(client: &Client, verb: &Verb, style: TerminalStyle) -> Option<Result
             live(client, "relays", *show, style, |relays: Relays, _, style| {
                 Ok(table::relays(&relays, style))
             })
-        }
-        // The link is only printed, because starting a browser with it would show its key in the list of processes.
-        Verb::Open { json } => {
-            let text = client.post_text("session/link", &());
-            once(text, *json, |link: Link| Ok(format!("{}\n", link.url)))
         }
         Verb::Config { json, origin, .. } => {
             let text = client.text(&format!("config?origin={origin}"));
@@ -157,7 +152,7 @@ fn live<T: DeserializeOwned>(
 }
 
 /// Prints an answer as JSON, or as text formatted by `table`.
-fn once<T: DeserializeOwned>(
+pub(super) fn once<T: DeserializeOwned>(
     answer: Result<String, CliError>,
     json: bool,
     table: impl FnOnce(T) -> Result<String, CliError>,

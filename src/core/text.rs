@@ -5,6 +5,7 @@
 
 pub mod address;
 pub mod amount;
+pub mod program;
 pub mod typed;
 
 use unicode_width::UnicodeWidthChar;

@@ -93,9 +93,6 @@ Examples:
   node letters delete 3f2a91bc
   node letters delete --with erin --everywhere";
 
-pub const OPEN: &str = "\
-The link works once and for ten minutes, in a browser on this machine.";
-
 pub const CONNECT: &str = "\
 One node is enough to join its network: the others are found through it.
 

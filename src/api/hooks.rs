@@ -1,0 +1,5 @@
+//! The routes of hooks.
+
+use super::route_group::routes;
+
+routes![];

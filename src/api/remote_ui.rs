@@ -1,0 +1,5 @@
+//! The routes of the remote web UI.
+
+use super::route_group::routes;
+
+routes![];

@@ -1,0 +1,1 @@
+//! Hooks: local commands that run on events.

@@ -1,0 +1,1 @@
+//! Temporary links by which a browser on the local network downloads or uploads files.

@@ -1,0 +1,1 @@
+//! Hooks and `events` with real daemons.

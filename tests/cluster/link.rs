@@ -1,0 +1,1 @@
+//! `share --link` and `receive --link`.

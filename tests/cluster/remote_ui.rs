@@ -1,0 +1,1 @@
+//! The web UI of another node, and sign-ins.
