@@ -31,46 +31,46 @@ pub use folders::{
 pub use letters::{DeleteArgs, LettersArgs, OneLetter, PullArgs, PushArgs, ReadArgs, SendArgs};
 
 use super::error::CliError;
-use super::program_name::{called, renamed};
+use super::program_name::called;
 use crate::settings::{Sources, process_environment};
 use crate::text::in_shell;
 use crate::text::typed::{bare, word};
 
 /// Joins your machines into one private, encrypted network without a server.
 ///
-/// Without a verb, it runs the daemon in the foreground. With a verb, it asks or controls a daemon that runs on
-/// this machine: the one that -c and -p name, else KITH_CONTROL (with KITH_TOKEN) or KITH_STATE, else the only one
-/// that is running.
+/// Without a command, kith runs the daemon in the foreground. A command talks to a daemon on this machine: the one
+/// selected by -c and -p, otherwise by KITH_CONTROL (with KITH_TOKEN) or KITH_STATE, otherwise the only one running.
 #[derive(Debug, Parser)]
-#[command(name = "node", version, verbatim_doc_comment, after_help = EXITS)]
+#[command(name = "kith", version, verbatim_doc_comment, after_help = EXITS)]
 pub struct Cli {
-    /// Flags that stand before or behind a verb.
+    /// Flags that may appear before or after the command.
     #[command(flatten)]
     pub flags: Flags,
-    /// The verb; without one, the daemon runs.
+    /// The command; without one, the daemon runs.
     #[command(subcommand)]
     pub verb: Option<Verb>,
 }
 
-const EXITS: &str = "Exit status: 0 done, 1 failed, 2 wrong usage or settings, 3 no daemon, 4 timed out, 70 internal error.";
+const EXITS: &str = "Exit status: 0 success, 1 failure, 2 invalid usage or configuration, 3 kith is not running, 4 timeout, \
+     70 internal error.";
 
-/// Flags that stand before or behind a verb.
+/// Flags that may appear before or after the command.
 #[derive(Clone, Debug, Default, Args)]
 pub struct Flags {
-    /// Directory of settings: network/default.toml and network/PROFILE.toml in it
+    /// Configuration directory, containing network/default.toml and network/PROFILE.toml
     #[arg(short, long, value_name = "DIR", global = true, display_order = 900)]
     pub config: Option<PathBuf>,
-    /// Profile to use: its settings and its state
+    /// Profile to use; each has its own configuration and state
     #[arg(short, long, value_name = "NAME", global = true, display_order = 900, value_parser = profile)]
     pub profile: Option<String>,
-    /// Change one setting: network.controller.listen.port=9001 (repeatable)
+    /// Override a setting, such as network.controller.listen.port=9001 (repeatable)
     #[arg(short, long, value_name = "KEY=VALUE", global = true, display_order = 900)]
     pub set: Vec<String>,
-    /// Address of its control API, which the daemon prints when it starts
-    #[arg(long, value_name = "IP:PORT", global = true, help_heading = "Which daemon")]
+    /// Address of the daemon's control API, which it prints at startup
+    #[arg(long, value_name = "IP:PORT", global = true, help_heading = "Connection options")]
     pub control: Option<String>,
-    /// Its token; KITH_TOKEN is safer, because other users can see flags
-    #[arg(long, value_name = "TOKEN", global = true, help_heading = "Which daemon")]
+    /// API token; prefer KITH_TOKEN, because other users can see command lines
+    #[arg(long, value_name = "TOKEN", global = true, help_heading = "Connection options")]
     pub token: Option<String>,
     /// Settings for running a daemon.
     #[command(flatten)]
@@ -79,21 +79,21 @@ pub struct Flags {
 
 /// Short forms of settings, for running.
 #[derive(Clone, Debug, Default, PartialEq, Args)]
-#[command(next_help_heading = "To run a daemon")]
+#[command(next_help_heading = "Daemon options")]
 pub struct RunFlags {
-    /// Seconds between two pings to each linked node, or auto
+    /// Seconds between pings to each connected peer, or auto
     #[arg(long, value_name = "SECONDS", allow_negative_numbers = true)]
     pub period: Option<String>,
-    /// Port to listen on; 0 takes any free one
+    /// Port to listen on; 0 picks a free port
     #[arg(long, value_name = "PORT", value_parser = port)]
     pub port: Option<u16>,
     /// Join the network of the node at this address: IP:port or host:port (repeatable)
     #[arg(long, value_name = "ADDR", value_delimiter = ',')]
     pub connect: Vec<String>,
-    /// Private key of this node: a PEM file with an Ed25519 key
+    /// This node's private key: a PEM file with an Ed25519 key
     #[arg(long, value_name = "FILE", value_parser = utf8_path())]
     pub key: Option<String>,
-    /// Certificate of that key: a PEM file
+    /// Certificate for that key: a PEM file
     #[arg(long, value_name = "FILE", value_parser = utf8_path())]
     pub cert: Option<String>,
 }
@@ -188,10 +188,10 @@ impl Flags {
 /// How a verb that shows what changes shows it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Args)]
 pub struct ShowLive {
-    /// Print the JSON of the control API (with --watch: one line for each change)
+    /// Print JSON (with --watch: one line per change)
     #[arg(long)]
     pub json: bool,
-    /// Keep showing: every second on a terminal, otherwise after each change
+    /// Keep updating: every second on a terminal, otherwise after each change
     #[arg(short, long)]
     pub watch: bool,
 }
@@ -205,9 +205,9 @@ pub enum GraphFormat {
     Dot,
     /// mermaid.js.org
     Mermaid,
-    /// The JSON of the control API
+    /// JSON, as returned by the control API
     Json,
-    /// A picture
+    /// SVG image
     Svg,
 }
 
@@ -227,12 +227,12 @@ impl GraphFormat {
 /// How the progress of a transfer is shown, on stderr.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum Progress {
-    /// One line that is updated; without a terminal, at most one line a second
+    /// A progress line; without a terminal, at most one line per second
     #[default]
     Auto,
     /// One JSON object per line, for each change and each error
     Json,
-    /// Nothing
+    /// No progress output
     None,
 }
 
@@ -242,10 +242,10 @@ pub struct Follow {
     /// How to show progress on standard error
     #[arg(long, value_name = "HOW", value_enum, default_value_t)]
     pub progress: Progress,
-    /// Do not wait: print the number of the transfer and return
+    /// Print the transfer number and return immediately
     #[arg(long)]
     pub no_wait: bool,
-    /// Wait at most this long (then exit status 4); the transfer continues in the daemon
+    /// Stop waiting after this time, with exit status 4; the transfer continues in the background
     #[arg(long, value_name = "SECONDS", conflicts_with = "no_wait",
         value_parser = clap::value_parser!(u32).range(1..))]
     pub timeout: Option<u32>,
@@ -254,64 +254,48 @@ pub struct Follow {
     pub json: bool,
 }
 
-/// What to ask or tell a daemon. WHO is an id, its first 8 or more digits, a label, or IP:port.
+/// The commands. WHO is a node id, its first 8 or more digits, a name, or IP:port.
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub enum Verb {
-    /// Show status and problems of the running node
+    /// Show this node's status and problems
     #[command(after_help = help::STATUS)]
     Status {
         /// Output options.
         #[command(flatten)]
         show: ShowLive,
     },
-    /// List the other nodes: state, link, round-trip time
-    #[command(after_help = help::PEERS)]
+    /// List the other devices with their state, connection and round-trip time
+    #[command(visible_alias = "devices", after_help = help::PEERS)]
     Peers {
         /// Output options.
         #[command(flatten)]
         show: ShowLive,
     },
-    /// Show peers, transfers, letters and the log on the full screen, live
-    Top,
-    /// Show all nodes and links of the network
-    #[command(after_help = help::GRAPH)]
-    Graph {
-        /// Print the graph for another program
-        #[arg(short, long, value_name = "FORMAT", conflicts_with_all = ["json", "watch"])]
-        format: Option<GraphFormat>,
+    /// Print an invitation that lets another machine join this network
+    #[command(after_help = members::INVITE)]
+    Invite(InviteArgs),
+    /// Join a network with an invitation, and run the daemon in the foreground
+    Join(JoinArgs),
+    /// List synced folders
+    Folders {
+        /// Show one folder in detail, by name or path
+        #[arg(value_name = "NAME")]
+        name: Option<String>,
         /// Output options.
         #[command(flatten)]
         show: ShowLive,
     },
-    /// Show the route that messages take to a node, with the time of each step
-    #[command(after_help = help::PATH)]
-    Path {
-        /// Node id, its first 8 or more digits, label, or IP:port
-        who: String,
-        /// Output options.
-        #[command(flatten)]
-        show: ShowLive,
+    /// Manage synced folders and restore earlier versions
+    #[command(after_help = help::FOLDER)]
+    Folder {
+        /// The folder command
+        #[command(subcommand)]
+        verb: FolderVerb,
     },
-    /// Measure the round-trip time to a node
-    Ping {
-        /// Node id, its first 8 or more digits, label, or IP:port
-        who: String,
-        /// Print JSON (with --watch: one object per line)
-        #[arg(long)]
-        json: bool,
-        /// Measure every second, also while there is no answer
-        #[arg(short, long)]
-        watch: bool,
-    },
-    /// Explain why a node is shown as alive or failed
-    #[command(after_help = help::WHY)]
-    Why {
-        /// Node id, its first 8 or more digits, label, or IP:port
-        who: String,
-        /// Output options.
-        #[command(flatten)]
-        show: ShowLive,
-    },
+    /// Send files or directories to a node
+    Send(SendArgs),
+    /// Download the files that were sent to this node
+    Receive(ReceiveArgs),
     /// Share files or directories, and print a ticket for each
     #[command(after_help = help::SHARE)]
     Share {
@@ -325,15 +309,13 @@ pub enum Verb {
         #[command(flatten)]
         link: LinkArgs,
     },
-    /// Download the files that were sent to this node
-    Receive(ReceiveArgs),
     /// Download a shared file or directory, and print its path
     #[command(after_help = help::GET)]
     Get {
-        /// The ticket that share printed, or a file id; - reads it from standard input
+        /// A ticket printed by share, or a file id; - reads it from standard input
         #[arg(required = true, value_name = "TICKET")]
         ticket: Vec<String>,
-        /// Where to put it: an existing directory, or a new path [default: the current directory]
+        /// Destination: an existing directory or a new path [default: the current directory]
         #[arg(short, long, value_name = "PATH")]
         out: Option<PathBuf>,
         /// Overwrite existing files
@@ -343,12 +325,113 @@ pub enum Verb {
         #[command(flatten)]
         follow: Follow,
     },
-    /// List shares and downloads: progress, speed, and what limits it
+    /// List shares and downloads with their progress, speed and bottleneck
     #[command(after_help = help::TRANSFERS)]
     Transfers {
-        /// Stop this transfer; get continues it later
+        /// Stop this transfer; get resumes it later
         #[arg(long, value_name = "NR", conflicts_with_all = ["json", "watch"], value_parser = transfer)]
         stop: Option<u64>,
+        /// Output options.
+        #[command(flatten)]
+        show: ShowLive,
+    },
+    /// Send an encrypted message to a node, even if it is offline
+    Push(Box<PushArgs>),
+    /// Print unread messages
+    Pull(PullArgs),
+    /// List conversations, and sent messages that are pending or have failed
+    #[command(visible_alias = "messages")]
+    Letters(LettersArgs),
+    /// Forward a local TCP port to a port on another node
+    #[command(after_help = help::FORWARD)]
+    Forward(ForwardArgs),
+    /// Allow other nodes to reach a TCP port on this machine or its LAN
+    #[command(after_help = help::OFFER)]
+    Offer(OfferArgs),
+    /// List forwarded and offered ports with their connections
+    Forwards {
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Print a sign-in link for the web UI of this node or another one
+    Open(OpenArgs),
+    /// Open the terminal UI: live peers, transfers, messages and log
+    Top,
+    /// List the members of the network, and manage the signed member list
+    #[command(after_help = members::MEMBERS)]
+    Members(MembersArgs),
+    /// Remove a machine from the whole network, permanently
+    #[command(after_help = members::REMOVE)]
+    Remove(RemoveArgs),
+    /// Rename a member
+    #[command(after_help = members::RENAME)]
+    Rename(RenameArgs),
+    /// Print events as they happen
+    Events(EventsArgs),
+    /// List or test the commands that run on events
+    Hooks(HooksArgs),
+    /// Diagnose problems with this node and machine, and suggest fixes
+    #[command(after_help = help::DOCTOR)]
+    Doctor(DoctorArgs),
+    /// Print all settings and their values
+    #[command(after_help = help::CONFIG)]
+    Config {
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+        /// Show where each value comes from
+        #[arg(long)]
+        origin: bool,
+        /// Query the running daemon instead of reading the files
+        #[arg(long)]
+        running: bool,
+    },
+    /// Validate the configuration and list all errors
+    Check {
+        /// Print JSON: each error with its key, value, range and layer
+        #[arg(long)]
+        json: bool,
+    },
+    /// Reload the configuration
+    Reload,
+    /// Stop the daemon
+    Stop,
+    /// Measure the round-trip time to a node
+    Ping {
+        /// Node name, id (at least 8 digits), or IP:port
+        who: String,
+        /// Print JSON (with --watch: one object per line)
+        #[arg(long)]
+        json: bool,
+        /// Ping every second, even if there is no reply
+        #[arg(short, long)]
+        watch: bool,
+    },
+    /// Show the route to a node, with the latency of each hop
+    #[command(after_help = help::PATH)]
+    Path {
+        /// Node name, id (at least 8 digits), or IP:port
+        who: String,
+        /// Output options.
+        #[command(flatten)]
+        show: ShowLive,
+    },
+    /// Explain why a node is shown as alive or failed
+    #[command(after_help = help::WHY)]
+    Why {
+        /// Node name, id (at least 8 digits), or IP:port
+        who: String,
+        /// Output options.
+        #[command(flatten)]
+        show: ShowLive,
+    },
+    /// Show all nodes and links of the network
+    #[command(after_help = help::GRAPH)]
+    Graph {
+        /// Export the graph in this format
+        #[arg(short, long, value_name = "FORMAT", conflicts_with_all = ["json", "watch"])]
+        format: Option<GraphFormat>,
         /// Output options.
         #[command(flatten)]
         show: ShowLive,
@@ -362,171 +445,83 @@ pub enum Verb {
     /// Stop sharing a file, or delete an unfinished download
     #[command(after_help = help::FORGET)]
     Forget {
-        /// File id, its first 8 or more digits, a ticket, or the exact name
+        /// File name, id (at least 8 digits), or ticket
         file: String,
     },
-    /// Send an encrypted letter to a node, also while it is offline
-    Push(Box<PushArgs>),
-    /// Share files, and send a letter by which their reader gets them
-    Send(SendArgs),
-    /// Print new letters
-    Pull(PullArgs),
-    /// List conversations, and sent letters that are on their way or have failed
-    Letters(LettersArgs),
-    /// List the nodes that pass letters on or keep them for offline nodes
+    /// List the nodes that relay messages or store them for offline nodes
     Relays {
         /// Output options.
         #[command(flatten)]
         show: ShowLive,
     },
-    /// Print a sign-in link for the web UI of this node or another one
-    Open(OpenArgs),
-    /// Print events as they happen
-    Events(EventsArgs),
-    /// List or test the commands that run on events
-    Hooks(HooksArgs),
-    /// List the members of the network, and manage the signed member list
-    #[command(after_help = members::MEMBERS)]
-    Members(MembersArgs),
-    /// Remove a machine from the whole network, permanently
-    #[command(after_help = members::REMOVE)]
-    Remove(RemoveArgs),
-    /// Rename a member
-    #[command(after_help = members::RENAME)]
-    Rename(RenameArgs),
-    /// Print an invitation that lets another machine join this network
-    #[command(after_help = members::INVITE)]
-    Invite(InviteArgs),
-    /// Join the network of another machine by the line that invite printed there, and run
-    Join(JoinArgs),
-    /// Connect to the node at an address
-    #[command(after_help = help::CONNECT)]
-    Connect {
-        /// IP:port or host:port
-        addr: String,
-    },
-    /// Close the link to a node, and do not connect to it again
-    Disconnect {
-        /// Node id, its first 8 or more digits, label, or IP:port
-        who: String,
-    },
-    /// Trust a node
-    #[command(after_help = help::PIN)]
-    Pin {
-        /// Node id, its first 8 or more digits, label, or IP:port
-        who: String,
-    },
-    /// Stop trusting a node, or make a label free for another node
-    Unpin {
-        /// Node id, its first 8 or more digits, label, or IP:port
-        who: String,
-    },
-    /// Refuse a node on this machine only
-    Ban {
-        /// Node id, its first 8 or more digits, label, or IP:port
-        who: String,
-    },
-    /// Accept a banned node again
-    Unban {
-        /// Node id, its first 8 or more digits, label, or IP:port
-        who: String,
-    },
-    /// Leave the network: forget its nodes and stop the daemon
-    Leave,
-    /// Stop the daemon
-    Stop,
-    /// Make the daemon read its settings again
-    Reload,
-    /// Check the settings and list all errors in them
-    Check {
-        /// Print JSON: each error with its key, value, range and layer
-        #[arg(long)]
-        json: bool,
-    },
-    /// Print all settings and their values
-    #[command(after_help = help::CONFIG)]
-    Config {
-        /// Print JSON
-        #[arg(long)]
-        json: bool,
-        /// Show where each value comes from
-        #[arg(long)]
-        origin: bool,
-        /// Ask the running daemon instead of reading the files
-        #[arg(long)]
-        running: bool,
-    },
-    /// Write the settings files of a new profile
-    #[command(after_help = help::INIT)]
-    Init {
-        /// Directory of settings, to be given to -c later [default: your own settings, which need no -c]
-        dir: Option<PathBuf>,
-        /// Where the node keeps its state, for a service [default: profiles/NAME beside DIR]
-        #[arg(long, value_name = "DIR")]
-        state: Option<PathBuf>,
-    },
-    /// Print a script that lets a shell complete verbs and flags
-    #[command(after_help = help::COMPLETIONS)]
-    Completions {
-        /// Which shell
-        shell: Shell,
-    },
-    /// Print the manual page, to be read with: man -l -
-    Man,
-    /// Check this node and its machine, and say how to fix what is wrong
-    #[command(after_help = help::DOCTOR)]
-    Doctor(DoctorArgs),
-    /// Sync a directory between machines, and restore earlier versions
-    #[command(after_help = help::FOLDER)]
-    Folder {
-        /// What to do
-        #[command(subcommand)]
-        verb: FolderVerb,
-    },
-    /// List the synced folders
-    Folders {
-        /// Only this folder, by name or path, with its members and all details
-        #[arg(value_name = "NAME")]
-        name: Option<String>,
-        /// Output options.
-        #[command(flatten)]
-        show: ShowLive,
-    },
-    /// Bring a TCP port of another node to this machine
-    #[command(after_help = help::FORWARD)]
-    Forward(ForwardArgs),
-    /// Let other nodes reach a TCP port of this machine or its network
-    #[command(after_help = help::OFFER)]
-    Offer(OfferArgs),
-    /// List the forwarded and the offered ports, with their connections
-    Forwards {
-        /// Print JSON
-        #[arg(long)]
-        json: bool,
-    },
-    /// Send a short message to all nodes that are online
+    /// Broadcast a short message to all online nodes
     #[command(after_help = help::SHOUT)]
     Shout {
         /// The message, at most 16 KiB
         #[arg(required = true)]
         text: Vec<String>,
     },
+    /// Connect to the node at an address
+    #[command(after_help = help::CONNECT)]
+    Connect {
+        /// IP:port or host:port
+        addr: String,
+    },
+    /// Disconnect from a node and do not reconnect
+    Disconnect {
+        /// Node name, id (at least 8 digits), or IP:port
+        who: String,
+    },
+    /// Trust a node
+    #[command(after_help = help::PIN)]
+    Pin {
+        /// Node name, id (at least 8 digits), or IP:port
+        who: String,
+    },
+    /// Stop trusting a node, or release its name for another node
+    Unpin {
+        /// Node name, id (at least 8 digits), or IP:port
+        who: String,
+    },
+    /// Block a node on this machine only
+    Ban {
+        /// Node name, id (at least 8 digits), or IP:port
+        who: String,
+    },
+    /// Unblock a banned node
+    Unban {
+        /// Node name, id (at least 8 digits), or IP:port
+        who: String,
+    },
+    /// Leave the network: forget all peers and stop the daemon
+    Leave,
+    /// Create the configuration files for a new profile
+    #[command(after_help = help::INIT)]
+    Init {
+        /// Configuration directory, to pass to -c later [default: your user configuration, which needs no -c]
+        dir: Option<PathBuf>,
+        /// State directory, for a service [default: profiles/NAME next to DIR]
+        #[arg(long, value_name = "DIR")]
+        state: Option<PathBuf>,
+    },
+    /// Print a shell completion script
+    #[command(after_help = help::COMPLETIONS)]
+    Completions {
+        /// The shell
+        shell: Shell,
+    },
+    /// Print the man page; view it with man -l -
+    Man,
 }
 
-/// The command line with the actual name of the program.
+/// The command line, under the name by which the program was called.
 pub(super) fn command() -> Command {
     under(called())
 }
 
-/// The command line with this name, which is also inserted in the examples of the help.
+/// The command line with this name in its usage lines.
 pub(super) fn under(name: &'static str) -> Command {
-    Cli::command().name(name).mut_subcommands(|verb| {
-        let help = verb.get_after_help().map(|help| renamed(&help.to_string(), name));
-        match help {
-            Some(help) => verb.after_help(help),
-            None => verb,
-        }
-    })
+    Cli::command().name(name)
 }
 
 /// Parses the command line.
@@ -535,29 +530,29 @@ pub fn read(words: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Erro
     Cli::from_arg_matches(&said).map_err(|error| error.format(&mut command()))
 }
 
-/// What `join` is told.
+/// The arguments of `join`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub struct JoinArgs {
-    /// The line; - reads it from standard input [default: asks for it, so that no list of processes shows it]
+    /// The invitation; - reads it from standard input [default: prompt, which keeps it out of the process list]
     pub line: Option<String>,
-    /// Write the settings and run nothing
+    /// Write the configuration without starting the daemon
     #[arg(long)]
     pub no_run: bool,
-    /// Leave the network that this node is in
+    /// Leave this node's current network
     #[arg(long)]
     pub replace: bool,
 }
 
-/// What `doctor` is asked for.
+/// The arguments of `doctor`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub struct DoctorArgs {
     /// Print JSON
     #[arg(long)]
     pub json: bool,
-    /// Write a file for a bug report, without keys, tokens, secrets and letters
+    /// Write a diagnostic bundle for a bug report, without keys, tokens, secrets or messages
     #[arg(long, value_name = "FILE")]
     pub bundle: Option<PathBuf>,
-    /// Keep the names of shared files in the bundle
+    /// Include the names of shared files in the bundle
     #[arg(long, requires = "bundle")]
     pub with_names: bool,
 }
@@ -565,12 +560,14 @@ pub struct DoctorArgs {
 fn port(text: &str) -> Result<u16, String> {
     let typed = word(text);
     let any = typed.eq_ignore_ascii_case("auto").then_some(0);
-    any.or_else(|| typed.parse().ok()).ok_or_else(|| "a number from 0 to 65535".into())
+    any.or_else(|| typed.parse().ok()).ok_or_else(|| "expected a number from 0 to 65535".into())
 }
 
 /// Accepts paths in UTF-8 only, since they become settings, which are text.
 fn utf8_path() -> ValueParser {
-    let text = |path: OsString| path.into_string().map_err(|_| "it is not UTF-8; rename the file");
+    let text = |path: OsString| {
+        path.into_string().map_err(|_| "the path is not valid UTF-8; rename the file")
+    };
     ValueParser::new(OsStringValueParser::new().try_map(text))
 }
 
@@ -578,7 +575,7 @@ fn utf8_path() -> ValueParser {
 fn profile(text: &str) -> Result<String, String> {
     let plain = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.');
     if text.is_empty() || text.len() > 64 || text.starts_with('.') || !text.chars().all(plain) {
-        return Err("a profile's name has 1 to 64 letters, digits, -, _ or . (not first)".into());
+        return Err("a profile name has 1 to 64 letters, digits, -, _ or . (not first)".into());
     }
     Ok(text.into())
 }
@@ -586,7 +583,7 @@ fn profile(text: &str) -> Result<String, String> {
 /// Parses the number of a transfer, also in the form `transfer 7`.
 fn transfer(text: &str) -> Result<u64, String> {
     let number = bare(text).trim_start_matches(|c: char| !c.is_ascii_digit() && c != '-');
-    number.parse().map_err(|_| "the number that transfers shows for it, such as 7".into())
+    number.parse().map_err(|_| "expected a transfer number, such as 7".into())
 }
 
 /// Fails if there are flags for running a daemon, but the verb runs none.
@@ -604,9 +601,9 @@ pub(super) fn fits(cli: &Cli) -> Result<(), CliError> {
         return Ok(());
     }
     Err(CliError::usage(
-        "this verb does not start a daemon",
-        "--period, --port, --connect, --key and --cert are only for starting one",
-        "leave them out; node connect ADDR connects a running daemon",
+        "this command does not start a daemon",
+        "--period, --port, --connect, --key and --cert apply only when starting a daemon",
+        &format!("omit them; to connect a running daemon, run {} connect ADDR", called()),
     ))
 }
 
@@ -691,6 +688,14 @@ mod tests {
         assert_eq!(said(&["-"]), (None, Some("-".into())));
         assert!(read("node letters show 3f2a91bc --json").is_ok());
         assert!(read("node pull --with bob --peek --limit 3").is_ok());
+    }
+
+    #[test]
+    fn standard_terms_are_aliases() {
+        for (alias, command) in [("messages read bob", "letters read bob"), ("devices", "peers")] {
+            let verb = |words: &str| read(&format!("kith {words}")).expect(words).verb;
+            assert_eq!(verb(alias), verb(command));
+        }
     }
 
     #[test]

@@ -1,13 +1,13 @@
-//! Errors of verbs: what failed, why, the remedy, and the exit status.
+//! Errors of commands: what failed, why, the remedy, and the exit status.
 
 use std::io::{ErrorKind, Write};
 
 use serde_json::json;
 
-use super::program_name::hint;
 use crate::api::failure::{Code, Problem};
 use crate::settings::{Problems, explained};
 use crate::text::escape_to;
+use crate::text::program::KITH;
 
 /// Maximum width of a line of an error, in columns.
 const LINE_COLUMNS_MAX: usize = 400;
@@ -50,8 +50,7 @@ pub struct CliError {
 impl CliError {
     /// An error with all parts. Empty parts are not printed.
     pub fn new(exit: Exit, what: impl Into<String>, why: String, remedy: &str) -> CliError {
-        let (why, remedy) = (vec![hint(&why)], hint(remedy));
-        CliError { exit, what: what.into(), why, remedy, json: false }
+        CliError { exit, what: what.into(), why: vec![why], remedy: remedy.into(), json: false }
     }
 
     /// The command line or a setting is invalid.
@@ -62,8 +61,8 @@ impl CliError {
     /// The settings are invalid; lists all errors.
     pub fn settings(problems: &Problems) -> CliError {
         let why = problems.0.iter().map(ToString::to_string).collect();
-        let what = "the settings are wrong".into();
-        let remedy = hint(&explained());
+        let what = "invalid configuration".into();
+        let remedy = explained();
         CliError { exit: Exit::Usage, what, why, remedy, json: false }
     }
 
@@ -78,12 +77,14 @@ impl CliError {
             }
         };
         let remedy = match problem.code {
-            Code::Denied => "name the daemon by -c and -p, or set KITH_TOKEN to its token".into(),
-            _ => hint(&problem.remedy),
+            Code::Denied => {
+                "select the daemon with -c and -p, or set KITH_TOKEN to its token".into()
+            }
+            _ => problem.remedy,
         };
         let fits = problem.candidates.iter();
         let fits = fits.map(|c| format!("{} has the id {}", c.label, c.id));
-        let why = std::iter::once(hint(&problem.why)).chain(fits).collect();
+        let why = std::iter::once(problem.why).chain(fits).collect();
         CliError { exit, what: problem.what, why, remedy, json: false }
     }
 
@@ -92,18 +93,18 @@ impl CliError {
         if error.kind() == ErrorKind::BrokenPipe {
             return CliError::new(Exit::Done, "", String::new(), "");
         }
-        CliError::new(Exit::Failed, "cannot print", error.to_string(), "")
+        CliError::new(Exit::Failed, "cannot print the output", error.to_string(), "")
     }
 
     /// Converts an error from printing letters: the new error says that the letters stay unread. Here a closed pipe is
     /// an error, too, because nobody saw the letters.
     pub fn unread(self) -> CliError {
         let why = match self.exit {
-            Exit::Done => "the program that reads the output has ended".into(),
+            Exit::Done => "the output pipe was closed".into(),
             _ => self.why.join("; "),
         };
-        let remedy = "they stay unread; run node pull again in half a minute";
-        CliError::new(Exit::Failed, "cannot show the letters", why, remedy)
+        let remedy = format!("they stay unread; run {KITH} pull again in 30 seconds");
+        CliError::new(Exit::Failed, "cannot show the messages", why, &remedy)
     }
 
     /// An error without a message, which only sets the exit status.
@@ -196,6 +197,23 @@ mod tests {
     }
 
     #[test]
+    fn a_path_that_looks_like_a_command_is_printed_unchanged() {
+        let why = "node status/x: no such file";
+        let remedy = "create node status/x";
+        let expected = format!("error: cannot share\nbecause: {why}\ntry: {remedy}\n");
+        let local = CliError::new(Exit::Failed, "cannot share", why.into(), remedy);
+        assert_eq!(local.lines(), expected);
+        let problem = Problem {
+            code: Code::NotFound,
+            what: "cannot share".into(),
+            why: why.into(),
+            remedy: remedy.into(),
+            candidates: Vec::new(),
+        };
+        assert_eq!(CliError::from_daemon(problem).lines(), expected);
+    }
+
+    #[test]
     fn a_program_is_told_in_one_object() {
         let trouble =
             CliError::new(Exit::Failed, "cannot get\nit", "gone".into(), "").in_json(true);
@@ -211,15 +229,15 @@ mod tests {
         assert_eq!((trouble.lines().as_str(), trouble.exit), ("", Exit::Done));
         // For letters a closed pipe is an error: letters that nobody saw must be shown again.
         insta::assert_snapshot!(trouble.unread().lines(), @r#"
-        error: cannot show the letters
-        because: the program that reads the output has ended
-        try: they stay unread; run node pull again in half a minute
+        error: cannot show the messages
+        because: the output pipe was closed
+        try: they stay unread; run kith pull again in 30 seconds
         "#);
         let full = CliError::output(&ErrorKind::StorageFull.into());
         insta::assert_snapshot!(full.unread().lines(), @r#"
-        error: cannot show the letters
+        error: cannot show the messages
         because: no storage space
-        try: they stay unread; run node pull again in half a minute
+        try: they stay unread; run kith pull again in 30 seconds
         "#);
     }
 }

@@ -7,7 +7,7 @@ use clap_mangen::roff::{Inline, Roff, bold, italic, roman};
 
 use super::args::command;
 use super::error::{CliError, Exit};
-use super::program_name::{called, renamed};
+use super::program_name::called;
 use super::terminal_style::print;
 
 /// The date of the texts in this file.
@@ -16,7 +16,7 @@ const WRITTEN: &str = "2026-11-26";
 /// The two synopses, without the program's name: to run a daemon, and to use a running daemon.
 const SYNOPSIS: [&str; 2] = [
     " [-c DIR] [-p NAME] [-s KEY=VALUE]... [--port PORT] [--connect ADDR]...",
-    " [-c DIR] [-p NAME] VERB...",
+    " [-c DIR] [-p NAME] COMMAND...",
 ];
 
 /// A section of the manual: its heading, and pairs of term and explanation.
@@ -25,41 +25,40 @@ type Section = (&'static str, &'static [(&'static str, &'static str)]);
 /// Sections that cannot be generated from the flags.
 const SECTIONS: [Section; 4] = [
     (
-        "SETTINGS",
+        "CONFIGURATION",
         &[
             (
-                "node config --origin",
-                "prints every setting in force and where each comes from. A later layer wins: the built-in \
-                 defaults, DIR/network/default.toml, DIR/network/PROFILE.toml, the environment, flags, -s.",
+                "kith config --origin",
+                "Prints every effective setting and its source. Later sources override earlier ones: the \
+                 built-in defaults, DIR/network/default.toml, DIR/network/PROFILE.toml, the environment, \
+                 flags, -s.",
             ),
             (
-                "node check",
-                "tells everything that is wrong with them. node init DIR writes a profile to begin with; \
-                 node reload makes a running daemon read them again.",
+                "kith check",
+                "Lists all errors in the configuration. kith init DIR creates a profile; kith reload makes a \
+                 running daemon reload its configuration.",
             ),
         ],
     ),
     (
         "FILES",
         &[
-            ("DIR/network/default.toml", "Settings of all profiles, with -c DIR."),
-            ("DIR/network/PROFILE.toml", "Settings of one profile, with -p PROFILE."),
+            ("DIR/network/default.toml", "Configuration shared by all profiles, with -c DIR."),
+            ("DIR/network/PROFILE.toml", "Configuration of one profile, with -p PROFILE."),
             (
                 "$XDG_CONFIG_HOME/kith/",
-                "Your own settings, with -p PROFILE and without -c, if they are there; by default in \
-                 ~/.config/kith. Relative paths in them start at your home.",
+                "Your user configuration, used with -p PROFILE and without -c if it exists; by default \
+                 ~/.config/kith. Relative paths in it start at your home directory.",
             ),
             (
                 "profiles/PROFILE/, $XDG_DATA_HOME/kith/PROFILE/",
-                "What a node keeps: with -c DIR beside DIR, wherever it is started, and with only -p by default in \
-                 ~/.local/share/kith/PROFILE. In it are identity.key (who it is: keep a copy, show it \
-                 to nobody), whom it knows, its letters, control.addr and control.token for these verbs, \
-                 peers.json and peers.d2. state.dir names another place. Without -c and -p nothing is kept.",
+                "The state directory: next to DIR with -c DIR, regardless of the working directory; by \
+                 default ~/.local/share/kith/PROFILE with only -p. It holds identity.key (the node's private \
+                 key: back it up and keep it secret), known peers, messages, control.addr and control.token \
+                 (used by commands), peers.json and peers.d2. state.dir overrides the location. Without \
+                 -c and -p, no state is stored.",
             ),
-            (
-                "/etc/kith/, /var/lib/kith/",
-                "The settings and the state of the system's own service.",
-            ),
+            ("/etc/kith/, /var/lib/kith/", "Configuration and state of the system service."),
         ],
     ),
     (
@@ -67,30 +66,27 @@ const SECTIONS: [Section; 4] = [
         &[
             (
                 "KITH__NETWORK__PERIOD",
-                "Any setting, here network.period: two underscores for each dot.",
+                "Overrides a setting, here network.period. Write two underscores for each dot.",
             ),
-            ("KITH_CONTROL, KITH_TOKEN", "The control API of the daemon to ask, and its token."),
-            ("KITH_STATE", "The state directory of the daemon to ask."),
-            (
-                "RUST_LOG",
-                "How much is logged on standard error: off, error, warn, info, debug, trace.",
-            ),
-            ("NO_COLOR", "Print without colors."),
+            ("KITH_CONTROL, KITH_TOKEN", "The control API address and token of the daemon to use."),
+            ("KITH_STATE", "The state directory of the daemon to use."),
+            ("RUST_LOG", "Log level on standard error: off, error, warn, info, debug or trace."),
+            ("NO_COLOR", "Disables colored output."),
             (
                 "NOTIFY_SOCKET, WATCHDOG_USEC",
-                "Set by systemd, to be told when the daemon is ready and well.",
+                "Set by systemd for readiness and watchdog notifications.",
             ),
         ],
     ),
     (
         "EXIT STATUS",
         &[
-            ("0", "Done."),
-            ("1", "Not done."),
-            ("2", "The command line or the settings are wrong."),
-            ("3", "There is no daemon to ask."),
-            ("4", "Not done in time; it may go on."),
-            ("70", "A mistake of the program itself."),
+            ("0", "Success."),
+            ("1", "Failure."),
+            ("2", "Invalid command line or configuration."),
+            ("3", "kith is not running."),
+            ("4", "Timeout; the operation may continue in the background."),
+            ("70", "Internal error."),
             ("130", "Interrupted."),
         ],
     ),
@@ -98,30 +94,30 @@ const SECTIONS: [Section; 4] = [
 
 /// Commands with their explanations.
 const EXAMPLES: [(&str, &str); 5] = [
-    ("node --period 5 --port 8080", "Run a node that keeps nothing."),
+    ("node --period 5 --port 8080", "Run a temporary node that stores no state."),
     ("node --connect 192.0.2.7:8080", "Join its network from another machine."),
     (
-        "node init my-net -p alice",
-        "Write a profile; node -c my-net -p alice runs it and keeps its state.",
+        "kith init my-net -p alice",
+        "Create a profile; kith -c my-net -p alice runs it with persistent state.",
     ),
-    ("node -c my-net -p alice peers --watch", "Look at the others."),
+    ("kith -c my-net -p alice peers --watch", "Watch its peers."),
     (
-        "node share film.mkv",
-        "Print a ticket; node get TICKET fetches the file anywhere in the network.",
+        "kith share film.mkv",
+        "Print a ticket; kith get TICKET downloads the file on any node of the network.",
     ),
 ];
 
-/// `node completions SHELL`
+/// `kith completions SHELL`
 pub fn completions(shell: Shell) -> Result<(), CliError> {
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut command(), called(), &mut script);
     print(&String::from_utf8_lossy(&script))
 }
 
-/// `node man`
+/// `kith man`
 pub fn man() -> Result<(), CliError> {
     let page = page(command()).map_err(|error| {
-        CliError::new(Exit::Internal, "cannot write the manual page", error.to_string(), "")
+        CliError::new(Exit::Internal, "cannot generate the man page", error.to_string(), "")
     })?;
     print(&page)
 }
@@ -150,19 +146,19 @@ fn page(mut command: Command) -> std::io::Result<String> {
     whole.render_description_section(&mut out)?;
     whole.render_options_section(&mut out)?;
     let mut roff = Roff::new();
-    roff.control("SH", ["VERBS"]);
+    roff.control("SH", ["COMMANDS"]);
     for verb in command.get_subcommands() {
         describe(&mut roff, verb);
     }
     for (heading, terms) in SECTIONS {
         roff.control("SH", [heading]);
         for (term, text) in terms {
-            explain(&mut roff, [bold(renamed(term, name))], &renamed(text, name));
+            explain(&mut roff, [bold(*term)], text);
         }
     }
     roff.control("SH", ["EXAMPLES"]);
     for (line, why) in EXAMPLES {
-        explain(&mut roff, [bold(renamed(line, name))], &renamed(why, name));
+        explain(&mut roff, [bold(line)], why);
     }
     roff.to_writer(&mut out)?;
     Ok(String::from_utf8_lossy(&out).into_owned())

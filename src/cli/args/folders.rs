@@ -1,4 +1,4 @@
-//! The arguments of `node folder`.
+//! The arguments of `kith folder`.
 
 use std::path::PathBuf;
 
@@ -10,7 +10,7 @@ use crate::text::amount::{self, AmountError};
 /// What to do with a folder.
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub enum FolderVerb {
-    /// Sync an existing directory, and print the ticket with which other machines join
+    /// Start syncing an existing directory, and print a ticket for other machines
     Add {
         /// The directory
         dir: PathBuf,
@@ -18,21 +18,21 @@ pub enum FolderVerb {
         #[command(flatten)]
         mode: FolderMode,
     },
-    /// Join a folder of another machine
+    /// Join a folder with its ticket
     Join {
-        /// The ticket that was printed when the folder was added
+        /// The folder's ticket
         ticket: String,
-        /// The directory here; it is created if it is missing
+        /// The local directory; created if missing
         dir: PathBuf,
         /// Options of the new folder.
         #[command(flatten)]
         mode: FolderMode,
     },
-    /// Print the ticket with which other machines join a folder
+    /// Print a folder's ticket
     Ticket {
-        /// Its name or its directory
+        /// The folder's name or directory
         folder: String,
-        /// Print the ticket for members that cannot change the folder
+        /// Print a read-only ticket
         #[arg(long)]
         read_only: bool,
     },
@@ -41,13 +41,13 @@ pub enum FolderVerb {
         /// The folder and the machines.
         #[command(flatten)]
         args: ShareArgs,
-        /// They receive changes, but cannot make any
+        /// Let them receive changes but not make any
         #[arg(long)]
         read_only: bool,
     },
     /// Withdraw an offer, or exclude a machine from a folder; its copy of the files stays
     Unshare(ShareArgs),
-    /// List who has a folder, who is offered it, and who is excluded
+    /// List a folder's members, pending offers and excluded machines
     Members(OneFolder),
     /// Join a folder that another machine offers
     Accept(AcceptArgs),
@@ -62,7 +62,7 @@ pub enum FolderVerb {
     },
     /// Stop syncing a folder; its files stay
     Leave {
-        /// Its name or its directory
+        /// The folder's name or directory
         folder: String,
     },
     /// List the versions of a file, or of the files below a directory
@@ -109,7 +109,7 @@ pub enum FolderVerb {
     Revert(OneFolder),
     /// Dismiss the alerts about mass changes
     Dismiss(OneFolder),
-    /// Move a folder's directory, or tell the daemon where it has been moved
+    /// Move a folder's directory, or record that it has been moved
     Move {
         /// The folder.
         #[command(flatten)]
@@ -161,7 +161,7 @@ pub struct FolderMode {
 /// The arguments of a command that acts on a folder.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub struct OneFolder {
-    /// The folder's name or its directory
+    /// The folder's name or directory
     #[arg(value_name = "NAME")]
     pub folder: String,
     /// Print JSON
@@ -196,12 +196,12 @@ pub struct AcceptArgs {
     /// The offer's name or id
     #[arg(value_name = "NAME", required_unless_present = "all")]
     pub offer: Option<String>,
-    /// The directory here [default: a new one in the current directory]
+    /// The local directory [default: a new one in the current directory]
     pub dir: Option<PathBuf>,
     /// Accept all offers, each into a new directory in the current directory
     #[arg(long, conflicts_with = "offer")]
     pub all: bool,
-    /// Allow a directory that has files; they are sent to all members
+    /// Allow a non-empty directory; its files are sent to all members
     #[arg(long, requires = "dir")]
     pub merge: bool,
     /// Do not publish changes made here
@@ -217,13 +217,13 @@ pub struct AcceptArgs {
 pub struct RestoreArgs {
     /// A file gets its previous version; a directory gets its deleted files back
     pub path: PathBuf,
-    /// Restore this version of a file, as folder versions numbers it
+    /// Restore this version of a file, as numbered by folder versions
     #[arg(long, value_name = "N", conflicts_with = "at")]
     pub version: Option<u32>,
     /// Restore the state at this time: "2h ago", yesterday, "2026-12-24 14:30", RFC 3339, or @UNIXSECONDS
     #[arg(long, value_name = "TIME")]
     pub at: Option<String>,
-    /// Put the files into this directory, and leave the folder as it is
+    /// Restore into this directory and leave the folder unchanged
     #[arg(long, value_name = "DIR")]
     pub to: Option<PathBuf>,
     /// Only show what would be restored
@@ -237,7 +237,7 @@ pub struct RestoreArgs {
 /// The arguments of `folder wait`.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub struct WaitArgs {
-    /// The folder's name or its directory [default: all folders]
+    /// The folder's name or directory [default: all folders]
     #[arg(value_name = "NAME")]
     pub folder: Option<String>,
     /// Wait only for this member; may be repeated [default: all members]

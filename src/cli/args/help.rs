@@ -1,164 +1,161 @@
-//! Additional help texts of verbs: explanations and examples.
-//!
-//! Examples say `node`; the actual name of the program is inserted when they are printed.
+//! Explanations and examples that follow the options in a command's help.
 
 pub const STATUS: &str = "\
 Example:
-  node status --watch";
+  kith status --watch";
 
 pub const PEERS: &str = "\
-STATE is what all nodes together say of a node. LINK is this node's own connection to it: \"via others\" means that
-the node is well and reached through other nodes, as most nodes of a large network are.
+STATE is the network's view of a node. LINK is this node's own connection to it: \"via others\" means that the node
+is online and reached through other nodes, which is normal in a large network.
 
 Examples:
-  node peers
-  node peers --watch";
+  kith peers
+  kith peers --watch";
 
 pub const GRAPH: &str = "\
 Examples:
-  node graph
-  node graph --format svg > network.svg";
+  kith graph
+  kith graph --format svg > network.svg";
 
 pub const PATH: &str = "\
 Example:
-  node path bob";
+  kith path bob";
 
 pub const WHY: &str = "\
-Lists what this node has noted about the other one, oldest first: broken links, failed dials, refusals.
+Lists the connection events recorded for that node, oldest first: disconnects, failed attempts and rejections.
 
 Example:
-  node why bob";
+  kith why bob";
 
 pub const SHARE: &str = "\
-The files stay where they are, and the daemon gives them to any node of this network that has the ticket. Changed
-files must be shared again.
+The files stay in place, and the daemon serves them to any node in this network that has the ticket. If a file changes,
+share it again.
 
 Examples:
-  node share film.mkv
-  node share photos/ notes.txt";
+  kith share film.mkv
+  kith share photos/ notes.txt";
 
 pub const GET: &str = "\
-An interrupted download continues where it was when the same command is typed again.
+To resume an interrupted download, run the same command again.
 
 Examples:
-  node get kith1...
-  node get kith1... --out films/";
+  kith get kith1...
+  kith get kith1... --out films/";
 
 pub const TRANSFERS: &str = "\
 Examples:
-  node transfers --watch
-  node transfers --stop 3";
+  kith transfers --watch
+  kith transfers --stop 3";
 
 pub const FORGET: &str = "\
-Files that are complete stay on the disk. Of an unfinished download, the part that is there is deleted.
+Complete files stay on disk. The partial data of an unfinished download is deleted.
 
 Example:
-  node forget film.mkv";
+  kith forget film.mkv";
 
 pub const PUSH: &str = "\
-The letter is encrypted for its reader and travels over other nodes. If the reader is offline, it is delivered later.
+The message is end-to-end encrypted and relayed through other nodes. If the recipient is offline, it is delivered later.
 
 Examples:
-  node push --to erin --msg 'lunch at twelve?'
-  node push --to 3f2a91bc --file notes.txt --wait
-  date | node push --to 192.0.2.7:8090 -
+  kith push --to erin --msg 'lunch at twelve?'
+  kith push --to 3f2a91bc --file notes.txt --wait
+  date | kith push --to 192.0.2.7:8090 -
 
-WHO is an id, its first 8 or more digits, a label, an IP address, or IP:port. If several nodes match, nothing is sent.";
+WHO is a node name, an id (at least 8 digits), an IP address, or IP:port. If several nodes match, nothing is sent.";
 
 pub const SEND: &str = "\
-The files stay where they are, and the reader gets a letter with their tickets. The reader downloads them with get or on
-the page, or has them at once in a directory, if its settings say so (mail.files_dir) and it has pinned this node.
+The files stay in place, and the recipient gets a message with their tickets. The recipient downloads them with the
+receive command or in the web UI. They are downloaded automatically if it has set mail.files_dir and pinned this node.
 
 Examples:
-  node send film.mkv --to erin
-  node send photos/ notes.txt --to 3f2a91bc --msg 'from Sunday'";
+  kith send film.mkv --to erin
+  kith send photos/ notes.txt --to 3f2a91bc --msg 'from Sunday'";
 
 pub const PULL: &str = "\
 Examples:
-  node pull
-  node pull --with erin --peek
-  node pull --follow --json
-  node pull --follow --notify
+  kith pull
+  kith pull --with erin --peek
+  kith pull --follow --json
+  kith pull --follow --notify
 
-A letter counts as read once it has been printed. If printing is interrupted, the next pull prints it again.";
+A message is marked as read once it has been printed. If printing is interrupted, the next pull prints it again.";
 
 pub const LETTERS: &str = "\
-What you wrote can be read as long as mail.keep_sent is true in the settings. What somebody has read there cannot be taken
-back.
+Sent messages are stored while mail.keep_sent is true. A message that the recipient has read cannot be withdrawn.
 
 Examples:
-  node letters --with erin
-  node letters read erin
-  node letters show 3f2a91bc
-  node letters delete 3f2a91bc
-  node letters delete --with erin --everywhere";
+  kith messages --with erin
+  kith messages read erin
+  kith messages show 3f2a91bc
+  kith messages delete 3f2a91bc
+  kith messages delete --with erin --everywhere";
 
 pub const CONNECT: &str = "\
-One node is enough to join its network: the others are found through it.
+Connecting to one node is enough to join its network: the others are discovered through it.
 
 Example:
-  node connect 192.0.2.7:8090";
+  kith connect 192.0.2.7:8090";
 
 pub const PIN: &str = "\
-A pinned node may connect also where network.trust is \"pinned-only\", and this node never stops trying to reach it.
+A pinned node can connect even if network.trust is \"pinned-only\", and this node never stops trying to reach it.
 
 Example:
-  node pin 3f2a91bc";
+  kith pin 3f2a91bc";
 
 pub const CONFIG: &str = "\
 Examples:
-  node config --origin
-  node config --running";
+  kith config --origin
+  kith config --running";
 
 pub const INIT: &str = "\
 Example:
-  node init my-net -p alice";
+  kith init my-net -p alice";
 
 pub const COMPLETIONS: &str = "\
-Example, for this shell only:
-  source <(node completions bash)";
+Example, for the current shell only:
+  source <(kith completions bash)";
 
 pub const DOCTOR: &str = "\
-It works with and without a running daemon, and changes nothing. The exit status is 1 if a check failed.
+Works with or without a running daemon, and changes nothing. The exit status is 1 if a check fails.
 
 Examples:
-  node doctor
-  node doctor --bundle report.json";
+  kith doctor
+  kith doctor --bundle report.json";
 
 pub const SHOUT: &str = "\
-Each daemon prints it on its standard output. It is not kept: nodes that are offline never see it.
+Each daemon prints the message on its standard output. It is not stored, so offline nodes never see it.
 
 Example:
-  node shout 'the disk of the file server is full'";
+  kith shout 'the file server is out of disk space'";
 
 pub const OFFER: &str = "\
-Nothing is reachable unless it is offered. An offer lasts across restarts, and replaces the earlier offer of its port.
-Write PORT=HOST:PORT to offer a service under another port number.
+No port is reachable unless it is offered. An offer persists across restarts, and replaces any earlier offer of that port.
+Use PORT=HOST:PORT to offer a service under a different port number.
 
 Examples:
-  node offer 22 --to laptop,desk
-  node offer printer.lan:631
-  node offer 8080=192.168.1.1:80
-  node offer --stop 22";
+  kith offer 22 --to laptop,desk
+  kith offer printer.lan:631
+  kith offer 8080=192.168.1.1:80
+  kith offer --stop 22";
 
 pub const FORWARD: &str = "\
-The other node must offer its port first. Connections survive outages, sleep and address changes for up to an hour
+The other node must offer the port first. Connections survive outages, sleep and address changes for up to an hour
 (forward.resume_timeout). Without --save, the forward lasts until this node stops. With -, ssh needs no local port:
 use the command as its ProxyCommand.
 
 Examples:
-  node forward 2222 nas:22 --save
-  node forward - nas:22
-  node forward --stop 2222";
+  kith forward 2222 nas:22 --save
+  kith forward - nas:22
+  kith forward --stop 2222";
 
 pub const FOLDER: &str = "\
-Changes reach the other members at once, or when they reconnect. If a file was changed on two machines, one version stays and
-the other is kept beside it as NAME.conflict-WHO-WHEN. Replaced and deleted files go to the history in .kith/trash. Files that
-.kithignore names are not synced; it has the syntax of .gitignore. Anyone with the ticket can join.
+Changes reach the other members immediately, or when they reconnect. If a file was changed on two machines, one version wins
+and the other is kept next to it as NAME.conflict-WHO-WHEN. Replaced and deleted files go to the history in .kith/trash. Files
+that match .kithignore (.gitignore syntax) are not synced. Anyone with the ticket can join.
 
 Examples:
-  node folder add ~/notes
-  node folder join TICKET ~/notes
-  node folder wait notes --for nas
-  node folder versions ~/notes/todo.txt
-  node folder restore ~/notes --at '2h ago' --dry-run";
+  kith folder add ~/notes
+  kith folder join TICKET ~/notes
+  kith folder wait notes --for nas
+  kith folder versions ~/notes/todo.txt
+  kith folder restore ~/notes --at '2h ago' --dry-run";

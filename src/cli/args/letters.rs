@@ -14,34 +14,34 @@ use crate::text::amount;
 #[command(group(ArgGroup::new("what").required(true).args(["msg", "file", "stdin"])))]
 #[command(after_help = help::PUSH)]
 pub struct PushArgs {
-    /// The reader
+    /// The recipient
     #[arg(long, value_name = "WHO")]
     pub to: String,
-    /// Text of the letter
+    /// The message text
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     pub msg: Option<String>,
-    /// Send the content of this file, at most 1 MiB; use share for larger files
+    /// Send this file's content, at most 1 MiB; use send for larger files
     #[arg(long, value_name = "FILE")]
     pub file: Option<PathBuf>,
-    /// Send what comes from standard input
+    /// Read the message from standard input
     #[arg(value_name = "-", value_parser = ["-"], hide_possible_values = true)]
     pub stdin: Option<String>,
-    /// Number of relays, 0 to 4: fewer are faster and hide less [default: mail.hops]
+    /// Number of relays, 0 to 4; fewer are faster but less private [default: mail.hops]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(0..=i64::from(RELAYS_MAX)))]
     pub hops: Option<u8>,
-    /// Send it in N parts over different routes, of which any K are enough: 3/5
+    /// Split the message into N shards on different routes, any K of which suffice, such as 3/5
     #[arg(long, value_name = "K/N", value_parser = whole_shards)]
     pub shards: Option<String>,
     /// Give up after this time: 30s, 10m, 12h, 7d [default: mail.ttl]
     #[arg(long, value_name = "TIME", value_parser = ttl_s)]
     pub ttl: Option<u32>,
-    /// Your own name for the letter; a letter with the same name is sent only once
+    /// Idempotency key: a message with the same key is sent only once
     #[arg(long, value_name = "KEY", value_parser = key)]
     pub id: Option<String>,
-    /// Wait until the reader's node has confirmed it
+    /// Wait until the message is delivered
     #[arg(short, long)]
     pub wait: bool,
-    /// Wait at most this long (then exit status 4); the letter stays on its way
+    /// Stop waiting after this time, with exit status 4; delivery continues in the background
     #[arg(long, value_name = "SECONDS", requires = "wait",
         value_parser = clap::value_parser!(u32).range(1..))]
     pub timeout: Option<u32>,
@@ -60,10 +60,10 @@ pub struct SendArgs {
     /// Files or directories
     #[arg(required = true, value_name = "FILE")]
     pub paths: Vec<PathBuf>,
-    /// Who gets them
+    /// The recipient
     #[arg(long, value_name = "WHO")]
     pub to: String,
-    /// A few words with them
+    /// A message to send with the files
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     pub msg: Option<String>,
     /// How to show progress on standard error
@@ -78,25 +78,25 @@ pub struct SendArgs {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 #[command(after_help = help::PULL)]
 pub struct PullArgs {
-    /// Only letters from the given node
+    /// Only messages from this node
     #[arg(long, value_name = "WHO")]
     pub with: Option<String>,
-    /// Also print letters that were read before, and mark none as read
+    /// Include messages already read, and mark none as read
     #[arg(long)]
     pub peek: bool,
-    /// Keep running, and print letters when they arrive
+    /// Keep running and print messages as they arrive
     #[arg(short, long)]
     pub follow: bool,
-    /// Also show each letter as a notice on the desktop
+    /// Also show a desktop notification for each message
     #[arg(long, requires = "follow")]
     pub notify: bool,
-    /// Print at most this many
+    /// Print at most this many messages
     #[arg(long, value_name = "N", value_parser = limit)]
     pub limit: Option<usize>,
     /// Print JSON (with --follow: one object per line)
     #[arg(long)]
     pub json: bool,
-    /// Print SUCCESS and the number of letters, then one line for each: IP: ADDRESS MSG:TEXT
+    /// Print SUCCESS and the number of messages, then one line for each: IP: ADDRESS MSG:TEXT
     #[arg(long, conflicts_with_all = ["json", "follow"])]
     pub plain: bool,
 }
@@ -108,10 +108,10 @@ pub struct LettersArgs {
     /// One letter or conversation.
     #[command(subcommand)]
     pub one: Option<OneLetter>,
-    /// Only letters to and from the given node
+    /// Only messages to and from this node
     #[arg(long, value_name = "WHO")]
     pub with: Option<String>,
-    /// How many of the last sent letters to check [default: 100]
+    /// Number of recently sent messages to check [default: 100]
     #[arg(long, value_name = "N", value_parser = limit)]
     pub limit: Option<usize>,
     /// Output options.
@@ -122,17 +122,17 @@ pub struct LettersArgs {
 /// What can be asked of one letter or conversation.
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub enum OneLetter {
-    /// Show where a sent letter is, the path it took, and what comes next
+    /// Show a sent message's status, route and next step
     Show {
-        /// Letter id, or its first 8 or more digits
+        /// Message id (at least 8 digits)
         id: String,
         /// Output options.
         #[command(flatten)]
         show: ShowLive,
     },
-    /// Print a conversation, both sides of it, oldest letter first
+    /// Print a conversation, oldest message first
     Read(ReadArgs),
-    /// Delete letters or a whole conversation; letters that have not arrived are withdrawn
+    /// Delete messages or a whole conversation; undelivered messages are withdrawn
     #[command(group(ArgGroup::new("which").required(true).multiple(true).args(["ids", "with"])))]
     Delete(DeleteArgs),
 }
@@ -140,13 +140,13 @@ pub enum OneLetter {
 /// `letters delete`
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub struct DeleteArgs {
-    /// Letter ids, or their first 8 or more digits
+    /// Message ids (at least 8 digits each)
     #[arg(value_name = "ID")]
     pub ids: Vec<String>,
-    /// All letters from and to the given node
+    /// All messages to and from this node
     #[arg(long, value_name = "WHO")]
     pub with: Option<String>,
-    /// Also ask the reader's node to delete letters that nobody has read there
+    /// Also ask the recipient to delete the messages that are still unread
     #[arg(long)]
     pub everywhere: bool,
     /// Print JSON
@@ -159,10 +159,10 @@ pub struct DeleteArgs {
 pub struct ReadArgs {
     /// The other node
     pub who: String,
-    /// Do not mark new letters as read
+    /// Do not mark messages as read
     #[arg(long)]
     pub peek: bool,
-    /// Print at most this many of the last letters [default: 100]
+    /// Print at most this many recent messages [default: 100]
     #[arg(long, value_name = "N", value_parser = limit)]
     pub limit: Option<usize>,
     /// Print JSON
@@ -178,20 +178,20 @@ fn whole_shards(text: &str) -> Result<String, String> {
 fn limit(text: &str) -> Result<usize, String> {
     match text.parse() {
         Ok(limit @ 1..=LIMIT_MAX) => Ok(limit),
-        _ => Err(format!("a number from 1 to {LIMIT_MAX}")),
+        _ => Err(format!("expected a number from 1 to {LIMIT_MAX}")),
     }
 }
 
 fn key(text: &str) -> Result<String, String> {
     match text.len() {
         1..=KEY_BYTES_MAX => Ok(text.into()),
-        _ => Err(format!("a name of 1 to {KEY_BYTES_MAX} bytes")),
+        _ => Err(format!("expected a key of 1 to {KEY_BYTES_MAX} bytes")),
     }
 }
 
 /// Parses a duration like `30s`, `10m`, `12h` or `7d` into seconds.
 fn ttl_s(text: &str) -> Result<u32, String> {
-    let wrong = || "a time from 1s to 7d: a number and s, m, h or d".to_owned();
+    let wrong = || "expected a duration from 1s to 7d, with the unit s, m, h or d".to_owned();
     let ttl = amount::seconds(text).map_err(|_| wrong())?;
     let fits = (1.0..=f64::from(TTL_S_MAX)).contains(&ttl);
     fits.then_some(ttl as u32).ok_or_else(wrong)

@@ -9,37 +9,37 @@ Without a member list, whoever knows the network's secret belongs to the network
 invitations expire, and one command removes a lost machine everywhere.
 
 Examples:
-  node members enable
-  node members recovery-code
-  node members promote nas";
+  kith members enable
+  kith members recovery-code
+  kith members promote nas";
 
 pub const REMOVE: &str = "\
 The removal is permanent for that key, and revokes all open invitations. Files on the removed machine are not erased.
 Removing an admin needs the owner key: run this where the list was created, or add --recovery-code.
 
 Examples:
-  node remove laptop
-  node remove desk --recovery-code --since '2d ago'";
+  kith remove laptop
+  kith remove desk --recovery-code --since '2d ago'";
 
 pub const RENAME: &str = "\
 Run this on an admin. Offers and forwards that use the old name keep working.
 
 Example:
-  node rename raspberrypi garage";
+  kith rename raspberrypi garage";
 
 pub const INVITE: &str = "\
 With a member list, an invitation admits one machine within 24 hours, and this node must be running when it is used.
 Without a list, it contains the network's secret and never expires.
 
 Examples:
-  node invite
-  node invite --uses 20 --for 7d
-  node invite --replace nas";
+  kith invite
+  kith invite --uses 20 --for 7d
+  kith invite --replace nas";
 
 /// The arguments of `kith members`.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub struct MembersArgs {
-    /// What to do; without it, list the members
+    /// The command; without one, list the members
     #[command(subcommand)]
     pub verb: Option<MembersVerb>,
     /// Also list removed machines
@@ -63,9 +63,9 @@ pub enum MembersVerb {
         #[arg(long)]
         force: bool,
     },
-    /// Admit a node that has the network's secret, such as one of an older version
+    /// Admit a node that has the network's secret, such as one running an older version
     Add {
-        /// Its full id, from its status
+        /// Its full node id
         id: String,
         /// Its name
         name: String,
@@ -154,7 +154,7 @@ impl<T> Limit<T> {
 /// The arguments of `kith invite`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub struct InviteArgs {
-    /// How many machines may join with it: a number, or unlimited [default: 1]
+    /// How many machines can join with it: a number, or unlimited [default: 1]
     #[arg(long, value_name = "N", value_parser = uses)]
     pub uses: Option<Limit<u32>>,
     /// How long it is valid: 30m, 7d, or forever [default: 24h]
@@ -166,7 +166,7 @@ pub struct InviteArgs {
     /// The new machine takes over the name, offers and forwards of this one, whose key is removed
     #[arg(long, value_name = "WHO")]
     pub replace: Option<String>,
-    /// List the invitations made here
+    /// List the invitations created on this node
     #[arg(long, conflicts_with_all = ["uses", "lifetime", "name", "replace", "revoke", "qr"])]
     pub list: bool,
     /// Revoke the invitation with this id
@@ -175,10 +175,10 @@ pub struct InviteArgs {
     /// Print JSON
     #[arg(long)]
     pub json: bool,
-    /// Draw a QR code of it on stderr, also where that is no terminal
+    /// Print a QR code on stderr, even if it is not a terminal
     #[arg(long, conflicts_with_all = ["json", "no_qr"])]
     pub qr: bool,
-    /// Draw no QR code
+    /// Do not print a QR code
     #[arg(long)]
     pub no_qr: bool,
 }
@@ -188,7 +188,7 @@ fn uses(text: &str) -> Result<Limit<u32>, String> {
         "unlimited" => Ok(Limit::None),
         number => {
             let number = number.parse().ok().filter(|uses| *uses > 0);
-            number.map(Limit::At).ok_or_else(|| "a number from 1, or unlimited".into())
+            number.map(Limit::At).ok_or_else(|| "expected a positive number, or unlimited".into())
         }
     }
 }
@@ -200,7 +200,7 @@ fn lifetime(text: &str) -> Result<Limit<u64>, String> {
     let seconds =
         amount::seconds(text).map_err(|error| format!("{error}; write 30m, 7d or forever"))?;
     if seconds < 1.0 {
-        return Err("at least 1s".into());
+        return Err("must be at least 1s".into());
     }
     Ok(Limit::At(seconds as u64))
 }

@@ -28,12 +28,12 @@ pub use letters::{empty, inbox, letter, letters, plain_inbox, pushed, relays, se
 pub use members::{invitations, members, removal, removal_plan, validity};
 pub use route::{path, ping};
 
-use super::program_name::hint;
 use super::terminal_style::TerminalStyle;
 use crate::api::shapes::{
     Graph, Health, HexId, Link, LinkState, LinkWord, NodeState, Peer, Peers, Router, Status, Why,
 };
 use crate::mesh::record::Direction;
+use crate::text::program::KITH;
 use crate::text::{escape, escape_to};
 
 /// Maximum width of a sentence in a cell, in columns.
@@ -76,13 +76,13 @@ const LINKS: [Column; 4] = [
     Column::new("LINK").spare(1),
 ];
 
-/// `node status`
+/// `kith status`
 pub fn status(status: &Status, style: TerminalStyle) -> String {
     let mut table = Table::pairs(style);
     let mut row = |key: &str, value: String| table.pair(key, value);
     row("version", escape(&status.version));
-    row("up", age(status.uptime_s * 1000));
-    row("listens", join(status.listen.iter().map(ToString::to_string), "nowhere"));
+    row("uptime", age(status.uptime_s * 1000));
+    row("listening", join(status.listen.iter().map(ToString::to_string), "nowhere"));
     row("state", status.state_dir.as_deref().map_or("in memory only".into(), sentence));
     row("network", reach(status));
     if let Some(router) = &status.router {
@@ -104,12 +104,12 @@ fn router_port(router: &Router) -> String {
     }
 }
 
-/// `node peers`
+/// `kith peers`
 pub fn peers(status: &Status, peers: &Peers, now_ms: u64, style: TerminalStyle) -> String {
     let head =
         format!("{}{}, up {}\n", health(status, style), reach(status), age(status.uptime_s * 1000));
     if peers.peers.is_empty() {
-        return format!("{head}\n{}\n", hint(ALONE));
+        return format!("{head}\nno peers yet; run {KITH} invite to add a device\n");
     }
     let mut table = Table::new(&PEERS, style);
     for peer in &peers.peers {
@@ -135,8 +135,6 @@ pub fn peers(status: &Status, peers: &Peers, now_ms: u64, style: TerminalStyle) 
     format!("{head}\n{}", table.lines())
 }
 
-/// The message when no other node is known.
-const ALONE: &str = "no other node yet: node invite prints a line that lets another machine join";
 /// Shown for healthy nodes without a direct link.
 const VIA_OTHERS: &str = "via others";
 
@@ -155,8 +153,9 @@ fn notes(peer: &Peer) -> String {
     let pinned = peer.pinned.then(|| "pinned".to_owned());
     let banned = peer.banned.then(|| "banned".to_owned());
     let problem =
-        peer.problem.as_deref().map(|problem| sentence(&hint(problem))).filter(|p| p != "banned");
-    let indirect = peer.indirect.as_deref().map(|why| format!("not directly: {}", sentence(why)));
+        peer.problem.as_deref().map(|problem| sentence(&problem)).filter(|p| p != "banned");
+    let indirect =
+        peer.indirect.as_deref().map(|why| format!("no direct connection: {}", sentence(why)));
     join([pinned, banned, problem, indirect].into_iter().flatten(), "")
 }
 
@@ -179,7 +178,7 @@ pub fn over<'a, I: Iterator<Item = &'a Peer>>(peer: &Peer, all: impl Fn() -> I) 
     (!names.is_empty()).then(|| format!("over {}", names.join(", ")))
 }
 
-/// `node graph`
+/// `kith graph`
 pub fn graph(graph: &Graph, now_ms: u64, style: TerminalStyle) -> String {
     let mut nodes = Table::new(&NODES, style);
     for node in &graph.nodes {
@@ -214,17 +213,17 @@ pub fn graph(graph: &Graph, now_ms: u64, style: TerminalStyle) -> String {
     format!("{}\n{}", nodes.lines(), links.lines())
 }
 
-/// `node why`
+/// `kith why`
 pub fn why(why: &Why, now_ms: u64, style: TerminalStyle) -> String {
     let head = format!("{} ({}) is {}\n", label(&why.label), why.id.0.short(), why.state.as_str());
     if why.evidence.is_empty() {
-        return format!("{head}this node has noted nothing about it yet\n");
+        return format!("{head}no events recorded for it yet\n");
     }
     // The evidence is what the user asked for, so it is wrapped and not cut.
     let mut table = Table::new(&[Column::new("SEEN"), Column::new("WHAT").folded()], style);
     for seen in &why.evidence {
         let at = format!("{} ago", ago(seen.at_ms, now_ms));
-        table.row([at.into(), sentence(&hint(&seen.text)).into()]);
+        table.row([at.into(), sentence(&seen.text).into()]);
     }
     format!("{head}\n{}", table.lines())
 }
@@ -237,7 +236,7 @@ fn health(status: &Status, style: TerminalStyle) -> String {
     };
     let mut text = format!("{} ({}) is {word}\n", label(&status.label), status.id.0.short());
     for problem in &status.problems {
-        text += &format!("  ! {}\n", sentence(&hint(problem)));
+        text += &format!("  ! {}\n", sentence(&problem));
     }
     text
 }
