@@ -1,7 +1,6 @@
 //! Lists directories of the daemon's machine, so that people can choose what to share.
 
-use std::env::var_os;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use actix_web::web;
 use serde::{Deserialize, Serialize};
@@ -9,7 +8,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::answers::{Answer, answer, on_disk};
 use super::failure::{Failure, Refusal};
-use super::pieces::{absolute, portable};
+use super::local_path::{absolute, home, portable};
 use super::route_group::routes;
 use super::shapes::Shaped;
 use crate::actors::messages::Refused;
@@ -49,7 +48,7 @@ pub struct DirectoryEntry {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 struct BrowseQuery {
-    /// The absolute path of the directory; by default the home of the daemon's user.
+    /// The directory's path, absolute or starting with `~`; the daemon's home directory by default.
     path: Option<String>,
 }
 
@@ -61,7 +60,6 @@ struct BrowseQuery {
     (status = 409, description = "it cannot be read", body = Refusal),
 ))]
 async fn browse(query: web::Query<BrowseQuery>) -> Answer<Directory> {
-    let home = || var_os("HOME").map(PathBuf::from).filter(|home| home.is_absolute());
     let dir = match &query.path {
         Some(path) => absolute(path)?,
         None => home().unwrap_or_else(|| "/".into()),

@@ -7,7 +7,7 @@ use utoipa::{IntoParams, ToSchema};
 use super::answers::{Answer, answer, ask};
 use super::context::ApiContext;
 use super::failure::{Failure, Refusal};
-use super::pieces::{absolute, portable};
+use super::local_path::{absolute, portable};
 use super::route_group::routes;
 use super::shapes::Shaped;
 use crate::actors::messages::LeftoversWanted;

@@ -28,6 +28,7 @@ pub mod invitation;
 pub mod join_info;
 mod leftovers;
 pub mod letters;
+mod local_path;
 pub mod members;
 mod metrics;
 mod openapi;
@@ -52,6 +53,7 @@ mod settings;
 pub mod shapes;
 #[cfg(test)]
 pub(crate) mod tests;
+pub mod tickets;
 pub mod tunnel;
 mod uploads;
 

@@ -1,10 +1,7 @@
 //! The routes for files: share, get, progress, list, forget.
 
-use std::borrow::Cow;
-use std::ffi::OsString;
 use std::fs;
-use std::os::unix::ffi::{OsStrExt, OsStringExt};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,6 +15,7 @@ use super::answers::{Answer, answer, ask, on_disk};
 use super::context::ApiContext;
 use super::correspondents;
 use super::failure::{Code, Failure, Refusal};
+use super::local_path::{absolute, portable};
 use super::requests::{AskFile, AskGet, AskShare, Begun, Forgotten, ShareBegun, UploadedCopy};
 use super::resolve_file;
 use super::route_group::routes;
@@ -26,17 +24,15 @@ use crate::actors::messages::{
     self, ClearTransfers, FoldersWanted, Forget, GetFile, PiecesView, Refused, Share, StopTransfer,
 };
 use crate::mesh::NodeId;
+use crate::pieces::FileId;
 use crate::pieces::event::TransferId;
 use crate::pieces::ticket::Ticket;
-use crate::pieces::{FileId, names};
 use crate::store::local_files;
 
 /// Maximum wait for the progress of a transfer, in milliseconds; shorter than the timeout of a request.
 pub const WAIT_MS_MAX: u64 = 4000;
 /// A new transfer appears in the view after a moment. If it is still missing after this time, it does not exist.
 const SHOWN_WITHIN: Duration = Duration::from_millis(500);
-/// Maximum length of a path in bytes: Linux's PATH_MAX.
-const PATH_BYTES_MAX: usize = 4096;
 
 routes![
     share,
@@ -53,30 +49,6 @@ routes![
 /// 202: the transfer has started and goes on after the answer.
 fn begun(transfer: TransferId) -> HttpResponse {
     HttpResponse::Accepted().json(Shaped::new(Begun { transfer }))
-}
-
-/// Parses an absolute path. Bytes that are not UTF-8 are encoded as in manifests.
-pub(super) fn absolute(text: &str) -> Result<PathBuf, Failure> {
-    let remedy = "send the whole path, from the root";
-    if text.len() > PATH_BYTES_MAX || text.contains('\0') {
-        return Err(Failure::usage("that is no path: too long, or with a zero byte in it", remedy));
-    }
-    let mut path = PathBuf::from(text);
-    if let Cow::Owned(bytes) = names::real_path(text)
-        && path.symlink_metadata().is_err()
-    {
-        path = OsString::from_vec(bytes).into();
-    }
-    match path.is_absolute() {
-        true => Ok(path),
-        false => Err(Failure::usage(format!("the path \"{text}\" is not absolute"), remedy)),
-    }
-}
-
-/// Converts a path to text. [`absolute`] converts the text back to the same path.
-pub(super) fn portable(path: &Path) -> String {
-    let text = names::portable_path(path.as_os_str().as_bytes());
-    text.unwrap_or_else(|_| path.display().to_string())
 }
 
 /// Resolves the recipient of a file, if there is one. Also returns a warning for the sender.

@@ -29,7 +29,7 @@ use super::access::only;
 use super::answers::{Answer, answer, ask, on_disk};
 use super::context::ApiContext;
 use super::failure::{Code, Failure, Refusal};
-use super::pieces::absolute;
+use super::local_path::absolute;
 use super::route_group::routes;
 use super::sessions::{fits, random_text};
 use super::shapes::Shaped;

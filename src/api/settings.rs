@@ -1,5 +1,7 @@
 //! The routes that explain all settings, and change a setting while the daemon runs.
 
+mod catalog;
+
 use actix_web::web;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -26,6 +28,17 @@ pub struct Settings {
 pub struct ExplainedSetting {
     /// Its full key, such as `log.format`.
     pub key: String,
+    /// Its name for users, such as "Upload limit".
+    pub title: String,
+    /// The section in which to show it, such as "Network" or "Transfers".
+    pub group: String,
+    /// The unit of its value; null if it is not a quantity.
+    #[schema(required)]
+    pub unit: Option<SettingUnit>,
+    /// What it does, in one sentence.
+    pub summary: String,
+    /// Whether few users need it, so that it can be hidden by default.
+    pub advanced: bool,
     /// What it means, with its unit and range.
     pub about: String,
     /// Its value, in the form for `-s KEY=VALUE`. If a new value waits for a restart, this is the new value.
@@ -46,6 +59,20 @@ pub struct ExplainedSetting {
     pub fixed: Option<String>,
 }
 
+/// The unit of a setting's value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum SettingUnit {
+    /// A size.
+    Bytes,
+    /// A data rate.
+    BytesPerSecond,
+    /// A duration.
+    Seconds,
+    /// A number of items.
+    Count,
+}
+
 /// Body of `POST settings`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -64,8 +91,18 @@ pub struct AskSetting {
 async fn settings(context: web::Data<ApiContext>) -> Answer<Settings> {
     let rows = ask("supervisor", &context.services.settings, SettingsWanted).await?;
     let rows = rows.map_err(|why| Failure::refused("cannot read the settings", why))?;
-    let row = |row: crate::settings::ExplainedSetting| ExplainedSetting {
+    answer(Settings { settings: rows.into_iter().map(explained).collect() })
+}
+
+fn explained(row: crate::settings::ExplainedSetting) -> ExplainedSetting {
+    let entry = catalog::entry(row.key);
+    ExplainedSetting {
         key: row.key.into(),
+        title: entry.title.into(),
+        group: entry.group.into(),
+        unit: entry.unit,
+        summary: entry.summary.into(),
+        advanced: entry.advanced,
         about: row.about,
         value: row.value,
         default: row.default,
@@ -75,8 +112,7 @@ async fn settings(context: web::Data<ApiContext>) -> Answer<Settings> {
         chosen: row.chosen,
         restart: row.restart,
         fixed: Some(row.fixed).filter(|why| !why.is_empty()),
-    };
-    answer(Settings { settings: rows.into_iter().map(row).collect() })
+    }
 }
 
 /// Changes a setting permanently

@@ -1,5 +1,7 @@
 //! Files of this machine for the browser: lists directories and opens files.
 
+pub mod page;
+
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};

@@ -8,7 +8,7 @@ use crate::actors::messages::{ControlFolder, FolderAction, FolderDone};
 use crate::api::answers::{Answer, answer, ask_patiently};
 use crate::api::context::ApiContext;
 use crate::api::failure::{Failure, Refusal};
-use crate::api::pieces::absolute;
+use crate::api::local_path::{absolute, expand_home};
 use crate::api::route_group::routes;
 use crate::api::shapes::Shaped;
 
@@ -241,7 +241,7 @@ pub(super) async fn control(
     folder: &str,
     action: FolderAction,
 ) -> Answer<FolderResult> {
-    let message = ControlFolder { folder: folder.to_owned(), action };
+    let message = ControlFolder { folder: expand_home(folder)?.into(), action };
     let done = ask_patiently(context, "folders", &context.services.control_folder, message).await?;
     let FolderDone { name, path, count, bytes } =
         done.map_err(|why| Failure::refused(&format!("cannot {verb} {folder}"), why))?;

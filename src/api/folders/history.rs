@@ -12,7 +12,7 @@ use crate::actors::messages::{FolderLogWanted, PeerRow, Refused, RestoreFile, Ve
 use crate::api::answers::{Answer, answer, ask_patiently};
 use crate::api::context::ApiContext;
 use crate::api::failure::{Failure, Refusal};
-use crate::api::pieces::{absolute, portable};
+use crate::api::local_path::{absolute, expand_home, portable};
 use crate::api::route_group::routes;
 use crate::api::shapes::Shaped;
 use crate::folders::entry::Kind;
@@ -301,7 +301,7 @@ async fn changes_in(
     name: Option<&str>,
     limit: usize,
 ) -> Result<Vec<FolderChange>, Failure> {
-    let message = FolderLogWanted { folder: folder.to_owned(), limit };
+    let message = FolderLogWanted { folder: expand_home(folder)?.into(), limit };
     let log = ask_patiently(context, "folders", &context.services.folder_log, message).await?;
     let log =
         log.map_err(|why| Failure::refused(&format!("cannot read the log of {folder}"), why))?;

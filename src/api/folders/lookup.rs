@@ -6,6 +6,7 @@ use actix_web::http::StatusCode;
 
 use super::Folder;
 use crate::api::failure::{Code, Failure};
+use crate::text::program::KITH;
 
 /// Why a text does not name exactly one folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -25,7 +26,7 @@ impl FolderLookupError {
             FolderLookupError::Unknown => (StatusCode::NOT_FOUND, Code::NotFound),
             FolderLookupError::Ambiguous => (StatusCode::CONFLICT, Code::Ambiguous),
         };
-        Failure::new(status, code, what, self.to_string(), "node folders lists them")
+        Failure::new(status, code, what, self.to_string(), format!("run {KITH} folders"))
     }
 }
 

@@ -8,12 +8,13 @@ use crate::actors::messages::{AddFolder, LeaveFolder};
 use crate::api::answers::{Answer, answer, ask_patiently};
 use crate::api::context::ApiContext;
 use crate::api::failure::{Failure, Refusal};
-use crate::api::pieces::absolute;
+use crate::api::local_path::{absolute, expand_home};
 use crate::api::route_group::routes;
 use crate::api::shapes::Shaped;
 use crate::folders::ticket::FolderTicket;
 use crate::mesh::invitation::is_invitation;
 use crate::pieces::ticket::Ticket;
+use crate::text::program::{KITH, PROGRAM};
 
 routes![add_folder, leave_folder];
 
@@ -90,13 +91,13 @@ fn parse_ticket(text: &str) -> Result<FolderTicket, Failure> {
     text.parse::<FolderTicket>().map_err(|error| {
         if is_invitation(text.trim()) {
             let why = "this is an invitation to a network, not a folder ticket";
-            Failure::usage(why, "node join INVITATION joins the network")
+            Failure::usage(why, &format!("run {PROGRAM} join INVITATION"))
         } else if Ticket::pasted(text).is_ok() {
             let why = "this is a file ticket, not a folder ticket";
-            Failure::usage(why, "node get TICKET downloads the file")
+            Failure::usage(why, &format!("run {KITH} get TICKET to download the file"))
         } else {
-            let remedy = "copy the whole ticket again, as node folder add DIR printed it";
-            Failure::usage(error.to_string(), remedy)
+            let remedy = format!("copy the whole ticket that {PROGRAM} folder add DIR printed");
+            Failure::usage(error.to_string(), &remedy)
         }
     })
 }
@@ -113,7 +114,7 @@ async fn leave_folder(
     body: web::Json<AskLeaveFolder>,
 ) -> Answer<LeftFolder> {
     let folder = body.into_inner().folder;
-    let message = LeaveFolder { folder: folder.clone() };
+    let message = LeaveFolder { folder: expand_home(&folder)?.into() };
     let left = ask_patiently(&context, "folders", &context.services.leave_folder, message).await?;
     let path = left.map_err(|why| Failure::refused(&format!("cannot leave {folder}"), why))?;
     answer(LeftFolder { path: path.display().to_string() })

@@ -1,6 +1,7 @@
 //! The routes and shapes of synced folders.
 
 mod control;
+mod files;
 mod history;
 mod list;
 mod lookup;
@@ -16,6 +17,7 @@ mod wait;
 pub use control::{
     AskAboutFolder, AskFolderOptions, AskFolderPath, AskMoveFolder, AskRescan, FolderResult,
 };
+pub use files::{FolderEntry, FolderEntryKind, FolderFiles};
 pub use history::{
     AskRestore, CLOCK_SLACK_MS, FolderChange, FolderLog, FolderVersions, LOG_LIMIT_MAX,
     PathVersion, RestoreFailure, Restored, VersionKind,
@@ -43,12 +45,13 @@ use actix_web::http::Method;
 use super::route_group::Group;
 
 /// All routes of synced folders.
-pub(super) fn routes() -> [Group; 8] {
+pub(super) fn routes() -> [Group; 9] {
     [
         list::routes(),
         membership::routes(),
         control::routes(),
         history::routes(),
+        files::routes(),
         wait::routes(),
         sharing::routes(),
         offers::routes(),
@@ -59,7 +62,7 @@ pub(super) fn routes() -> [Group; 8] {
 /// Whether a request may take longer than the usual timeout, because it waits for a scan, a transfer or other members.
 pub(super) fn may_take_long(method: &Method, path: &str) -> bool {
     match path.strip_prefix("/api/v1/folders") {
-        Some("/versions" | "/log") => true,
+        Some("/versions" | "/log" | "/files") => true,
         Some(_) => method == Method::POST,
         None => false,
     }

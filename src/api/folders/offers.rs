@@ -14,7 +14,7 @@ use crate::actors::messages::{AcceptFolder, ChangeSharing, FolderOffersWanted, R
 use crate::api::answers::{Answer, answer, ask, ask_patiently};
 use crate::api::context::ApiContext;
 use crate::api::failure::{Code, Failure, Refusal};
-use crate::api::pieces::absolute;
+use crate::api::local_path::absolute;
 use crate::api::route_group::routes;
 use crate::api::shapes::Shaped;
 use crate::folders::FolderId;
@@ -177,12 +177,7 @@ async fn accept(
 }
 
 fn parent(text: Option<&str>) -> Result<PathBuf, Failure> {
-    match text {
-        Some(text) => absolute(text),
-        None => std::env::home_dir()
-            .filter(|home| home.is_absolute())
-            .ok_or_else(|| Failure::usage("kith has no home directory", "name a directory")),
-    }
+    absolute(text.unwrap_or("~"))
 }
 
 /// The offers that wait for the user.

@@ -99,6 +99,7 @@ fn example(path: &str) -> String {
         "/api/v1/folders/leftovers" | "/api/v1/folders/members" => {
             format!("{path}?folder=/srv/notes")
         }
+        "/api/v1/folders/files" => format!("{path}?folder=notes"),
         "/api/v1/folders/versions" => format!("{path}?path=/srv/notes"),
         _ => path.replace("{upload}", "1").replace("{key}", "a"),
     }
@@ -201,6 +202,7 @@ fn bodies() -> BTreeMap<&'static str, Value> {
         ("/api/v1/shout", json!({"text": "hello"})),
         ("/api/v1/share", json!({"path": "/tmp/x"})),
         ("/api/v1/get", json!({"ticket": samples::file(10).to_string()})),
+        ("/api/v1/tickets/parse", json!({"texts": [samples::folder_ticket().to_string()]})),
         ("/api/v1/forget", json!({"file": "disc.iso"})),
         ("/api/v1/folders", json!({"path": "/srv/notes"})),
         ("/api/v1/folders/leave", json!({"folder": "notes"})),
@@ -254,6 +256,9 @@ async fn answers_and_refusals_look_as_documented() {
             fake.mail.turn(samples::letter_id(1), crate::mail::rows::LetterState::Sent, "");
             if (path.as_str(), method.as_str()) != ("/api/v1/invitation", "get") {
                 members::enable(&fake);
+            }
+            if path == "/api/v1/folders/files" {
+                fake.change_folder(|folder| folder.path = env!("CARGO_MANIFEST_DIR").into());
             }
             let name = method.to_uppercase();
             let asks = request(Method::from_bytes(name.as_bytes()).unwrap(), &example(path));

@@ -231,3 +231,130 @@ async fn a_setting_is_changed_and_a_refusal_says_why() {
         assert_eq!(post(&fake, "/api/v1/settings", wrong).await.0.as_u16(), 400);
     }
 }
+
+/// A fake whose folder `notes` is a real directory, next to a directory `outside`.
+fn with_folder(dir: &Path) -> (Fake, std::path::PathBuf) {
+    let root = dir.join("notes");
+    fs::create_dir_all(root.join(".kith/history")).unwrap();
+    fs::create_dir_all(dir.join("outside/deep")).unwrap();
+    let fake = Fake::default();
+    fake.change_folder(|folder| folder.path = root.clone());
+    (fake, root)
+}
+
+async fn folder_files(fake: &Fake, query: &str) -> (u16, Value) {
+    let (status, page) = get(fake, &format!("/api/v1/folders/files?folder=notes&{query}")).await;
+    (status.as_u16(), page)
+}
+
+fn column(page: &Value, field: &str) -> Value {
+    page["entries"].as_array().unwrap().iter().map(|entry| entry[field].clone()).collect()
+}
+
+#[actix::test]
+async fn a_folder_is_listed_in_pages_that_survive_changes() {
+    let dir = tempfile::tempdir().unwrap();
+    let (fake, root) = with_folder(dir.path());
+    fs::create_dir(root.join("zoo")).unwrap();
+    let lost = "c.conflict-bob-2026-12-19-1432.txt";
+    for name in ["b.txt", "B.txt", "a.txt", lost, ".kith-tmp-1"] {
+        fs::write(root.join(name), "abc").unwrap();
+    }
+    std::os::unix::fs::symlink("../outside", root.join("link")).unwrap();
+
+    let (_, page) = folder_files(&fake, "limit=3").await;
+    assert_eq!(column(&page, "name"), json!(["zoo", "a.txt", "B.txt"]));
+    assert_eq!(column(&page, "bytes"), json!([0, 3, 3]));
+    assert_eq!((&page["total"], &page["folder"]), (&json!(6), &json!(root)));
+    assert_eq!(page["entries"][1]["path"], json!(root.join("a.txt")));
+    assert!(page["entries"][1]["modified_ms"].as_u64().unwrap() > 1_600_000_000_000);
+
+    fs::remove_file(root.join("B.txt")).unwrap();
+    let after = format!("limit=3&after={}", page["next"].as_str().unwrap());
+    let (_, page) = folder_files(&fake, &after).await;
+    assert_eq!(column(&page, "name"), json!(["b.txt", lost, "link"]));
+    assert_eq!(column(&page, "kind"), json!(["file", "file", "symlink"]));
+    assert_eq!(column(&page, "conflict"), json!([false, true, false]));
+    assert_eq!(page["next"], Value::Null);
+
+    let (_, page) = folder_files(&fake, "search=A.T").await;
+    assert_eq!((column(&page, "name"), &page["total"]), (json!(["a.txt"]), &json!(1)));
+}
+
+#[actix::test]
+async fn a_directory_whose_name_is_not_utf8_opens_by_its_listed_name() {
+    let dir = tempfile::tempdir().unwrap();
+    let (fake, root) = with_folder(dir.path());
+    fs::create_dir_all(root.join(crate::os::path_from(b"caf\xe9/menu"))).unwrap();
+    let (_, page) = folder_files(&fake, "").await;
+    let name = page["entries"][0]["name"].as_str().unwrap();
+    let encoded: String = url::form_urlencoded::byte_serialize(name.as_bytes()).collect();
+    let (_, page) = folder_files(&fake, &format!("dir={encoded}/")).await;
+    assert_eq!((column(&page, "name"), &page["dir"]), (json!(["menu"]), &json!(name)));
+}
+
+#[actix::test]
+async fn a_listing_never_leaves_the_folder() {
+    let dir = tempfile::tempdir().unwrap();
+    let (fake, root) = with_folder(dir.path());
+    std::os::unix::fs::symlink("../outside", root.join("link")).unwrap();
+    for (query, expected) in [
+        ("dir=..", 400),
+        ("dir=a/../../outside", 400),
+        ("dir=/etc", 400),
+        ("dir=a%00", 400),
+        ("dir=link", 404),
+        ("dir=link/deep", 404),
+        ("dir=.kith", 404),
+        ("dir=.kith/history", 404),
+        ("dir=missing", 404),
+        ("limit=0", 400),
+        ("limit=1001", 400),
+        ("after=nonsense", 400),
+    ] {
+        assert_eq!(folder_files(&fake, query).await.0, expected, "{query}");
+    }
+    assert_eq!(get(&fake, "/api/v1/folders/files?folder=/etc").await.0, 404);
+}
+
+#[actix::test]
+async fn routes_expand_a_tilde_to_the_home_directory() {
+    let expected = std::env::home_dir().unwrap().join("x").display().to_string();
+    let ticket = file(10).to_string();
+    for (route, body) in [
+        ("share", json!({"path": "~/x"})),
+        ("get", json!({"ticket": ticket, "out": "~/x"})),
+        ("folders", json!({"path": "~/x"})),
+        ("folders/accept", json!({"offer": "photos", "path": "~/x"})),
+        ("folders/accept-all", json!({"parent": "~/x"})),
+        ("folders/move", json!({"folder": "notes", "to": "~/x"})),
+        ("folders/restore", json!({"path": "~/x"})),
+        ("folders/exclude", json!({"path": "~/x"})),
+        ("folders/pause", json!({"folder": "~/x"})),
+        ("folders/leave", json!({"folder": "~/x"})),
+    ] {
+        let fake = Fake::default();
+        let (status, answer) = post(&fake, &format!("/api/v1/{route}"), body).await;
+        assert!(status.is_success(), "{route}: {answer}");
+        let asked = fake.asked.lock().unwrap().join("\n");
+        assert!(asked.contains(&expected) && !asked.contains('~'), "{route}: {asked}");
+    }
+}
+
+#[actix::test]
+async fn tickets_are_parsed_for_each_text_up_to_a_limit() {
+    let fake = Fake::default();
+    let film = crate::pieces::ticket::Ticket { bytes: 9, ..file(1).into() }.to_string();
+    let notes = samples::folder_ticket().to_string();
+    let texts = json!({"texts": [format!("Join {notes}"), "", film]});
+    let (_, parsed) = post(&fake, "/api/v1/tickets/parse", texts).await;
+    let film = json!({"ticket": film, "file_id": file(1).to_string(), "bytes": 9});
+    let expected = json!([
+        {"rest": "Join", "files": [], "folders": [{"ticket": notes, "name": "notes"}]},
+        {"rest": "", "files": [], "folders": []},
+        {"rest": "", "files": [film], "folders": []},
+    ]);
+    assert_eq!(parsed["results"], expected);
+    let many = json!({"texts": vec![""; 1001]});
+    assert_eq!(post(&fake, "/api/v1/tickets/parse", many).await.0, 400);
+}

@@ -1,0 +1,183 @@
+//! The route that lists the files of a synced folder, one page of one directory at a time.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use actix_web::http::StatusCode;
+use actix_web::web;
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use super::list::described;
+use super::lookup::find;
+use crate::actors::messages::{FoldersWanted, Refused};
+use crate::api::answers::{Answer, answer, ask, on_disk};
+use crate::api::context::ApiContext;
+use crate::api::failure::{Code, Failure, Refusal};
+use crate::api::local_path::{expand_home, portable};
+use crate::api::route_group::routes;
+use crate::api::shapes::Shaped;
+use crate::folders::is_conflict;
+use crate::store::local_files::page::{self, Entry, Kind, Position, Selection};
+
+/// The default page size.
+const LIMIT: usize = 200;
+/// The largest page size.
+const LIMIT_MAX: usize = 1000;
+
+routes![folder_files];
+
+/// Response to `GET folders/files`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FolderFiles {
+    /// The absolute path of the folder.
+    pub folder: String,
+    /// The listed directory, relative to the folder; empty for the folder itself.
+    pub dir: String,
+    /// One page of entries: directories first, then by name, ignoring case.
+    pub entries: Vec<FolderEntry>,
+    /// The number of matching entries on all pages.
+    pub total: u64,
+    /// The value of `after` for the next page; null on the last page.
+    #[schema(required)]
+    pub next: Option<String>,
+}
+
+/// A file, directory or symbolic link in a synced folder.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FolderEntry {
+    /// Its name.
+    pub name: String,
+    /// Its absolute path, for `GET folders/versions` and `POST save`.
+    pub path: String,
+    /// Its type.
+    pub kind: FolderEntryKind,
+    /// The size of a file in bytes; otherwise 0.
+    pub bytes: u64,
+    /// When it was last modified, Unix milliseconds.
+    pub modified_ms: u64,
+    /// Whether it is a conflict copy.
+    pub conflict: bool,
+}
+
+/// The type of an entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum FolderEntryKind {
+    /// A regular file.
+    File,
+    /// A directory.
+    Directory,
+    /// A symbolic link.
+    Symlink,
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct FilesQuery {
+    /// The folder's name or path.
+    folder: String,
+    /// The directory to list, relative to the folder; the folder itself by default.
+    dir: Option<String>,
+    /// The value of `next` from the previous page.
+    after: Option<String>,
+    /// The page size: 200 by default, 1,000 at most.
+    limit: Option<usize>,
+    /// Lists only the entries of this directory whose name contains this text, ignoring case.
+    search: Option<String>,
+}
+
+impl FilesQuery {
+    fn selection(&self) -> Result<Selection, Failure> {
+        let limit = self.limit.unwrap_or(LIMIT);
+        if !(1..=LIMIT_MAX).contains(&limit) {
+            let remedy = format!("use a number from 1 to {LIMIT_MAX}");
+            return Err(Failure::usage("limit is out of range", &remedy));
+        }
+        let after = self.after.as_deref().filter(|cursor| !cursor.is_empty()).map(|cursor| {
+            Position::from_cursor(cursor).ok_or_else(|| {
+                Failure::usage("invalid cursor", "set after to the previous page's next")
+            })
+        });
+        let search = self.search.clone().unwrap_or_default();
+        Ok(Selection { after: after.transpose()?, limit, search })
+    }
+
+    /// The components of `dir`.
+    fn parts(&self) -> Result<Vec<String>, Failure> {
+        let dir = self.dir.as_deref().unwrap_or_default();
+        if dir.starts_with('/') || dir.contains('\0') || dir.split('/').any(|part| part == "..") {
+            let remedy = "use a path relative to the folder, without ..";
+            return Err(Failure::usage("dir is not a path inside the folder", remedy));
+        }
+        Ok(dir.split('/').filter(|part| !matches!(*part, "" | ".")).map(str::to_owned).collect())
+    }
+}
+
+/// Lists one page of a directory in a synced folder
+///
+/// The entries are read from disk, so ignored files are included and files that have not arrived yet are not. Symbolic
+/// links are never followed. kith's own files (`.kith`), sockets, pipes and devices are omitted.
+#[utoipa::path(get, path = "/api/v1/folders/files", tag = "files", params(FilesQuery), responses(
+    (status = 200, description = "the page", body = Shaped<FolderFiles>),
+    (status = 404, description = "no such folder or directory", body = Refusal),
+    (status = 409, description = "the name is ambiguous, or the directory cannot be read", body = Refusal),
+))]
+async fn folder_files(
+    context: web::Data<ApiContext>,
+    query: web::Query<FilesQuery>,
+) -> Answer<FolderFiles> {
+    let selection = query.selection()?;
+    let parts = query.parts()?;
+    let root = root_of(&context, &query.folder).await?;
+    let folder = portable(&root);
+    let dir = parts.join("/");
+    let page = on_disk(move || page::read(&root, &parts, &selection)).await;
+    let page = page.map_err(|error| cannot_list(&Path::new(&folder).join(&dir), &error))?;
+    answer(FolderFiles {
+        folder,
+        dir,
+        entries: page.entries.iter().map(entry).collect(),
+        total: page.total,
+        next: page.next.as_ref().map(Position::cursor),
+    })
+}
+
+/// The directory of a folder. It is taken from the actor's row, because the JSON shape loses bytes that are not UTF-8.
+async fn root_of(context: &ApiContext, text: &str) -> Result<PathBuf, Failure> {
+    let rows = ask("folders", &context.services.folders, FoldersWanted).await?;
+    let roots: Vec<PathBuf> = rows.iter().map(|row| row.path.clone()).collect();
+    let view = context.view();
+    let folders: Vec<_> = rows.into_iter().map(|row| described(row, &view, &[])).collect();
+    let found = find(&folders, &expand_home(text)?)
+        .map_err(|error| error.failure(format!("cannot find the folder {text}")))?;
+    let mut pairs = folders.iter().zip(roots);
+    let (_, root) = pairs.find(|(folder, _)| std::ptr::eq(*folder, found)).expect("one of them");
+    Ok(root)
+}
+
+fn cannot_list(path: &Path, error: &io::Error) -> Failure {
+    let what = format!("cannot list {}", path.display());
+    if error.kind() == io::ErrorKind::NotFound {
+        let why = "no such directory; symbolic links are not followed";
+        return Failure::new(StatusCode::NOT_FOUND, Code::NotFound, what, why, "list its parent");
+    }
+    Failure::refused(&what, Refused { why: error.to_string() })
+}
+
+fn entry(entry: &Entry) -> FolderEntry {
+    let name = portable(entry.path.file_name().unwrap_or_default().as_ref());
+    FolderEntry {
+        conflict: is_conflict(&name),
+        name,
+        path: portable(&entry.path),
+        kind: match entry.kind {
+            Kind::File => FolderEntryKind::File,
+            Kind::Directory => FolderEntryKind::Directory,
+            Kind::Symlink => FolderEntryKind::Symlink,
+        },
+        bytes: entry.bytes,
+        modified_ms: entry.modified_ms,
+    }
+}

@@ -1,0 +1,154 @@
+//! Reads one page of a directory in a synced folder. Memory use and `stat` calls depend only on the page size.
+
+use std::borrow::Cow;
+use std::collections::BinaryHeap;
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+
+use data_encoding::HEXLOWER;
+
+use crate::folders::OWN_DIRECTORY;
+use crate::folders::filter::TEMPORARY_PREFIX;
+use crate::os::{Dir, Faults, FileType, Meta, path_bytes, path_from, unless_gone};
+use crate::pieces::names;
+
+/// An entry's place in the listing: directories first, then by name, ignoring case.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Position {
+    is_file: bool,
+    lowercase: String,
+    name: Vec<u8>,
+}
+
+impl Position {
+    fn new(is_file: bool, name: Vec<u8>) -> Position {
+        Position { is_file, lowercase: String::from_utf8_lossy(&name).to_lowercase(), name }
+    }
+
+    /// The text for the parameter `after`. It stays valid if the entry is deleted.
+    pub fn cursor(&self) -> String {
+        format!("{}{}", if self.is_file { 'f' } else { 'd' }, HEXLOWER.encode(&self.name))
+    }
+
+    /// Parses the text that [`Position::cursor`] made.
+    pub fn from_cursor(cursor: &str) -> Option<Position> {
+        let name = HEXLOWER.decode(cursor.strip_prefix(['f', 'd'])?.as_bytes()).ok()?;
+        Some(Position::new(cursor.starts_with('f'), name))
+    }
+}
+
+/// Which entries to list.
+pub struct Selection {
+    /// The last entry of the previous page.
+    pub after: Option<Position>,
+    /// The page size.
+    pub limit: usize,
+    /// Text that names must contain, ignoring case.
+    pub search: String,
+}
+
+/// The type of an entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    /// A regular file.
+    File,
+    /// A directory.
+    Directory,
+    /// A symbolic link.
+    Symlink,
+}
+
+/// An entry of a page.
+pub struct Entry {
+    /// Its absolute path.
+    pub path: PathBuf,
+    /// Its type.
+    pub kind: Kind,
+    /// The size of a file; otherwise 0.
+    pub bytes: u64,
+    /// When it was last modified, Unix milliseconds.
+    pub modified_ms: u64,
+}
+
+impl Entry {
+    fn new(path: PathBuf, meta: &Meta) -> Option<Entry> {
+        let (kind, bytes) = match meta.kind {
+            FileType::File => (Kind::File, meta.bytes),
+            FileType::Directory => (Kind::Directory, 0),
+            FileType::Link => (Kind::Symlink, 0),
+            FileType::Special => return None,
+        };
+        let modified_ms = u64::try_from(meta.modified_ns() / 1_000_000).unwrap_or(0);
+        Some(Entry { path, kind, bytes, modified_ms })
+    }
+}
+
+/// One page of a directory.
+pub struct Page {
+    /// The entries in order.
+    pub entries: Vec<Entry>,
+    /// The number of matching entries on all pages.
+    pub total: u64,
+    /// The last entry of this page, if more follow.
+    pub next: Option<Position>,
+}
+
+/// Lists the directory at `parts` below `root`. No symbolic link below `root` is followed: a file or link in place of
+/// a directory is [`ErrorKind::NotFound`].
+pub fn read(root: &Path, parts: &[String], selection: &Selection) -> io::Result<Page> {
+    let (dir, path) = unless_gone(open(root, parts))?.ok_or(ErrorKind::NotFound)?;
+    let search = selection.search.to_lowercase();
+    let mut first = BinaryHeap::with_capacity(selection.limit + 1);
+    let mut total = 0;
+    let mut more = false;
+    for entry in fs::read_dir(&path)? {
+        let entry = entry?;
+        let Some(kind) = unless_gone(entry.file_type())? else { continue };
+        let name = path_bytes(entry.file_name().as_ref()).to_vec();
+        if is_internal(&name) || !(kind.is_file() || kind.is_dir() || kind.is_symlink()) {
+            continue;
+        }
+        let position = Position::new(!kind.is_dir(), name);
+        if !position.lowercase.contains(&search) {
+            continue;
+        }
+        total += 1;
+        if selection.after.as_ref().is_none_or(|after| position > *after) {
+            first.push(position);
+        }
+        if first.len() > selection.limit {
+            first.pop();
+            more = true;
+        }
+    }
+    let next = first.peek().filter(|_| more).cloned();
+    let mut entries = Vec::new();
+    for position in first.into_sorted_vec() {
+        // Asks the open directory, so a link that has replaced `path` meanwhile reveals no entry outside the folder.
+        if let Some(meta) = unless_gone(dir.stat(&position.name))? {
+            entries.extend(Entry::new(path.join(path_from(&position.name)), &meta));
+        }
+    }
+    Ok(Page { entries, total, next })
+}
+
+fn open(root: &Path, parts: &[String]) -> io::Result<(Dir, PathBuf)> {
+    let mut dir = Dir::open(root, &Faults::default())?;
+    let mut path = root.to_owned();
+    for part in parts {
+        let literal = unless_gone(dir.stat(part.as_bytes()))?.is_some();
+        let name = if literal { Cow::from(part.as_bytes()) } else { names::real(part) };
+        if is_internal(&name) {
+            return Err(ErrorKind::NotFound.into());
+        }
+        dir = dir.child(&name)?;
+        path.push(path_from(&name));
+    }
+    Ok((dir, path))
+}
+
+fn is_internal(name: &[u8]) -> bool {
+    name.eq_ignore_ascii_case(OWN_DIRECTORY.as_bytes())
+        || name.starts_with(TEMPORARY_PREFIX.as_bytes())
+}
