@@ -7,6 +7,7 @@ mod relay;
 mod report;
 mod requests;
 mod saved;
+mod web_ui;
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
@@ -19,6 +20,7 @@ use self::connections::Connections;
 use self::listeners::{Accepting, Listeners};
 use self::relay::CarryRate;
 use self::saved::Saved;
+use self::web_ui::WebUi;
 use super::core_actor::{CoreActor, Driver};
 use super::cores::Cores;
 use super::messages::{CarriedArrived, LabelsPinned, StreamOpened};
@@ -33,7 +35,9 @@ use crate::net::tunnel::Attachment;
 use crate::settings::Settings;
 use crate::store::state_dir::StateDir;
 use crate::streams::forward_spec::ForwardSpec;
-use crate::streams::forwarder::{Effect, Event, Forwarder as ForwarderCore, Policy, Ticket};
+use crate::streams::forwarder::{
+    Effect, Event, Forwarder as ForwarderCore, Policy, Ticket, WEB_UI_PORT,
+};
 use crate::streams::grants::{Directory, Grants};
 use crate::streams::offer::Offer;
 use crate::text::typed::folded;
@@ -77,6 +81,7 @@ pub struct ForwarderDriver {
     /// The forwards that the settings name.
     configured: Vec<ForwardSpec>,
     saved: Saved,
+    web_ui: WebUi,
     /// Whether the first access check has arrived. Names are not bound before that, because a member list may apply.
     has_access: bool,
     carry_rate: Arc<CarryRate>,
@@ -94,6 +99,7 @@ impl ForwarderDriver {
             policy: policy::forwarder(settings),
             configured: settings.forward.open.clone(),
             saved: Saved::load(ports.state.clone()),
+            web_ui: WebUi::load(ports.state.clone()),
             has_access: false,
             carry_rate: Arc::new(CarryRate::new(clock, settings.carry.bytes_per_second)),
             ports,
@@ -222,6 +228,7 @@ impl Driver for ForwarderDriver {
         if renames {
             actor.has_access = true;
             actor.apply_offers(ctx);
+            actor.review_grants(ctx);
         }
     }
 
@@ -240,6 +247,7 @@ impl Driver for ForwarderDriver {
                     try_send(&actor.ports.arrived, CarriedArrived { stream, carrier });
                 }
             }
+            Effect::Connect { ticket, port: WEB_UI_PORT, .. } => actor.connect_web_ui(ticket, ctx),
             Effect::Connect { ticket, port, service } => actor.connect(ticket, port, service, ctx),
             Effect::Resume { ticket, connection } => actor.resume(ticket, connection),
             Effect::PassOn { ticket, next, to } => actor.pass_on(ticket, next, to, ctx),

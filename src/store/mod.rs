@@ -20,6 +20,8 @@ pub mod runtime;
 pub mod state_dir;
 pub mod sync;
 pub mod uploads;
+pub mod web_grants;
+pub mod web_sessions;
 
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};

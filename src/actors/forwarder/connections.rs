@@ -39,6 +39,12 @@ pub(super) enum Origin {
     Stdio(NodeId, u16),
     /// The offer of this port.
     Offer(u16),
+    /// This node's web UI, used by the given node.
+    LocalWebUi(NodeId),
+    /// The web UI of another node.
+    RemoteWebUi,
+    /// A check whether another node offers a port.
+    Probe,
 }
 
 /// What has happened to the connections of one origin.
@@ -69,6 +75,11 @@ pub(super) struct Connections {
 }
 
 impl Connections {
+    /// How many running connections have such an origin.
+    pub(super) fn count(&self, which: impl Fn(Origin) -> bool) -> usize {
+        self.running.values().filter(|running| which(running.origin)).count()
+    }
+
     fn add(&mut self, ticket: Ticket, origin: Origin, peer: NodeId) -> (Commands, Meters) {
         let (control, commands) = tunnel::control();
         self.running.insert(ticket, Running { origin, peer, control });
@@ -102,8 +113,10 @@ impl Connections {
     }
 
     fn ended(&mut self, origin: Origin, outcome: Outcome) {
-        self.completed += u64::from(outcome.is_ok());
-        self.failed += u64::from(outcome.is_err());
+        if origin != Origin::Probe {
+            self.completed += u64::from(outcome.is_ok());
+            self.failed += u64::from(outcome.is_err());
+        }
         let Some(record) = self.records.get_mut(&origin) else { return };
         record.open = record.open.saturating_sub(1);
         record.problem = outcome.err().or(record.problem.take());
@@ -175,6 +188,25 @@ impl Forwarder {
         });
     }
 
+    /// Connects the stream of a peer with an end within the daemon.
+    pub(super) fn connect_within(
+        &mut self,
+        ticket: Ticket,
+        origin: Origin,
+        end: impl LocalEnd + 'static,
+        ctx: &mut Context<Self>,
+    ) {
+        let Some((peer, attachment)) = self.opened.remove(&ticket) else { return };
+        let (commands, meters) = self.connections.add(ticket, origin, peer);
+        self.attach(ticket, attachment);
+        let news = to(&ctx.address());
+        self.spawn(async move {
+            let report = reporter(news.clone(), ticket);
+            let outcome = tunnel::run(end, Role::Acceptor, commands, meters, report).await;
+            send_unbounded(&news, News::Ended { ticket, outcome });
+        });
+    }
+
     /// Hands the new stream of a peer to the connection that it resumes.
     pub(super) fn resume(&mut self, ticket: Ticket, connection: Ticket) {
         if let Some((_, attachment)) = self.opened.remove(&ticket) {
@@ -187,9 +219,16 @@ impl Forwarder {
         &mut self,
         ticket: Ticket,
         peer: NodeId,
-        to: StreamTarget,
+        mut to: StreamTarget,
         ctx: &mut Context<Self>,
     ) {
+        if self.connections.running.get(&ticket).is_some_and(|r| r.origin == Origin::Probe) {
+            let StreamTarget::Tunnel(request) = &mut to else {
+                return self.refuse(ticket, "its version of kith cannot be probed");
+            };
+            // The peer checks its offers first, and never connects to the service for a tunnel that it does not know.
+            request.resume = true;
+        }
         let stream = self.links.get(&peer).and_then(|link| link.lanes.streams().open(to.clone()));
         match (stream, &to) {
             (Some(stream), _) => self.attach(ticket, Attachment::new(stream, &to)),
@@ -234,7 +273,7 @@ impl Forwarder {
     }
 
     /// The label and short id of a node, for the log.
-    fn describe(&self, peer: &NodeId) -> String {
+    pub(super) fn describe(&self, peer: &NodeId) -> String {
         format!("{} ({})", escape(&self.name(peer)), peer.short())
     }
 

@@ -109,7 +109,7 @@ impl Handler<ForwardsWanted> for Forwarder {
         forwards.sort_by_key(|row| row.local);
         let stdio = self.connections.records.keys().filter_map(|origin| match origin {
             Origin::Stdio(peer, port) => Some((*peer, *port, self.usage(*origin, &clients))),
-            Origin::Forward(_) | Origin::Offer(_) => None,
+            _ => None,
         });
         let saved = if self.saved.is_persistent() {
             ForwardSource::Saved

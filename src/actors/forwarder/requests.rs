@@ -9,11 +9,15 @@ use super::Forwarder;
 use super::connections::Origin;
 use crate::net::tunnel::pipe::{self, PipeReceiver, PipeSender};
 use crate::streams::forward_spec::ForwardSpec;
+use crate::streams::forwarder::WEB_UI_PORT;
+use crate::text::program::KITH;
 
 /// Maximum number of forwards, and of saved offers.
 const FORWARDS_MAX: usize = 256;
 /// Maximum number of connections through the API. The rest of its connections is left for other requests.
 const STDIO_MAX: usize = 96;
+/// Maximum number of requests to remote web UIs, and of probes.
+const REQUESTS_MAX: usize = 64;
 
 type Answer<T> = ResponseFuture<Result<T, Refused>>;
 
@@ -85,7 +89,7 @@ impl Forwarder {
     fn check_not_configured(&self, port: u16) -> Result<(), Refused> {
         if self.policy.offers.iter().any(|offer| offer.port() == port) {
             return refused(format!(
-                "the setting forward.offer offers port {port}; change it there (node config --origin shows where), then run node reload"
+                "the setting forward.offer offers port {port}; change it there ({KITH} config --origin shows where), then run {KITH} reload"
             ));
         }
         Ok(())
@@ -95,17 +99,26 @@ impl Forwarder {
 impl Handler<OpenPort> for Forwarder {
     type Result = Result<(PipeSender, PipeReceiver), Refused>;
 
-    fn handle(&mut self, OpenPort { to, port }: OpenPort, ctx: &mut Context<Self>) -> Self::Result {
-        let running = self.connections.running.values();
-        if running.filter(|running| matches!(running.origin, Origin::Stdio(..))).count()
-            >= STDIO_MAX
-        {
-            return refused(format!(
-                "the limit of {STDIO_MAX} stdio connections is reached; forward a local port instead"
-            ));
+    fn handle(&mut self, request: OpenPort, ctx: &mut Context<Self>) -> Self::Result {
+        let OpenPort { to, port, probe } = request;
+        let origin = if probe {
+            Origin::Probe
+        } else if port == WEB_UI_PORT {
+            Origin::RemoteWebUi
+        } else {
+            Origin::Stdio(to, port)
+        };
+        if matches!(origin, Origin::Stdio(..)) {
+            if self.connections.count(|other| matches!(other, Origin::Stdio(..))) >= STDIO_MAX {
+                return refused(format!(
+                    "the limit of {STDIO_MAX} stdio connections is reached; forward a local port instead"
+                ));
+            }
+        } else if self.connections.count(|other| other == origin) >= REQUESTS_MAX {
+            return refused(format!("{REQUESTS_MAX} requests to other nodes are in progress"));
         }
         let (end, sender, receiver) = pipe::pipe();
-        self.forward(Origin::Stdio(to, port), (to, port), || Ok(end), ctx);
+        self.forward(origin, (to, port), || Ok(end), ctx);
         Ok((sender, receiver))
     }
 }

@@ -1,11 +1,13 @@
 //! Messages about streams, carried links and forwarded ports.
 
 use actix::Message;
+use tokio::sync::mpsc;
 
 use super::Refused;
 use crate::mesh::NodeId;
 use crate::net::streams::LinkStream;
 use crate::net::tunnel::pipe::{PipeReceiver, PipeSender};
+use crate::store::web_grants::WebGrant;
 use crate::streams::StreamTarget;
 use crate::streams::forward_spec::ForwardSpec;
 use crate::streams::offer::Offer;
@@ -40,6 +42,33 @@ pub struct OpenPort {
     pub to: NodeId,
     /// The port.
     pub port: u16,
+    /// Only ask whether the port is offered. The service is not contacted, and the pipe fails with the node's answer.
+    pub probe: bool,
+}
+
+/// To the Forwarder: manage access to this node's web UI through the mesh. The answer lists the grants afterwards.
+#[derive(Debug, Message)]
+#[rtype(result = "Result<Vec<NodeId>, Refused>")]
+pub enum WebUiAccess {
+    /// Change nothing.
+    List,
+    /// Allow a node to open the web UI.
+    Grant(NodeId),
+    /// Delete a node's grant, and end its connections.
+    Revoke(NodeId),
+    /// Hand the connections of granted nodes to this queue.
+    Serve(mpsc::Sender<WebUiConnection>),
+}
+
+/// A connection of another node to this node's web UI.
+#[derive(Debug)]
+pub struct WebUiConnection {
+    /// The grant that admitted it.
+    pub grant: WebGrant,
+    /// Sends to the node.
+    pub sender: PipeSender,
+    /// Receives from the node.
+    pub receiver: PipeReceiver,
 }
 
 /// To the Forwarder: forward a port of this machine to a port of another node. The answer is the number of the port

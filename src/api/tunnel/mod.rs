@@ -47,7 +47,8 @@ async fn tunnel(
         .ok_or_else(|| Failure::usage(format!("{to:?} names no node and port"), "write nas:22"))?;
     let to = named(&context, who).await?;
     let refused = |why| Failure::refused(&format!("cannot reach port {port} of {who}"), why);
-    let opened = ask("forwarder", &context.services.open_port, OpenPort { to, port }).await?;
+    let open = OpenPort { to, port, probe: false };
+    let opened = ask("forwarder", &context.services.open_port, open).await?;
     let (sender, mut receiver) = opened.map_err(refused)?;
     let mut response = HttpResponse::SwitchingProtocols();
     if options.framed {

@@ -18,7 +18,7 @@ pub struct ForwardSpec {
 
 /// The error for a text that is no [`ForwardSpec`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} does not say which port leads where: write \"2222 nas:22\"")]
+#[error("{0:?} is not a valid forward: write \"2222 nas:22\"")]
 pub struct ForwardSpecError(String);
 
 /// Splits `nas:22` into a node and a port.

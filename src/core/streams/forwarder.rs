@@ -4,12 +4,12 @@
 mod connections;
 mod events;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use self::connections::Connections;
-pub use self::connections::{Connection, LINK_WITHIN};
+pub use self::connections::{Connection, LINK_WITHIN, NOT_GRANTED, NOT_OFFERED, WEB_UI_PORT};
 pub use self::events::{Effect, Event, Policy, Ticket};
 use super::frame::StreamTarget;
 use crate::mesh::access::Access;
@@ -37,6 +37,8 @@ pub struct Forwarder {
     me: NodeId,
     policy: Policy,
     access: Arc<Access>,
+    /// The nodes that may open the web UI.
+    web_ui: BTreeSet<NodeId>,
     peers: BTreeMap<NodeId, Peer>,
     connections: Connections,
     /// Streams that this node carries for others, each with the neighbors on both sides.
@@ -53,6 +55,7 @@ impl Forwarder {
             me,
             policy,
             access: Arc::default(),
+            web_ui: BTreeSet::new(),
             peers: BTreeMap::new(),
             connections: Connections::default(),
             carried: BTreeMap::new(),
@@ -224,6 +227,10 @@ impl Core for Forwarder {
             }
             Event::Configure(policy) => {
                 self.policy = policy;
+                self.enforce_offers(out);
+            }
+            Event::WebUiGrants(nodes) => {
+                self.web_ui = nodes;
                 self.enforce_offers(out);
             }
         }

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::offer::Offer;
 use crate::mesh::NodeId;
 use crate::mesh::access::Access;
+use crate::text::program::KITH;
 use crate::text::typed::folded;
 
 /// Says which key a name has now.
@@ -75,7 +76,7 @@ impl Grants {
                     )),
                     (Some((key, holder)), Some(other)) if holder != other => problems.push(format!(
                         "port {port} is offered to {name:?}, which was {}; {} has that name now and is refused \
-                         (to let it in: node unpin {key})",
+                         (to allow it: {KITH} unpin {key})",
                         holder.short(),
                         other.short()
                     )),

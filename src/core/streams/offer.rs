@@ -44,13 +44,13 @@ enum Who {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OfferError {
     /// The port is not a number from 1 to 65535.
-    #[error("{0:?} is no port: write 22, or a host and its port such as printer.lan:631")]
+    #[error("{0:?} is not a valid port: write 22, or a host and its port such as printer.lan:631")]
     Port(String),
     /// The host is neither a host name nor an IP address.
     #[error("{0:?} is not a host name or an IP address; write an IPv6 address in brackets")]
     Host(String),
     /// No node is named behind `for`.
-    #[error("nobody is named behind \"for\"")]
+    #[error("no node is named after \"for\"")]
     Nobody,
     /// Only a part of an id is given. Another node could have an id with the same part.
     #[error(

@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use bytes::{Bytes, BytesMut};
-use tokio::io::{AsyncReadExt, AsyncWrite, DuplexStream};
+use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream};
 use tokio::sync::{mpsc, oneshot};
 
 use super::LocalEnd;
@@ -102,6 +102,47 @@ impl PipeReceiver {
     async fn outcome(&mut self) -> Outcome {
         (&mut self.outcome).await.unwrap_or_else(|_| Err("kith is stopping".into()))
     }
+}
+
+/// Presents the client's side of a pipe as a byte stream. The future moves the bytes until the connection is over, or
+/// until the stream is dropped while bytes still arrive. The stream cannot tell a reset from an EOF, so it suits only
+/// protocols that delimit their messages.
+pub fn byte_stream(
+    sender: &PipeSender,
+    mut receiver: PipeReceiver,
+) -> (DuplexStream, impl Future<Output = ()> + use<>) {
+    let sender = PipeSender(sender.0.clone());
+    let (stream, inner) = tokio::io::duplex(2 * FILLING_BYTES);
+    let (mut input, mut output) = tokio::io::split(inner);
+    let send = async move {
+        loop {
+            let mut bytes = BytesMut::with_capacity(FILLING_BYTES);
+            let more = input.read_buf(&mut bytes).await.is_ok_and(|count| count > 0);
+            if sender.send(more.then(|| bytes.freeze())).await.is_err() || !more {
+                // The sender must outlive the connection, whose end the other half reports.
+                return std::future::pending().await;
+            }
+        }
+    };
+    let receive = async move {
+        loop {
+            let passed = match receiver.receive().await {
+                Received::Bytes(bytes) => output.write_all(&bytes).await,
+                Received::Eof => output.shutdown().await,
+                Received::Closed(_) => return,
+            };
+            if passed.is_err() {
+                return;
+            }
+        }
+    };
+    let moving = async {
+        tokio::select! {
+            () = send => {}
+            () = receive => {}
+        }
+    };
+    (stream, moving)
 }
 
 /// Tells the client of a step, unless the client is gone.

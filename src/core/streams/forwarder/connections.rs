@@ -10,6 +10,16 @@ use crate::mesh::{NodeId, Time};
 use crate::streams::frame::{StreamTarget, TunnelRequest};
 use crate::streams::offer::Service;
 use crate::streams::tunnel::Role;
+use crate::text::program::PROGRAM;
+
+/// The port that stands for the web UI. No offer can have this number, so versions without a remote web UI refuse it.
+pub const WEB_UI_PORT: u16 = 0;
+/// Why a connection to the web UI is refused or ended. Peers recognise this text, so it must not change.
+pub const NOT_GRANTED: &str = "access to the web UI is not granted";
+/// Part of the reason for refusing a port, in every version. Peers recognise this text, so it must not change.
+pub const NOT_OFFERED: &str = "is not offered";
+/// The web UI is served within the daemon, so its service is never dialled.
+static WEB_UI: Service = Service { host: None, port: WEB_UI_PORT };
 
 /// How long a new connection waits for a link.
 pub const LINK_WITHIN: Duration = Duration::from_secs(10);
@@ -115,6 +125,9 @@ impl Forwarder {
     }
 
     fn offered(&self, port: u16, peer: &NodeId) -> Option<&Service> {
+        if port == WEB_UI_PORT {
+            return self.web_ui.contains(peer).then_some(&WEB_UI);
+        }
         let offer = self.policy.offers.iter().find(|offer| offer.allows(port, peer))?;
         Some(offer.service())
     }
@@ -137,7 +150,10 @@ impl Forwarder {
         }
         let epoch = self.peers.get(&peer).map_or(0, |known| known.epoch);
         let service = self.offered(port, &peer).cloned().ok_or_else(|| {
-            format!("port {port} is not offered to this node (there: node offer {port} --to WHO, or forward.offer)")
+            if port == WEB_UI_PORT {
+                return NOT_GRANTED.to_owned();
+            }
+            format!("port {port} {NOT_OFFERED} to this node (there: {PROGRAM} offer {port} --to WHO, or forward.offer)")
         })?;
         if let Some(request) = request {
             if let Some(&connection) = self.connections.incoming.get(&(peer, request.id)) {
@@ -291,8 +307,10 @@ impl Forwarder {
             c.role == Role::Acceptor && self.offered(c.port, &c.peer) != c.service.as_ref()
         };
         for ticket in self.connections.tickets(withdrawn) {
+            let web_ui = self.connections.all.get(&ticket).is_some_and(|c| c.port == WEB_UI_PORT);
+            let why = if web_ui { NOT_GRANTED } else { "the offer of this port was withdrawn" };
             self.connections.remove(ticket);
-            out.push(Effect::Refuse { ticket, why: "the offer of this port was withdrawn".into() });
+            out.push(Effect::Refuse { ticket, why: why.into() });
         }
     }
 

@@ -1,5 +1,6 @@
 //! Events, effects and settings of the forwarder.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -101,6 +102,8 @@ pub enum Event {
     Access(Arc<Access>),
     /// New settings.
     Configure(Policy),
+    /// The nodes that may open the web UI from now on.
+    WebUiGrants(BTreeSet<NodeId>),
 }
 
 /// What the driver of the forwarder must do.

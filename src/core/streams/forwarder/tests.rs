@@ -229,3 +229,19 @@ fn the_registry_learns_while_plain_streams_depend_on_a_link() {
     tell(&mut forwarder, Event::Ended { ticket: 1 });
     assert_eq!(wake(&mut forwarder, HOUR), [told(LinkUse::Unused)]);
 }
+
+#[test]
+fn the_web_ui_needs_a_grant_which_no_offer_implies_and_which_opens_no_port() {
+    let mut forwarder = forwarder(&["22", "8100"], 0);
+    tell(&mut forwarder, up(2, CURRENT, true));
+    tell(&mut forwarder, up(3, CURRENT, true));
+    assert_ends(&tell(&mut forwarder, request(2, WEB_UI_PORT, 1)), 1, NOT_GRANTED);
+    tell(&mut forwarder, Event::WebUiGrants([id(2)].into()));
+    assert_ends(&tell(&mut forwarder, request(3, WEB_UI_PORT, 1)), 1, NOT_GRANTED);
+    assert_ends(&tell(&mut forwarder, request(2, 23, 1)), 1, NOT_OFFERED);
+    let out = tell(&mut forwarder, request(2, WEB_UI_PORT, 1));
+    assert!(matches!(out[..], [Effect::Connect { ticket: 1, port: WEB_UI_PORT, .. }]), "{out:?}");
+    assert_eq!(tell(&mut forwarder, Event::Configure(policy(&[], 0))), []);
+    assert_ends(&tell(&mut forwarder, Event::WebUiGrants(BTreeSet::new())), 1, NOT_GRANTED);
+    assert_ends(&tell(&mut forwarder, request(2, WEB_UI_PORT, 2)), 2, NOT_GRANTED);
+}
