@@ -139,7 +139,7 @@ const MAY_KNOW: [(&str, &[&str]); 24] = [
         "settings",
         &[
             "settings", "logs", "mesh", "pieces", "mail", "text", "streams", "wire", "seconds",
-            "members",
+            "members", "os",
         ],
     ),
     (

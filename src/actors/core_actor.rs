@@ -51,6 +51,9 @@ pub trait Driver: Sized + Unpin + 'static {
     /// Runs once when the actor starts.
     fn started(_: &mut CoreActor<Self>, _: &mut Context<CoreActor<Self>>) {}
 
+    /// Sees each event before the core does.
+    fn observe(_: &mut CoreActor<Self>, _: &Event<Self>, _: &mut Context<CoreActor<Self>>) {}
+
     /// Takes an event from another actor.
     fn receive(
         actor: &mut CoreActor<Self>,
@@ -107,6 +110,7 @@ impl<D: Driver> CoreActor<D> {
 
     /// Hands the core an event.
     pub fn handle_event(&mut self, event: Event<D>, ctx: &mut Context<Self>) {
+        D::observe(self, &event, ctx);
         // The name is needed only for a line of the debug log.
         let name =
             if log::log_enabled!(log::Level::Debug) { variant(&event) } else { String::new() };

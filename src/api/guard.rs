@@ -43,6 +43,7 @@ pub async fn guard(
     let stranger = !shown.token && shown.session.is_none();
     req.extensions_mut().insert(shown);
     let takes_long = folders::may_take_long(req.method(), req.path())
+        || super::hooks::may_take_long(req.path())
         || super::members::may_take_long(req.method(), req.path())
         || super::invitation::may_take_long(req.method(), req.path());
     let mut response = if takes_long {

@@ -132,15 +132,21 @@ impl Client {
 
     /// Opens the stream of `GET events`.
     pub fn events(&self) -> Result<Events<BufReader<BodyReader<'static>>>, CliError> {
-        self.events_within(SILENCE_MAX)
+        self.stream("events")
     }
 
-    /// Like [`events`](Self::events), but ends after a pause longer than `silence`.
+    /// Opens a stream of server-sent events at `/api/v1/<path>`.
+    pub fn stream(&self, path: &str) -> Result<Events<BufReader<BodyReader<'static>>>, CliError> {
+        self.events_within(path, SILENCE_MAX)
+    }
+
+    /// Like [`stream`](Self::stream), but ends after a pause longer than `silence`.
     fn events_within(
         &self,
+        path: &str,
         silence: Duration,
     ) -> Result<Events<BufReader<BodyReader<'static>>>, CliError> {
-        let request = self.agent.get(self.url("events")).header("authorization", self.bearer());
+        let request = self.agent.get(self.url(path)).header("authorization", self.bearer());
         let request =
             request.config().timeout_global(None).timeout_recv_response(Some(ASK_TIMEOUT));
         let answer = request.timeout_per_read(Some(silence)).build().call();
@@ -151,7 +157,7 @@ impl Client {
     /// Collects the events before the event `whole`. Stops earlier after an error, or when `wait` is over.
     pub fn first_events(&self, wait: Duration) -> Vec<Event> {
         let begun = Instant::now();
-        let events = self.events_within(wait).into_iter().flatten().map_while(Result::ok);
+        let events = self.events_within("events", wait).into_iter().flatten().map_while(Result::ok);
         events.take_while(|e| e.name != "whole" && begun.elapsed() < wait).collect()
     }
 

@@ -199,6 +199,7 @@ fn bodies() -> BTreeMap<&'static str, Value> {
         ("/api/v1/offer", json!({"service": "22", "to": ["bob"]})),
         ("/api/v1/offer/stop", json!({"port": 22})),
         ("/api/v1/session", json!({"key": "used already"})),
+        ("/api/v1/hooks/test", json!({"event": "node-down"})),
         ("/api/v1/shout", json!({"text": "hello"})),
         ("/api/v1/share", json!({"path": "/tmp/x"})),
         ("/api/v1/get", json!({"ticket": samples::file(10).to_string()})),
@@ -236,8 +237,9 @@ fn bodies() -> BTreeMap<&'static str, Value> {
 
 /// Paths of which only the refusals are compared with the document. The event stream never ends. The other paths need a
 /// file or the result of an earlier request, and are tested in `local_files`.
-const NEED_MORE: [&str; 6] = [
+const NEED_MORE: &[&str] = &[
     "/api/v1/events",
+    "/api/v1/hooks/events",
     "/api/v1/save",
     "/api/v1/saved/{key}",
     "/api/v1/uploads",
