@@ -157,10 +157,14 @@ fn about(invitation: &Invitation) -> String {
     text
 }
 
-/// The line as a QR code. It is written in capitals, which need less space. Each row of text shows two rows of the
-/// code.
+/// The line as a QR code. It is written in capitals, which need less space.
 fn picture(line: &str, color: bool, room: Option<(u16, u16)>) -> String {
-    let code = QrCode::with_error_correction_level(line.to_ascii_uppercase(), EcLevel::L);
+    qr_code(&line.to_ascii_uppercase(), color, room)
+}
+
+/// Draws a QR code. Each row of text shows two rows of the code.
+pub(super) fn qr_code(text: &str, color: bool, room: Option<(u16, u16)>) -> String {
+    let code = QrCode::with_error_correction_level(text, EcLevel::L);
     let Ok(code) = code else { return "The line is too long for a QR code.\n".into() };
     let mut drawing = code.render::<Dense1x2>();
     if !color {

@@ -12,6 +12,7 @@ use crate::actors::messages::FoldersWanted;
 use crate::api::answers::{Answer, answer, ask};
 use crate::api::context::ApiContext;
 use crate::api::failure::Refusal;
+use crate::api::local_path::expand_home;
 use crate::api::route_group::routes;
 use crate::api::shapes::{HexId, Shaped};
 use crate::folders::sharing::{ShareRow, ShareState};
@@ -99,7 +100,7 @@ async fn folder_members(
     let view = context.view();
     let folders: Vec<Folder> =
         rows.iter().map(|shown| described(shown.clone(), &view, &peers)).collect();
-    let folder = find(&folders, &query.folder)
+    let folder = find(&folders, &expand_home(&query.folder)?)
         .map_err(|error| error.failure(format!("cannot find the folder {}", query.folder)))?;
     let found = folders.iter().zip(&rows).filter(|(other, _)| other.path == folder.path);
     let shares = found.flat_map(|(_, shown)| &shown.shares);

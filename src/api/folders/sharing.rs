@@ -10,6 +10,7 @@ use crate::api::answers::{Answer, answer, ask_patiently};
 use crate::api::commands::named;
 use crate::api::context::ApiContext;
 use crate::api::failure::{Failure, Refusal};
+use crate::api::local_path::expand_home;
 use crate::api::route_group::routes;
 use crate::api::shapes::{HexId, Shaped};
 use crate::folders::FolderId;
@@ -127,8 +128,8 @@ impl Request<'_> {
     async fn run(&self, with: &[String]) -> Result<FolderShared, Failure> {
         let context = self.context;
         let nodes = self.nodes(with).await?;
-        let message =
-            PlanSharing { folder: self.folder.into(), nodes: nodes.clone(), grant: self.grant };
+        let folder = expand_home(self.folder)?.into();
+        let message = PlanSharing { folder, nodes: nodes.clone(), grant: self.grant };
         let planned = ask_patiently(context, "folders", &context.services.plan_sharing, message);
         let SharingPlan { folder, name, plans } =
             planned.await?.map_err(|why| self.refusal(None, why))?;

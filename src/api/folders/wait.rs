@@ -16,6 +16,7 @@ use crate::api::answers::{Answer, answer};
 use crate::api::commands::named;
 use crate::api::context::ApiContext;
 use crate::api::failure::{Code, Failure, Refusal};
+use crate::api::local_path::expand_home;
 use crate::api::route_group::routes;
 use crate::api::shapes::{HexId, Shaped};
 
@@ -128,7 +129,7 @@ impl Wait<'_> {
     fn select<'f>(&self, all: &'f [Folder]) -> Result<Vec<&'f Folder>, Failure> {
         if let Some(text) = self.folder {
             return Ok(vec![
-                find(all, text)
+                find(all, &expand_home(text)?)
                     .map_err(|error| error.failure(format!("cannot wait for {text}")))?,
             ]);
         }
