@@ -355,6 +355,7 @@ impl Generation {
             add_offer: to(&self.forwarder),
             stop_offer: to(&self.forwarder),
             forwards: to(&self.forwarder),
+            web_ui: to(&self.forwarder),
             add_folder: to(&self.folders),
             leave_folder: to(&self.folders),
             plan_sharing: to(&self.folders),

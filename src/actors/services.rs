@@ -10,7 +10,7 @@ use super::messages::{
     MembersWanted, OpenForward, OpenPort, PeersWanted, PendingRestartWanted, PinsWanted,
     PlanSharing, Probe, Pull, Push, RefreshRouterPort, RelaysWanted, Reload, RestoreFile,
     SettingsWanted, Share, Shout, Shutdown, StatusWanted, StopOffer, StopTransfer, Trace,
-    UnpinLabel, VersionsWanted, WhyWanted,
+    UnpinLabel, VersionsWanted, WebUiAccess, WhyWanted,
 };
 
 /// The recipients. Each field is named after its request.
@@ -81,6 +81,8 @@ pub struct Services {
     pub stop_offer: Recipient<StopOffer>,
     /// Forwarder: lists the forwarded and the offered ports.
     pub forwards: Recipient<ForwardsWanted>,
+    /// Forwarder: manages access to the web UI through the mesh.
+    pub web_ui: Recipient<WebUiAccess>,
     /// Folders: adds or joins a folder.
     pub add_folder: Recipient<AddFolder>,
     /// Folders: leaves a folder.

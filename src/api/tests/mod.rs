@@ -245,6 +245,7 @@ answers!(
 answers!(CloseForward, |fake, m| format!("close forward {}", m.0), fake.result(()));
 answers!(ForwardsWanted, |_fake, _m| "forwards".into(), samples::forwards());
 answers!(AddOffer, |fake, m| format!("offer {}", String::from(m.0.clone())), fake.result(true));
+answers!(WebUiAccess, |fake, m| format!("web ui {m:?}"), fake.result(vec![id(2)]));
 answers!(StopOffer, |fake, m| format!("stop offer {}", m.0), fake.result(()));
 answers!(
     AddFolder,
@@ -360,6 +361,7 @@ pub fn services(fake: &Fake) -> Services {
         add_offer: addr.clone().recipient(),
         stop_offer: addr.clone().recipient(),
         forwards: addr.clone().recipient(),
+        web_ui: addr.clone().recipient(),
         add_folder: addr.clone().recipient(),
         leave_folder: addr.clone().recipient(),
         plan_sharing: addr.clone().recipient(),
