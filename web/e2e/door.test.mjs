@@ -25,7 +25,7 @@ test("the link lets in, its key leaves the address bar, and a reload needs no ne
   await page.goBack().catch(() => null);
   assert.ok(!page.url().includes(key), "nor one step back");
   await page.goto(`${five.alice.origin}/`);
-  await visit.drawn();
+  await visit.graph();
   await page.reload();
   await visit.drawn();
 
@@ -64,7 +64,7 @@ test("a link works once; the second to use it, and who has none, are told what t
     await other.page.goto(address);
     await until(`${who}: the gate is there`, async () => (await gate(other.page).count()) === 1);
     assert.match(await gate(other.page).innerText(), /kith open/, who);
-    assert.equal(await other.page.locator("#picture [data-node]").count(), 0, `${who} sees nothing of the network`);
+    assert.equal(await other.page.locator("[data-device], [data-node]").count(), 0, `${who} sees nothing of the network`);
     assert.ok(!other.page.url().includes("#"));
     if (who === "second") await other.shot("gate");
     await other.close();
@@ -91,15 +91,18 @@ test("who signs out hears nothing any more; a new link in the same tab lets in a
 async function enterAgain({ page }, five) {
   await page.goto(await five.alice.link());
   await until("it is live again", async () => (await stream(page)) === "live" && (await gate(page).count()) === 0);
-  await until("all are drawn", async () => (await page.locator("#picture [data-node]").count()) === 5);
+  await until("all are listed", async () => (await page.locator("[data-device]").count()) === 4);
   assert.equal(page.url(), `${five.alice.origin}/`);
 }
 
-test("the link that skips to the tables is no key", world.page({}, async (visit) => {
+test("the link that skips to the content keeps the view", world.page({ graph: true }, async (visit) => {
   const { page } = visit;
+  await page.reload();
+  await visit.drawn();
   await page.keyboard.press("Tab");
   assert.equal(await page.evaluate(() => document.activeElement.className), "skip");
   await page.keyboard.press("Enter");
+  assert.equal(await page.evaluate(() => document.activeElement.id), "panels");
   await page.reload();
   await visit.drawn();
 }));
@@ -110,11 +113,11 @@ test("without the daemon the page says so, and a link brings it back", world.pag
   const killed = await five.alice.kill();
   await until("it says so", async () => (await stream(page)) === "lost");
   t.diagnostic(`daemon killed -> the page says so: ${Date.now() - killed} ms`);
-  assert.match(await page.locator("#stream").textContent(), /not connected, trying again/);
-  assert.equal(await page.locator("#picture [data-node]").count(), 5, "what was known stays in sight");
+  assert.match(await page.locator("#stream").textContent(), /disconnected, retrying/);
+  assert.equal(await page.locator("[data-device]").count(), 4, "what was known stays in sight");
   await visit.shot("daemon-gone");
   await five.alice.start();
-  await until("the session is over, since the daemon is another", async () => /This session is over/.test(await gate(page).innerText()), 30_000);
+  await until("the session is over, since the daemon is another", async () => /Session expired/.test(await gate(page).innerText()), 30_000);
   await visit.shot("session-over");
   await enterAgain(visit, five);
 }));
@@ -122,7 +125,7 @@ test("without the daemon the page says so, and a link brings it back", world.pag
 test("when only the connection was lost the page goes on by itself", async (t) => {
   const wire = await Wire.open();
   t.after(() => wire.cut());
-  await world.page({ proxy: { server: wire.address, bypass: "<-loopback>" } }, async (visit, t, five) => {
+  await world.page({ graph: true, proxy: { server: wire.address, bypass: "<-loopback>" } }, async (visit, t, five) => {
     const { page } = visit;
     visit.allow(GONE);
     await wire.cut();

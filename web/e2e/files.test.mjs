@@ -54,7 +54,7 @@ test("a file shared on another node is got on the page, its progress seen, and v
   assert.equal(await row.locator(".phase").textContent(), "verified");
   await visit.tab("files");
   const file = page.locator("#panel-files [data-file]");
-  assert.match(await file.textContent(), /holiday\.tar.*16 MiB · all here/);
+  assert.match(await file.textContent(), /holiday\.tar.*16 MiB · complete/);
   const got = resolve(five.home, await file.locator(".place").getAttribute("title"));
   assert.notEqual(got, path);
   assert.equal(sha256(got), sha256(path));
@@ -129,7 +129,7 @@ test("a file is sent to a person in four steps, and one that came with a letter 
   await until("the letter has a box", async () => /^Shared file1\.0 MiB/.test(await box.textContent()));
   await visit.shot("letter-with-file");
   await box.locator("button", { hasText: "Download" }).click();
-  await until("it is here", async () => /on this machine/.test(await box.textContent()), 30_000);
+  await until("it is here", async () => /downloaded/.test(await box.textContent()), 30_000);
   const { pieces } = await five.alice.json("pieces");
   const got = pieces.find((file) => file.name === "lake.jpg");
   assert.equal(sha256(resolve(five.home, got.path)), sha256(theirs));

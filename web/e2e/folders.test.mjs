@@ -50,7 +50,7 @@ test("a folder is added, joined through a letter, and a deleted file comes back 
 test("a setting that is changed on the page counts at once, and after a restart", world.page({}, async (visit, t, five) => {
   const { page } = visit;
   const now = async () => (await five.alice.json("config", "--running")).settings.find((row) => row.key === "pieces.download_bytes_per_second").value;
-  await page.click("#settings");
+  await visit.tab("settings");
   const row = page.locator('[data-setting="pieces.download_bytes_per_second"]');
   await row.locator("input").fill("5 MiB");
   await page.keyboard.press("Tab");

@@ -34,11 +34,12 @@ async function inert(visit, where) {
   for (const one of [text, ...attributes]) assert.doesNotMatch(one, DECEIVES, `${where}: nothing turns text around`);
 }
 
-test("labels are text in the picture, the tables, the card, the search and the questions", world.page({}, async (visit, t, five) => {
+test("labels are text in the picture, the tables, the card, the search and the questions", world.page({ graph: true }, async (visit, t, five) => {
   const { page } = visit;
   await inert(visit, "picture and peers");
   const labels = await page.locator("#picture [data-node] .label").allTextContents();
   assert.equal(labels.filter((label) => label.endsWith("…")).length, 4, `what is long is cut in the picture: ${labels}`);
+  await visit.tab("peers");
   const cells = await until("four peers in the table", async () => {
     const cells = await page.locator("#panel-peers tbody .peer").allTextContents();
     return cells.length === 4 && cells;
@@ -46,6 +47,7 @@ test("labels are text in the picture, the tables, the card, the search and the q
   assert.ok(cells.includes(IMG) && cells.includes(SVG), `as it is written: ${cells}`);
   assert.ok(cells.includes("\\u{202e}gnp.exe\\u{202c}\\u{200b}"), "what is not seen is made visible");
   assert.ok(cells.some((label) => /^W{20,}…$/.test(label)), "what is long is cut");
+  await visit.tab("network");
   await page.keyboard.press("x");
   await inert(visit, "as text");
   await visit.shot("hostile-text");
@@ -58,7 +60,7 @@ test("labels are text in the picture, the tables, the card, the search and the q
   await inert(visit, "question");
   await visit.shot("hostile");
   await page.keyboard.press("Escape");
-  for (const name of ["relays", "letters", "files", "log", "transfers", "peers"]) {
+  for (const name of ["dashboard", "relays", "letters", "files", "log", "transfers", "peers"]) {
     await visit.tab(name);
     await inert(visit, name);
   }
@@ -69,6 +71,8 @@ test("labels are text in the picture, the tables, the card, the search and the q
 test("letters, file names and shouts are text", world.page({}, async (visit, t, five) => {
   const { page } = visit;
   await five.bob.ask("push", "--to", five.alice.id, "--msg", SCRIPT, "--wait");
+  await page.waitForSelector('[data-attention=message]:has-text("alert(3)")');
+  await inert(visit, "dashboard");
   await visit.tab("letters");
   await page.locator(`.conversation[data-with="${five.bob.id}"]`).click();
   const letter = page.locator("#panel-letters li.theirs .text");

@@ -34,6 +34,7 @@ async function journeys(visit, t, five, name) {
     await action();
   };
   const click = (selector) => step(() => page.locator(selector).first().click());
+  const tab = (view) => step(() => visit.tab(view));
   const type = (selector, text) => step(() => page.locator(selector).fill(text));
   /** Ends a journey: its picture, what is wrong in it, and back to the beginning. */
   const arrived = async (journey) => {
@@ -47,9 +48,10 @@ async function journeys(visit, t, five, name) {
   const row = (node) => `tr[data-peer="${node.id}"]`;
   const files = (names) => names.map((file) => join(dir, file));
 
-  await until("everyone is listed", async () => (await page.locator('tr[data-peer][data-state="alive"]').count()) === 4);
+  await until("everyone is listed", async () => (await page.locator('[data-device][data-state="alive"]').count()) === 4);
   await arrived("see who is there");
 
+  await tab("peers");
   await five.erin.kill();
   await page.waitForSelector(`${row(five.erin)}[data-state="failed"]`);
   await click(row(five.erin));
@@ -64,14 +66,14 @@ async function journeys(visit, t, five, name) {
   writeFileSync(notes, "flour, eggs, milk\n");
   const ticket = (await five.alice.ask("share", film, "--progress", "none")).trim();
   await five.carol.ask("get", ticket, "--out", join(dir, `lake-${name}.mkv`), "--progress", "none");
-  await click("#tab-files");
+  await tab("files");
   await until("what was given is counted", async () => /3\.0 MiB uploaded/.test(await page.locator(".file", { hasText: `film-${name}` }).first().textContent()), 40_000);
-  await click("#tab-transfers");
+  await tab("transfers");
   const taker = page.locator(".transfer", { hasText: `film-${name}` }).locator(".receivers");
   await until("it says who has it", async () => /^to carol: 3\.0 MiB/.test(await taker.textContent()));
   await arrived("follow a transfer from both ends");
 
-  await click("#tab-peers");
+  await tab("peers");
   await click(row(five.bob));
   const chooser = page.waitForEvent("filechooser");
   await click('#card [data-action="send"]');
@@ -85,19 +87,17 @@ async function journeys(visit, t, five, name) {
 
   const theirs = (await five.bob.ask("share", join(dir, `lake-${name}.mkv`), "--progress", "none")).trim();
   await five.bob.ask("push", "--to", five.alice.id, "--msg", `The film! (${name})\n${theirs}`, "--wait");
-  await click("#tab-letters");
+  await tab("letters");
   await click(`.conversation[data-with="${five.bob.id}"]`);
   const box = page.locator(".theirs", { hasText: `(${name})` }).locator("[data-shared]");
   await step(() => box.locator("button", { hasText: "Download" }).click());
-  await until("it is here", async () => /on this machine/.test(await box.textContent()), 40_000);
+  await until("it is here", async () => /downloaded/.test(await box.textContent()), 40_000);
   const saved = page.waitForEvent("download");
   await step(() => box.locator(".save").click());
   assert.match((await saved).suggestedFilename(), /\.mkv$/);
   await arrived("get one");
 
-  await click("#tab-letters");
-  await page.locator(".thread .back").click().catch(() => {});
-  await click("#tab-peers");
+  await tab("peers");
   await click(row(five.dave));
   await click('#card [data-action="letter"]');
   await type("form[name=letter] textarea", `lunch at twelve? (${name})`);
@@ -107,7 +107,7 @@ async function journeys(visit, t, five, name) {
 
   await page.locator(".thread .back").click();
   await five.carol.ask("push", "--to", five.alice.id, "--msg", `The backup ran. (${name})`, "--wait");
-  await click("#tab-letters");
+  await tab("letters");
   await click(`.conversation[data-with="${five.carol.id}"]`);
   await until("it can be read", async () => (await page.locator("li.theirs .text").last().textContent()).includes(name), LETTER_MS);
   await arrived("read");
@@ -117,7 +117,7 @@ async function journeys(visit, t, five, name) {
   await click("#connect");
   await type("form[name=connect] [name=addr]", listen[0]);
   await step(() => page.keyboard.press("Enter"));
-  await until("it is said", async () => /Connected with/.test(await page.locator("#toasts").textContent()));
+  await until("it is said", async () => /Connected to/.test(await page.locator("#toasts").textContent()));
   await arrived("connect");
 
   await click("#connect");
@@ -125,7 +125,7 @@ async function journeys(visit, t, five, name) {
   await click("dialog .line button");
   await arrived("invite");
 
-  await click("#tab-peers");
+  await tab("peers");
   await click(row(five.dave));
   await click('#card [data-action="ban"]');
   await click("dialog [name=yes]");
@@ -134,7 +134,7 @@ async function journeys(visit, t, five, name) {
   await five.alice.ask("unban", five.dave.id);
   await page.waitForSelector(`${row(five.dave)}[data-state="alive"]`, { timeout: 40_000 });
 
-  await click("#tab-letters");
+  await tab("letters");
   await click(`.conversation[data-with="${five.carol.id}"]`);
   await click(".thread .delete-all");
   await visit.shot(`journey-${name}-delete-question`);

@@ -8,11 +8,11 @@ import { until } from "./harness/wait.mjs";
 
 /** Of a file that nobody has. */
 const TICKET = "kith1dm5z4l2kwfyxojry24mm73uw6mbjhpvxon3pjgh6sh3zysdxq45mbouzayasxhjze3qygbf57exicknvmyepgyeol6bbuxfqcrqueflpmxt37oybaaaaaaaaaaaaaaaaaaaaaaaaagnd6xstarfq";
-const PANELS = ["peers", "transfers", "files", "letters", "relays", "log", "folders", "members"];
+const PANELS = ["dashboard", "folders", "peers", "letters", "files", "transfers", "network", "members", "relays", "log", "settings"];
 const world = suite();
 const focused = (page) => page.evaluate(() => document.activeElement?.getAttribute("data-node") ?? document.activeElement?.id);
 
-test("/ finds, Enter opens, Esc closes", world.page({}, async (visit, t, five) => {
+test("/ finds, Enter opens, Esc closes", world.page({ graph: true }, async (visit, t, five) => {
   const { page } = visit;
   await page.keyboard.press("/");
   assert.equal(await focused(page), "search");
@@ -30,11 +30,11 @@ test("/ finds, Enter opens, Esc closes", world.page({}, async (visit, t, five) =
   await until("the card is closed", async () => await page.locator("#card").isHidden());
 }));
 
-test("? shows the keys, Esc closes them, and keys do nothing behind a dialog or in a field", world.page({}, async (visit) => {
+test("? shows the keys, Esc closes them, and keys do nothing behind a dialog or in a field", world.page({ graph: true }, async (visit) => {
   const { page } = visit;
   const dialog = page.locator("dialog[open]");
   await page.keyboard.press("?");
-  assert.match(await dialog.textContent(), /find a node by label/);
+  assert.match(await dialog.textContent(), /Find a device/);
   await visit.shot("keys");
   await page.keyboard.press("x");
   assert.equal(await page.locator("#text-table").isHidden(), true);
@@ -47,7 +47,7 @@ test("? shows the keys, Esc closes them, and keys do nothing behind a dialog or 
   assert.equal(await dialog.count(), 0);
 }));
 
-test("arrows go to each node of the picture, Enter opens it", world.page({}, async (visit, t, five) => {
+test("arrows go to each node of the picture, Enter opens it", world.page({ graph: true }, async (visit, t, five) => {
   const { page } = visit;
   await page.locator("#picture").focus();
   await page.keyboard.press("Home");
@@ -69,10 +69,13 @@ test("arrows go to each node of the picture, Enter opens it", world.page({}, asy
   await page.keyboard.press("Enter");
   await until("the card of it opens", async () => (await page.locator("#card:not([hidden])").getAttribute("data-card-for")) === at);
   for (const [number, name] of PANELS.entries()) {
-    await page.keyboard.press(String(number + 1));
+    await page.keyboard.press("1234567890s"[number]);
     assert.equal(await page.locator(`#panel-${name}`).isVisible(), true, `${number + 1} shows ${name}`);
   }
 }));
+
+/** Waits for the views that load their content when they are shown. */
+const loaded = (page, name) => page.waitForSelector({ settings: ".setting", members: "[name=accept-list]", relays: ".summary:not(:empty)" }[name] ?? `#panel-${name}`);
 
 /** Everything that can be used with a mouse now, by a number put on it. */
 const controls = (page) => page.evaluate(() => {
@@ -82,11 +85,15 @@ const controls = (page) => page.evaluate(() => {
   return usable.map((element) => (element.getAttribute("aria-label") ?? element.id) || element.textContent || element.name);
 });
 
-test("the tabulator reaches every control, and comes round again", world.page({}, async (visit, t, five) => {
+test("the tabulator reaches every control, and comes round again", world.page({ graph: true }, async (visit, t, five) => {
   const { page } = visit;
-  await visit.node(five.bob.id).click();
   for (const name of PANELS) {
     await visit.tab(name);
+    await loaded(page, name);
+    if (name === "network") {
+      await visit.node(five.bob.id).click();
+      await page.waitForSelector("#card .way:not(:empty)");
+    }
     await page.evaluate(() => document.activeElement.blur());
     const names = await controls(page);
     const reached = new Set();
@@ -102,7 +109,7 @@ test("the tabulator reaches every control, and comes round again", world.page({}
 }));
 
 for (const dark of [false, true]) {
-  test(`axe-core finds nothing wrong, ${dark ? "dark" : "light"}`, world.page({ dark }, async (visit, t, five) => {
+  test(`axe-core finds nothing wrong, ${dark ? "dark" : "light"}`, world.page({ dark, graph: true }, async (visit, t, five) => {
     const { page } = visit;
     const all = [];
     let most = 0;
@@ -113,10 +120,12 @@ for (const dark of [false, true]) {
       all.push(...found.map((one) => `${where}: ${one}`));
     };
     // The colours differ, the structure does not.
-    for (const name of dark ? ["peers"] : PANELS) {
+    for (const name of dark ? ["dashboard", "settings"] : PANELS) {
       await visit.tab(name);
+      await loaded(page, name);
       await look(name);
     }
+    await visit.graph();
     await visit.node(five.bob.id).click();
     await until("the way is shown", async () => (await page.locator("#card .way").textContent()) !== "");
     await look("card");

@@ -54,9 +54,6 @@ test("letters that come are counted, shown, and then seen", world.page({}, async
   await until("the answer is delivered", async () => (await page.locator("#panel-letters li.mine").getAttribute("data-state")) === "delivered", LETTER_MS);
   await visit.shot("letters");
   await page.reload();
-  await visit.drawn();
-  await visit.tab("letters");
-  await conversation.click();
   await until("what was seen is still there after a reload", async () => (await theirs.count()) === 2);
 }));
 

@@ -14,7 +14,7 @@ import { median, until } from "./harness/wait.mjs";
 const PAINT_MS = 2500;
 const DRAWN_MS = 5000;
 const UPDATE_MS = 1000;
-const FIRST_LOAD_KIB = 200;
+const FIRST_LOAD_KIB = 160;
 const PAGE_KIB = 224;
 const PAGE_GZIP_KIB = 80;
 /** Of a processor, so that others who use it do not count. */
@@ -24,16 +24,15 @@ const world = suite();
 const ms = (n) => `${n < 10 ? n.toFixed(1) : Math.round(n)} ms`;
 const kib = (n) => `${(n / 1024).toFixed(1)} KiB`;
 
-test("first paint, five nodes drawn, weight", world.page({ enter: false }, async (visit, t, five) => {
+test("first paint, dashboard filled, weight", world.page({ enter: false }, async (visit, t, five) => {
   const { page } = visit;
   await page.addInitScript(() => {
     const observer = new MutationObserver(() => {
-      const nodes = [...document.querySelectorAll("#picture [data-node]")];
-      if (nodes.length < 5 || !nodes.every((node) => node.hasAttribute("transform"))) return;
+      if (document.querySelectorAll("[data-device]").length < 4) return;
       observer.disconnect();
       requestAnimationFrame(() => (globalThis.drawnAt = performance.now()));
     });
-    observer.observe(document, { subtree: true, childList: true, attributes: true, attributeFilter: ["transform"] });
+    observer.observe(document, { subtree: true, childList: true });
   });
   const bodies = new Map();
   page.on("response", (answer) => {
@@ -43,7 +42,7 @@ test("first paint, five nodes drawn, weight", world.page({ enter: false }, async
   for (let run = 0; run < 3; run += 1) {
     await page.goto("about:blank");
     await page.goto(await five.alice.link());
-    const drawn = await until("five nodes are drawn", () => page.evaluate(() => globalThis.drawnAt), 20_000);
+    const drawn = await until("the devices are listed", () => page.evaluate(() => globalThis.drawnAt), 20_000);
     const paints = await until("it was painted", () => page.evaluate(() => {
       const paints = Object.fromEntries(performance.getEntriesByType("paint").map(({ name, startTime }) => [name, startTime]));
       return "first-contentful-paint" in paints && paints;
@@ -55,7 +54,7 @@ test("first paint, five nodes drawn, weight", world.page({ enter: false }, async
   const of = (what) => runs.map((run) => run[what]);
   t.diagnostic(`first paint: ${ms(of("paint")[0])}, then ${ms(Math.min(...of("paint").slice(1)))} with what is in the cache`);
   t.diagnostic(`first content: ${ms(of("content")[0])}, then ${ms(Math.min(...of("content").slice(1)))}`);
-  t.diagnostic(`load -> five nodes drawn: ${ms(of("drawn")[0])}, then ${ms(Math.min(...of("drawn").slice(1)))}`);
+  t.diagnostic(`load -> devices listed: ${ms(of("drawn")[0])}, then ${ms(Math.min(...of("drawn").slice(1)))}`);
   assert.ok(median(of("content")) < PAINT_MS);
   assert.ok(median(of("drawn")) < DRAWN_MS);
 
@@ -77,7 +76,7 @@ test("first paint, five nodes drawn, weight", world.page({ enter: false }, async
   assert.ok(packed < PAGE_GZIP_KIB * 1024);
 }));
 
-test("from a change in the daemon to the picture", world.page({}, async (visit, t, five) => {
+test("from a change in the daemon to the picture", world.page({ graph: true }, async (visit, t, five) => {
   const { page } = visit;
   const { id } = five.erin;
   const drawnAs = (state) => page.evaluate(([id, state]) => new Promise((done) => {
@@ -165,6 +164,7 @@ test("1,000 nodes: time of a frame while they settle, while the picture is dragg
     requestAnimationFrame(tick);
   }), count);
   await page.goto(link);
+  await visit.tab("network");
   await until("a canvas draws", async () => (await page.locator("canvas.picture-canvas").count()) === 1, 20_000);
   await frames("settling", () => pass(40));
   const { x, y, width, height } = await page.locator("#picture").boundingBox();

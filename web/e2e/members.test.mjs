@@ -24,12 +24,12 @@ test("a file that is sent is served to its recipients only", world.page({}, asyn
   await chooser.setFiles({ name: "payslip.txt", mimeType: "text/plain", buffer: Buffer.from("private\n") });
   await page.fill("dialog [name=to]", "bob");
   await page.click("dialog [type=submit]");
-  await page.waitForSelector('.toast:has-text("is sent to bob")');
+  await page.waitForSelector('.toast:has-text("Sent payslip.txt to bob")');
   assert.deepEqual(await audience(), [five.bob.id]);
   await page.click('[data-file]:has-text("private, shared with bob") .send');
   await page.fill("dialog [name=to]", "carol");
   await page.click("dialog [type=submit]");
-  await page.waitForSelector('.toast:has-text("is sent to carol")');
+  await page.waitForSelector('.toast:has-text("Sent payslip.txt to carol")');
   assert.deepEqual(await audience(), [five.bob.id, five.carol.id].sort());
 }));
 
@@ -59,7 +59,7 @@ test("a list is enabled, an invitation is made and revoked, and a member is remo
   await page.fill("dialog [name=uses]", "3");
   assert.deepEqual(await invitations(), [], "opening the dialog issues nothing");
   await page.click("form[name=invite] [type=submit]");
-  assert.match(await page.locator("dialog .line code").textContent(), / join kithjoin2/);
+  assert.match(await page.locator("dialog .line code").textContent(), /^kith up kithjoin2/);
   await page.waitForSelector("[data-invitation]");
   await accessible(visit, "members-invitation");
   await page.click("[data-invitation] .revoke");

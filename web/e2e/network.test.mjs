@@ -39,13 +39,13 @@ const drawnAs = (page, id, state) => page.evaluate(([id, state]) => new Promise(
   if (!look()) observer.observe(document.querySelector("#picture"), { subtree: true, childList: true, attributes: true, attributeFilter: ["data-state"] });
 }), [id, state]);
 
-test("five nodes and all ten links are drawn, with labels and round trips", world.page({}, async (visit, t, five) => {
+test("five nodes and all ten links are drawn, with labels and round trips", world.page({ graph: true }, async (visit, t, five) => {
   const graph = await five.alice.json("graph");
   const seen = await pictured(visit.page);
   const row = (node) => `${node.id} ${node.label} ${node.state}`;
   assert.deepEqual(sorted(seen.nodes.map(row)), sorted(graph.nodes.map(row)), "as node graph has them");
   assert.deepEqual(sorted(seen.nodes.map((node) => node.label)), sorted(FIVE));
-  assert.deepEqual(seen.nodes.filter((node) => node.self).map((node) => [node.id, node.word]), [[graph.self, "this node"]]);
+  assert.deepEqual(seen.nodes.filter((node) => node.self).map((node) => [node.id, node.word]), [[graph.self, "this device"]]);
   const keys = sorted(graph.links.map((link) => `${link.from}-${link.to}`));
   assert.equal(keys.length, 10);
   assert.deepEqual(sorted(seen.links), keys);
@@ -57,7 +57,7 @@ test("five nodes and all ten links are drawn, with labels and round trips", worl
   await visit.shot("five-dark");
 }));
 
-test("the round trips drawn are those of the daemon", world.page({}, async (visit, t, five) => {
+test("the round trips drawn are those of the daemon", world.page({ graph: true }, async (visit, t, five) => {
   const drawn = async () => (await pictured(visit.page)).rtts.map(({ key, text }) => `${key} ${text}`);
   // A busy machine takes longer than 100 ms, which are shown without a fraction.
   const words = (us) => `${(us / 1000).toFixed(us < 1000 ? 2 : us < 100_000 ? 1 : 0)} ms`;
@@ -67,7 +67,7 @@ test("the round trips drawn are those of the daemon", world.page({}, async (visi
   });
 }));
 
-test("the tables agree with the command line", world.page({}, async (visit, t, five) => {
+test("the tables agree with the command line", world.page({ graph: true }, async (visit, t, five) => {
   const { page } = visit;
   const { peers } = await five.alice.json("peers");
   await visit.tab("peers");
@@ -76,16 +76,17 @@ test("the tables agree with the command line", world.page({}, async (visit, t, f
     return all.length === 4 && all;
   });
   assert.deepEqual(sorted(rows.map(String)), sorted(peers.map((peer) => `${peer.id},${peer.label},alive`)));
+  await visit.tab("network");
   await page.keyboard.press("x");
   const graph = await five.alice.json("graph");
   const text = await page.locator("#text-table tr[data-link-row]").evaluateAll((list) => list.map((row) => [row.cells[0], row.cells[1]].map((cell) => cell.querySelector(".peer").textContent).join(">")));
   const label = new Map(graph.nodes.map((node) => [node.id, node.label]));
   assert.deepEqual(sorted(text), sorted(graph.links.map(({ from, to }) => `${label.get(from)}>${label.get(to)}`)));
   assert.equal(await page.locator("#text-table tr[data-node-row]").count(), 5);
-  assert.equal(await page.locator("#nodes-alive").textContent(), "5 nodes alive");
+  assert.equal(await page.locator("#nodes-alive").textContent(), "5 devices online");
 }));
 
-test("a killed node is shown as dead within 2 s, comes back, and nobody else moves", world.page({}, async (visit, t, five) => {
+test("a killed node is shown as dead within 2 s, comes back, and nobody else moves", world.page({ graph: true }, async (visit, t, five) => {
   const { page } = visit;
   const { id } = five.erin;
   const places = await visit.places();
@@ -96,8 +97,8 @@ test("a killed node is shown as dead within 2 s, comes back, and nobody else mov
   t.diagnostic(`killed -> drawn as failed: ${took} ms, of which the daemon took ${since_ms - killed}`);
   assert.ok(took <= DEATH_MS, `drawn as failed after ${took} ms`);
   await until("no link of it is drawn", async () => (await pictured(page)).links.every((key) => !key.includes(id)));
-  assert.equal((await pictured(page)).nodes.find((node) => node.id === id).word, "failed");
-  await until("the line at the top counts four", async () => (await page.locator("#nodes-alive").textContent()) === "4 nodes alive");
+  assert.equal((await pictured(page)).nodes.find((node) => node.id === id).word, "offline");
+  await until("the line at the top counts four", async () => (await page.locator("#nodes-alive").textContent()) === "4 devices online");
   await visit.settled();
   await visit.shot("one-dead");
   still(places, await visit.places(), "after the death");
@@ -117,18 +118,18 @@ function still(before, after, when) {
   assert.ok(Math.max(...jumps) <= STILL_PX, `moved ${when}: ${jumps.map((px) => px.toFixed(1))} px`);
 }
 
-test("the way to a node is shown", world.page({}, async (visit, t, five) => {
+test("the way to a node is shown", world.page({ graph: true }, async (visit, t, five) => {
   const { page } = visit;
   await visit.node(five.carol.id).click();
   const card = page.locator("#card");
-  await until("the card shows the way", async () => (await card.locator(".way").textContent()).startsWith("Way: alice → "));
+  await until("the card shows the way", async () => (await card.locator(".way").textContent()).startsWith("Route: alice → "));
   assert.equal(await card.getAttribute("data-card-for"), five.carol.id);
   assert.equal(await card.locator("h2").textContent(), "carol");
   await until("two nodes and a link at least are marked", async () => (await page.locator("#picture .on-path").count()) >= 3);
   await visit.shot("card");
 }));
 
-test("banning asks first: Esc keeps the node, the button bans it, and it may come back", world.page({}, async (visit, t, five) => {
+test("banning asks first: Esc keeps the node, the button bans it, and it may come back", world.page({ graph: true }, async (visit, t, five) => {
   const { page } = visit;
   const { id } = five.dave;
   const banned = async () => (await five.alice.json("peers")).peers.find((peer) => peer.id === id)?.banned ?? false;
@@ -153,13 +154,14 @@ test("banning asks first: Esc keeps the node, the button bans it, and it may com
   await visit.tab("peers");
   await until("the table says so", async () => /banned/.test(await page.locator(`#panel-peers tr[data-peer="${id}"]`).textContent()));
 
+  await page.click(`tr[data-peer="${id}"]`);
   await card.locator("[data-action=unban]").click();
   await until("node peers says not banned", async () => !(await banned()));
   await until("the button offers to ban", async () => (await ban.count()) === 1);
   await until("they are linked again", async () => isWhole(await five.alice.json("graph")), 40_000);
 }));
 
-test("dark and light: as the system says, until a person says otherwise", world.page({ dark: true }, async (visit) => {
+test("dark and light: as the system says, until a person says otherwise", world.page({ dark: true, graph: true }, async (visit) => {
   const { page } = visit;
   const theme = () => page.evaluate(() => document.documentElement.dataset.theme);
   const ground = () => page.evaluate(() => {
@@ -182,7 +184,7 @@ test("dark and light: as the system says, until a person says otherwise", world.
   assert.equal(await theme(), "dark");
 }));
 
-test("on a telephone everything fits its width", world.page({ width: 390, height: 844, phone: true }, async (visit, t, five) => {
+test("on a telephone everything fits its width", world.page({ width: 390, height: 844, phone: true, graph: true }, async (visit, t, five) => {
   const { page } = visit;
   const wide = () => page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth);
   assert.ok((await wide()) <= 0, "nothing sticks out");

@@ -8,7 +8,7 @@ import { until } from "./harness/wait.mjs";
 const world = suite();
 const TABS = 7;
 
-test("seven tabs live on one stream, also when the one that reads it is closed", world.page({}, async (visit, t, five) => {
+test("seven tabs live on one stream, also when the one that reads it is closed", world.page({ graph: true }, async (visit, t, five) => {
   const { context, page } = visit;
   let streams = 0;
   let most = 0;
@@ -24,7 +24,7 @@ test("seven tabs live on one stream, also when the one that reads it is closed",
   const all = (id, state) => until(`all see that ${id.slice(0, 8)} is ${state}`, async () => (await states(id)).every((one) => one === state), 30_000);
   while (tabs.length < TABS) {
     const tab = await context.newPage();
-    await tab.goto(`${five.alice.origin}/`, { timeout: 20_000 });
+    await tab.goto(`${five.alice.origin}/#/network`, { timeout: 20_000 });
     tabs.push(tab);
     await until(`tab ${tabs.length} is live`, async () => (await tab.locator("#stream").getAttribute("data-stream")) === "live", 20_000);
     await until(`tab ${tabs.length} shows all`, async () => (await tab.locator("#picture [data-node]").count()) === 5, 20_000);

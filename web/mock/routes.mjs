@@ -1,18 +1,21 @@
 // What the made-up daemon answers.
 
-import { folderTicketOf, idOf, ticketOf } from "./world.mjs";
+import { folderTicketOf, idOf, parsed, ticketOf } from "./world.mjs";
 
-const setting = (key, about, value, more = {}) => ({ key, about, value, default: value, choices: [], bytes: false, origin: "default", chosen: false, restart: false, fixed: null, ...more });
+const setting = (key, group, title, summary, value, more = {}) =>
+  ({ key, group, title, summary, about: summary, value, default: value, choices: [], bytes: false, unit: null, advanced: false, origin: "default", chosen: false, restart: false, fixed: null, ...more });
 const FLAG = { choices: ["true", "false"] };
+const RATE = { bytes: true, unit: "bytes_per_second" };
 const SETTINGS = [
-  setting("label", "Name for people, shown wherever this node is; never proof of identity. Text of 0 to 64 bytes; empty: the profile's name, or the short id.", "alice", { restart: true, origin: "config/network/alice.toml:3", default: "" }),
-  setting("network.secret", "Shared secret: only nodes that know it link. Text of 0 to 256 bytes; empty: none.", "(secret)", { fixed: "secrets are not shown: write it into your settings file" }),
-  setting("network.trust", 'Who may link. "open": anyone of the network; "pinned-only": only ids that are pinned already (node pin).', "open", { choices: ["open", "pinned-only"] }),
-  setting("network.discovery.mdns", "Find nodes of the same network name on the local network by multicast DNS, and be found by them. true or false.", "false", FLAG),
-  setting("pieces.upload_bytes_per_second", "Most bytes of files given to all peers in a second. 0 to 1000000000000 bytes per second; 0: no limit.", "0", { bytes: true }),
-  setting("pieces.download_bytes_per_second", "Most bytes of files asked for in a second. 0 to 1000000000000 bytes per second; 0: no limit.", "0", { bytes: true }),
-  setting("mail.read_receipts", "Tell senders that somebody here has been shown their letter. true or false.", "true", FLAG),
-  setting("carry.bytes_per_second", "Most bytes carried for others in a second, all together. 0: no limit; the default is 12 MiB.", "12582912", { bytes: true }),
+  setting("label", "General", "Device name", "The name that other devices show.", "alice", { restart: true, origin: "config/network/alice.toml:3", default: "" }),
+  setting("network.secret", "Network", "Network secret", "Only devices that know it can connect.", "(secret)", { advanced: true, fixed: "secrets are not shown: write it into your settings file" }),
+  setting("network.trust", "Network", "Trust", "Which devices may connect.", "open", { choices: ["open", "pinned-only"] }),
+  setting("network.discovery.mdns", "Network", "Local discovery", "Find devices on the local network.", "false", FLAG),
+  setting("pieces.upload_bytes_per_second", "Transfers", "Upload limit", "The total upload rate; 0 for no limit.", "0", RATE),
+  setting("pieces.download_bytes_per_second", "Transfers", "Download limit", "The total download rate; 0 for no limit.", "0", RATE),
+  setting("mail.read_receipts", "Messages", "Read receipts", "Tell senders when a message was read.", "true", FLAG),
+  setting("mail.ttl", "Messages", "Delivery timeout", "How long delivery is attempted.", "604800", { unit: "seconds", advanced: true }),
+  setting("carry.bytes_per_second", "Relaying", "Relay limit", "The total rate of relayed connections; 0 for no limit.", "12582912", { ...RATE, advanced: true }),
 ];
 
 const failure = (code, what, why, remedy, more = {}) => ({ error: { code, what, why, try: remedy, ...more } });
@@ -22,7 +25,7 @@ export async function answer(world, method, path, asked, query) {
     const fits = [...world.nodes.values()].filter((node) => node.label === who || node.id.startsWith(who));
     return fits.length === 1 ? fits[0] : null;
   };
-  const unknown = (who) => [404, failure("not_found", `cannot tell who "${who}" is`, "nobody is called so", "node peers lists everyone known")];
+  const unknown = (who) => [404, failure("not_found", `cannot tell who "${who}" is`, "nobody is called so", "kith peers lists everyone known")];
   const label = (id) => world.nodes.get(id)?.label ?? "";
   const [head, ...rest] = path.split("/");
   const arg = decodeURIComponent(rest.join("/"));
@@ -55,7 +58,8 @@ export async function answer(world, method, path, asked, query) {
     if (head === "relays") return [200, relays(world)];
     if (path === "folders/leftovers") return [200, leftovers(world, query.get("folder"))];
     if (path === "folders/versions") return [200, { versions: [0, 1].map(version), more: false, unasked: [] }];
-    if (path === "folders/log") return [200, { changes: [{ at_ms: Date.now() - 60_000, path: "chapter 1.tex", action: "deleted", by: "alice", bytes: 0 }] }];
+    if (path === "folders/log") return [200, { changes: world.folders.length ? CHANGES.filter(({ folder }) => (query.get("folder") ?? folder).endsWith(folder)) : [] }];
+    if (path === "folders/files") return files(query);
     if (head === "folders") return [200, { folders: world.folders, offers: world.membership.offers }];
     if (head === "browse") return browse(query.get("path") ?? "/home/alice");
     if (head === "settings") return [200, { settings: SETTINGS }];
@@ -67,6 +71,7 @@ export async function answer(world, method, path, asked, query) {
   }
   if (head === "uploads" && method === "DELETE") return [204, {}];
   if (method === "POST") {
+    if (path === "tickets/parse") return [200, { results: asked.texts.map(parsed) }];
     if (head === "invitation") return [200, { line: `kithjoin1${"bkq4z2ypa7m".repeat(12)}`, network: "home", has_secret: true, addrs: ["192.0.2.1:8010"], reachable: true, known_only: false, private_only: false }];
     if (path === "uploads") {
       const upload = Object.keys((world.uploads ??= {})).length + 1;
@@ -104,6 +109,7 @@ export async function answer(world, method, path, asked, query) {
       return [200, { path: asked.folder }];
     }
     if (head === "folders") {
+      asked.path = asked.path.replace(/^~\//, "/home/alice/");
       if (!asked.path.startsWith("/")) return [400, failure("usage", "cannot read the request", `the path "${asked.path}" is not absolute`, "send the whole path, from the root")];
       const name = asked.path.split("/").at(-1);
       const folder = { ...world.folders[0], name, path: asked.path, state: asked.ticket ? "syncing" : "scanning", wanted: asked.ticket ? 12 : 0, files: 0, bytes: 0, conflicts: 0, receive_only: asked.receive_only, ticket: asked.ticket ?? folderTicketOf(name) };
@@ -175,6 +181,29 @@ export async function answer(world, method, path, asked, query) {
   return [404, failure("not_found", "no such route", "nothing is here", "everything is under /api/v1")];
 }
 
+const CHANGES = [
+  ["thesis", "chapter 1.tex", "deleted", "alice"],
+  ["photos", "2026/lake/IMG_2041.jpg", "added", "carol"],
+  ["notes", "budget.ods", "modified", "bob"],
+].map(([folder, path, action, by], at) => ({ folder, path, action, by, bytes: 2400, at_ms: Date.now() - 120_000 * (at + 1) }));
+
+/** Every folder has a directory `2026` with 250 files, and `slow`, which answers late. */
+async function files(query) {
+  const folder = query.get("folder");
+  const dir = query.get("dir") ?? "";
+  const names = { "": ["2026/", "slow/", "<b>budget.ods", `${"long".repeat(60)}.txt`], slow: ["late.txt"], 2026: Array.from({ length: 250 }, (_, n) => `IMG_${1000 + n}.jpg`) }[dir];
+  if (!names) return [404, failure("not_found", `cannot list ${dir}`, "no such directory", "")];
+  if (dir === "slow") await new Promise((wake) => setTimeout(wake, 300));
+  const all = names.filter((name) => name.toLowerCase().includes((query.get("search") ?? "").toLowerCase()));
+  const start = Number(query.get("after"));
+  const end = start + Number(query.get("limit"));
+  const entries = all.slice(start, end).map((listed) => {
+    const name = listed.replace("/", "");
+    return { name, path: [folder, dir, name].filter(Boolean).join("/"), kind: name === listed ? "file" : "directory", bytes: 2400, modified_ms: 1_800_000_000_000, conflict: false };
+  });
+  return [200, { folder, dir, entries, total: all.length, next: end < all.length ? String(end) : null }];
+}
+
 function version(number) {
   const replaced = number ? Date.now() - 60_000 : null;
   return { path: "chapter 1.tex", number, kind: "file", bytes: 2400, modified_ms: Date.now() - 600_000, by: "alice", replaced_ms: replaced, deleted: false, here: true, holders: [] };
@@ -213,7 +242,7 @@ function way(world, to) {
       if (!before.has(other)) before.set(other, id), queue.push(other);
     }
   }
-  if (!before.has(to.id)) return [404, failure("not_found", `no path to ${to.id.slice(0, 8)}`, "no chain of links that both ends confirm leads there", "node why shows what was last seen of it")];
+  if (!before.has(to.id)) return [404, failure("not_found", `no path to ${to.id.slice(0, 8)}`, "no chain of links that both ends confirm leads there", "kith why shows what was last seen of it")];
   const hops = [];
   for (let id = to.id; id !== world.me; id = before.get(id)) hops.unshift(id);
   return [200, { to: to.id, hops, rtt_us: 900 * hops.length }];
@@ -263,7 +292,7 @@ function relays(world) {
 
 function begin(world, kind, asked, recipient) {
   if (kind === "share" && !asked.path.startsWith("/")) return [400, failure("usage", "cannot read the request", `the path "${asked.path}" is not absolute`, "send the whole path, from the root")];
-  if (kind === "get" && !/kith1/i.test(asked.ticket)) return [400, failure("usage", "cannot read the request", "that is no ticket", "copy it again, whole, from where node share printed it")];
+  if (kind === "get" && !/kith1/i.test(asked.ticket)) return [400, failure("usage", "cannot read the request", "that is no ticket", "copy it again, whole, from where kith share printed it")];
   const transfer = Math.max(...world.transfers.keys()) + 1;
   const name = kind === "share" ? asked.path.split("/").at(-1) : "photos.tar";
   const ticket = kind === "share" ? ticketOf(idOf(name), 30_000_000) : asked.ticket;
@@ -283,7 +312,7 @@ function begin(world, kind, asked, recipient) {
 function push(world, asked, named, label) {
   const to = named(asked.to);
   if (asked.to === "twin") return [409, failure("ambiguous", "cannot tell who \"twin\" is", "2 nodes fit", "name it by its id", { candidates: [...world.nodes.values()].slice(1, 3).map(({ id, label }) => ({ id, label })) })];
-  if (!to) return [404, failure("not_found", `cannot tell who "${asked.to}" is`, "nobody is called so", "node peers lists everyone known")];
+  if (!to) return [404, failure("not_found", `cannot tell who "${asked.to}" is`, "nobody is called so", "kith peers lists everyone known")];
   const row = { id: idOf(`${asked.text}${world.next++}`).slice(0, 32), to: to.id, state: "queued", why: "", text: asked.text, bytes: asked.text.length, tries: 0, hops: [], paths: [], created_ms: Date.now(), expires_ms: Date.now() + 6e8 };
   world.outbox.unshift(row);
   ["sent", "delivered", "read"].forEach((state, n) => setTimeout(() => {

@@ -91,14 +91,14 @@ const server = createServer(async (request, response) => {
     const path = url.pathname.slice(8);
     if (path === "session" && request.method === "POST") {
       const { key } = await bodyOf(request);
-      if (key !== "MOCK") return json(response, 401, failure("denied", "no session", "that key is used up", "run node open again"));
+      if (key !== "MOCK") return json(response, 401, failure("denied", "no session", "that key is used up", "run kith open again"));
       return json(response, 200, { page_key: pageKey, id: world.me, label: world.nodes.get(world.me).label }, { "Set-Cookie": "kith=1; HttpOnly; SameSite=Strict; Path=/" });
     }
     if (path.startsWith("saved/") && request.method === "GET") {
       response.writeHead(200, { "Content-Type": "application/octet-stream", "Content-Disposition": "attachment; filename=film.mkv" });
       return response.end("a film");
     }
-    if (request.headers["x-kith-page"] !== pageKey) return json(response, 401, failure("denied", "not allowed", "no session", "run node open"));
+    if (request.headers["x-kith-page"] !== pageKey) return json(response, 401, failure("denied", "not allowed", "no session", "run kith open"));
     if (path === "session") {
       pageKey = "out" + pageKey;
       return json(response, 200, {});

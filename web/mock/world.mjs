@@ -43,16 +43,24 @@ const base32 = (content) => {
   return bits.match(/.{1,5}/g).map((five) => "abcdefghijklmnopqrstuvwxyz234567"[parseInt(five.padEnd(5, "0"), 2)]).join("");
 };
 
-/** As the daemon writes it, with a wrong checksum. */
-export function ticketOf(file_id, bytes) {
-  const content = [...Buffer.from(file_id, "hex")];
-  for (; bytes >= 128; bytes = Math.floor(bytes / 128)) content.push((bytes % 128) + 128);
-  return `kith1${base32([...content, bytes, 0, 1, 2, 3, 4])}`;
+/** What each ticket that the mock has made stands for. */
+const TICKETS = new Map();
+
+function issue(prefix, meaning) {
+  const ticket = prefix + base32([...createHash("sha512").update(JSON.stringify(meaning)).digest()]);
+  TICKETS.set(ticket, { ticket, ...meaning });
+  return ticket;
 }
 
-/** The same for a folder. */
-export const folderTicketOf = (name) =>
-  `kithfolder1${base32([...Buffer.from(idOf(name), "hex"), Buffer.byteLength(name), ...Buffer.from(name), 0, 1, 2, 3, 4])}`;
+export const ticketOf = (file_id, bytes) => issue("kith1", { file_id, bytes });
+export const folderTicketOf = (name) => issue("kithfolder1", { name });
+
+/** As `POST tickets/parse` answers for one text. */
+export function parsed(text) {
+  const found = [...TICKETS.values()].filter(({ ticket }) => text.includes(ticket));
+  const rest = found.reduce((left, { ticket }) => left.replaceAll(ticket, "").trim(), text);
+  return { rest, files: found.filter((one) => one.file_id), folders: found.filter((one) => one.name) };
+}
 
 export class World {
   nodes = new Map();
@@ -133,7 +141,7 @@ export class World {
     const shared = (name, more) => ({ name, path: `/home/alice/${name}`, state: "up_to_date", receive_only: false, files: 1204, bytes: 325_058_560, wanted: 0, conflicts: 0, with: [bob, carol].filter(Boolean).map((id) => ({ id, label: this.nodes.get(id).label })), changed_ms: Date.now() - 200_000, problem: null, ticket: folderTicketOf(name), ...more });
     this.folders = [
       shared("notes", { conflicts: 1, left_out: ["old\nlist.txt: its name cannot be shared: it has a control character in it (U+000A)"] }),
-      shared("photos", { state: "syncing", wanted: 38, files: 61_204, bytes: 214_748_364_800, problem: "2026/a:b.jpg: this disk does not take the name", waiting: ["2026/a:b.jpg: this disk does not take the name", "2026/c:d.jpg: this disk does not take the name"] }),
+      shared("photos", { state: "syncing", wanted: 20_380, files: 61_204, bytes: 214_748_364_800, problem: "2026/a:b.jpg: this disk does not take the name", waiting: ["2026/a:b.jpg: this disk does not take the name", "2026/c:d.jpg: this disk does not take the name"] }),
       shared("old disk", { path: "/media/disk/old", state: "missing", with: [], changed_ms: null, problem: "/media/disk/old is not there: nothing in it counts as deleted" }),
       shared("thesis", {
         members: [{ id: bob, label: "bob", presence: "offline", writer: true, last_contact_ms: Date.now() - 7_200_000, backlog: 41, failing: 0, differing: 0, partial: false, legacy: false }].filter((member) => member.id),
@@ -159,8 +167,9 @@ export class World {
 
   status() {
     const alive = [...this.nodes.values()].filter((node) => node.state === "alive");
-    const dead = this.nodes.size - alive.length;
-    return { id: this.me, label: this.nodes.get(this.me).label, version: "0.3.0", uptime_s: Math.floor((Date.now() - this.started) / 1000) + 4000, listen: ["0.0.0.0:8080"], state_dir: "profiles/alice", nodes_alive: alive.length, links: this.linksOf(this.me).length + this.carried.size, handshakes: 0, joined: true, health: dead ? "degraded" : "ok", problems: dead ? ["203.0.113.7:8080 cannot be dialled: connection refused"] : [], counters: {}, router: { addr: "192.168.1.1", public: "203.0.113.9:8080", protocol: "pcp" } };
+    const problems = this.folders.flatMap(({ name, notices = [] }) => notices.map(({ text }) => `folder ${name}: ${text}`));
+    if (alive.length < this.nodes.size) problems.push("203.0.113.7:8080 cannot be dialled: connection refused");
+    return { id: this.me, label: this.nodes.get(this.me).label, version: "0.3.0", uptime_s: Math.floor((Date.now() - this.started) / 1000) + 4000, listen: ["0.0.0.0:8080"], state_dir: "profiles/alice", nodes_alive: alive.length, links: this.linksOf(this.me).length + this.carried.size, handshakes: 0, joined: true, health: problems.length ? "degraded" : "ok", problems, counters: {}, router: { addr: "192.168.1.1", public: "203.0.113.9:8080", protocol: "pcp" } };
   }
 
   linksOf(id) {
@@ -217,6 +226,12 @@ export class World {
 
   act(action, { node, text, over, name }) {
     if (action === "folder-ticket") return { ticket: folderTicketOf(name) };
+    if (action === "file-ticket") return { ticket: ticketOf(idOf(name), 13_000_000) };
+    if (action === "empty") {
+      Object.assign(this, { folders: [], inbox: [], outbox: [] });
+      this.membership.offers = [];
+      return {};
+    }
     const id = [...this.nodes.values()].find((row) => row.id === node || row.label === node)?.id;
     if (action === "carry") {
       const between = [...this.nodes.values()].find((row) => row.label === over).id;

@@ -2,23 +2,23 @@
 
 import { get, post } from "./api";
 import { confirmed, field, formDialog, onSubmit } from "./dialog";
-import { h } from "./dom";
+import { alertBox, h } from "./dom";
 import type { Connected, Ping, Shouted, Steered, UploadedCopy } from "./shapes";
 import { attempt, said } from "./toast";
 import { count, rtt, visible } from "./words";
 
 export async function ping(id: string, name: string): Promise<void> {
-  await attempt(post<Ping>("ping", { who: id }), ({ rtt_us }) => `${name} answered after ${rtt(rtt_us)}`);
+  await attempt(post<Ping>("ping", { who: id }), ({ rtt_us }) => `${name} replied in ${rtt(rtt_us)}`);
 }
 
 export async function disconnect(id: string, name: string): Promise<void> {
-  const words = `The link to ${name} is closed, and this node does not dial it again until you connect to it. Others keep their links.`;
+  const words = `This device will not reconnect to ${name} until you connect manually. Other devices are not affected.`;
   if (!(await confirmed(`Disconnect ${name}?`, words, "Disconnect"))) return;
   await attempt(post<Steered>("disconnect", { who: id }), () => `${name} is disconnected`);
 }
 
 export async function ban(id: string, name: string): Promise<void> {
-  const words = `A ban is local: this node refuses it from now on, until you unban it. ${name} can still reach other nodes, and synced folders through them. To remove it everywhere, use the Members tab.`;
+  const words = `A ban is local: this device refuses its connections until you unban it. ${name} can still reach other devices, and synced folders through them. To remove it everywhere, open Members.`;
   if (!(await confirmed(`Ban ${name}?`, words, "Ban"))) return;
   await attempt(post<Steered>("ban", { who: id }), () => `${name} is banned`);
 }
@@ -33,50 +33,50 @@ export const unpin = (id: string, name: string): Promise<unknown> =>
   attempt(post<Steered>("unpin", { who: id }), () => `${name} is no longer pinned`);
 
 export async function stopTransfer(number: number, name: string): Promise<void> {
-  const words = `The transfer of ${name} ends. What has arrived stays here; start it again to go on.`;
+  const words = `Downloaded parts of ${name} are kept, so you can resume later.`;
   if (!(await confirmed(`Stop transfer ${number}?`, words, "Stop"))) return;
-  await attempt(post(`transfers/${number}/stop`), () => `Transfer ${number} is stopped`);
+  await attempt(post(`transfers/${number}/stop`), () => `Stopped transfer ${number}`);
 }
 
 /** Goes on with a download that was stopped; what has arrived is still there. */
 export const resume = (ticket: string, out: string, name: string): Promise<unknown> =>
-  attempt(post("get", { ticket, out: out || null, force: false }), () => `${name} goes on`);
+  attempt(post("get", { ticket, out: out || null, force: false }), () => `Resumed ${name}`);
 
 export async function forget(id: string, name: string): Promise<void> {
   const copy = (await attempt(get<UploadedCopy>(`pieces/${id}/upload`)))?.path;
   if (copy) {
     const fields = [{ name: "delete", label: `Also delete the copy ${visible(copy, 200)}`, kind: "check" as const }];
-    formDialog(`Forget ${name}?`, `This node stops sharing ${name}, which a browser copied to its machine.`, fields, "Forget", async (data) => {
+    formDialog(`Stop sharing ${name}?`, "This file was uploaded from a browser.", fields, "Stop sharing", async (data) => {
       await post("forget", { file: id, delete: data.get("delete") !== null });
-      said(`${name} is forgotten`);
+      said(`Stopped sharing ${name}`);
     }, "forget");
     return;
   }
-  const words = `This node stops sharing ${name}. The file itself stays on the disk, and you can share it again.`;
-  if (!(await confirmed(`Forget ${name}?`, words, "Forget"))) return;
-  await attempt(post("forget", { file: id }), () => `${name} is forgotten`);
+  const words = "The file stays on disk, and you can share it again.";
+  if (!(await confirmed(`Stop sharing ${name}?`, words, "Stop sharing"))) return;
+  await attempt(post("forget", { file: id }), () => `Stopped sharing ${name}`);
 }
 
 /** The form for the address of a node that runs already. `done` is called when it is connected. */
 export function connectForm(done: () => void): HTMLFormElement {
-  const address = field({ name: "addr", label: "Or connect to a node that runs already", hint: "192.0.2.7:8080 or host:port", required: true, max: 260 });
-  const problem = h("div", { role: "alert" });
+  const address = field({ name: "addr", label: "Or connect to a running device", hint: "192.0.2.7:8080 or host:port", required: true, max: 260 });
+  const problem = alertBox();
   const button = h("button", { type: "submit" }, "Connect");
   const form = h("form", { name: "connect", class: "inline" }, address, button, problem);
   onSubmit(form, button, problem, async (data) => {
     const addr = String(data.get("addr")).trim();
     const { id } = await post<Connected>("connect", { addr });
-    said(`Connected with ${id.slice(0, 8)} at ${addr}`);
+    said(`Connected to ${id.slice(0, 8)} at ${addr}`);
     done();
   });
   return form;
 }
 
 export function shout(): void {
-  const words = "Sends a short text to everyone who is online. To reach one person, write a letter.";
-  const fields = [{ name: "text", label: "What to say", required: true, max: 4000 }];
-  formDialog("Shout", words, fields, "Shout", async (data) => {
+  const words = "Sends a short text to the log of every online device.";
+  const fields = [{ name: "text", label: "Text", required: true, max: 4000 }];
+  formDialog("Broadcast", words, fields, "Send", async (data) => {
     const { links } = await post<Shouted>("shout", { text: String(data.get("text")) });
-    said(`Said to everyone, over ${count(links, "link")}`);
-  });
+    said(`Broadcast over ${count(links, "connection")}`);
+  }, "shout");
 }

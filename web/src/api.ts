@@ -67,9 +67,9 @@ async function read<T>(answer: Response): Promise<T> {
   throw new Refused(
     body?.error ?? {
       code: "internal",
-      what: "not done",
-      why: `the daemon answered ${answer.status}`,
-      try: "look into its log",
+      what: "Request failed",
+      why: `kith returned HTTP ${answer.status}`,
+      try: "check the log",
     },
   );
 }
@@ -81,9 +81,9 @@ async function ask<T>(path: string, init: RequestInit): Promise<T> {
   } catch {
     throw new Refused({
       code: "unavailable",
-      what: "not done",
-      why: "kith isn't running at " + location.host,
-      try: "start it again",
+      what: "Request failed",
+      why: "kith is not running at " + location.host,
+      try: "kith up",
     });
   }
   return read<T>(answer);

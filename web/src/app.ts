@@ -8,7 +8,10 @@ import type { Written } from "./written";
 
 export interface App {
   store: Store;
-  picture: Picture;
+  /** The network graph, once it has been loaded. */
+  picture?: Picture;
+  /** The id of the node whose card is open. */
+  chosen: string;
   offline: Offline;
   /** The texts of letters sent from this page. The daemon only keeps them encrypted. */
   written: Written;

@@ -2,10 +2,10 @@
 
 import { get } from "./api";
 import { sheet } from "./dialog";
-import { h, keyed, setText } from "./dom";
+import { alertBox, button, h, keyed, setText } from "./dom";
 import { failureOf } from "./failure";
 import type { Directory, DirectoryEntry } from "./shapes";
-import { count, size, visible } from "./words";
+import { size, visible } from "./words";
 
 /** Most entries that are shown. The filter finds the others. */
 const SHOWN_MAX = 500;
@@ -33,10 +33,10 @@ export function browse({ title, file, folder, choose: words = "Choose this folde
   const filter = h("input", { type: "search", name: "browse-filter", placeholder: "Filter", "aria-label": "Filter this folder" });
   const list = h("div", { class: "entries" });
   const more = h("p", { class: "muted more" });
-  const problem = h("div", { role: "alert" });
+  const problem = alertBox();
   let now: Directory | null = null;
-  const choose = folder && h("button", { type: "button", class: "primary", name: "choose", onclick: () => done(folder, now?.path) }, words);
-  const up = h("button", { type: "button", class: "small", name: "up", onclick: () => void open(now?.parent ?? undefined) }, "↑ Up");
+  const choose = folder && button(words, "primary", () => done(folder, now?.path), { name: "choose" });
+  const up = button("↑ Up", "small", () => void open(now?.parent ?? undefined), { name: "up" });
   const dialog = sheet(title, h("div", { class: "filters" }, up, filter), place, problem, list, more, ...(choose ? [choose] : []));
   dialog.classList.add("browse");
   const done = (call: (path: string) => void, path: string | undefined): void => {
@@ -50,7 +50,7 @@ export function browse({ title, file, folder, choose: words = "Choose this folde
     const fits = (entry: DirectoryEntry): boolean =>
       (entry.directory || file !== undefined) && (wanted ? entry.name.toLowerCase().includes(wanted) : !entry.name.startsWith("."));
     const entries = (now?.entries ?? []).filter(fits);
-    setText(more, entries.length > SHOWN_MAX ? `and ${count(entries.length - SHOWN_MAX, "more")}; filter to see them` : entries.length ? "" : "Nothing to choose here.");
+    setText(more, entries.length > SHOWN_MAX ? `${entries.length - SHOWN_MAX} more; use the filter` : entries.length ? "" : "No entries.");
     keyed(list, entries.slice(0, SHOWN_MAX), (entry) => entry.path, (entry) => {
       const click = (): void => void (entry.directory ? open(entry.path) : file && done(file, entry.path));
       return h("button", { type: "button", class: "entry", "data-directory": entry.directory, onclick: click }, h("span", { class: "peer" }), h("span", { class: "muted" }));
@@ -84,6 +84,6 @@ export const browseButton = (choice: Pick<Choice, "title"> & { folders?: boolean
     input.value = path;
     input.focus();
   };
-  const open = (): void => browse({ title: choice.title, folder: pick, ...(choice.folders ? {} : { file: pick }), from: input.value.startsWith("/") ? input.value.replace(/(.)\/[^/]*$/, "$1") : undefined });
-  return h("button", { type: "button", class: "browse-button", onclick: open }, "Browse…");
+  const open = (): void => browse({ title: choice.title, folder: pick, ...(choice.folders ? {} : { file: pick }), from: /^~?\//.test(input.value) ? input.value.replace(/(.)\/[^/]*$/, "$1") : undefined });
+  return button("Browse…", "browse-button", open);
 };

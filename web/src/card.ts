@@ -11,7 +11,7 @@ import type { Ports } from "./panels/ports";
 import { indirectOf, reachOf, routerOf } from "./reach";
 import { linkKey, type State } from "./store";
 import { copy } from "./toast";
-import { ago, commands, nameOf, rtt, time, visible } from "./words";
+import { ago, nameOf, rtt, stateName, time, visible } from "./words";
 
 /** Most entries of evidence. */
 const EVIDENCE_MAX = 30;
@@ -54,11 +54,6 @@ export class Card {
     return this.#element.contains(document.activeElement);
   }
 
-  /** Closes the card where it covers the panels, as on a phone. */
-  uncover(): void {
-    if (this.#id && getComputedStyle(this.#element).position === "fixed") this.app.choose("");
-  }
-
   /** Moves the focus here after use of the keyboard. */
   focus(): void {
     this.#element.focus();
@@ -69,12 +64,12 @@ export class Card {
     this.#element.hidden = id === "";
     this.#way.replaceChildren();
     this.#evidence.replaceChildren();
-    this.app.picture.path([]);
-    if (!id) return this.app.picture.view.cover(0);
+    this.app.picture?.path([]);
+    if (!id) return this.app.picture?.view.cover(0);
     this.#element.dataset["cardFor"] = id;
     this.show();
     const beside = getComputedStyle(this.#element).position === "absolute";
-    this.app.picture.view.cover(beside ? this.#element.offsetLeft + this.#element.offsetWidth : 0);
+    this.app.picture?.view.cover(beside ? this.#element.offsetLeft + this.#element.offsetWidth : 0);
     void this.#ask();
     void this.peers.now().then(() => this.show());
   }
@@ -102,26 +97,26 @@ export class Card {
     const self = this.#id === state.me;
     setText(this.#name, name);
     const word = node?.state ?? peer?.state ?? "unknown";
-    setText(this.#state, self ? `${word}, this node` : word);
+    setText(this.#state, self ? "this device" : stateName(word));
     setAttr(this.#state, "data-kind", word);
     const link = this.#link(state);
     const dialled = link ? link.from === state.me : peer?.direction === "out";
-    const direction = dialled ? "this node dialled it" : "it dialled this node";
-    const offers = [node?.relay && "passes letters on", node?.mailbox && "keeps letters for others"].filter(Boolean);
+    const direction = dialled ? "outgoing" : "incoming";
+    const offers = [node?.relay && "relay", node?.mailbox && "mailbox"].filter(Boolean);
     const facts: [string, string][] = [
-      ["Id", this.#id],
+      ["ID", this.#id],
       ["Since", node ? `${ago(node.since_ms)} ago` : "–"],
       ["Address", (node?.addrs ?? []).map((addr) => visible(addr, 60)).join(", ") || visible(peer?.addr ?? "–", 60)],
-      ["Offers", offers.join(", ") || "nothing that is known"],
+      ["Services", offers.join(", ") || "none"],
     ];
-    const none = word === "alive" ? "none; it is reached through others" : (peer?.link ?? "none");
+    const none = word === "alive" ? "indirect" : (peer?.link ?? "none");
     const carried = peer?.over?.length ? `${rtt(peer.rtt_us)}, ${reachOf(peer, state.nodes)}; ${direction}` : "";
-    if (!self) facts.push(["Link", link ? `${rtt(link.rtt_us)}, direct; ${direction}` : carried || none]);
-    if (!self && !link && peer?.indirect) facts.push(["Not directly", indirectOf(peer)]);
+    if (!self) facts.push(["Connection", link ? `${rtt(link.rtt_us)}, direct; ${direction}` : carried || none]);
+    if (!self && !link && peer?.indirect) facts.push(["Not direct", indirectOf(peer)]);
     if (self && state.status?.router) facts.push(["Router", routerOf(state.status.router)]);
-    const marks = [peer?.pinned && "pinned by hand", peer?.banned && "banned"].filter(Boolean).join(", ");
+    const marks = [peer?.pinned && "pinned", peer?.banned && "banned"].filter(Boolean).join(", ");
     if (marks) facts.push(["Trust", marks]);
-    if (peer?.problem) facts.push(["Problem", commands(visible(peer.problem, 300))]);
+    if (peer?.problem) facts.push(["Problem", visible(peer.problem, 300)]);
     this.#fill(facts);
     this.#actions(self, name, peer, link !== undefined);
   }
@@ -132,8 +127,8 @@ export class Card {
       this.#facts.dataset["shape"] = shape;
       this.#facts.replaceChildren(
         ...facts.flatMap(([title]) => {
-          const value = h("dd", { class: title === "Id" ? "id" : "peer" }, h("span"));
-          if (title === "Id") value.append(h("button", { type: "button", class: "small", onclick: () => void copy(this.#id, "The id") }, "Copy"));
+          const value = h("dd", { class: title === "ID" ? "id" : "peer" }, h("span"));
+          if (title === "ID") value.append(h("button", { type: "button", class: "small", onclick: () => void copy(this.#id, "ID") }, "Copy"));
           return [h("dt", {}, title), value];
         }),
       );
@@ -150,10 +145,10 @@ export class Card {
     const button = (action: string, words: string, click: () => void, kind = ""): HTMLElement =>
       h("button", { type: "button", "data-action": action, class: kind, onclick: click }, words);
     const buttons = [
-      button("letter", "Write letter", () => this.app.writeTo(id), "primary"),
+      button("letter", "Send message", () => this.app.writeTo(id), "primary"),
       button("send", "Send a file…", () => this.app.uploads.choose(id, name)),
       button("ping", "Ping", () => void ping(id, name)),
-      button("port", "Use a port…", () => this.ports.open(id, name, () => this.app.showTab("peers"))),
+      button("port", "Forward a port…", () => this.ports.open(id, name, () => this.app.showTab("peers"))),
       button("offer", "Offer a port…", () => this.ports.offers.add(id, name, () => this.app.showTab("peers"))),
       peer?.pinned
         ? button("unpin", "Unpin", () => again(unpin(id, name)))
@@ -178,26 +173,26 @@ export class Card {
     if (id !== this.#id) return;
     if (way.status === "fulfilled") this.#showWay(way.value);
     else {
-      this.app.picture.path([]);
-      const words = way.reason instanceof Refused ? `${way.reason.problem.what}: ${way.reason.problem.why}` : "The way is not known";
+      this.app.picture?.path([]);
+      const words = way.reason instanceof Refused ? `${way.reason.problem.what}: ${way.reason.problem.why}` : "Unknown route";
       setText(this.#way, visible(words, 300));
     }
     const seen = why.status === "fulfilled" ? why.value.evidence.slice(-EVIDENCE_MAX).reverse() : [];
     this.#evidence.replaceChildren(
       ...seen.map(({ at_ms, text }) => h("li", {}, h("time", {}, time(at_ms)), h("span", { class: "peer" }, visible(text, 400)))),
     );
-    if (seen.length === 0) this.#evidence.append(h("li", {}, "Nothing is recorded."));
+    if (seen.length === 0) this.#evidence.append(h("li", {}, "No events."));
   }
 
   #showWay(way: Path | null): void {
     const { me, nodes } = this.app.store.state;
     if (!way) {
-      this.app.picture.path([]);
-      return setText(this.#way, this.#id === me ? "" : "No way leads there now.");
+      this.app.picture?.path([]);
+      return setText(this.#way, this.#id === me ? "" : "No route to this device.");
     }
-    this.app.picture.path([me, ...way.hops]);
+    this.app.picture?.path([me, ...way.hops]);
     const names = [me, ...way.hops].map((hop) => nameOf(nodes.get(hop), hop)).join(" → ");
-    setText(this.#way, `Way: ${names}${way.rtt_us === null ? "" : `, ${rtt(way.rtt_us)}`}`);
+    setText(this.#way, `Route: ${names}${way.rtt_us === null ? "" : `, ${rtt(way.rtt_us)}`}`);
   }
 
   #link({ links, me }: State): Link | undefined {

@@ -1,6 +1,6 @@
 // Dialogs: confirmations and small forms.
 
-import { h } from "./dom";
+import { alertBox, h, muted } from "./dom";
 import { failureOf } from "./failure";
 import { icon } from "./icons";
 
@@ -110,11 +110,11 @@ export function formDialog(
   name = title.toLowerCase(),
 ): HTMLDialogElement {
   const dialog = h("dialog", { class: "ask", "aria-labelledby": "form-title" });
-  const problem = h("div", { role: "alert" });
+  const problem = alertBox();
   const button = h("button", { class: "primary", type: "submit" }, action);
   const form = h("form", { name },
     h("h2", { id: "form-title" }, title),
-    h("p", { class: "muted" }, words),
+    muted(words),
     ...fields.map(field),
     problem,
     h("div", { class: "buttons" },

@@ -19,6 +19,16 @@ export function h<K extends keyof HTMLElementTagNameMap>(
   return element;
 }
 
+/** A paragraph of secondary text. */
+export const muted = (text = ""): HTMLElement => h("p", { class: "muted" }, text);
+
+/** The place for an error, which screen readers announce. */
+export const alertBox = (): HTMLElement => h("div", { role: "alert" });
+
+/** A button that does not submit a form. */
+export const button = (label: Child, style: string, onclick?: () => unknown, attributes: Attributes = {}): HTMLButtonElement =>
+  h("button", { type: "button", class: style || null, onclick, ...attributes }, label);
+
 const SVG = "http://www.w3.org/2000/svg";
 
 export function s<K extends keyof SVGElementTagNameMap>(
@@ -38,6 +48,9 @@ export function byId<T extends HTMLElement = HTMLElement>(id: string): T {
   if (!element) throw new Error(`no #${id}`);
   return element as T;
 }
+
+/** The descendant that the code which made `parent` has put there. */
+export const partOf = (parent: Element, selector: string): HTMLElement => parent.querySelector(selector) as HTMLElement;
 
 /** Changes a text only if necessary, so as not to disturb selections and screen readers. */
 export function setText(element: Element, text: string): void {

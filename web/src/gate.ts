@@ -1,7 +1,6 @@
 // The screen without a session: explains how to get one.
 
-import { byId, h } from "./dom";
-import { PROGRAM } from "./words";
+import { byId, h, muted } from "./dom";
 
 /** Covers the page permanently. Only a new link opens it. */
 export function shut(title: string, words: string): void {
@@ -17,17 +16,17 @@ export function shut(title: string, words: string): void {
       h("img", { src: "/kith.svg", alt: "", width: 44, height: 44 }),
       h("h1", {}, title),
       h("p", {}, words),
-      h("pre", {}, h("code", {}, `${PROGRAM} open`)),
-      h("p", { class: "muted" }, "with the -c and -p that kith was started with, if any, and open the link that it prints. Each link works once, for ten minutes."),
+      h("pre", {}, h("code", {}, "kith open")),
+      muted("Add the -c and -p flags that kith was started with, if any. The link it prints works once and expires after ten minutes."),
     ),
   );
   document.title = "kith";
 }
 
 export const shutOver = (): void =>
-  shut("This session is over", "kith was started again, or twelve hours have passed. To come back, run");
+  shut("Session expired", "To sign in again, run:");
 
 export const shutOut = (): void =>
-  shut("Come in through a link", "This page shows a kith node. To open it, run this on the node's machine:");
+  shut("Sign in", "To get a sign-in link, run this on the device:");
 
-export const shutLeft = (): void => shut("Signed out", "This browser no longer has access. To come back, run");
+export const shutLeft = (): void => shut("Signed out", "This browser no longer has access. To sign in again, run:");

@@ -12,8 +12,22 @@ const PATHS = {
   help: "M5.6 6a2.4 2.4 0 1 1 3.5 2.1c-.8.4-1.1.8-1.1 1.6M8 12.4v.1",
   leave: "M6.5 2.5h-4v11h4M10.5 5l3 3-3 3M13.5 8H6.5",
   settings: "M2.5 4.5h6M12 4.5h1.5M2.5 11.5H4M7.5 11.5h6M10.2 2.8v3.4M5.8 9.8v3.4",
+  dashboard: "M2.5 2.5h4.2v11H2.5zM9.3 2.5h4.2v4.2H9.3zM9.3 9.3h4.2v4.2H9.3z",
+  folders: "M2 3.5h4L7.5 5.5H14v7H2z",
+  peers: "M3 3.5h10v6.5H3zM1.5 12.5h13",
+  letters: "M2 3h12v8H7l-3 2.5V11H2z",
+  files: "M3.5 2h5.5l3.5 3.5V14h-9zM9 2v3.5h3.5",
+  transfers: "M5 13V3L2.5 5.5M11 3v10l2.5-2.5",
+  network: "M8 3l5.5 10h-11zM8 3v6.5L2.5 13M8 9.5l5.5 3.5",
+  members: "M8 2a2.7 2.7 0 1 0 .01 0M3 14a5 4.5 0 0 1 10 0",
+  relays: "M2 12l6-7 6 7M8 5V2.5",
+  log: "M3 4h10M3 8h10M3 12h6",
+  more: "M3 8h.5M7.75 8h.5M12.5 8h.5",
+  shout: "M2.5 6.5v3h3l5 3.5V3l-5 3.5zM13.5 6.5v3",
   close: "M4 4l8 8M12 4l-8 8",
 };
 
-export const icon = (name: keyof typeof PATHS): SVGSVGElement =>
-  s("svg", { class: `icon ${name}`, viewBox: "0 0 16 16", "aria-hidden": "true" }, s("path", { d: PATHS[name] }));
+export type IconName = keyof typeof PATHS;
+
+export const icon = (name: IconName): SVGSVGElement =>
+  s("svg", { class: "icon", viewBox: "0 0 16 16", "aria-hidden": "true" }, s("path", { d: PATHS[name] }));

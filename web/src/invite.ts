@@ -1,17 +1,17 @@
-// "Add a machine": the invitation as a QR code and as a line, or the address of a node.
+// "Add a device": the invitation as a QR code and as a line, or the address of a node.
 
 import { encode } from "uqr";
 import { connectForm } from "./actions";
 import { get, post } from "./api";
 import { sheet } from "./dialog";
-import { h, s } from "./dom";
+import { h, muted, s } from "./dom";
 import { failureOf } from "./failure";
 import { invitationForm, InvitationList } from "./members/invitations";
 import { copyable } from "./members/parts";
 import { standingOf } from "./members/standing";
 import { adminNames, invitationFacts } from "./members/words";
 import type { Invitation, Member, Members } from "./shapes";
-import { PROGRAM, visible } from "./words";
+import { visible } from "./words";
 
 /** Light cells around the code, which cameras need. */
 const BORDER = 4;
@@ -20,8 +20,8 @@ const BORDER = 4;
 export const modulesOf = (line: string): boolean[][] => encode(line.toUpperCase(), { ecc: "L", border: BORDER }).data;
 
 export function addMachine(): void {
-  const box = h("div", { class: "invitation" }, h("p", { class: "muted" }, "Loading…"));
-  const dialog = sheet("Add a machine", box, h("hr"), connectForm(() => dialog.close()));
+  const box = h("div", { class: "invitation" }, muted("Loading…"));
+  const dialog = sheet("Add a device", box, h("hr"), connectForm(() => dialog.close()));
   fill(box).catch((error) => box.replaceChildren(failureOf(error)));
 }
 
@@ -30,7 +30,7 @@ export function replaceMachine(member: Member): void {
   const name = visible(member.name);
   const box = h("div", { class: "invitation" });
   box.append(
-    h("p", {}, `The machine that joins with this invitation takes over the name, grants and forwards of ${name}. The old key is removed at that moment.`),
+    h("p", {}, `The device that joins with this invitation takes over the name, grants and forwards of ${name}. The old key is removed at that moment.`),
     invitationForm((invitation) => show(box, invitation), member));
   sheet(`Replace ${name}`, box);
 }
@@ -40,7 +40,7 @@ async function fill(box: HTMLElement): Promise<void> {
   const members = await get<Members>("members");
   if (!members.list) return show(box, await post<Invitation>("invitation"));
   if (!standingOf(members).isAdmin) {
-    return box.replaceChildren(h("p", { class: "peer" }, `Only an admin can invite a machine: ${adminNames(members)}.`));
+    return box.replaceChildren(h("p", { class: "peer" }, `Only an admin can invite a device: ${adminNames(members)}.`));
   }
   const latest = h("div", { class: "invitation" });
   let shownId = "";
@@ -60,24 +60,24 @@ function show(box: HTMLElement, { line, has_secret, reachable, known_only, priva
   const warnings = [
     terms ? `Invitation ${visible(terms.id)}: ${invitationFacts(terms)}. It is shown only once.` : false,
     has_secret || terms
-      ? "Whoever has this line can join your network: send it only to people you trust."
-      : "This network has no secret: whoever reaches one of its addresses can join, even without this line.",
-    !reachable && "It works on this machine only, because no other machine can dial this node. The setting network.controller.listen.addr changes that.",
-    reachable && private_only === true && "It only has private addresses, so it only works in this local network or VPN. Enable UPnP or PCP on the router to invite a machine elsewhere.",
-    known_only && "The settings admit known nodes only: pin the new one here, too.",
+      ? "Anyone with this invitation can join your network. Send it only to people you trust."
+      : "This network has no secret: anyone who can reach it can join, even without an invitation.",
+    !reachable && "Other devices cannot reach this one. Change the setting network.controller.listen.addr.",
+    reachable && private_only === true && "It only has private addresses, so it only works in this local network or VPN. Enable UPnP or PCP on the router to invite a device elsewhere.",
+    known_only && "Only pinned devices may connect, so pin the new device here too.",
   ];
   box.replaceChildren(
-    h("p", {}, "On the other machine install kith, and run:"),
-    copyable(`${PROGRAM} join ${line}`, "The line", "primary"),
+    h("p", {}, "Install kith on the other device, then run:"),
+    copyable(`kith up ${line}`, "Command", "primary"),
     draw(line),
-    ...warnings.filter((words) => typeof words === "string").map((words) => h("p", { class: "muted" }, words)),
+    ...warnings.filter((words) => typeof words === "string").map((words) => muted(words)),
   );
 }
 
 function draw(line: string): Element {
   const rows = modulesOf(line);
   const path = rows.flatMap((row, y) => row.map((dark, x) => (dark ? `M${x} ${y}h1v1h-1z` : ""))).join("");
-  const picture = s("svg", { class: "qr", viewBox: `0 0 ${rows.length} ${rows.length}`, role: "img", "aria-label": "The same line as a QR code" });
+  const picture = s("svg", { class: "qr", viewBox: `0 0 ${rows.length} ${rows.length}`, role: "img", "aria-label": "Invitation as a QR code" });
   picture.append(s("path", { d: path }));
   return picture;
 }

@@ -1,42 +1,39 @@
 // Keyboard shortcuts, and the dialog that lists them.
 
 import { sheet } from "./dialog";
-import { h } from "./dom";
+import { h, muted } from "./dom";
 
 export const KEYS: readonly [string, string][] = [
-  ["/", "find a node by label, id or address; Enter opens it"],
-  ["← ↑ → ↓", "go from node to node, in the picture"],
-  ["Tab", "to the next node or control"],
-  ["Home", "to this node, in the picture"],
-  ["Enter", "open the node; in a letter, send it"],
-  ["Shift Enter", "a new line, in a letter"],
-  ["Esc", "close what is open"],
-  ["f", "show the whole network"],
-  ["+ −", "larger, smaller"],
-  ["r", "arrange the network anew"],
-  ["x", "nodes and links as text"],
-  ["1 … 8", "peers, transfers, files, letters, relays, log, folders, members"],
-  ["s", "settings"],
-  ["t", "dark or light"],
-  ["?", "this help"],
+  ["1 … 9, 0", "Switch view, in menu order"],
+  ["s", "Settings"],
+  ["/", "Find a device by name, ID or address"],
+  ["Esc", "Close"],
+  ["t", "Dark or light theme"],
+  ["?", "This help"],
+  ["← ↑ → ↓", "Network: move between devices"],
+  ["Home", "Network: go to this device"],
+  ["Enter", "Network: show device details"],
+  ["+ − f", "Network: zoom in, out, to fit"],
+  ["r", "Network: reset layout"],
+  ["x", "Network: show as a table"],
 ];
 
 export function help(): void {
   const rows = KEYS.flatMap(([key, words]) => [h("dt", {}, h("kbd", {}, key)), h("dd", {}, words)]);
-  sheet("Keys", h("dl", { class: "keys" }, ...rows),
-    h("p", { class: "muted" }, "Drag a node to put it where you like it; drag the ground to move the picture, turn the wheel to zoom. An arrow points from the node that dialled to the one that was dialled."));
+  sheet("Keyboard shortcuts", h("dl", { class: "keys" }, ...rows),
+    muted("In the network graph, drag to move a device or pan, and scroll to zoom. Arrows point away from the device that opened the connection."));
 }
 
 export type Bindings = Record<string, () => void>;
 
 /** Handles keys that no input field or dialog uses. */
-export function listen(bindings: Bindings): void {
+export function listen(bindings: () => Bindings): void {
   document.addEventListener("keydown", (event) => {
     if (event.ctrlKey || event.metaKey || event.altKey || document.querySelector("dialog[open]")) return;
     const target = event.target as HTMLElement;
     const typing = /^(INPUT|TEXTAREA|SELECT)$/.test(target.tagName);
     if (typing && event.key !== "Escape") return;
-    const call = bindings[event.key];
+    const call = bindings()[event.key];
     if (!call) return;
     event.preventDefault();
     call();

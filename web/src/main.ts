@@ -3,102 +3,100 @@
 import "./style/page.css";
 import "./style/network.css";
 import "./style/panels.css";
+import "./style/dashboard.css";
 import { whenOver } from "./api";
 import type { App } from "./app";
 import { Card } from "./card";
+import { dashboardPanel } from "./dashboard/panel";
 import { byId } from "./dom";
 import { shutLeft, shutOut, shutOver } from "./gate";
 import { help, listen } from "./keyboard";
-import { Picture } from "./network/picture";
+import { Offline } from "./offline";
 import { filesPanel } from "./panels/files";
 import { foldersPanel } from "./panels/folders";
 import { lettersPanel } from "./panels/letters";
 import { logPanel } from "./panels/log";
 import { membersPanel } from "./panels/members";
+import { networkPanel } from "./panels/network";
 import { peersPanel } from "./panels/peers";
 import { Ports } from "./panels/ports";
 import { relaysPanel } from "./panels/relays";
+import { settingsPanel } from "./panels/settings";
 import { transfersPanel } from "./panels/transfers";
-import { Offline } from "./offline";
 import { Polled } from "./poll";
+import { go } from "./route";
 import { searchBox } from "./search";
 import { enter, keyInAddress, leave } from "./session";
-import type { Peers } from "./shapes";
+import type { Folders, Peers } from "./shapes";
 import { StatusLine } from "./status";
-import { together } from "./together.js";
 import { Store } from "./store";
 import { follow } from "./stream";
 import { Tabs } from "./tabs";
-import { TextTable } from "./texttable";
 import { followTheme, switchTheme } from "./theme";
-import { announce, tellNews } from "./toast";
-import { pictureTools, settings, topControls } from "./tools";
+import { tellNews } from "./toast";
+import { together } from "./together.js";
+import { topControls } from "./tools";
 import { Uploads } from "./uploads";
 import { Written } from "./written";
 
 function build(store: Store, left: AbortController): void {
-  const picture = new Picture(byId("picture"), {
-    choose: (id, byKey) => {
-      app.choose(id);
-      if (byKey) card.focus();
-    },
-    visit: (name, node) => announce(`${name}, ${node.row.state}`),
-  });
+  /** Redraws after a change that is not in the store. */
+  const refresh = (): void => tabs.update(store.state, store.state);
+  const watched = (...names: string[]) => (): boolean => tabs.isShown(...names) && !document.hidden;
   const app: App = {
     store,
-    picture,
     offline: new Offline(),
     written: new Written(),
     uploads: new Uploads(),
     wanted: "",
+    chosen: "",
     fold: (shown) => {
       app.offline.shown = shown;
       app.offline.update(store.state);
-      hide();
-      tabs.update(store.state, store.state);
+      refresh();
     },
     find: (wanted) => {
       app.wanted = wanted;
-      tabs.update(store.state, store.state);
+      if (wanted && !tabs.isShown("peers", "network", "members")) go("peers");
+      refresh();
     },
     choose: (id) => {
-      picture.select(id);
+      app.chosen = id;
+      app.picture?.select(id);
       card.open(id);
-      tabs.update(store.state, store.state);
+      refresh();
     },
-    showTab: (name) => tabs.show(name),
-    writeTo: (id) => {
-      tabs.show("letters");
-      letters.writeTo(id);
-    },
+    showTab: go,
+    writeTo: (id) => go("letters", { with: id }),
   };
-  const peers = new Polled<Peers>("peers", () => !document.hidden, ({ peers }) => {
-    picture.carry(peers);
-    tabs.update(store.state, store.state);
+  const peers = new Polled<Peers>("peers", () => !document.hidden, () => {
+    refresh();
     card.show();
   });
+  const folders = new Polled<Folders>("folders", watched("dashboard", "folders"), refresh);
   const ports = new Ports(() => tabs.isShown("peers"));
+  const card = new Card(app, peers, ports);
   const letters = lettersPanel(app, () => {
-    tabs.update(store.state, store.state);
+    refresh();
     status.count(letters.unread());
   });
+  const network = networkPanel(app, peers, () => card.focus());
   const panels = [
+    dashboardPanel(app, { folders, peers, letters }),
+    foldersPanel(app, folders),
     peersPanel(app, peers, ports),
-    transfersPanel(app),
-    filesPanel(app),
     letters,
-    relaysPanel(app, () => tabs.isShown("relays")),
+    filesPanel(app),
+    transfersPanel(app),
+    network,
+    membersPanel(app, watched("members")),
+    relaysPanel(app, watched("relays")),
     logPanel(app),
-    // Last, so that the number keys of the others stay.
-    foldersPanel(app, () => tabs.isShown("folders") && !document.hidden),
-    membersPanel(app, () => tabs.isShown("members") && !document.hidden),
+    settingsPanel(),
   ];
-  const card = new Card(app, peers, ports);
-  const tabs: Tabs = new Tabs(panels, () => store.state, () => card.uncover());
-  tabs.show("peers");
+  const tabs: Tabs = new Tabs(panels, () => store.state, () => app.chosen && app.choose(""));
   app.uploads.begin(app);
-  const text = new TextTable(app);
-  const repaint = (): void => picture.repaint();
+  const repaint = (): void => app.picture?.repaint();
   const theme = (): void => switchTheme(repaint);
   const signOut = (): void => void leave().finally(() => {
     left.abort();
@@ -106,48 +104,35 @@ function build(store: Store, left: AbortController): void {
   });
   const controls = topControls({ search: searchBox(app), theme, help, leave: signOut });
   const status = new StatusLine(controls, () => store.state);
-  pictureTools(picture, () => text.toggle());
   followTheme(repaint);
-  listen({
+  listen(() => ({
     "/": () => byId("search").focus(),
     "?": help,
     Escape: () => {
-      if (text.shown) return text.toggle();
+      const graph = network.graph();
+      if (graph?.table.shown) return graph.table.toggle();
       const back = card.hasFocus ? card.id : "";
       app.choose("");
-      if (back) picture.focus(back);
+      if (back) graph?.picture.focus(back);
     },
-    f: () => picture.view.fit(),
-    r: () => picture.arrange(),
-    "+": () => picture.view.zoomBy(1.3),
-    "-": () => picture.view.zoomBy(1 / 1.3),
-    x: () => text.toggle(),
     t: theme,
-    s: settings,
-    ...Object.fromEntries(panels.map((_, at) => [String(at + 1), () => tabs.showNumber(at + 1)])),
+    s: () => go("settings"),
+    ...Object.fromEntries([..."1234567890"].map((key, at) => [key, () => tabs.showNumber(at + 1)])),
+    ...network.graph()?.keys,
+  }));
+  // Following the link would replace the address of the view.
+  byId("skip").addEventListener("click", (event) => {
+    event.preventDefault();
+    byId("panels").focus();
   });
-  const fold = byId<HTMLButtonElement>("offline");
-  fold.addEventListener("click", () => app.fold(!app.offline.shown));
-  /** Hides those who are offline, and says how many they are. */
-  const hide = (): void => {
-    const { offline } = app;
-    picture.hide(offline.hidden);
-    fold.hidden = offline.count === 0;
-    fold.textContent = `${offline.count} offline`;
-    fold.setAttribute("aria-pressed", String(offline.shown));
-  };
   store.listen((state, before) => {
-    if (app.offline.update(state)) hide();
+    app.offline.update(state);
     status.update(state);
-    picture.update(state, before);
     tabs.update(state, before);
     card.update(state, before);
-    text.update(state, before);
     tellNews(state, before);
-    const empty = byId("empty");
-    empty.hidden = !(state.whole && state.nodes.size <= 1);
-    empty.textContent = "This node is alone. Press “Add a machine” to invite another one.";
   });
+  tabs.follow();
 }
 
 async function begin(): Promise<void> {

@@ -20,9 +20,9 @@ export function noticesSwitch(): HTMLElement | null {
     localStorage.setItem(STORED, box.checked ? "yes" : "no");
     if (!box.checked || (await Notification.requestPermission()) === "granted") return;
     box.checked = false;
-    noted("The browser does not allow notices from this page. Its settings for this site can change that.");
+    noted("Notifications are blocked. Allow them in the browser's site settings.");
   });
-  return h("label", { class: "check" }, box, "Notify me of new letters while I look elsewhere");
+  return h("label", { class: "check" }, box, "Show browser notifications for new messages");
 }
 
 /** Shows a notice for each unread letter if nobody looks at the page. `open` opens a conversation. */
@@ -31,7 +31,7 @@ export function notify(letters: readonly Preview[], open: (id: string) => void):
   for (const { id, from, label, text } of letters.filter((letter) => !letter.read).slice(-SHOWN_MAX)) {
     try {
       // With the same tag, several tabs show one notice.
-      const notice = new Notification(`Letter from ${nameOf({ id: from, label })}`, { body: text, tag: id });
+      const notice = new Notification(`Message from ${nameOf({ id: from, label })}`, { body: text, tag: id });
       notice.addEventListener("click", () => {
         window.focus();
         open(from);

@@ -1,6 +1,5 @@
 // Nodes that have been gone for a while. Picture and table leave them out, and say how many there are.
 
-import { isDead } from "./network/scene";
 import type { NodeRow } from "./shapes";
 import type { State } from "./store";
 
@@ -9,6 +8,9 @@ const RECENT_MS = 10 * 60_000;
 /** Most of those; when half of a network goes, the others must still be found. */
 const RECENT_MAX = 8;
 const STORED = "kith-removed";
+
+export const isDead = (row: NodeRow): boolean =>
+  row.state === "failed" || row.state === "unreachable" || row.state === "left";
 
 /** The nodes that are gone for long, or beside many others. */
 export function goneOf(nodes: Iterable<NodeRow>, now: number): NodeRow[] {

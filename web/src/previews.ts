@@ -2,13 +2,22 @@
 
 import { get } from "./api";
 import type { Inbox, Received } from "./shapes";
-import { splitTickets } from "./ticket";
+import { parseTickets, type Split, type Ticket } from "./tickets";
 import { visible } from "./words";
 
 const LIMIT = 500;
 /** Most successive requests. With more letters, those after them are read later. */
 const ASKED_MAX = 10;
 const CHARACTERS_MAX = 140;
+/** A preview looks at this many characters of a message, which may have a million. */
+export const PREVIEWED_MAX = 4000;
+/** Most files of received messages that are remembered; the newest ones. */
+const FILES_MAX = 100;
+
+/** A file whose ticket came in a message. */
+export interface SentFile extends Ticket {
+  message: Preview;
+}
 
 export interface Preview {
   id: string;
@@ -20,6 +29,8 @@ export interface Preview {
 }
 
 export class Previews {
+  /** The files in received messages by id, oldest first. */
+  readonly files = new Map<string, SentFile>();
   #newest = new Map<string, Preview>();
   /** The number of the last letter that was read here. */
   #after = 0;
@@ -39,11 +50,15 @@ export class Previews {
     try {
       for (let asked = 0; asked < ASKED_MAX; asked += 1) {
         const { letters } = await get<Inbox>(`inbox?peek=true&after=${this.#after}&limit=${LIMIT}`);
-        for (const letter of letters) {
-          const preview = previewOf(letter);
+        const splits = await parseTickets(letters.map(({ text }) => (text ?? "").slice(0, PREVIEWED_MAX)));
+        for (const [at, letter] of letters.entries()) {
+          const split = splits[at] as Split;
+          const preview = previewOf(letter, split);
+          for (const file of split.files) this.files.set(file.file_id, { ...file, message: preview });
           this.#newest.set(letter.from, preview);
           if (!first) fresh.push(preview);
         }
+        for (const id of [...this.files.keys()].slice(0, -FILES_MAX)) this.files.delete(id);
         this.#after = letters.at(-1)?.seq ?? this.#after;
         // An answer may have fewer letters than asked for, because its size is limited, too.
         if (letters.length > 0) continue;
@@ -57,9 +72,11 @@ export class Previews {
   }
 }
 
-function previewOf({ id, from, label, text, received_ms, read }: Received): Preview {
-  // Cut first: a letter may have a million characters, and a ticket has few.
-  const { rest, tickets, folders } = splitTickets((text ?? "").slice(0, 4000));
-  const words = rest.replace(/\s+/g, " ") || (tickets.length ? "Shared file" : folders.length ? "Shared folder" : "");
-  return { id, from, label, text: visible(words, CHARACTERS_MAX), at: received_ms, read };
+/** A message in one short line, without its tickets. */
+export function summaryOf({ rest, files, folders }: Split): string {
+  return visible(rest.replace(/\s+/g, " ") || (files.length ? "Shared file" : folders.length ? "Shared folder" : ""), CHARACTERS_MAX);
+}
+
+function previewOf({ id, from, label, received_ms, read }: Received, split: Split): Preview {
+  return { id, from, label, text: summaryOf(split), at: received_ms, read };
 }

@@ -11,11 +11,11 @@ export async function save(path: string, name: string, archive = false): Promise
   if (!link) return;
   if (!link.url) {
     return browse({
-      title: `Save ${name}`,
+      title: `Download ${name}`,
       from: path,
       file: (file) => void save(file, name),
       folder: (folder) => void save(folder, name, true),
-      choose: "Save this whole folder (.zip)",
+      choose: "Download this folder (.zip)",
     });
   }
   const anchor = h("a", { href: link.url, download: "" });

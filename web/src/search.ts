@@ -4,7 +4,7 @@ import type { App } from "./app";
 import { h, setText } from "./dom";
 import type { NodeRow } from "./shapes";
 import { announce } from "./toast";
-import { count, nameOf } from "./words";
+import { count, nameOf, stateName } from "./words";
 
 /** What the search looks at. */
 export type Searched = Pick<NodeRow, "id" | "label" | "addrs"> & { state: string };
@@ -18,7 +18,7 @@ function rankOf(node: Searched, wanted: string): number {
   if (label.startsWith(wanted)) return 1;
   if (node.id.startsWith(wanted)) return 2;
   if (label.includes(wanted) || nameOf(node).toLowerCase().includes(wanted)) return 3;
-  return node.addrs.some((addr) => addr.includes(wanted)) || node.state === wanted ? 4 : NO_MATCH;
+  return node.addrs.some((addr) => addr.includes(wanted)) || [node.state, stateName(node.state)].includes(wanted) ? 4 : NO_MATCH;
 }
 
 /** Whether a node matches the text. All match an empty one. */
@@ -39,7 +39,7 @@ export function search(nodes: Iterable<NodeRow>, words: string): NodeRow[] {
 }
 
 export function searchBox(app: App): HTMLElement {
-  const input = h("input", { type: "search", id: "search", name: "search", placeholder: "Find  ( / )", "aria-label": "Find a node", autocomplete: "off", spellcheck: "false" });
+  const input = h("input", { type: "search", id: "search", name: "search", placeholder: "Find device", "aria-label": "Find a device", autocomplete: "off", spellcheck: "false" });
   const words = h("span", { class: "found-words", "aria-hidden": "true" });
   let fits: NodeRow[] = [];
   let at = 0;
@@ -48,10 +48,9 @@ export function searchBox(app: App): HTMLElement {
     at = 0;
     const asked = input.value.trim() !== "";
     app.find(input.value);
-    app.picture.find(asked ? new Set(fits.map((node) => node.id)) : null);
     setText(words, asked ? String(fits.length) : "");
-    if (asked) announce(fits[0] ? `${count(fits.length, "node")}: ${nameOf(fits[0])}` : "No node fits");
-    if (fits[0]) app.picture.view.centre(fits[0].id);
+    if (asked) announce(fits[0] ? `${count(fits.length, "device")}: ${nameOf(fits[0])}` : "No matching devices");
+    if (fits[0]) app.picture?.view.centre(fits[0].id);
   };
   input.addEventListener("input", find);
   input.addEventListener("keydown", (event) => {
@@ -59,7 +58,7 @@ export function searchBox(app: App): HTMLElement {
       const node = fits[at % fits.length];
       at += 1;
       if (!node) return;
-      app.picture.view.centre(node.id);
+      app.picture?.view.centre(node.id);
       app.choose(node.id);
     } else if (event.key === "Escape") {
       input.value = "";

@@ -20,7 +20,7 @@ const SUGGESTED_MAX = 200;
 export const whoField = (app: App, more: Partial<Field>): Field => ({
   name: "to",
   label: "To",
-  hint: "name or id",
+  hint: "Device name or ID",
   max: 260,
   ...more,
   suggest: () => {
@@ -37,9 +37,9 @@ export const whoField = (app: App, more: Partial<Field>): Field => ({
 export function askWhoGets(app: App, fileId: string, file: Sent): void {
   const row = app.store.state.files.get(fileId);
   const access = row?.audience ? "Only its recipients can download it." : "The file is public: every member with its ticket can download it.";
-  const words = `A message tells them about ${file.name}, with a button to download it. ${row ? access : ""}`;
+  const words = `The recipient gets a message with a button to download ${file.name}. ${row ? access : ""}`;
   const fields = [whoField(app, { required: true }), { name: "text", label: "Message (optional)", kind: "lines", max: 10_000 } as const];
-  formDialog("Send to", words, fields, "Send", async (data) => {
+  formDialog("Send file", words, fields, "Send", async (data) => {
     const to = textIn(data, "to");
     const message = textIn(data, "text");
     if (!row?.audience) return sendFile(app, to, file, message);
@@ -52,12 +52,12 @@ export function askWhoGets(app: App, fileId: string, file: Sent): void {
 
 /** Asks who may take part in a folder. */
 export function askWhoJoins(app: App, { name, ticket }: { name: string; ticket: string }): void {
-  const words = `A letter invites them to take part in ${name}. Who has it can read and change everything in the folder.`;
-  formDialog("Invite to", words, [whoField(app, { required: true })], "Send", async (data) => {
+  const words = `Sends an invitation to join ${name}. Anyone with its ticket can read and change everything in the folder.`;
+  formDialog("Send ticket", words, [whoField(app, { required: true })], "Send", async (data) => {
     const text = `Folder ${name}\n${ticket}`;
     const letter = await post<Pushed>("letters", { to: String(data.get("to")).trim(), text });
     app.written.keep(letter.id, text);
-    said(`${nameOf({ id: letter.to, label: letter.label })} is invited to ${name}`);
+    said(`Invited ${nameOf({ id: letter.to, label: letter.label })} to ${name}`);
     for (const warning of letter.warnings ?? []) noted(visible(warning, 300));
   });
 }
@@ -66,7 +66,7 @@ export async function sendFile(app: App, to: string, file: Sent, message = ""): 
   const text = [message.trim(), `${file.name} (${size(file.bytes)})`, file.ticket].filter(Boolean).join("\n");
   const letter = await post<Pushed>("letters", { to, text });
   app.written.keep(letter.id, text);
-  said(`${file.name} is sent to ${nameOf({ id: letter.to, label: letter.label })}`);
+  said(`Sent ${file.name} to ${nameOf({ id: letter.to, label: letter.label })}`);
   for (const warning of letter.warnings ?? []) noted(visible(warning, 300));
 }
 
@@ -77,7 +77,7 @@ export async function sendWhenShared(app: App, transfer: number, to: string, mes
     return row && ["done", "failed", "stopped"].includes(row.phase) ? row : undefined;
   });
   const name = visible(row.name, 200);
-  if (!row.ticket) return noted(`${name} was not sent; the Transfers tab says why`);
+  if (!row.ticket) return noted(`${name} was not sent; see Transfers`);
   await sendFile(app, to, { name, bytes: row.bytes, ticket: row.ticket }, message);
-  if (app.store.state.files.get(row.file_id ?? "")?.audience === null) noted(`${name} was public already and stays public. To restrict it, forget it and send it again.`);
+  if (app.store.state.files.get(row.file_id ?? "")?.audience === null) noted(`${name} was public already and stays public. To restrict it, stop sharing it and send it again.`);
 }

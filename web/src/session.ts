@@ -3,13 +3,13 @@
 import { dropKey, get, post, Refused, remove, storedKey, useKey } from "./api";
 import type { Session, Status } from "./shapes";
 
-/** The key in the address after the #, unless that is a position on the page. */
+/** The key in the address after the #, unless that is a view or a position on the page. */
 export function keyInAddress(): string {
   const text = location.hash.slice(1);
-  return text && !document.getElementById(text) ? text : "";
+  return text && !text.startsWith("/") && !document.getElementById(text) ? text : "";
 }
 
-/** The id of this page's node; empty while the daemon does not answer. `null` if the user must run `node open`
+/** The id of this page's node; empty while the daemon does not answer. `null` if the user must run `kith open`
  *  first. */
 export async function enter(): Promise<string | null> {
   const key = keyInAddress();

@@ -3,28 +3,27 @@
 import { byId, h, setAttr, setText } from "./dom";
 import type { State } from "./store";
 import { copy } from "./toast";
-import { commands, count, PROGRAM, short, span, visible } from "./words";
+import { count, short, span, visible } from "./words";
 
-const WORDS = { connecting: "connecting", live: "live", lost: "not connected, trying again" };
+const WORDS = { connecting: "connecting", live: "live", lost: "disconnected, retrying" };
 
 export class StatusLine {
   #label = h("strong", { id: "self-label", class: "peer" });
-  #id = h("button", { type: "button", class: "id", title: "Copy the whole id" });
-  #health = h("span", { id: "health", class: "pill" });
+  #id = h("button", { type: "button", class: "id wide-only", title: "Copy device ID" });
+  #health = h("a", { id: "health", class: "pill", href: "#/", hidden: true });
   #nodes = h("span", { id: "nodes-alive" });
-  #links = h("span", { id: "links-up" });
   #up = h("span", { id: "uptime", class: "wide-only" });
   #name = "kith";
   #unread = 0;
   #stream = h("span", { id: "stream", class: "stream" });
 
   constructor(controls: Node, state: () => State) {
-    this.#id.addEventListener("click", () => void copy(state().me, "The id"));
+    this.#id.addEventListener("click", () => void copy(state().me, "Device ID"));
     byId("status").append(
       h("h1", { class: "brand" }, h("img", { src: "/kith.svg", alt: "", width: 22, height: 22 }), "kith"),
       h("span", { class: "who" }, this.#label, this.#id),
       this.#health,
-      h("span", { class: "facts" }, this.#nodes, this.#links, this.#up),
+      h("span", { class: "facts" }, this.#nodes, this.#up),
       this.#stream,
       controls,
     );
@@ -48,16 +47,11 @@ export class StatusLine {
     this.count(this.#unread);
     if (!status) return;
     const problems = status.problems ?? [];
+    this.#health.hidden = false;
     setAttr(this.#health, "data-health", status.health);
-    setText(this.#health, status.health === "ok" ? "ok" : count(problems.length, "problem"));
-    setText(this.#nodes, `${count(status.nodes_alive, "node")} alive`);
-    setText(this.#links, count(status.links, "link"));
+    setText(this.#health, status.health === "ok" ? "healthy" : count(problems.length, "problem"));
+    setText(this.#nodes, `${count(status.nodes_alive, "device")} online`);
     setText(this.#up, `up ${span(status.uptime_s)}`);
     setAttr(this.#up, "title", `kith ${visible(status.version)}`);
-    const strip = byId("problems");
-    strip.hidden = problems.length === 0;
-    const shown = problems.slice(0, 3).map((one) => commands(visible(one, 200)));
-    if (problems.length > 3) shown.push(`and ${problems.length - 3} more: ${PROGRAM} status lists them`);
-    setText(strip, shown.join(" · "));
   }
 }

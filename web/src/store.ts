@@ -1,7 +1,7 @@
 // The state of the page: a pure function of the daemon's events. Knows neither the DOM nor the network.
 
 import type { FileRow, Gone, Link, LogLine, NodeRow, OutboxEvent, Status, Transfer } from "./shapes";
-import { nameOf } from "./words";
+import { nameOf, stateName } from "./words";
 
 export const LOG_MAX = 1000;
 const OUTBOX_MAX = 500;
@@ -104,7 +104,7 @@ export function reduce(before: State, events: readonly Event[]): State {
         if (next.whole) next.letterNews += 1;
         return;
       case "lost":
-        if (next.stream === "live") say("The connection to kith is lost", true);
+        if (next.stream === "live") say("Lost the connection to kith", true);
         next.stream = "lost";
         next.trouble = String(row.why ?? "");
         next.told = null;
@@ -138,7 +138,7 @@ export function reduce(before: State, events: readonly Event[]): State {
         return;
       case "letter":
         next.letterNews += 1;
-        if (isId(row.from)) say(`A letter from ${nameOf(next.nodes.get(row.from), row.from)} came`);
+        if (isId(row.from)) say(`New message from ${nameOf(next.nodes.get(row.from), row.from)}`);
         return;
       case "outbox": {
         next.letterNews += 1;
@@ -174,10 +174,8 @@ export function reduce(before: State, events: readonly Event[]): State {
     table("nodes").set(row.id, { ...row, addrs: Array.isArray(row.addrs) ? row.addrs : [] });
     tell(`node ${row.id}`);
     if (!next.whole || old?.state === row.state || row.id === next.me) return;
-    if (row.state === "alive") say(`${nameOf(row)} is ${old ? "back" : "here"}`);
-    else if (row.state === "left") say(`${nameOf(row)} left`);
-    else if (row.state === "failed") say(`${nameOf(row)} failed`, true);
-    else if (row.state === "unreachable") say(`${nameOf(row)} is unreachable`, true);
+    if (row.state === "suspect" || row.state === "unknown") return;
+    say(`${nameOf(row)} is ${stateName(row.state)}`, row.state === "failed" || row.state === "unreachable");
   }
 
   function transfer(row: Transfer): void {

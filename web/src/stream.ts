@@ -23,7 +23,7 @@ export class Parser {
   take(text: string): void {
     const lines = (this.#rest + text).split(/\r\n|\n|\r(?!$)/);
     this.#rest = lines.pop() ?? "";
-    if (this.#rest.length > LINE_MAX) throw new Error("a line without an end");
+    if (this.#rest.length > LINE_MAX) throw new Error("event line too long");
     for (const line of lines) this.#line(line);
   }
 
@@ -95,7 +95,7 @@ async function once(push: (event: Event) => void, left: AbortSignal): Promise<st
     if (answer.status === 401) return null;
     if (!answer.ok || !answer.body) {
       const body = await answer.json().catch(() => null);
-      return String(body?.error?.why ?? `the daemon answered ${answer.status}`);
+      return String(body?.error?.why ?? `kith returned HTTP ${answer.status}`);
     }
     push({ name: "connected", data: {} });
     const parser = new Parser(push);
@@ -103,12 +103,12 @@ async function once(push: (event: Event) => void, left: AbortSignal): Promise<st
     const reader = answer.body.getReader();
     for (;;) {
       const { done, value } = await reader.read();
-      if (done) return "the daemon ended it";
+      if (done) return "kith closed the connection";
       heard();
       parser.take(decoder.decode(value, { stream: true }));
     }
   } catch {
-    return stop.signal.aborted ? "nothing was heard any more" : "kith isn't running";
+    return stop.signal.aborted ? "connection timed out" : "kith is not running";
   } finally {
     clearTimeout(watchdog);
     stop.abort();

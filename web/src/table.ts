@@ -1,6 +1,6 @@
 // A table that can be sorted by column and is updated in place.
 
-import { h, keyed, setAttr } from "./dom";
+import { button, h, keyed, setAttr } from "./dom";
 import { count } from "./words";
 
 export interface Column<T> {
@@ -33,7 +33,7 @@ export class Table<T> {
   ) {
     const heads = columns.map((column) => {
       const head = h("th", { scope: "col", class: column.class },
-        column.by ? h("button", { type: "button", onclick: () => this.#sort(column.name) }, column.title) : column.title);
+        column.by ? button(column.title, "", () => this.#sort(column.name)) : column.title);
       this.#heads.set(column.name, head);
       return head;
     });
@@ -56,7 +56,7 @@ export class Table<T> {
     const [first] = this.#body.rows;
     if (this.click && first && !this.#body.querySelector('[tabindex="0"]')) first.tabIndex = 0;
     this.#more.hidden = rows.length <= ROWS_MAX;
-    this.#more.textContent = `and ${count(rows.length - ROWS_MAX, "more row")}; the search box finds them`;
+    this.#more.textContent = `${count(rows.length - ROWS_MAX, "more row")}; use the search`;
   }
 
   #make(row: T): HTMLTableRowElement {

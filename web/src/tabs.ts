@@ -1,12 +1,16 @@
-// The tabs beside the picture. One panel is visible at a time.
+// The navigation. One view is visible at a time, and the address says which.
 
-import { byId, h, setText } from "./dom";
+import { button, byId, h, setAttr, setText } from "./dom";
+import { icon, type IconName } from "./icons";
+import { go, routeOf } from "./route";
 import type { State } from "./store";
 
 export interface Panel {
-  name: string;
+  name: IconName;
   title: string;
   element: HTMLElement;
+  /** Called with the query of the address, before the panel is shown and when the query changes. */
+  open?: (query: URLSearchParams) => void;
   /** Called when the panel is shown, and for each change while it is visible. */
   update: (state: State, before: State | null) => void;
   /** Called for each change, also while the panel is hidden. */
@@ -15,49 +19,60 @@ export interface Panel {
   badge?: (state: State) => string;
 }
 
+const STEPS: Record<string, number> = { ArrowRight: 1, ArrowDown: 1, ArrowLeft: -1, ArrowUp: -1 };
+
 export class Tabs {
   #current = "";
   #buttons = new Map<string, HTMLButtonElement>();
+  /** On a phone, only the first tabs are visible until this is pressed. */
+  #more = button(icon("more"), "", () => this.#expand(this.#more.ariaExpanded !== "true"), { id: "more" });
 
   constructor(
     readonly panels: readonly Panel[],
     readonly state: () => State,
-    /** Called before a panel is shown. */
+    /** Called before another panel is shown. */
     readonly before: () => void,
   ) {
     const list = byId("tabs");
-    for (const panel of panels) {
-      const { name, title, element } = panel;
-      const button = h("button", {
-        id: `tab-${name}`, role: "tab", type: "button", "aria-controls": `panel-${name}`, onclick: () => this.show(name),
-      }, title, h("span", { class: "badge" }));
-      this.#buttons.set(name, button);
-      list.append(button);
+    for (const { name, title, element } of panels) {
+      const tab = button(icon(name), "", () => go(name), { id: `tab-${name}`, role: "tab", "aria-controls": `panel-${name}` });
+      tab.append(title, h("span", { class: "badge" }));
+      this.#buttons.set(name, tab);
+      list.append(tab);
       element.id = `panel-${name}`;
       element.classList.add("panel");
       element.setAttribute("role", "tabpanel");
       element.setAttribute("aria-labelledby", `tab-${name}`);
+      element.prepend(h("h2", { class: "title" }, title));
       element.hidden = true;
-      byId("panels").append(element);
+      byId("card").before(element);
     }
+    this.#more.append("More");
+    list.after(this.#more);
     list.addEventListener("keydown", (event) => this.#key(event));
+    addEventListener("hashchange", () => this.follow());
   }
 
-  isShown(name: string): boolean {
-    return this.#current === name;
+  isShown(...names: string[]): boolean {
+    return names.includes(this.#current);
   }
 
-  show(name: string): void {
-    const panel = this.panels.find((one) => one.name === name);
-    if (!panel) return;
-    this.before();
-    this.#current = name;
+  /** Shows the view that the address names, or else the first. */
+  follow(): void {
+    const { view, query } = routeOf(location.hash);
+    const panel = this.panels.find((one) => one.name === view) ?? (this.panels[0] as Panel);
+    if (panel.name !== this.#current) this.before();
+    this.#current = panel.name;
+    this.#expand(false);
     for (const one of this.panels) {
-      one.element.hidden = one.name !== name;
-      const button = this.#buttons.get(one.name);
-      button?.setAttribute("aria-selected", String(one.name === name));
-      button?.setAttribute("tabindex", one.name === name ? "0" : "-1");
+      one.element.hidden = one !== panel;
+      const tab = this.#buttons.get(one.name);
+      tab?.setAttribute("aria-selected", String(one === panel));
+      tab?.setAttribute("tabindex", one === panel ? "0" : "-1");
     }
+    scrollTo(0, 0);
+    panel.element.scrollTop = 0;
+    panel.open?.(query);
     panel.update(this.state(), null);
   }
 
@@ -65,7 +80,7 @@ export class Tabs {
   showNumber(number: number): void {
     const panel = this.panels[number - 1];
     if (!panel) return;
-    this.show(panel.name);
+    go(panel.name);
     this.#buttons.get(panel.name)?.focus();
   }
 
@@ -78,8 +93,12 @@ export class Tabs {
     }
   }
 
+  #expand(open: boolean): void {
+    setAttr(this.#more, "aria-expanded", String(open));
+  }
+
   #key(event: KeyboardEvent): void {
-    const step = { ArrowRight: 1, ArrowLeft: -1 }[event.key];
+    const step = STEPS[event.key];
     if (!step) return;
     const at = this.panels.findIndex((panel) => panel.name === this.#current);
     this.showNumber(((at + step + this.panels.length) % this.panels.length) + 1);

@@ -3,7 +3,8 @@
 import { get, post, put, Refused, remove } from "./api";
 import type { App } from "./app";
 import { formDialog } from "./dialog";
-import { byId, h, keyed, setAttr, setText } from "./dom";
+import { button, byId, h, keyed, partOf, setText } from "./dom";
+import { bar, fillBar } from "./panels/parts";
 import { sendWhenShared, whoField } from "./send";
 import type { SharedUpload, Upload, Why } from "./shapes";
 import { attempt, failed, noted, said } from "./toast";
@@ -60,8 +61,8 @@ export class Uploads {
   #ask(files: readonly File[]): void {
     const app = this.#app as App;
     const title = files.length === 1 ? `Share ${visible(files[0]?.name, 80)}` : `Share ${files.length} files`;
-    const words = `${size(files.reduce((sum, file) => sum + file.size, 0))} are copied to the machine on which kith runs. Who gets a file can download it with one click.`;
-    formDialog(title, words, [whoField(app, { label: "Send to (empty: nobody yet)" })], "Share", async (data) => {
+    const words = `${size(files.reduce((sum, file) => sum + file.size, 0))} will be uploaded to the device that runs kith.`;
+    formDialog(title, words, [whoField(app, { label: "Send to (optional)" })], "Share", async (data) => {
       const to = String(data.get("to")).trim();
       // An unknown name is refused before anything is copied.
       const reader = to && (await get<Why>(`why/${encodeURIComponent(to)}`)).id;
@@ -71,7 +72,7 @@ export class Uploads {
 
   #give(files: readonly File[], to: string, name: string): void {
     for (const file of files) this.#waiting.push({ number: (this.#last += 1), file, to, done: 0, upload: null, stopped: false });
-    said(to ? `${count(files.length, "file")} on the way to ${visible(name)}` : `${count(files.length, "file")} being copied`);
+    said(to ? `Sending ${count(files.length, "file")} to ${visible(name)}` : `Uploading ${count(files.length, "file")}`);
     this.#app?.showTab("files");
     this.#show();
     void this.#run();
@@ -120,7 +121,7 @@ export class Uploads {
 
   #stop(one: Handed): void {
     one.stopped = true;
-    if (one.upload !== null) void attempt(remove(`uploads/${one.upload}`), () => `${visible(one.file.name, 80)} is not copied`);
+    if (one.upload !== null) void attempt(remove(`uploads/${one.upload}`), () => `Cancelled the upload of ${visible(one.file.name, 80)}`);
     if (one !== this.#waiting[0]) this.#waiting = this.#waiting.filter((other) => other !== one);
     this.#show();
   }
@@ -129,15 +130,13 @@ export class Uploads {
     this.element.hidden = this.#waiting.length === 0;
     keyed(this.element, this.#waiting, (one) => String(one.number), (one) =>
       h("article", { class: "item upload", "data-upload": one.number },
-        h("header", {}, h("strong", { class: "peer name" }, visible(one.file.name, 80)), h("button", { type: "button", class: "small stop", onclick: () => this.#stop(one) }, "Cancel")),
-        h("div", { class: "bar", role: "progressbar", "aria-valuemin": 0, "aria-valuemax": 100, "aria-label": visible(one.file.name, 80) }, h("div")),
+        h("header", {}, h("strong", { class: "peer name" }, visible(one.file.name, 80)), button("Cancel", "small stop", () => this.#stop(one))),
+        bar(),
         h("p", { class: "numbers" })),
     (item, one) => {
       const percent = one.file.size ? Math.floor((100 * one.done) / one.file.size) : 100;
-      const bar = item.querySelector(".bar") as Element;
-      setAttr(bar, "aria-valuenow", String(percent));
-      (bar.firstElementChild as HTMLElement).style.width = `${percent}%`;
-      setText(item.querySelector(".numbers") as Element, `copying · ${percent} % · ${size(one.done)} of ${size(one.file.size)}`);
+      fillBar(partOf(item, ".bar"), percent, visible(one.file.name, 80));
+      setText(partOf(item, ".numbers"), `uploading · ${percent} % · ${size(one.done)} of ${size(one.file.size)}`);
     });
   }
 
@@ -157,7 +156,7 @@ export class Uploads {
       mark(false);
       const items = Array.from(event.dataTransfer?.items ?? []).filter((item) => item.kind === "file");
       const files = items.filter((item) => !item.webkitGetAsEntry()?.isDirectory).map((item) => item.getAsFile());
-      if (files.length < items.length) noted("A browser cannot hand over whole folders. Share them with Browse… under Files.");
+      if (files.length < items.length) noted("Folders cannot be uploaded. To share one, use Browse… in Files.");
       const whole = files.filter((file) => file !== null);
       if (whole.length) this.#ask(whole);
     });

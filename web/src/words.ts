@@ -39,14 +39,15 @@ function clipped(text: unknown, max: number, clean: (raw: string) => string): st
   return whole ? shown : `${characters.slice(0, max - 1).join("")}…`;
 }
 
-/** The name by which the program was started: `kith` or `node`. */
-export const PROGRAM = globalThis.document?.documentElement.dataset["program"] || "kith";
+const STATES: Record<string, string> = {
+  alive: "online",
+  suspect: "not responding",
+  failed: "offline",
+  left: "stopped",
+};
 
-const COMMANDS =
-  /\bnode (?=(?:status|peers|top|graph|path|ping|why|share|get|transfers|pieces|forget|push|pull|letters|relays|open|invite|join|connect|disconnect|pin|unpin|ban|unban|leave|stop|reload|check|config|init|doctor|forwards?|offer|folders?|send|shout|members|remove|rename)\b)/g;
-
-/** Text of the daemon with its commands as people type them. */
-export const commands = (text: string): string => text.replace(COMMANDS, `${PROGRAM} `);
+/** The display name of a device's state. The API's values stay in `data-state`. */
+export const stateName = (state: string): string => STATES[state] ?? state;
 
 export const short = (id: string): string => visible(id.slice(0, 8), 8);
 
@@ -112,4 +113,4 @@ export function time(ms: number, now = Date.now()): string {
 
 export const capitalized = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 
-export const count = (n: number, one: string, many = `${one}s`): string => `${n} ${n === 1 ? one : many}`;
+export const count = (n: number, one: string, many = `${one}s`): string => `${n.toLocaleString("en")} ${n === 1 ? one : many}`;

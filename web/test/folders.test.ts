@@ -8,10 +8,10 @@ test("a typed path is relative to the folder", () => {
   expect(["", ".", "a/b", "/srv/n/c"].map((typed) => pathIn("/srv/n", typed))).toEqual(["/srv/n", "/srv/n", "/srv/n/a/b", "/srv/n/c"]);
 });
 
-test("a member has every change only if it has confirmed that", () => {
-  expect(memberLine(bob)).toBe("bob: online · has every change");
+test("a member up to date only if it has confirmed that", () => {
+  expect(memberLine(bob)).toBe("bob: online · up to date");
   expect(memberLine({ ...bob, backlog: null, legacy: true })).toBe("bob: online · older version, backlog unknown");
-  expect(memberLine({ ...bob, presence: "offline", backlog: 3, last_contact_ms: 1000 }, 7_201_000)).toBe("bob: offline · lacks up to 3 changes · last contact 2 h ago");
+  expect(memberLine({ ...bob, presence: "offline", backlog: 3, last_contact_ms: 1000 }, 7_201_000)).toBe("bob: offline · needs up to 3 changes · last contact 2 h ago");
 });
 
 test("a restore names its failures and the members that were not asked", () => {

@@ -12,6 +12,7 @@ if (!existsSync(executablePath)) throw new Error(`no ${executablePath}: install 
 const args = ["--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"];
 const browser = await chromium.launch({ executablePath, args });
 const open = [];
+const VIEWS = ["dashboard", "folders", "peers", "letters", "files", "transfers", "network", "members", "relays", "log", "settings"];
 const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true, isMobile: true };
 
 /** A mock of its own, and a page that is not there yet; `odd` are things that must not have happened. */
@@ -28,6 +29,21 @@ async function stand(flags = [], context = {}) {
   const act = (action, body = {}) => fetch(`${origin}/mock/${action}`, { method: "POST", body: JSON.stringify(body) });
   const node = (name) => page.locator(`[data-node]:has(.label:text-is("${name}"))`);
   return { page, act, node, odd, origin, link };
+}
+
+/** Opens a view. On a phone, most are behind "More". */
+async function tab(page, name) {
+  await page.waitForSelector(`#tab-${name}`, { state: "attached" });
+  if (await page.locator(`#tab-${name}`).isHidden()) await page.click("#more");
+  await page.click(`#tab-${name}`);
+}
+
+/** As `enter`, with the network graph shown. */
+async function graph(flags, context) {
+  const all = await enter(flags, context);
+  await tab(all.page, "network");
+  await all.page.waitForSelector("[data-node], canvas");
+  return all;
 }
 
 /** As `stand`, and the page is signed in. */
@@ -52,30 +68,102 @@ const settled = (page) =>
   });
 
 const tests = {
-  async "five nodes are drawn with names, states, round trips and who is this one"() {
+  async "the dashboard comes first, without the graph, and each item has the button that resolves it"() {
+    const { page, act, odd } = await enter(["--still"]);
+    const item = (kind) => page.locator(`[data-attention=${kind}]`);
+    await item("problem").waitFor();
+    assert.deepEqual((await page.getByRole("tab").allTextContents()).slice(0, 2), ["Dashboard", "Folders"]);
+    assert.deepEqual(await page.evaluate(() => performance.getEntriesByType("resource").filter(({ name }) => name.includes("graph"))), []);
+    await page.click('#dash-attention button:text-is("Show all 7")');
+    assert.equal(await page.getAttribute('[data-summary$="photos"] .bar', "aria-valuenow"), "75");
+    assert.equal(await item("problem").count(), 1, "a folder's problem is not repeated from the status");
+    await page.click("[data-fix=dismiss]");
+    await item("problem").waitFor({ state: "detached" });
+    await page.click('[data-attention=offer]:has-text("scans") [data-fix=decline]');
+    await drawn(page, "[data-attention=offer]", 2);
+    await item("conflict").locator("button").click();
+    await page.waitForSelector("[data-conflict]");
+    await page.goBack();
+    await page.click('[data-attention=message]:has-text("bob") button');
+    await page.waitForSelector('.theirs:has-text("or one")');
+    await page.goBack();
+    await drawn(page, "[data-attention=message]", 1);
+    const { ticket } = await (await act("file-ticket", { name: "lake.jpg" })).json();
+    await act("letter", { node: "carol", text: `lake.jpg\n${ticket}` });
+    assert.match(await item("file").textContent(), /^File from carollake\.jpgDownload 12 MiB/);
+    await page.click("[data-fix=ignore]");
+    await page.reload();
+    await page.waitForSelector('[data-attention=message]:has-text("lake.jpg")');
+    assert.equal(await item("file").count(), 0, "a dismissed file stays dismissed");
+    assert.deepEqual(odd, []);
+  },
+
+  async "a new user is asked to add a folder and to invite a device"() {
+    const { page, act, link, odd } = await stand(["--still", "--nodes", "1"]);
+    await act("empty");
+    await page.goto(link);
+    await page.click("[name=first-device]");
+    await page.click("dialog:has(.qr) .dismiss");
+    await page.click("[name=first-folder]");
+    await page.fill("dialog [name=path]", "~/notes");
+    await page.keyboard.press("Enter");
+    await page.waitForSelector('[data-summary="/home/alice/notes"]');
+    assert.ok(await page.locator("[name=first-folder]").isHidden());
+    assert.deepEqual(odd, []);
+  },
+
+  async "the file browser pages, keeps its place in the address, and ignores a late answer"() {
     const { page, odd, origin } = await enter(["--still"]);
+    const first = (name) => page.waitForSelector(`[data-entry="${name}"]:first-child`);
+    await page.click('[data-summary$="photos"] a');
+    await page.click('[data-entry="slow"] a');
+    await page.waitForSelector('.crumbs [aria-current]:text-is("slow")');
+    await page.goBack();
+    await first("2026");
+    assert.equal(await page.locator('[data-entry$="late.txt"], main b').count(), 0);
+    await page.click('[data-entry="2026"] a');
+    await page.click("[name=next]:enabled");
+    await first("2026/IMG_1100.jpg");
+    await page.click("[name=next]");
+    await drawn(page, "[data-entry]", 50);
+    assert.ok(await page.locator("[name=next]").isDisabled());
+    await page.click("[name=previous]");
+    await first("2026/IMG_1100.jpg");
+    await page.fill("[name=folder-search]", "img_124");
+    await drawn(page, "[data-entry]", 10);
+    await page.reload();
+    await first("2026/IMG_1240.jpg");
+    assert.deepEqual(odd, []);
+    await page.goto(`${origin}/#/folders?folder=/home/alice/photos&dir=gone`);
+    await page.waitForSelector('#browser .failure:has-text("no such directory")');
+    await page.goto(`${origin}/#/no-such-view`);
+    await page.waitForSelector("#panel-dashboard");
+  },
+
+  async "five nodes are drawn with names, states, round trips and who is this one"() {
+    const { page, odd, origin } = await graph(["--still"]);
     await page.waitForSelector("[data-node] >> nth=4");
     assert.deepEqual((await page.locator("[data-node] .label").allTextContents()).sort(), ["alice", "bob", "carol", "dave", "erin"]);
     await drawn(page, '[data-node][data-state="alive"]', 5);
     assert.equal(await page.locator("[data-node][data-self] .label").textContent(), "alice");
     await drawn(page, "[data-link]", 10);
-    assert.match(await page.locator("[data-link] >> nth=0").textContent(), /^\w+ dialled \w+: (\d+(\.\d+)? ms|–)$/);
-    assert.equal(page.url(), `${origin}/`, "the key left the address bar");
-    assert.match(await page.locator("#status").textContent(), /alice8f1b6146ok5 nodes alive/);
+    assert.match(await page.locator("[data-link] >> nth=0").textContent(), /^\w+ to \w+: (\d+(\.\d+)? ms|–)$/);
+    assert.equal(page.url(), `${origin}/#/network`, "the key left the address bar");
+    assert.match(await page.locator("#status").textContent(), /alice8f1b6146\d problems?5 devices online/);
     assert.deepEqual(odd, []);
   },
 
   async "a node that fails is shown so at once, in its place, and is gone when it is gone"() {
-    const { page, act, node, odd } = await enter(["--still"]);
+    const { page, act, node, odd } = await graph(["--still"]);
     await settled(page);
     const place = await node("erin").getAttribute("transform");
     await act("kill", { node: "erin" });
     await page.waitForSelector('[data-node][data-state="failed"]');
-    await page.waitForFunction(() => document.getElementById("live").textContent === "erin failed");
-    assert.equal(await node("erin").locator(".word").textContent(), "failed");
+    await page.waitForFunction(() => document.getElementById("live").textContent === "erin is offline");
+    assert.equal(await node("erin").locator(".word").textContent(), "offline");
     assert.equal(await node("erin").getAttribute("transform"), place);
     await drawn(page, "[data-link]", 6);
-    await page.waitForSelector("#problems:not([hidden])");
+    await page.waitForSelector('#health:text-is("2 problems")');
     assert.equal(await node("erin").getAttribute("transform"), place, "the words about it push nothing away");
     await act("gone", { node: "erin" });
     await drawn(page, "[data-node]", 4);
@@ -83,13 +171,13 @@ const tests = {
   },
 
   async "a node's card shows it, the way to it and what was seen; a ban is asked about first"() {
-    const { page, node, odd } = await enter(["--still"]);
+    const { page, node, odd } = await graph(["--still"]);
     await node("bob").click();
     await page.waitForSelector("#card .way:not(:empty)");
-    assert.match(await page.locator("#card").textContent(), /bob.*db4eb995.*192\.0\.2\.2:8011.*Way: alice → bob/s);
+    assert.match(await page.locator("#card").textContent(), /bob.*db4eb995.*192\.0\.2\.2:8011.*Route: alice → bob/s);
     await drawn(page, ".link.on-path", 1);
     await page.click('[data-action="ban"]');
-    assert.match(await page.locator("dialog").textContent(), /Ban bob\?.*refuses it from now on/);
+    assert.match(await page.locator("dialog").textContent(), /Ban bob\?.*refuses its connections/);
     await page.keyboard.press("Escape");
     assert.equal(await page.locator('[data-node][data-state="failed"]').count(), 0);
     await page.click('[data-action="ban"]');
@@ -102,7 +190,7 @@ const tests = {
   },
 
   async "a node that is dragged goes there and stays, the others do not move, and a click is no drag"() {
-    const { page, node, act, odd } = await enter();
+    const { page, node, act, odd } = await graph();
     const places = async () => Object.fromEntries(await page.locator("[data-node]").evaluateAll((all) => all.map((one) => [one.querySelector(".label").textContent, one.getAttribute("transform")])));
     await settled(page);
     const before = await places();
@@ -129,26 +217,28 @@ const tests = {
   },
 
   async "a node that is reached over another is shown so, with the reason"() {
-    const { page, node, act, odd } = await enter(["--still"]);
+    const { page, node, act, odd } = await graph(["--still"]);
     await drawn(page, "[data-link]", 10);
     assert.ok(await page.locator(".key.carried").isHidden());
     await act("carry", { node: "dave", over: "carol" });
     await drawn(page, ".link[data-over]", 1);
-    assert.match(await page.locator(".link[data-over]").textContent(), /^alice dialled dave over carol: 1\.9 ms/);
+    assert.match(await page.locator(".link[data-over]").textContent(), /^alice to dave relayed via carol: 1\.9 ms/);
     assert.ok(await page.locator(".key.carried").isVisible());
+    await tab(page, "peers");
     const row = page.locator('tr[data-peer]:has-text("dave")');
-    assert.match(await row.textContent(), /not directly: it refuses the connection.*over carol/);
+    assert.match(await row.textContent(), /no direct connection: it refuses the connection.*relayed via carol/);
     assert.equal(await page.locator('tr[data-peer]:has-text("bob") .reached').textContent(), "direct");
+    await tab(page, "network");
     await node("dave").click();
     await page.waitForSelector("#card .way:not(:empty)");
-    assert.match(await page.locator("#card dl").textContent(), /Link1\.9 ms, over carol; this node dialled itNot directlyit refuses the connection/);
+    assert.match(await page.locator("#card dl").textContent(), /Connection1\.9 ms, relayed via carol; outgoingNot directit refuses the connection/);
     await node("alice").click();
-    await page.waitForSelector('#card dl:has-text("192.168.1.1 forwards 203.0.113.9:8080 to this node")');
+    await page.waitForSelector('#card dl:has-text("192.168.1.1 forwards 203.0.113.9:8080 to this device")');
     assert.deepEqual(odd, []);
   },
 
   async "a port of another node is brought here, and stopped"() {
-    const { page, node } = await enter(["--still"]);
+    const { page, node } = await graph(["--still"]);
     await node("bob").click();
     await page.click('[data-action="port"]');
     await page.fill('dialog [name="port"]', "ssh");
@@ -166,37 +256,38 @@ const tests = {
   },
 
   async "a port is offered to one node, and withdrawn"() {
-    const { page, node } = await enter(["--still"]);
+    const { page, node } = await graph(["--still"]);
     await node("bob").click();
     await page.click('[data-action="offer"]');
     await page.fill('dialog [name="service"]', "22");
     await page.click("dialog button.primary");
     const row = page.locator('[data-offer="22"]');
     await row.waitFor();
-    assert.match(await row.textContent(), /^Port 22 \(localhost:22\) for bob.*Nobody is connected/);
+    assert.match(await row.textContent(), /^Port 22 \(localhost:22\) for bob.*No connections/);
     await row.locator(".stop").click();
     await row.waitFor({ state: "detached" });
   },
 
   async "a way over several nodes is highlighted whole"() {
-    const { page, odd } = await enter(["--still", "--nodes", "18", "--links", "26"]);
-    await page.click('tr[data-peer]:has-text("trent")');
+    const { page, odd } = await graph(["--still", "--nodes", "18", "--links", "26"]);
+    await page.fill("#search", "trent");
+    await page.keyboard.press("Enter");
     await page.waitForSelector("#card .way:not(:empty)");
-    assert.match(await page.locator("#card .way").textContent(), /^Way: alice → bob → mallory → rupert → trent/);
+    assert.match(await page.locator("#card .way").textContent(), /^Route: alice → bob → mallory → rupert → trent/);
     await drawn(page, ".link.on-path", 4);
     await drawn(page, ".node.on-path", 5);
     assert.deepEqual(odd, []);
   },
 
   async "the keyboard reaches nodes, search, tabs, help and theme"() {
-    const { page, odd } = await enter(["--still"], { colorScheme: "dark" });
+    const { page, odd } = await graph(["--still"], { colorScheme: "dark" });
     const theme = () => page.evaluate(() => document.documentElement.dataset.theme);
     assert.equal(await theme(), "dark");
     await page.focus("#picture");
     await page.keyboard.press("Home");
-    assert.equal(await page.evaluate(() => document.activeElement.getAttribute("aria-label")), "alice, this node, alive");
+    assert.equal(await page.evaluate(() => document.activeElement.getAttribute("aria-label")), "alice, this device, online");
     await page.keyboard.press("ArrowDown");
-    assert.notEqual(await page.evaluate(() => document.activeElement.getAttribute("aria-label")), "alice, this node, alive");
+    assert.notEqual(await page.evaluate(() => document.activeElement.getAttribute("aria-label")), "alice, this device, online");
     await page.keyboard.press("Enter");
     assert.ok(await page.locator("#card").isVisible());
     await page.keyboard.press("Escape");
@@ -207,10 +298,10 @@ const tests = {
     await page.keyboard.press("Enter");
     assert.equal(await page.locator("#card h2").textContent(), "dave");
     await page.keyboard.press("Escape");
-    await page.keyboard.press("6");
+    await page.keyboard.press("0");
     assert.ok(await page.locator("#panel-log").isVisible());
     await page.keyboard.press("?");
-    assert.match(await page.locator("dialog").textContent(), /find a node/);
+    assert.match(await page.locator("dialog").textContent(), /Find a device/);
     await page.keyboard.press("Escape");
     await page.keyboard.press("t");
     assert.equal(await theme(), "light");
@@ -263,15 +354,17 @@ const tests = {
   },
 
   async "labels of others do nothing but show"() {
-    const { page, node, odd, act } = await enter(["--still", "--nodes", "14", "--hostile"]);
+    const { page, node, odd, act } = await graph(["--still", "--nodes", "14", "--hostile"]);
     await page.waitForSelector("[data-node] >> nth=13");
     await act("kill", { node: "<script>document.title='pwned'</script>" });
     await page.waitForSelector('[data-state="failed"]');
+    for (const name of VIEWS) await tab(page, name);
+    await tab(page, "peers");
     await page.click('tr[data-peer]:has-text("onerror")');
-    for (const tab of ["peers", "transfers", "files", "folders", "letters", "relays", "log", "members"]) await page.click(`#tab-${tab}`);
+    await tab(page, "network");
     await page.keyboard.press("x");
     assert.equal(await page.title(), "(2) alice · kith");
-    assert.equal(await page.locator("#main img, #main b, main script, [onload], [onerror]").count(), 0);
+    assert.equal(await page.locator("main img, main b, main script, [onload], [onerror]").count(), 0);
     const texts = await page.evaluate(() => document.body.textContent);
     assert.doesNotMatch(texts, /[\u0000-\u0008\u000b-\u001f\u007f\u200b-\u200f\u202a-\u202e\u2066-\u2069]/);
     assert.match(texts, /\\u\{202e\}gpj\.exe/);
@@ -281,7 +374,7 @@ const tests = {
   },
 
   async "a stream that breaks comes back; a session that is over is told so"() {
-    const { page, act } = await enter(["--still"]);
+    const { page, act } = await graph(["--still"]);
     const places = () => page.locator("[data-node]").evaluateAll((all) => all.map((one) => one.getAttribute("transform")));
     await settled(page);
     const before = await places();
@@ -292,7 +385,7 @@ const tests = {
     await act("forget-session");
     await act("drop-streams");
     await page.waitForSelector("#gate");
-    assert.match(await page.locator("#gate").textContent(), /This session is over.*kith open/);
+    assert.match(await page.locator("#gate").textContent(), /Session expired.*kith open/);
   },
 
   async "who was not let in is told how"() {
@@ -305,7 +398,7 @@ const tests = {
   },
 
   async "a thousand nodes are drawn on a canvas, found, and opened"() {
-    const { page, odd } = await enter(["--still", "--nodes", "1000", "--links", "8000"]);
+    const { page, odd } = await graph(["--still", "--nodes", "1000", "--links", "8000"]);
     await page.waitForSelector("canvas.picture-canvas");
     await page.keyboard.press("/");
     await page.keyboard.type("heidi-17");
@@ -316,9 +409,9 @@ const tests = {
 
   async "on a phone everything that opens is closed with a finger"() {
     // As high as a phone on its side: long dialogs do not fit.
-    const { page, node, odd } = await enter(["--still"], { ...PHONE, viewport: { width: 390, height: 390 } });
+    const { page, node, odd } = await graph(["--still"], { ...PHONE, viewport: { width: 390, height: 390 } });
     const closes = async (opened) => {
-      await page.locator(`${opened} [aria-label="Close"], ${opened} [aria-label="Back to the picture"]`).tap();
+      await page.locator(`${opened} [aria-label="Close"], ${opened} [aria-label="Back to the graph"]`).tap();
       await page.waitForFunction((selector) => !document.querySelector(selector), opened);
     };
     for (const id of ["help", "connect", "shout"]) {
@@ -331,6 +424,7 @@ const tests = {
     await page.tap('[data-action="ban"]');
     await closes("dialog[open]");
     await closes("#card:not([hidden])");
+    await tab(page, "peers");
     await page.tap('tr[data-peer]:has-text("bob")');
     await page.tap('#card [data-action="letter"]');
     assert.ok(await page.locator("#card").isHidden(), "the card does not cover the letters");
@@ -343,7 +437,7 @@ const tests = {
     await page.click("#tab-letters");
     await page.click('.conversation:has-text("bob")');
     const text = page.locator('form[name="letter"] textarea');
-    assert.match(await page.locator('form[name="letter"]').textContent(), /Enter sends, Shift \+ Enter begins a new line/);
+    assert.match(await page.locator('form[name="letter"]').textContent(), /Enter to send, Shift\+Enter for a new line/);
     await text.pressSequentially("first");
     await page.keyboard.press("Shift+Enter");
     await page.keyboard.type("second");
@@ -359,7 +453,7 @@ const tests = {
     await page.fill('form[name="share"] [name="path"]', "/srv/notes.txt");
     await page.fill('form[name="share"] [name="to"]', "bob");
     await page.click('form[name="share"] button[type="submit"]');
-    await page.waitForSelector('.toast:has-text("notes.txt is sent to bob")');
+    await page.waitForSelector('.toast:has-text("Sent notes.txt to bob")');
     await page.click("#tab-files");
     await page.waitForSelector('[data-file]:has-text("notes.txt"):has-text("private, shared with bob")');
     await page.locator('[data-file]:has-text("holiday.tar") .send').click();
@@ -370,16 +464,17 @@ const tests = {
     await page.click("#tab-letters");
     await page.click('.conversation:has-text("bob")');
     const mine = page.locator('.mine:has-text("The pictures!")');
+    await mine.locator("[data-shared]").waitFor();
     assert.equal(await mine.locator(".text").textContent(), "The pictures!\nholiday.tar (700 MiB)");
-    assert.equal(await mine.locator("[data-shared]").textContent(), "Shared file700 MiBon this machineDownloadSave");
+    assert.equal(await mine.locator("[data-shared]").textContent(), "Shared file700 MiBdownloadedDownloadSave");
     assert.ok(await mine.locator('[data-shared] button:text("Download")').isHidden());
-    const ticket = "kith1dm5z4l2kwfyxojry24mm73uw6mbjhpvxon3pjgh6sh3zysdxq45mbouzayasxhjze3qygbf57exicknvmyepgyeol6bbuxfqcrqueflpmxt37oybaaaaaaaaaaaaaaaaaaaaaaaaagnd6xstarfq";
+    const { ticket } = await (await act("file-ticket", { name: "film.mkv" })).json();
     await act("letter", { node: "bob", text: `Look:\n${ticket}` });
     const box = page.locator(".theirs [data-shared]");
     await box.waitFor();
     assert.match(await box.textContent(), /^Shared file12 MiB/);
     await box.locator('button:text("Download")').click();
-    await page.waitForSelector('.toast:has-text("The download has begun")');
+    await page.waitForSelector('.toast:has-text("Download started")');
     await page.waitForFunction(() => document.querySelector("#tab-transfers .badge").textContent === "3");
     assert.deepEqual(odd, []);
   },
@@ -409,7 +504,7 @@ const tests = {
     await page.check('[name="notices"]');
     await act("letter", { node: "bob", text: "are you\n  coming?" });
     await page.waitForFunction(() => notices.length > 0);
-    assert.deepEqual(await page.evaluate(() => notices), ["Letter from bob: are you coming?"]);
+    assert.deepEqual(await page.evaluate(() => notices), ["Message from bob: are you coming?"]);
     await page.evaluate(() => (document.hasFocus = () => true));
     await act("letter", { node: "bob", text: "hello?" });
     await page.waitForSelector('.preview:text-is("hello?")');
@@ -420,7 +515,7 @@ const tests = {
   async "an admin renames, promotes and replaces members, and a changed removal is previewed again"() {
     const { page, odd } = await enter(["--still"], PHONE);
     const member = (name) => page.locator(`[data-member]:has(.name:text-is("${name}"))`);
-    await page.click("#tab-members");
+    await tab(page, "members");
     await page.click("[name=enable-members]");
     await page.click("dialog [name=yes]");
     await page.click('dialog:has-text("Store this code") .dismiss');
@@ -447,7 +542,7 @@ const tests = {
 
   async "a list is accepted only by its id, and a member needs the recovery code to act as an admin"() {
     const { page, odd } = await enter(["--still"]);
-    await page.click("#tab-members");
+    await tab(page, "members");
     await page.click("[name=accept-list]");
     assert.equal(await page.inputValue("dialog [name=list]"), "");
     await page.fill("dialog [name=list]", LIST);
@@ -455,7 +550,7 @@ const tests = {
     await page.waitForSelector('#panel-members :text("Only an admin (bob)")');
     assert.equal(await page.locator("[name=rename], [name=promote], [name=invite-member], [name=recovery-code]").count(), 0);
     await page.click("#connect");
-    await page.click('dialog:has-text("Only an admin can invite a machine: bob.") .dismiss');
+    await page.click('dialog:has-text("Only an admin can invite a device: bob.") .dismiss');
     await page.click("[data-role=admin] [name=remove]");
     await page.fill("dialog [name=recovery_code]", RECOVERY_CODE);
     await page.keyboard.press("Enter");
@@ -481,9 +576,9 @@ const tests = {
   },
 
   async "a machine is added with a line, a QR code, or an address"() {
-    const { page, odd } = await enter(["--still"]);
+    const { page, odd } = await graph(["--still"]);
     await page.click("#connect");
-    assert.match(await page.locator("dialog .line code").textContent(), /^kith join kithjoin1bkq4z2ypa7m/);
+    assert.match(await page.locator("dialog .line code").textContent(), /^kith up kithjoin1bkq4z2ypa7m/);
     const code = await page.locator("dialog .qr").boundingBox();
     assert.ok(code.width >= 200 && code.width === code.height, "large enough for a camera");
     await page.click('dialog button:text-is("Copy")');
@@ -496,18 +591,25 @@ const tests = {
   },
 
   async "those who are offline are folded, found and removed"() {
-    const { page, act, node, odd } = await enter(["--still", "--nodes", "60", "--offline", "49"]);
+    const { page, act, node, odd } = await graph(["--still", "--nodes", "60", "--offline", "49"]);
     await drawn(page, "[data-node]", 11);
     const [rows, fold] = [page.locator("#panel-peers tbody tr"), page.locator(".offline .fold")];
+    const inGraph = async (count) => {
+      await tab(page, "network");
+      await drawn(page, "[data-node]", count);
+      await tab(page, "peers");
+    };
+    await tab(page, "peers");
+    await drawn(page, "#panel-peers tbody tr", 10);
     assert.equal(await fold.textContent(), "49 offline");
-    assert.equal(await rows.count(), 10);
     await fold.click();
-    await drawn(page, "[data-node]", 60);
+    await inGraph(60);
     assert.equal(await page.locator("[data-offline]").count(), 49);
     await page.locator('[data-offline]:has-text("victor") >> nth=0 >> .remove').click();
-    await drawn(page, "[data-node]", 59);
+    await inGraph(59);
+    await tab(page, "network");
     await page.click("#offline");
-    await drawn(page, "[data-node]", 11);
+    await inGraph(11);
     assert.equal(await fold.textContent(), "48 offline");
     await page.fill("#search", "walter");
     assert.deepEqual(await page.locator("[data-offline] .peer").allTextContents(), ["walter", "walter-1", "walter-2"]);
@@ -515,11 +617,13 @@ const tests = {
     await page.fill("#search", "bob");
     assert.deepEqual(await rows.locator(".peer").allTextContents(), ["bob"]);
     await page.fill("#search", "zaphod");
-    await page.waitForSelector('#panel-peers :text("Nobody fits")');
+    await page.waitForSelector('#panel-peers :text("No matching devices")');
     await page.fill("#search", "");
+    await tab(page, "network");
     await act("kill", { node: "erin" });
     await page.waitForSelector('[data-node][data-state="failed"]');
     assert.equal(await node("erin").count(), 1, "who failed just now stays in sight");
+    await tab(page, "peers");
     await page.reload();
     await page.waitForSelector('.offline .fold:text-is("48 offline")');
     await act("revive", { node: "victor" });
@@ -539,17 +643,16 @@ const tests = {
     const mine = page.locator("li.mine", { hasText: "see you at one" });
     await mine.waitFor();
     await page.reload();
-    await open();
     await mine.waitFor();
     await mine.locator(".delete").click();
-    assert.match(await page.locator("dialog").textContent(), /Delete this letter\?.*Also at bob, unless somebody there has read it/);
+    assert.match(await page.locator("dialog").textContent(), /Delete this message\?.*Also delete on bob, if unread/);
     await page.keyboard.press("Escape");
     assert.equal(await mine.count(), 1, "a question is no answer");
     await mine.locator(".delete").click();
     await page.check("dialog [name=everywhere]");
     await page.click("dialog [type=submit]");
     await mine.waitFor({ state: "detached" });
-    await page.waitForSelector('.toast:has-text("1 letter deleted; bob is asked to delete it, too")');
+    await page.waitForSelector('.toast:has-text("1 message deleted; deletion requested on bob")');
     await page.click(".delete-all");
     await page.click("dialog [type=submit]");
     await page.waitForSelector('.conversation:has-text("bob")', { state: "detached" });
@@ -560,12 +663,12 @@ const tests = {
     const { page, odd } = await enter(["--still"]);
     await page.click("#tab-folders");
     await page.waitForSelector('[data-folder="/home/alice/notes"][data-state="up_to_date"]');
-    assert.match(await page.locator('[data-folder="/home/alice/photos"]').textContent(), /38 to come.*200 GiB · with bob, carol.*this disk does not take the name/);
-    assert.match(await page.locator('[data-folder="/media/disk/old"]').textContent(), /not there.*nothing in it counts as deleted/);
-    assert.match(await page.locator('[data-folder="/home/alice/notes"] .files').textContent(), /^Not shared: old\\u\{?a.*control character/);
-    assert.match(await page.locator('[data-folder="/home/alice/photos"] .files').textContent(), /^Waits: 2026\/c:d\.jpg: this disk/);
+    assert.match(await page.locator('[data-folder="/home/alice/photos"]').textContent(), /20,380 changes left.*200 GiB · with bob, carol.*this disk does not take the name/);
+    assert.match(await page.locator('[data-folder="/media/disk/old"]').textContent(), /path missing.*nothing in it counts as deleted/);
+    assert.match(await page.locator('[data-folder="/home/alice/notes"] .files').textContent(), /^Not synced: old\\u\{?a.*control character/);
+    assert.match(await page.locator('[data-folder="/home/alice/photos"] .files').textContent(), /^Pending: 2026\/c:d\.jpg: this disk/);
     await page.click('[data-folder="/home/alice/notes"] summary');
-    assert.match(await page.locator("[data-conflict]").textContent(), /In use.*budget\.ods.*The other version.*budget\.conflict-desk/);
+    assert.match(await page.locator("[data-conflict]").textContent(), /Current.*budget\.ods.*Conflict copy.*budget\.conflict-desk/);
     await page.click('[data-trashed$="todo.txt"] .restore');
     await drawn(page, "[data-trashed]", 1);
     await page.click("[name=add-folder]");
@@ -586,7 +689,7 @@ const tests = {
     await page.click("#tab-folders");
     const folder = page.locator('[data-folder="/home/alice/thesis"]');
     const restored = async (button) => (await Promise.all([page.waitForRequest("**/folders/restore"), button.click()]))[0].postDataJSON();
-    assert.match(await folder.locator(".members").textContent(), /bob: offline · lacks up to 41 changes · last contact 2 h ago/);
+    assert.match(await folder.locator(".members").textContent(), /bob: offline · needs up to 41 changes · last contact 2 h ago/);
     const preview = await restored(folder.locator("[data-fix=restore]"));
     assert.ok(preview.dry_run && preview.at_ms > 0);
     await page.waitForSelector('dialog :text("Would restore 1 file")');
@@ -617,7 +720,7 @@ const tests = {
     await act("letter", { node: "bob", text: `Cook with me!\n${ticket.ticket}` });
     await page.click("#tab-letters");
     await page.click('.conversation:has-text("bob")');
-    assert.match(await page.locator("[data-shared-folder]").textContent(), /Shared folderrecipesTake part/);
+    assert.match(await page.locator("[data-shared-folder]").textContent(), /Shared folderrecipesJoin/);
     await page.click("[data-shared-folder] button");
     await page.waitForFunction(() => document.querySelector("dialog [name=path]").value === "/home/alice/recipes");
     await page.click("dialog [type=submit]");
@@ -635,7 +738,7 @@ const tests = {
     assert.match(await page.locator("dialog").textContent(), /Share lake\.jpg292 KiB/);
     await page.fill("dialog [name=to]", "bob");
     await page.click("dialog [type=submit]");
-    await page.waitForSelector('.toast:has-text("lake.jpg is sent to bob")');
+    await page.waitForSelector('.toast:has-text("Sent lake.jpg to bob")');
     await page.evaluate(() => {
       const dropped = new DataTransfer();
       dropped.items.add(new File(["hello"], "note.txt"));
@@ -659,34 +762,42 @@ const tests = {
 
   async "a setting says what it means, changes at once, is refused with the reason, and taken back"() {
     const { page, odd } = await enter(["--still"]);
-    await page.click("#settings");
+    await tab(page, "settings");
     const row = page.locator('[data-setting="pieces.upload_bytes_per_second"]');
-    assert.match(await row.textContent(), /Most bytes of files given to all peers in a second/);
+    assert.match(await row.textContent(), /^Upload limitThe total upload rate/);
     await row.locator("input").fill("5 MiB");
     await page.keyboard.press("Tab");
     await row.locator(':text("saved")').waitFor();
+    assert.equal(await row.locator("input").inputValue(), "5 MiB/s");
+    assert.deepEqual(await page.locator(".settings h3:visible").allTextContents(), ["General", "Network", "Transfers", "Messages"]);
+    assert.ok(await page.locator('[name="mail.ttl"]').isHidden(), "advanced settings are collapsed");
+    assert.equal(await page.inputValue('[name="mail.ttl"]'), "7 d");
     await row.locator("input").fill("nonsense");
     await page.keyboard.press("Tab");
-    await row.locator('[role=alert]:has-text("expected a whole number")').waitFor();
-    await row.locator('button:text("Undo")').click();
+    await row.locator('[role=alert]:has-text("from 0 to 1 TB/s")').waitFor();
+    await row.locator('button:text("Reset")').click();
     await page.waitForFunction(() => document.querySelector('[name="pieces.upload_bytes_per_second"]').value === "0");
     await page.fill("[name=settings-filter]", "secret");
+    assert.deepEqual(await page.locator(".setting:visible label").allTextContents(), ["Network secret"]);
     assert.ok(await page.locator('[name="network.secret"]').isDisabled());
-    assert.match(await page.locator('[data-setting="label"]').textContent(), /takes effect after a restart/);
+    assert.match(await page.locator('[data-setting="label"]').textContent(), /requires a restart/);
     assert.deepEqual(odd.filter((one) => !one.includes("409")), []);
   },
 
   async "a phone shows all of it without scrolling sideways"() {
-    const { page, node, act, odd } = await enter(["--still"], PHONE);
+    const { page, node, act, odd } = await graph(["--still"], PHONE);
     await act("log", { text: `the path ${"/srv/films/".repeat(30)} and the id ${"9dae25dc".repeat(8)}` });
-    for (const tab of ["peers", "transfers", "files", "folders", "letters", "relays", "log", "members"]) {
-      await page.tap(`#tab-${tab}`);
-      if (tab === "log") await page.waitForSelector('.log li:has-text("9dae25dc9dae25dc")');
-      const wide = () => [...document.querySelectorAll("html, .panel:not([hidden]), .panel:not([hidden]) *")].filter((one) => one.scrollWidth > one.clientWidth && one.clientWidth > 0 && getComputedStyle(one).overflowX !== "visible" && getComputedStyle(one).textOverflow !== "ellipsis").map((one) => one.className || one.tagName);
-      assert.deepEqual(await page.evaluate(wide), [], tab);
-      assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 390, tab);
+    for (const name of [...VIEWS, "browser"]) {
+      await tab(page, name === "browser" ? "folders" : name);
+      if (name === "browser") await page.tap(".folder .browse");
+      const loaded = { browser: "[data-entry]", settings: ".setting", folders: ".folder", dashboard: "[data-attention]" }[name];
+      if (loaded) await page.waitForSelector(loaded);
+      if (name === "log") await page.waitForSelector('.log li:has-text("9dae25dc9dae25dc")');
+      const wide = () => [...document.querySelectorAll("html, .panel:not([hidden], #panel-network), .panel:not([hidden], #panel-network) *")].filter((one) => one.scrollWidth > one.clientWidth && one.clientWidth > 0 && getComputedStyle(one).overflowX !== "visible" && getComputedStyle(one).textOverflow !== "ellipsis").map((one) => one.className || one.tagName);
+      assert.deepEqual(await page.evaluate(wide), [], name);
+      assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 390, name);
     }
-    await page.evaluate(() => scrollTo(0, 0));
+    await tab(page, "network");
     await node("bob").tap();
     await page.waitForSelector("#card:not([hidden])");
     assert.deepEqual(odd, []);

@@ -76,7 +76,7 @@ describe("a stream that begins anew", () => {
 
   it("says that it was lost only once", () => {
     const lost = reduce(begun, [LOST, LOST, LOST]);
-    expect(lost.news.map((one) => one.text)).toEqual(["The connection to kith is lost"]);
+    expect(lost.news.map((one) => one.text)).toEqual(["Lost the connection to kith"]);
   });
 });
 
@@ -100,7 +100,7 @@ describe("what comes from others", () => {
 
   it("is told in words that are safe to show", () => {
     const after = reduce(begun, [node(5, "alive", "\u202eevil\u0007"), node(5, "failed", "\u202eevil\u0007")]);
-    expect(after.news.map((one) => one.text)).toEqual(["\\u{202e}evil\\u{7} is here", "\\u{202e}evil\\u{7} failed"]);
+    expect(after.news.map((one) => one.text)).toEqual(["\\u{202e}evil\\u{7} is online", "\\u{202e}evil\\u{7} is offline"]);
     expect(after.news.map((one) => one.grave)).toEqual([false, true]);
   });
 });

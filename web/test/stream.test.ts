@@ -32,10 +32,10 @@ describe("an event stream", () => {
     expect(parse([odd + TEXT])).toEqual(EVENTS);
   });
 
-  it("never keeps a line without an end", () => {
+  it("never keeps event line too long", () => {
     const parser = new Parser(() => undefined);
     expect(() => {
       for (let n = 0; n < 100; n += 1) parser.take("x".repeat(100_000));
-    }).toThrow("a line without an end");
+    }).toThrow("event line too long");
   });
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { ago, clock, commands, nameOf, rtt, size, span, visible, visibleLines } from "../src/words";
+import { ago, clock, nameOf, rtt, size, span, stateName, visible, visibleLines } from "../src/words";
 
 describe("text of others", () => {
   it("that is plain is left alone", () => {
@@ -64,7 +64,7 @@ describe("numbers", () => {
     expect([ago(0, 5000), ago(0, 600_000), ago(0, 7_200_000), ago(9000, 5000)]).toEqual(["5 s", "10 min", "2 h", "0 s"]);
   });
 
-  it("names the program as people type it, and leaves other nodes alone", () => {
-    expect(commands("node peers lists everyone; a node shares it, node left")).toBe("kith peers lists everyone; a node shares it, node left");
+  it("shows device states in everyday terms, and unknown ones as they are", () => {
+    expect(["alive", "suspect", "failed", "left", "unreachable"].map(stateName)).toEqual(["online", "not responding", "offline", "stopped", "unreachable"]);
   });
 });

@@ -78,11 +78,17 @@ export class Visit {
     this.#allowed.push(...patterns);
   }
 
-  /** Goes in through a link of the daemon, and waits until `nodes` are drawn. */
-  async enter(link, nodes = 5) {
+  /** Signs in with a link of the daemon, and waits for the dashboard. */
+  async enter(link) {
     const answer = await this.page.goto(link);
-    await this.drawn(nodes);
+    await this.page.waitForSelector('#summary:not(:text-is("Loading…"))');
     return answer;
+  }
+
+  /** Opens the network graph, and waits until `nodes` are drawn. */
+  async graph(nodes = 5) {
+    await this.tab("network");
+    await this.drawn(nodes);
   }
 
   async drawn(nodes = 5) {
@@ -110,8 +116,12 @@ export class Visit {
     })));
   }
 
-  tab(name) {
-    return this.page.locator(`#tab-${name}`).click();
+  /** Opens a view. On a phone, most are behind "More". */
+  async tab(name) {
+    const tab = this.page.locator(`#tab-${name}`);
+    await tab.waitFor({ state: "attached" });
+    if (await tab.isHidden()) await this.page.click("#more");
+    await tab.click();
   }
 
   node(id) {

@@ -48,6 +48,11 @@ export class Daemon {
     return join(this.home, "profiles", this.name, "node.log");
   }
 
+  /** `~` is the test's own directory. */
+  get #env() {
+    return { ...process.env, HOME: this.home };
+  }
+
   get origin() {
     return `http://${this.control}`;
   }
@@ -56,7 +61,7 @@ export class Daemon {
     mkdirSync(join(this.home, "profiles", this.name), { recursive: true, mode: 0o700 });
     const log = openSync(this.log, "a");
     const [command, ...flags] = [...TETHER, NODE, "-c", "config", "-p", this.name, ...this.#settings];
-    this.#process = spawn(command, flags, { cwd: this.home, stdio: ["ignore", log, log] });
+    this.#process = spawn(command, flags, { cwd: this.home, env: this.#env, stdio: ["ignore", log, log] });
     closeSync(log);
     this.over = new Promise((done) => this.#process.once("exit", done).once("error", done));
     await until(`${this.name} is ready, ${this.log}`, async () => {
@@ -78,7 +83,7 @@ export class Daemon {
   ask(...verb) {
     const flags = [verb[0], "-c", "config", "-p", this.name, ...verb.slice(1)];
     return new Promise((done, failed) => {
-      execFile(NODE, flags, { cwd: this.home, timeout: ANSWER_MS, maxBuffer: 64 << 20 }, (error, stdout, stderr) => {
+      execFile(NODE, flags, { cwd: this.home, env: this.#env, timeout: ANSWER_MS, maxBuffer: 64 << 20 }, (error, stdout, stderr) => {
         if (error) failed(new Error(`${this.name}: node ${verb.join(" ")}: ${stderr || error.message}`));
         else done(stdout);
       });

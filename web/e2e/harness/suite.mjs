@@ -14,12 +14,13 @@ export function suite(options = {}) {
     await Promise.all([world.browser?.close(), world.five?.stop()]);
   });
 
-  /** Runs a test with a page of alice's daemon; a failure leaves a picture behind. */
+  /** Runs a test with a page of alice's daemon, on the dashboard or the `graph`; a failure leaves a picture behind. */
   world.page = (options, test) => async (t) => {
     const visit = await Visit.open(world.browser, { origin: world.five?.alice.origin, ...options });
     let failed = true;
     try {
       if (options.enter !== false) await visit.enter(await world.five.alice.link());
+      if (options.graph) await visit.graph();
       await test(visit, t, world.five);
       await visit.clean();
       failed = false;

@@ -2,7 +2,7 @@
 
 import { post } from "../api";
 import { browseButton } from "../browse";
-import { confirmed, formDialog, sheet } from "../dialog";
+import { confirmed, type Field, formDialog, sheet, textIn } from "../dialog";
 import { h } from "../dom";
 import { failureOf } from "../failure";
 import type { Folder, FolderFix, FolderResult, FolderWaited } from "../shapes";
@@ -15,6 +15,10 @@ export type Action = (folder: Folder, changed: () => void) => unknown;
 
 const WAIT_MS = 60_000;
 const MIB = 1 << 20;
+
+export const RECEIVE_ONLY: Field = { name: "receive_only", label: "Receive only: do not send changes made here", kind: "check" };
+const CONFIRM_DELETES: Field = { name: "confirm_deletes", label: "Hold mass deletions and rewrites until they are confirmed", kind: "check" };
+export const FOLDER_OPTIONS = [RECEIVE_ONLY, CONFIRM_DELETES];
 
 const nameOf = (folder: Folder): string => visible(folder.name, 80);
 
@@ -47,7 +51,7 @@ const revert: Action = async (folder, changed) => {
 };
 
 export const purge: Action = async (folder, changed) => {
-  const words = `All stored versions on this machine (${size(folder.history?.bytes ?? 0)}) are deleted, including deleted files. This cannot be undone.`;
+  const words = `All stored versions on this device (${size(folder.history?.bytes ?? 0)}) are deleted, including deleted files. This cannot be undone.`;
   if (!(await confirmed(`Purge the history of ${nameOf(folder)}?`, words, "Purge"))) return;
   await control("purge", { folder: folder.path }, changed, (done) => `Purged ${count(done.count, "version")} (${size(done.bytes)})`);
 };
@@ -55,9 +59,19 @@ export const purge: Action = async (folder, changed) => {
 export const include = (path: string, changed: () => void): Promise<void> =>
   control("include", { path }, changed, () => `${visible(path, 200)} is synced again`);
 
+export function addFolder(changed: () => void): void {
+  const path = { name: "path", label: "Path", hint: "~/notes", required: true, max: 4096, beside: browseButton({ title: "Choose a folder", folders: true }) };
+  formDialog("Add a folder", "Its files stay where they are. You can then share it with your other devices.", [path, ...FOLDER_OPTIONS], "Add", async (data) => {
+    const options = { receive_only: data.has("receive_only"), confirm_deletes: data.has("confirm_deletes") };
+    await post("folders", { path: textIn(data, "path"), ...options, create: false });
+    said("Folder added");
+    changed();
+  });
+}
+
 export const move: Action = (folder, changed) => {
   const words = "The directory is moved there. If you have already moved or copied it, the folder uses that copy.";
-  const fields = [{ name: "to", label: "New directory", required: true, max: 4096, beside: browseButton({ title: "Choose a directory", folders: true }) }];
+  const fields = [{ name: "to", label: "New directory", hint: "~/notes", required: true, max: 4096, beside: browseButton({ title: "Choose a directory", folders: true }) }];
   formDialog(`Move ${nameOf(folder)}`, words, fields, "Move", async (data) => {
     const done = await post<FolderResult>("folders/move", { folder: folder.path, to: String(data.get("to")).trim() });
     said(`${nameOf(folder)} is now in ${visible(done.path, 200)}`);
@@ -66,7 +80,7 @@ export const move: Action = (folder, changed) => {
 };
 
 export const exclude: Action = (folder, changed) => {
-  const words = "The path is no longer synced on this machine. Its local files stay. They may be the only copy, unless another member has every change and excludes nothing.";
+  const words = "The path is no longer synced on this device. Its local files stay. They may be the only copy, unless another member has every change and excludes nothing.";
   const fields = [{ name: "path", label: "File or directory in the folder", hint: "videos", required: true, max: 4096 }];
   formDialog(`Exclude from ${nameOf(folder)}`, words, fields, "Exclude", async (data) => {
     await post<FolderResult>("folders/exclude", { path: pathIn(folder.path, String(data.get("path"))) });
@@ -76,10 +90,10 @@ export const exclude: Action = (folder, changed) => {
 
 export const options: Action = (folder, changed) => {
   const fields = [
-    { name: "confirm_deletes", label: "Hold mass deletions and rewrites until they are confirmed", kind: "check" } as const,
+    CONFIRM_DELETES,
     { name: "history_max", label: "History limit in MiB; 0 for a tenth of the disk", hint: `unchanged: ${size(folder.history?.max_bytes ?? 0)}`, max: 9 },
   ];
-  const dialog = formDialog(`Settings of ${nameOf(folder)}`, "These settings apply to this machine only.", fields, "Save", async (data) => {
+  const dialog = formDialog(`Settings of ${nameOf(folder)}`, "These settings apply to this device only.", fields, "Save", async (data) => {
     const limit = String(data.get("history_max"));
     const cap = limit ? { history_max_bytes: Number(limit) * MIB } : {};
     await post<FolderResult>("folders/set", { folder: folder.path, confirm_deletes: data.get("confirm_deletes") !== null, ...cap });
@@ -94,7 +108,7 @@ export const wait: Action = async (folder, changed) => {
   sheet(`Check the sync of ${nameOf(folder)}`, result);
   try {
     const { synced, folders } = await post<FolderWaited>("folders/wait", { folder: folder.path, timeout_ms: WAIT_MS });
-    const success = folder.receive_only ? "This machine has received every change." : "Every change is on the other members' disks.";
+    const success = folder.receive_only ? "This device has received every change." : "Every change is on the other members' disks.";
     const lines = folders.flatMap((one) => [...one.pending, ...one.warnings.map((warning) => `Warning: ${warning}`)]);
     result.replaceChildren(
       h("p", {}, synced ? success : "Not synced after a minute. Syncing continues."),

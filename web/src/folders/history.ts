@@ -3,7 +3,7 @@
 import { get, post } from "../api";
 import { browseButton } from "../browse";
 import { field, sheet } from "../dialog";
-import { h } from "../dom";
+import { button, h, muted } from "../dom";
 import { failureOf } from "../failure";
 import type { AskRestore, Folder, FolderChange, FolderLog, FolderVersions, PathVersion, Restored } from "../shapes";
 import { size, time, visible } from "../words";
@@ -12,7 +12,7 @@ import { localInput, pathIn, restoreLine, unaskedLine, versionLine } from "./wor
 const LOG_LIMIT = 200;
 const PATH_MAX = 300;
 
-const note = (words: string): HTMLElement | "" => words && h("p", { class: "muted" }, words);
+const note = (words: string): HTMLElement | "" => words && muted(words);
 const rows = (items: HTMLElement[]): HTMLElement => h("ul", { class: "history" }, ...items);
 const row = (path: string, about: string, ...more: (HTMLElement | false)[]): HTMLElement =>
   h("li", {}, h("span", { class: "peer" }, visible(path, PATH_MAX)), h("span", { class: "muted" }, about), ...more);
@@ -21,7 +21,7 @@ const row = (path: string, about: string, ...more: (HTMLElement | false)[]): HTM
 async function show(box: HTMLElement, controls: HTMLFieldSetElement | null, work: () => Promise<(Node | string)[]>): Promise<void> {
   const focused = document.activeElement;
   if (controls) controls.disabled = true;
-  box.replaceChildren(note("Working…"));
+  box.replaceChildren(note("Loading…"));
   try {
     box.replaceChildren(...(await work()));
   } catch (error) {
@@ -31,21 +31,33 @@ async function show(box: HTMLElement, controls: HTMLFieldSetElement | null, work
   if (focused instanceof HTMLElement) focused.focus();
 }
 
-/** Opens the dialog for versions and restores. With `atMs`, it starts with a preview of the folder at that time. */
-export function openHistory(folder: Folder, changed: () => void, { path = "", atMs }: { path?: string; atMs?: number } = {}): void {
+/** Opens the versions of one file, given by its absolute path. */
+export const openVersions = (folder: Folder, file: string, changed: () => void): void => openHistory(folder, changed, { file });
+
+interface Preset {
+  /** Fills in the path field. */
+  path?: string;
+  /** Shows only the versions of this file, without the form. */
+  file?: string;
+  /** Starts with a preview of the folder at this time. */
+  atMs?: number;
+}
+
+/** Opens the dialog for versions and restores. */
+export function openHistory(folder: Folder, changed: () => void, { path = "", file, atMs }: Preset = {}): void {
   const at = h("input", { type: "datetime-local", name: "at", step: "0.001" });
   const result = h("div", { class: "result", role: "status" });
   const controls = h("fieldset", {},
-    field({ name: "path", label: "File or directory; empty for the whole folder", hint: "photos/2026", max: 4096 }),
-    h("label", { class: "field" }, h("span", {}, "State at; empty for the previous version, or the deleted files of a directory"), at),
-    field({ name: "to", label: "Restore into another directory (optional)", max: 4096, beside: browseButton({ title: "Choose a directory", folders: true }) }),
+    field({ name: "path", label: "File or directory (empty: the whole folder)", hint: "photos/2026", max: 4096 }),
+    h("label", { class: "field" }, h("span", {}, "Point in time (empty: a file's previous version, or a directory's deleted files)"), at),
+    field({ name: "to", label: "Restore into another directory (optional)", hint: "~/restored", max: 4096, beside: browseButton({ title: "Choose a directory", folders: true }) }),
     h("div", { class: "buttons" },
       h("button", { type: "submit", name: "versions" }, "List versions"),
-      h("button", { type: "button", name: "preview", onclick: () => restoreChosen(true) }, "Preview"),
-      h("button", { type: "button", class: "primary", name: "restore", onclick: () => restoreChosen(false) }, "Restore")));
-  const form = h("form", { name: "history" }, controls);
+      button("Preview", "", () => restoreChosen(true), { name: "preview" }),
+      button("Restore", "primary", () => restoreChosen(false), { name: "restore" })));
+  const form = h("form", { name: "history", hidden: file !== undefined }, controls);
   const input = (name: string): HTMLInputElement => form.querySelector(`input[name=${name}]`) as HTMLInputElement;
-  const chosenPath = (): string => pathIn(folder.path, input("path").value);
+  const chosenPath = (): string => file ?? pathIn(folder.path, input("path").value);
   const target = (): Pick<AskRestore, "to"> => (input("to").value.trim() ? { to: input("to").value.trim() } : {});
 
   function restore(ask: AskRestore): void {
@@ -55,7 +67,7 @@ export function openHistory(folder: Folder, changed: () => void, { path = "", at
       changed();
       return [
         h("p", {}, restoreLine(report, ask.dry_run ?? false)),
-        undoMs ? h("button", { type: "button", class: "small", name: "undo", onclick: () => restore({ path: ask.path, at_ms: undoMs }) }, "Undo") : "",
+        undoMs ? button("Undo", "small", () => restore({ path: ask.path, at_ms: undoMs }), { name: "undo" }) : "",
         rows([
           ...(report.failures ?? []).map((failure) => row(failure.path, `failed: ${visible(failure.why, PATH_MAX)}`)),
           ...(report.files ?? []).map((file) => row(file.path, versionLine(file))),
@@ -74,7 +86,7 @@ export function openHistory(folder: Folder, changed: () => void, { path = "", at
 
   function versionRow(version: PathVersion): HTMLElement {
     const onclick = (): void => restore({ path: `${folder.path}/${version.path}`, version: version.number, ...target() });
-    return row(version.path, versionLine(version), version.number > 0 && h("button", { type: "button", class: "small restore", onclick }, "Restore"));
+    return row(file ? "" : version.path, versionLine(version), version.number > 0 && button("Restore", "small restore", onclick));
   }
 
   function listVersions(): void {
@@ -92,9 +104,10 @@ export function openHistory(folder: Folder, changed: () => void, { path = "", at
   input("path").value = path;
   if (atMs !== undefined) at.value = localInput(atMs);
   const preset = at.value;
-  sheet(`Restore in ${visible(folder.name, 80)}`, h("p", { class: "muted" }, "A restore removes nothing: replaced files go to the history."), form, result).classList.add("wide");
+  const title = file ? `Versions of ${visible(file.slice(folder.path.length + 1), PATH_MAX)}` : `Restore in ${visible(folder.name, 80)}`;
+  sheet(title, muted("Restoring deletes nothing: replaced files are kept in the history."), form, result).classList.add("wide");
   if (atMs !== undefined) restoreChosen(true);
-  else if (path) listVersions();
+  else if (file) listVersions();
 }
 
 /** Opens the list of who changed what. */
@@ -105,10 +118,10 @@ export function openLog(folder: Folder, changed: () => void): void {
   function changeRow(change: FolderChange): HTMLElement {
     const onclick = (): void => {
       dialog.close();
-      openHistory(folder, changed, { path: change.path });
+      openVersions(folder, `${folder.path}/${change.path}`, changed);
     };
     const about = `${time(change.at_ms)} · ${change.action} by ${visible(change.by)}${change.action === "deleted" ? "" : ` · ${size(change.bytes)}`}`;
-    return row(change.path, about, h("button", { type: "button", class: "small versions", onclick }, "Versions…"));
+    return row(change.path, about, button("Versions…", "small versions", onclick));
   }
   void show(result, null, async () => {
     const { changes } = await get<FolderLog>(`folders/log?limit=${LOG_LIMIT}&folder=${encodeURIComponent(folder.path)}`);

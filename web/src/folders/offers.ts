@@ -3,15 +3,14 @@
 import { post } from "../api";
 import { browseButton, home } from "../browse";
 import { type Field, formDialog, textIn } from "../dialog";
-import { h, keyed } from "../dom";
+import { button, h, keyed } from "../dom";
 import type { AcceptedFolders, FolderOffer } from "../shapes";
 import { attempt, noted, said } from "../toast";
-import { commands, count, nameOf, short, visible } from "../words";
-
-const RECEIVE_ONLY: Field = { name: "receive_only", label: "Receive only: do not send changes made here", kind: "check" };
+import { count, nameOf, short, visible } from "../words";
+import { RECEIVE_ONLY } from "./actions";
 
 const directoryField = (name: string, label: string): Field =>
-  ({ name, label, required: true, max: 4096, beside: browseButton({ title: "Choose a directory", folders: true }) });
+  ({ name, label, hint: "~/Sync", required: true, max: 4096, beside: browseButton({ title: "Choose a directory", folders: true }) });
 
 /** Proposes a path below the home directory in the dialog's first field. Without one, the user types it. */
 function propose(dialog: HTMLElement, below: string): void {
@@ -21,15 +20,15 @@ function propose(dialog: HTMLElement, below: string): void {
 
 function report({ folders }: AcceptedFolders): void {
   const accepted = folders.filter((folder) => folder.path).map(({ offer }) => visible(offer.name, 80));
-  const errors = folders.filter((folder) => !folder.path).map(({ offer, error }) => `${visible(offer.name, 80)}: ${commands(visible(error, 300))}`);
+  const errors = folders.filter((folder) => !folder.path).map(({ offer, error }) => `${visible(offer.name, 80)}: ${visible(error, 300)}`);
   if (accepted.length > 0) said(`Accepted ${accepted.join(", ")}`);
   if (errors.length > 0) noted(`Not accepted: ${errors.join("; ")}`);
 }
 
 export class FolderOffers {
   readonly #list = h("div", { class: "list" });
-  readonly #all = h("button", { type: "button", class: "small", name: "accept-all", onclick: () => this.#acceptAll() }, "Accept all…");
-  readonly element = h("section", { class: "folder-offers", hidden: true }, h("header", {}, h("h2", {}, "Offered to this machine"), this.#all), this.#list);
+  readonly #all = button("Accept all…", "small", () => this.#acceptAll(), { name: "accept-all" });
+  readonly element = h("section", { class: "folder-offers", hidden: true }, h("header", {}, h("h3", {}, "Shared with you"), this.#all), this.#list);
   #offers: FolderOffer[] = [];
 
   constructor(readonly changed: () => void) {}
@@ -43,17 +42,20 @@ export class FolderOffers {
 
   #card(offer: FolderOffer): HTMLElement {
     const name = visible(offer.name, 80);
-    const decline = (): Promise<void> => attempt(post("folders/decline", { offer: offer.id }), () => `Declined ${name}`).then(this.changed);
     const access = offer.upgrade ? "adds write access to a folder that is here" : offer.read_only ? "read-only" : "read-write";
     return h("article", { class: "item", "data-folder-offer": offer.id },
       h("header", {},
         h("strong", { class: "peer name" }, name),
-        h("button", { type: "button", class: "small primary accept", onclick: () => this.#accept(offer) }, "Accept…"),
-        h("button", { type: "button", class: "small decline", onclick: decline }, "Decline")),
+        button("Accept…", "small primary accept", () => this.accept(offer)),
+        button("Decline", "small decline", () => this.decline(offer))),
       h("p", { class: "numbers peer" }, `from ${nameOf(offer.from)} (${short(offer.from.id)}) · ${access}`));
   }
 
-  #accept({ id, name, upgrade, read_only: readOnly }: FolderOffer): void {
+  decline({ id, name }: FolderOffer): void {
+    void attempt(post("folders/decline", { offer: id }), () => `Declined ${visible(name, 80)}`).then(this.changed);
+  }
+
+  accept({ id, name, upgrade, read_only: readOnly }: FolderOffer): void {
     const words = upgrade ? "Changes made here are then sent to all members." : "The directory is created if it is missing.";
     const merge: Field = { name: "merge", label: `Merge with files that are already there${readOnly ? "" : ", and send them to all members"}`, kind: "check" };
     const fields = upgrade ? [] : [directoryField("path", "Directory"), merge, ...(readOnly ? [] : [RECEIVE_ONLY])];

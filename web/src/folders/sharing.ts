@@ -3,12 +3,12 @@
 import { get, post } from "../api";
 import type { App } from "../app";
 import { confirmed, field, onSubmit, sheet, textIn } from "../dialog";
-import { h, keyed, setText } from "../dom";
+import { alertBox, h, keyed, partOf, setText } from "../dom";
 import { failureOf } from "../failure";
 import { Polled } from "../poll";
 import { whoField } from "../send";
 import type { Folder, FolderParticipant, FolderParticipants, FolderShared, OfferState, ShareOutcome } from "../shapes";
-import { ago, commands, nameOf, visible } from "../words";
+import { ago, nameOf, visible } from "../words";
 
 const REFRESH_MS = 2000;
 
@@ -21,7 +21,7 @@ const OFFER_STATES: Record<OfferState, string> = {
 };
 
 const OUTCOMES: Record<ShareOutcome, string> = {
-  offered: "is offered the folder, and can accept it in the Folders tab.",
+  offered: "was offered the folder and can accept it on its dashboard.",
   member: "has the folder, with the access that you chose.",
   withdrawn: "is no longer offered the folder.",
   excluded: "is excluded. Files that it already has stay there.",
@@ -36,7 +36,7 @@ function facts({ access, presence, offer, last_contact_ms: contact }: FolderPart
 function outcomes({ nodes }: FolderShared): HTMLElement[] {
   return nodes.flatMap((node) => [
     h("p", { class: "peer" }, `${nameOf(node)} ${OUTCOMES[node.outcome]}`),
-    ...(node.warning ? [h("p", { class: "advice warning" }, `A key that it has already received still works: ${commands(visible(node.warning, 400))}`)] : []),
+    ...(node.warning ? [h("p", { class: "advice warning" }, `A key that it has already received still works: ${visible(node.warning, 400)}`)] : []),
   ]);
 }
 
@@ -44,7 +44,7 @@ export function openSharing(app: App, folder: Folder, changed: () => void): void
   const list = h("ul", { class: "trash participants" });
   const none = h("p", { class: "muted", hidden: true }, "Not shared with anyone yet.");
   const result = h("div", { class: "stack", role: "status" });
-  const problem = h("div", { role: "alert" });
+  const problem = alertBox();
   const button = h("button", { type: "submit", class: "primary" }, "Share");
   const form = h("form", { name: "share folder" },
     field(whoField(app, { label: "Share with, or change the access of", required: true })),
@@ -56,7 +56,7 @@ export function openSharing(app: App, folder: Folder, changed: () => void): void
   const show = ({ members }: FolderParticipants): void => {
     none.hidden = members.length > 0;
     const key = ({ id, label, access }: FolderParticipant): string => JSON.stringify([id, label, access]);
-    keyed(list, members, key, row, (item, member) => setText(item.querySelector(".numbers") as Element, facts(member)));
+    keyed(list, members, key, row, (item, member) => setText(partOf(item, ".numbers"), facts(member)));
   };
   const showFailure = (error: unknown): void => problem.replaceChildren(failureOf(error));
   const change = async (route: string, body: object): Promise<void> => {

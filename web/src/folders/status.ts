@@ -1,6 +1,6 @@
 // The parts of a folder's card that show its notices, members and local differences.
 
-import { h, keyed, setText } from "../dom";
+import { button, h, keyed, setText } from "../dom";
 import type { Folder, FolderFix, FolderNotice } from "../shapes";
 import { capitalized, count, size, visible } from "../words";
 import { type Action, actionOf, include } from "./actions";
@@ -15,7 +15,7 @@ const SHOWN_ELSEWHERE: readonly FolderNotice["kind"][] = ["member", "failing"];
 function fixButton(fix: FolderFix, run: Run): HTMLElement | null {
   const action = actionOf(fix);
   if (!action) return null;
-  return h("button", { type: "button", class: "small", "data-fix": fix.action, onclick: () => run(action) }, capitalized(visible(fix.effect, 80)));
+  return button(capitalized(visible(fix.effect, 80)), "small", () => run(action), { "data-fix": fix.action });
 }
 
 export function fillNotices(list: HTMLElement, folder: Folder, run: Run): void {
@@ -43,7 +43,7 @@ export function fillDetails(list: HTMLElement, folder: Folder, run: Run): void {
   ];
   const make = ({ text, path }: (typeof lines)[number]): HTMLElement => {
     const onclick = (): void => run((now, changed) => include(`${now.path}/${path}`, changed));
-    return h("li", {}, h("span", { class: "peer" }, visible(text, 400)), path !== undefined && h("button", { type: "button", class: "small include", onclick }, "Include"));
+    return h("li", {}, h("span", { class: "peer" }, visible(text, 400)), path !== undefined && button("Include", "small include", onclick));
   };
   keyed(list, lines, (line) => line.text, make, () => undefined);
 }

@@ -1,11 +1,32 @@
 // Texts about synced folders. All text of peers goes through `visible`.
 
-import type { FolderMember, MemberProgress, PathVersion, Restored } from "../shapes";
+import type { Folder, FolderMember, MemberProgress, PathVersion, Restored } from "../shapes";
 import { ago, count, nameOf, size, time, visible } from "../words";
 
-/** The absolute path of a path that the user typed relative to a folder. */
+const STATES: Record<Folder["state"], string> = {
+  scanning: "scanning",
+  missing: "path missing",
+  syncing: "syncing",
+  up_to_date: "up to date",
+  alone: "no peers connected",
+  paused: "paused",
+  held: "changes held",
+};
+
+export function stateWords(folder: Folder): string {
+  if (folder.state === "syncing") return `syncing, ${count(folder.wanted, "change")} left`;
+  if (folder.state === "missing" && folder.stopped && folder.stopped !== "root_missing") return "stopped";
+  const differs = folder.notices?.some((notice) => notice.kind === "member" || notice.kind === "local_changes");
+  return folder.state === "up_to_date" && differs ? "up to date here, copies differ" : STATES[folder.state];
+}
+
+/** Local files as a percentage of files and pending changes. It is 100 only if nothing is pending. */
+export const progressOf = ({ files, wanted }: Pick<Folder, "files" | "wanted">): number =>
+  wanted === 0 ? 100 : Math.floor((100 * files) / (files + wanted));
+
+/** The absolute path of a path that the user typed relative to a folder. The daemon expands `~/`. */
 export function pathIn(root: string, typed: string): string {
-  if (typed.startsWith("/")) return typed;
+  if (/^~?\//.test(typed)) return typed;
   return typed === "" || typed === "." ? root : `${root}/${typed}`;
 }
 
@@ -16,7 +37,7 @@ export function memberLine(member: MemberProgress, now = Date.now()): string {
   const unknown = member.legacy ? "older version, backlog unknown" : "backlog unknown";
   const parts = [
     member.presence,
-    typeof backlog !== "number" ? unknown : backlog === 0 ? "has every change" : `lacks ${outdated ? "up to " : ""}${count(backlog, "change")}`,
+    typeof backlog !== "number" ? unknown : backlog === 0 ? "up to date" : `needs ${outdated ? "up to " : ""}${count(backlog, "change")}`,
     member.failing > 0 && `cannot apply ${count(member.failing, "change")}`,
     member.differing > 0 && count(member.differing, "unpublished local change"),
     member.partial && "excludes some paths",
@@ -31,10 +52,10 @@ export function versionLine(version: PathVersion): string {
   const ended = version.replaced_ms;
   const stored = [version.here && "here", ...version.holders.map((holder) => nameOf(holder))].filter(Boolean);
   const parts = [
-    `version ${version.number}`,
+    version.number === 0 ? "Current version" : `Version ${version.number}`,
     version.kind === "file" ? size(version.bytes) : version.kind,
     `modified ${time(version.modified_ms)}${version.by ? ` by ${visible(version.by)}` : ""}`,
-    typeof ended !== "number" ? "current" : `${version.deleted ? "deleted" : "replaced"} ${time(ended)}`,
+    typeof ended === "number" && `${version.deleted ? "deleted" : "replaced"} ${time(ended)}`,
     stored.length > 0 && `stored: ${stored.join(", ")}`,
   ];
   return parts.filter(Boolean).join(" · ");

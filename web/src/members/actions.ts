@@ -4,7 +4,7 @@ import { post } from "../api";
 import { confirmed, formDialog, textIn } from "../dialog";
 import type { Member, Members } from "../shapes";
 import { attempt, said } from "../toast";
-import { PROGRAM, visible } from "../words";
+import { visible } from "../words";
 import { CODE_FIELD, codeIn } from "./parts";
 import { showRecoveryCode } from "./recovery";
 import type { Standing } from "./standing";
@@ -19,28 +19,28 @@ async function startList(route: string, changed: () => void): Promise<void> {
 }
 
 export async function enable(changed: () => void): Promise<void> {
-  const words = "This node becomes the admin, and all known nodes that are not banned become members. Each of them must then accept the list.";
+  const words = "This device becomes the admin, and all known devices that are not banned become members. Each of them must then accept the list.";
   if (await confirmed("Enable the member list?", words, "Enable")) await startList("members/enable", changed);
 }
 
 export async function reset(changed: () => void): Promise<void> {
-  const words = "This starts a new list with a new recovery code, and this node as its only admin. Members and folders are kept, but every other machine must accept the new list.";
+  const words = "This starts a new list with a new recovery code, and this device as its only admin. Members and folders are kept, but every other device must accept the new list.";
   if (await confirmed("Reset the member list?", words, "Reset")) await startList("members/reset", changed);
 }
 
 /** The id is never filled in: any node that knows the network's secret can offer a list. */
 export function accept(changed: () => void): void {
-  const words = `The admins of a list decide who can connect to this node. Enter the id that an admin's own machine shows, in its Members tab or with ${PROGRAM} members.`;
-  formDialog("Accept a member list", words, [{ name: "list", label: "List id", required: true, max: 200 }], "Accept", async (data) => {
+  const words = "The admins of a list decide who can connect to this device. Enter the ID that an admin's own device shows, under Members or with kith members.";
+  formDialog("Accept a member list", words, [{ name: "list", label: "List ID", required: true, max: 200 }], "Accept", async (data) => {
     await post<Members>("members/accept", { list: textIn(data, "list") });
-    said("This node now enforces the member list");
+    said("This device now enforces the member list");
     changed();
   }, "accept list");
 }
 
 export function addById(changed: () => void): void {
-  const words = `Admits a node without an invitation; it must then accept the list. Its full id is in ${PROGRAM} status --json on that machine.`;
-  formDialog("Add a member by id", words, [{ name: "id", label: "Node id", hint: "64 hex digits", required: true, max: 200 }, NAME_FIELD], "Add", async (data) => {
+  const words = "Admits a device without an invitation; it must then accept the list. To get its full ID, run kith status --json there.";
+  formDialog("Add a member by ID", words, [{ name: "id", label: "Device ID", hint: "64 hex digits", required: true, max: 200 }, NAME_FIELD], "Add", async (data) => {
     const name = textIn(data, "name");
     await post<Members>("members/add", { id: textIn(data, "id").replace(/\s/g, ""), name });
     said(`Added ${visible(name)}`);
@@ -72,10 +72,10 @@ export function switchRole(member: Member, { hasKey }: Standing, changed: () => 
 }
 
 export function recover({ hasKey }: Standing, changed: () => void): void {
-  const words = "Makes this node an admin. If an admin's machine is lost, remove it as well.";
+  const words = "Makes this device an admin. If an admin's device is lost, remove it as well.";
   formDialog("Recover admin access", words, hasKey ? [] : [CODE_FIELD], "Recover", async (data) => {
     await post<Members>("members/promote", codeIn(data));
-    said("This node is now an admin");
+    said("This device is now an admin");
     changed();
   }, "recover");
 }

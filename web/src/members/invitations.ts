@@ -2,7 +2,7 @@
 
 import { get, post } from "../api";
 import { field, onSubmit, textIn } from "../dialog";
-import { h } from "../dom";
+import { alertBox, h } from "../dom";
 import { failureOf } from "../failure";
 import type { AskInvitation, Invitation, Invitations, IssuedInvitation, Member } from "../shapes";
 import { visible } from "../words";
@@ -26,7 +26,7 @@ export function termsOf(data: FormData, replaced?: Member): AskInvitation {
 
 /** Nothing is issued until the form is submitted. */
 export function invitationForm(issued: (invitation: Invitation) => void, replaced?: Member): HTMLFormElement {
-  const problem = h("div", { role: "alert" });
+  const problem = alertBox();
   const button = h("button", { type: "submit", class: "primary" }, "Create invitation");
   const uses = h("input", { type: "number", name: "uses", value: 1, min: 1, max: 1_000_000, required: true });
   const form = h("form", { name: "invite" },
@@ -34,7 +34,7 @@ export function invitationForm(issued: (invitation: Invitation) => void, replace
       !replaced && h("label", { class: "field" }, h("span", {}, "Uses"), uses),
       field({ name: "lifetime", label: "Valid for", choices: LIFETIMES })),
     !replaced && field({ name: "unlimited", label: "Unlimited uses, for fleets and containers", kind: "check" }),
-    !replaced && field({ name: "name", label: "Name of the new machine (optional, single use only)", max: 64 }),
+    !replaced && field({ name: "name", label: "Name of the new device (optional, single use only)", max: 64 }),
     problem,
     h("div", {}, button));
   form.addEventListener("change", () => (uses.disabled = new FormData(form).has("unlimited")));
@@ -44,8 +44,8 @@ export function invitationForm(issued: (invitation: Invitation) => void, replace
 
 export class InvitationList {
   readonly #list = h("ul", { class: "trash" });
-  readonly #problem = h("div", { role: "alert" });
-  readonly element = h("section", { class: "invitations", hidden: true }, h("h3", {}, "Invitations made on this node"), this.#problem, this.#list);
+  readonly #problem = alertBox();
+  readonly element = h("section", { class: "invitations", hidden: true }, h("h3", {}, "Invitations created on this device"), this.#problem, this.#list);
 
   /** `revoked` is called with the id of an invitation that was revoked here. */
   constructor(readonly revoked: (id: string) => void) {}

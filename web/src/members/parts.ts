@@ -14,7 +14,7 @@ export function copyable(text: string, what: string, style = "small"): HTMLEleme
 }
 
 export const adviceBox = ({ text, command, warning }: Advice): HTMLElement =>
-  h("div", { class: warning ? "advice warning" : "advice" }, h("p", { class: "peer" }, text), command && copyable(command, "The command"));
+  h("div", { class: warning ? "advice warning" : "advice" }, h("p", { class: "peer" }, text), command && copyable(command, "Command"));
 
 export const CODE_FIELD: Field = { name: "recovery_code", label: "Recovery code", required: true, max: 400 };
 

@@ -2,7 +2,7 @@
 
 import { post } from "../api";
 import { field, onSubmit, sheet } from "../dialog";
-import { h } from "../dom";
+import { alertBox, h } from "../dom";
 import type { Members, RecoveryCode } from "../shapes";
 import { attempt } from "../toast";
 import { copyable } from "./parts";
@@ -10,10 +10,10 @@ import { copyable } from "./parts";
 export async function showRecoveryCode(changed: () => void): Promise<void> {
   const code = (await attempt(post<RecoveryCode>("members/recovery-code")))?.recovery_code;
   if (!code) return;
-  const problem = h("div", { role: "alert" });
+  const problem = alertBox();
   const button = h("button", { type: "submit", class: "danger" }, "Delete the owner key");
   const form = h("form", { name: "delete key" },
-    h("p", {}, "The same key is on this machine's disk. Delete it there, so that a thief cannot use it. Changing admins then needs the code."),
+    h("p", {}, "The same key is on this device's disk. Delete it there, so that a thief cannot use it. Changing admins then needs the code."),
     field({ name: "stored", label: "I have stored the code elsewhere", kind: "check", required: true }),
     problem,
     h("div", {}, button));
@@ -23,6 +23,6 @@ export async function showRecoveryCode(changed: () => void): Promise<void> {
     changed();
   });
   sheet("Recovery code",
-    h("p", {}, "Store this code in a password manager or on paper. Whoever has it controls the member list. You need it to remove this machine if it is lost."),
-    copyable(code, "The recovery code"), h("hr"), form);
+    h("p", {}, "Store this code in a password manager or on paper. Anyone who has it controls the member list. You need it to remove this device if it is lost."),
+    copyable(code, "Recovery code"), h("hr"), form);
 }

@@ -2,7 +2,7 @@
 
 import { post } from "../api";
 import { field, onSubmit, sheet, textIn } from "../dialog";
-import { h } from "../dom";
+import { alertBox, h } from "../dom";
 import type { AskRemoveMember, Member, RemovedMember } from "../shapes";
 import { visible } from "../words";
 import { adviceBox, CODE_FIELD, codeIn } from "./parts";
@@ -23,10 +23,10 @@ export function removeMember(member: Member, standing: Standing, changed: () => 
   const name = visible(member.name);
   const needsCode = removalNeedsCode(member, standing);
   const plan = h("div", { class: "stack plan", role: "status", tabindex: -1 });
-  const problem = h("div", { role: "alert" });
+  const problem = alertBox();
   const button = h("button", { type: "submit" });
   const form = h("form", { name: "remove member" },
-    needsCode && h("p", {}, member.role === "admin" ? "Removing an admin needs the recovery code." : "This node is not an admin, so it needs the recovery code."),
+    needsCode && h("p", {}, member.role === "admin" ? "Removing an admin needs the recovery code." : "This device is not an admin, so it needs the recovery code."),
     needsCode && field(CODE_FIELD),
     plan,
     h("details", {}, h("summary", {}, "Options"),

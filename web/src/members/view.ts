@@ -1,10 +1,10 @@
 // The content of the Members tab.
 
-import { h, keyed, setAttr, setText } from "../dom";
+import { button, h, keyed, partOf, setAttr, setText } from "../dom";
 import { addMachine, replaceMachine } from "../invite";
 import { hint } from "../panels/parts";
 import type { Member, Members } from "../shapes";
-import { capitalized, commands, visible } from "../words";
+import { capitalized, visible } from "../words";
 import { accept, addById, enable, recover, rename, reset, switchRole } from "./actions";
 import { adviceBox, copyable } from "./parts";
 import { showRecoveryCode } from "./recovery";
@@ -29,7 +29,7 @@ export class MembersView {
   readonly #members = h("div", { class: "list" });
   readonly #more = h("p", { class: "muted more" });
   readonly #removed = h("div", { class: "list" });
-  readonly #fold = h("details", { class: "removed" }, h("summary", {}, "Removed nodes"), this.#removed);
+  readonly #fold = h("details", { class: "removed" }, h("summary", {}, "Removed devices"), this.#removed);
   readonly element = h("div", { class: "stack" }, this.#head, this.#notices, this.#members, this.#more, this.#fold);
 
   constructor(readonly changed: () => void) {}
@@ -52,13 +52,13 @@ export class MembersView {
   }
 
   #button(name: string, label: string, action: (changed: () => void) => unknown, style = ""): HTMLElement {
-    return h("button", { type: "button", name, class: style, onclick: () => void action(this.changed) }, label);
+    return button(label, style, () => void action(this.changed), { name });
   }
 
   #withoutList({ offered }: Members): HTMLElement {
     const isOffered = offered.length > 0;
     return h("div", {},
-      hint("This node has no member list: whoever knows the network's secret can join. With a signed member list, you can remove a lost machine everywhere at once, and invitations expire and can be revoked."),
+      hint("This device has no member list: anyone who knows the network's secret can join. With a signed member list, you can remove a lost device everywhere at once, and invitations expire and can be revoked."),
       h("div", { class: "buttons" },
         !isOffered && this.#button("enable-members", "Enable…", enable, "primary"),
         this.#button("accept-list", "Accept a list…", accept, isOffered ? "primary" : "")));
@@ -69,24 +69,24 @@ export class MembersView {
     return h("div", { class: "stack" },
       h("div", { class: "buttons" },
         isAdmin && this.#button("invite-member", "Invite…", addMachine, "primary"),
-        isAdmin && this.#button("add-member", "Add by id…", addById),
+        isAdmin && this.#button("add-member", "Add by ID…", addById),
         hasKey && this.#button("recovery-code", "Recovery code…", showRecoveryCode),
         !isAdmin && !isRemoved && this.#button("recover", "Recover admin access…", (changed) => recover(standing, changed)),
         all.offered.length > 0 && this.#button("accept-list", "Accept another list…", accept),
         !isRemoved && this.#button("reset-members", "Reset…", reset, "hurts")),
       !isAdmin && h("p", { class: "muted peer" }, `Only an admin (${adminNames(all) || "none is known yet"}) can invite, rename and replace members. Removing another member here needs the recovery code.`),
-      h("div", { class: "field list-id" }, h("span", {}, "List id"), copyable(list, "The list id")));
+      h("div", { class: "field list-id" }, h("span", {}, "List ID"), copyable(list, "List ID")));
   }
 
   #fill(list: HTMLElement, members: Member[], standing: Standing): void {
     // A card is rebuilt when anything changes that its buttons depend on.
     const key = ({ id, name, role }: Member): string => JSON.stringify([id, name, role, standing]);
     keyed(list, members.slice(0, SHOWN_MAX), key, (member) => this.#card(member, standing), (card, member) => {
-      const state = card.querySelector(".state") as Element;
+      const state = partOf(card, ".state");
       setText(state, member.state ? LIST_STATES[member.state] : "");
       setAttr(state, "data-kind", member.state ?? null);
       setAttr(card, "data-state", member.state ?? null);
-      setText(card.querySelector(".numbers") as Element, memberFacts(member, standing.me));
+      setText(partOf(card, ".numbers"), memberFacts(member, standing.me));
     });
   }
 
@@ -105,8 +105,8 @@ export class MembersView {
 
 function noticesOf({ list, members, offered, problems }: Members): Advice[] {
   return [
-    ...problems.map((problem) => ({ text: commands(visible(problem, 600)), warning: true })),
-    ...offered.map((other) => ({ text: `${visible(other.used_by)} uses the list ${visible(other.list, 80)}. Accept it only if an admin's own machine shows the same id.` })),
+    ...problems.map((problem) => ({ text: visible(problem, 600), warning: true })),
+    ...offered.map((other) => ({ text: `${visible(other.used_by)} uses the list ${visible(other.list, 80)}. Accept it only if an admin's own device shows the same ID.` })),
     ...(list ? unenforced(members, list) : []),
   ];
 }

@@ -1,7 +1,7 @@
 // Texts about the member list. All text of peers goes through `visible`.
 
 import type { IssuedInvitation, ListState, Member, Members, RemovedMember } from "../shapes";
-import { ago, count, PROGRAM, short, time, visible } from "../words";
+import { ago, count, short, time, visible } from "../words";
 
 /** A sentence, and the command that it asks for. */
 export interface Advice {
@@ -37,7 +37,7 @@ export function memberFacts(member: Member, me: string, now = Date.now()): strin
   const seen = member.last_contact_ms ? `last contact ${ago(member.last_contact_ms, now)} ago` : "never seen";
   const parts = [
     short(member.id),
-    member.id === me ? "this node" : member.online ? "online" : seen,
+    member.id === me ? "this device" : member.online ? "online" : seen,
     member.version && `version ${visible(member.version)}`,
     member.invited_by && `invited by ${visible(member.invited_by)}`,
     member.has_owner_key && "has the owner key",
@@ -47,11 +47,11 @@ export function memberFacts(member: Member, me: string, now = Date.now()): strin
 
 /** What to run on the members that do not enforce the list. */
 export function unenforced(members: readonly Member[], list: string): Advice[] {
-  const command = `${PROGRAM} members accept ${list}`;
+  const command = `kith members accept ${list}`;
   const waiting = inState(members, "not-accepted");
   const old = inState(members, "too-old");
   return present([
-    waiting && { text: `Not enforced on ${waiting}. There, accept the list in the Members tab, or run:`, command, warning: true },
+    waiting && { text: `Not enforced on ${waiting}. There, accept the list under Members, or run:`, command, warning: true },
     old && { text: `Not enforced on ${old}. Upgrade kith there, then run:`, command, warning: true },
   ]);
 }
@@ -61,7 +61,7 @@ function consequences(removed: RemovedMember): Advice[] {
   const name = visible(removed.name);
   const listed = (label: string, members: string[]): Advice | false => members.length > 0 && { text: `${label}: ${names(members)}.` };
   return present([
-    removed.becomes_admin && { text: `This node takes over as admin, because ${name} was the last one.` },
+    removed.becomes_admin && { text: `This device takes over as admin, because ${name} was the last one.` },
     listed("Admission undone", removed.dropped),
     listed("Removal undone", removed.restored),
     listed(`Invited by ${name} and still members (remove any that you do not know)`, removed.invited),
@@ -72,7 +72,7 @@ function consequences(removed: RemovedMember): Advice[] {
 
 export function removalPlan(plan: RemovedMember): Advice[] {
   const who = `${plan.was_admin ? "the admin " : ""}${visible(plan.name)} (${short(plan.id)})`;
-  return [{ text: `This removes ${who} from all machines, permanently.` }, ...consequences(plan)];
+  return [{ text: `This removes ${who} from all devices, permanently.` }, ...consequences(plan)];
 }
 
 export function removalResult(removed: RemovedMember): Advice[] {
@@ -85,7 +85,7 @@ export function removalResult(removed: RemovedMember): Advice[] {
     confirmed && { text: `Confirmed: ${confirmed}.` },
     pending && { text: `Not confirmed yet: ${pending}. The Members tab shows when they have.` },
     offline && { text: `Offline: ${offline}. If they have accepted the list, they learn of it from any member when they return.` },
-    old && { text: `Too old to enforce it: ${old}. Until they are upgraded, ban it there; a new key gets past a ban.`, command: `${PROGRAM} ban ${removed.id}`, warning: true },
+    old && { text: `Too old to enforce it: ${old}. Until they are upgraded, ban it there; a new key gets past a ban.`, command: `kith ban ${removed.id}`, warning: true },
     ...unenforced(members, removed.list),
     ...consequences(removed),
   ]);

@@ -1,6 +1,7 @@
 // Draws a large network on a canvas: cached links, then nodes and names.
 
 import { radiusOf, isHot, Room, type Drawing, type Scene, type SceneLink, type SceneNode } from "./scene";
+import { stateName } from "../words";
 import { paintOf, type Paint } from "./colours";
 import { contextOf, Ground, resize, stroke } from "./ground";
 
@@ -127,7 +128,7 @@ export class CanvasDrawing implements Drawing {
     const write = (node: SceneNode, always: boolean): void => {
       const [sx, sy] = [node.at.x * k + x, node.at.y * k + y + radius + 13];
       if (sx < 0 || sy < 0 || sx > scene.width || sy > scene.height) return;
-      const words = node.dead ? `${node.name} (${node.row.state})` : node.name;
+      const words = node.dead ? `${node.name} (${stateName(node.row.state)})` : node.name;
       if (!room.take(sx, sy - 4, words.length * 7, 15) && !always) return;
       c.lineWidth = 3;
       c.strokeStyle = paint.back;

@@ -103,7 +103,7 @@ export function stroke(c: CanvasRenderingContext2D, { k, x, y }: View, links: re
 
 export function contextOf(canvas: HTMLCanvasElement): CanvasRenderingContext2D {
   const context = canvas.getContext("2d");
-  if (!context) throw new Error("this browser draws nothing");
+  if (!context) throw new Error("this browser does not support canvas");
   return context;
 }
 

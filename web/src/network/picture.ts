@@ -2,6 +2,7 @@
 
 import { drag } from "d3-drag";
 import { select } from "d3-selection";
+import { isDead } from "../offline";
 import { reachOf } from "../reach";
 import type { Peer } from "../shapes";
 import { EMPTY, linkKey, type State } from "../store";
@@ -9,7 +10,7 @@ import { nameOf } from "../words";
 import { CanvasDrawing } from "./canvas";
 import { Layout } from "./layout";
 import { stepOf } from "./colours";
-import { isDead, NAME_MAX, nodeAt, sceneLinks, type Drawing, type Scene, type SceneLink, type SceneNode } from "./scene";
+import { NAME_MAX, nodeAt, sceneLinks, type Drawing, type Scene, type SceneLink, type SceneNode } from "./scene";
 import { SvgDrawing } from "./svg";
 import { still, View } from "./view";
 import { neighbourTo, type Direction } from "./walk";

@@ -47,9 +47,6 @@ export interface Drawing {
   clear(): void;
 }
 
-export const isDead = (row: NodeRow): boolean =>
-  row.state === "failed" || row.state === "unreachable" || row.state === "left";
-
 export function sceneLinks(links: ReadonlyMap<string, Link>, layout: Layout): SceneLink[] {
   const all: SceneLink[] = [];
   for (const [key, row] of links) {

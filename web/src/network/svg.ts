@@ -3,7 +3,7 @@
 import { s, setAttr, setText } from "../dom";
 import { isHot, radiusOf, Room, type Drawing, type Scene, type SceneLink, type SceneNode } from "./scene";
 import { boundsOf } from "./view";
-import { rtt, short } from "../words";
+import { rtt, short, stateName } from "../words";
 
 interface NodeParts {
   group: SVGGElement;
@@ -36,7 +36,7 @@ const AREA_OF_TEXT = 7000;
 const TABBED_MAX = 40;
 
 export class SvgDrawing implements Drawing {
-  readonly element = s("svg", { class: "picture-svg", role: "group", "aria-label": "The network" });
+  readonly element = s("svg", { class: "picture-svg", role: "group", "aria-label": "Network graph" });
   #linkLayer = s("g", { class: "links" });
   #textLayer = s("g", { class: "rtts", "aria-hidden": "true" });
   #nodeLayer = s("g", { class: "nodes" });
@@ -121,11 +121,11 @@ export class SvgDrawing implements Drawing {
     setAttr(group, "data-self", node.self ? "true" : null);
     setAttr(group, "class", classesOf(scene, id));
     setAttr(group, "tabindex", tabbed || scene.cursor === id ? "0" : "-1");
-    setAttr(group, "aria-label", `${node.name}, ${node.self ? "this node, " : ""}${state}`);
+    setAttr(group, "aria-label", `${node.name}, ${node.self ? "this device, " : ""}${stateName(state)}`);
     setAttr(group, "aria-pressed", scene.selected === id ? "true" : "false");
     setText(parts.label, node.name);
     setText(parts.initial, initial(node.name));
-    const word = state !== "alive" ? state : node.self ? "this node" : "";
+    const word = state !== "alive" ? stateName(state) : node.self ? "this device" : "";
     setText(parts.word, word);
     parts.width = Math.max(36, node.name.length * 8, word.length * 7);
     parts.height = word ? 34 : 18;
@@ -152,7 +152,7 @@ export class SvgDrawing implements Drawing {
     const words = rtt(link.row.rtt_us);
     setText(parts.text, words);
     const [from, to] = [link.row.from, link.row.to].map((id) => this.#nodes.get(id)?.label.textContent ?? short(id));
-    setText(parts.title, `${from} dialled ${to}${link.over && ` ${link.over}`}: ${words}`);
+    setText(parts.title, `${from} to ${to}${link.over && ` ${link.over}`}: ${words}`);
   }
 
   #place(scene: Scene, link: SceneLink, room: Room, crowded: boolean): void {

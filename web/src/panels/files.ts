@@ -5,7 +5,7 @@ import { get as fetched, post } from "../api";
 import type { App } from "../app";
 import { browseButton } from "../browse";
 import { field, onSubmit, type Field } from "../dialog";
-import { h, keyed, setText } from "../dom";
+import { alertBox, h, keyed, setText } from "../dom";
 import { save } from "../save";
 import { askWhoGets, sendWhenShared, whoField } from "../send";
 import type { FileRow, ShareBegun, Why } from "../shapes";
@@ -19,7 +19,7 @@ const SHOWN_MAX = 300;
 export function filesPanel(app: App): Panel {
   const list = h("div", { class: "list" });
   const filter = h("input", { type: "search", name: "files-filter", placeholder: "Filter files", "aria-label": "Filter files" });
-  const none = hint("No files yet.");
+  const none = hint("No shared or downloaded files yet.");
   const more = h("p", { class: "muted more" });
   const show = (files: ReadonlyMap<string, FileRow>): void => {
     const wanted = filter.value.toLowerCase();
@@ -28,20 +28,20 @@ export function filesPanel(app: App): Panel {
       .sort((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0));
     none.hidden = files.size > 0;
     filter.hidden = files.size < 8;
-    setText(more, rows.length > SHOWN_MAX ? `and ${rows.length - SHOWN_MAX} more; filter to see them` : "");
+    setText(more, rows.length > SHOWN_MAX ? `${rows.length - SHOWN_MAX} more; use the filter` : "");
     keyed(list, rows.slice(0, SHOWN_MAX), (row) => row.file_id, make, (element, row) => change(app, element, row));
   };
   filter.addEventListener("input", () => show(app.store.state.files));
   const share = form(
     "share", "Share",
-    [{ name: "path", label: "Or something on the machine of this node", hint: "/home/me/film.mkv", required: true, max: 4096, beside: browseButton({ title: "Share a file or folder" }) }, whoField(app, { label: "Send to (empty: nobody yet)" })],
+    [{ name: "path", label: "Or share a file or folder on this device", hint: "~/film.mkv", required: true, max: 4096, beside: browseButton({ title: "Share a file or folder" }) }, whoField(app, { label: "Send to (optional)" })],
     async (data) => {
       const to = String(data.get("to")).trim();
       // An unknown name is refused before the file is read, which may take long.
       const reader = to && (await fetched<Why>(`why/${encodeURIComponent(to)}`)).id;
       const { transfer } = await post<ShareBegun>("share", { path: String(data.get("path")).trim(), ...(reader ? { to: reader } : {}) });
       if (reader) void attempt(sendWhenShared(app, transfer, reader));
-      said(reader ? "The file is being read, and then sent; keep this page open" : "The file is being read; its ticket appears when that is done");
+      said(reader ? "Preparing the file; keep this page open until it is sent" : "Preparing the file and its ticket");
       app.showTab("transfers");
     },
   );
@@ -49,13 +49,13 @@ export function filesPanel(app: App): Panel {
     "get", "Download",
     [
       { name: "ticket", label: "Download with a ticket", hint: "kith1…", required: true, max: 8192 },
-      { name: "out", label: "Folder to save it in (empty: the usual one)", hint: "/home/me", max: 4096 },
-      { name: "force", label: "Replace a file of the same name", kind: "check" },
+      { name: "out", label: "Save in (optional)", hint: "~/Downloads", max: 4096 },
+      { name: "force", label: "Overwrite an existing file", kind: "check" },
     ],
     async (data) => {
       const out = String(data.get("out") ?? "").trim();
       await post("get", { ticket: String(data.get("ticket")).trim(), out: out || null, force: data.get("force") !== null });
-      said("The download has begun");
+      said("Download started");
       app.showTab("transfers");
     },
   );
@@ -74,7 +74,7 @@ export function filesPanel(app: App): Panel {
 }
 
 function form(name: string, action: string, fields: readonly Field[], send: (data: FormData) => Promise<void>): HTMLFormElement {
-  const problem = h("div", { role: "alert" });
+  const problem = alertBox();
   const button = h("button", { type: "submit", class: "primary" }, action);
   const element = h("form", { name, class: "inline" }, ...fields.map(field), button, problem);
   onSubmit(element, button, problem, async (data) => {
@@ -92,7 +92,7 @@ function make(row: FileRow): HTMLElement {
       h("button", { type: "button", class: "small ticket" }, "Copy ticket"),
       h("button", { type: "button", class: "small save", title: "Save to this computer" }, "Save"),
       h("button", { type: "button", class: "small resume" }, "Resume"),
-      h("button", { type: "button", class: "small forget" }, "Forget"),
+      h("button", { type: "button", class: "small forget" }, "Stop sharing"),
     ),
     h("p", { class: "numbers" }),
     h("p", { class: "place" }),
@@ -112,10 +112,10 @@ function change(app: App, element: HTMLElement, row: FileRow): void {
   const name = visible(row.name, 80) || row.file_id.slice(0, 8);
   setText(part(".name"), name);
   fillPlace(part(".place"), row.path);
-  const held = row.pieces_held === row.pieces ? "all here" : `${row.pieces_held} of ${count(row.pieces, "piece")} here`;
+  const held = row.pieces_held === row.pieces ? "complete" : `${row.pieces_held} of ${count(row.pieces, "piece")}`;
   const parts = [size(row.bytes), held, audienceOf(row)];
   if (row.bytes_given) parts.push(`${size(row.bytes_given)} uploaded`);
-  if (row.holders.length) parts.push(`complete on ${count(row.holders.length, "other node")}`);
+  if (row.holders.length) parts.push(`complete on ${count(row.holders.length, "other device")}`);
   setText(part(".numbers"), parts.join(" · "));
   setText(part(".problem"), visible(row.problem ?? "", 400));
   fillReceivers(part(".receivers"), row.receivers);
@@ -129,6 +129,6 @@ function change(app: App, element: HTMLElement, row: FileRow): void {
   // A private file that was received is served to nobody until it is sent on.
   send.hidden = !row.served && !(whole && row.audience?.length === 0);
   send.onclick = () => askWhoGets(app, row.file_id, { name, bytes: row.bytes, ticket: row.ticket });
-  part<HTMLButtonElement>(".ticket").onclick = () => void copy(row.ticket, "The ticket");
+  part<HTMLButtonElement>(".ticket").onclick = () => void copy(row.ticket, "Ticket");
   part<HTMLButtonElement>(".forget").onclick = () => void forget(row.file_id, name);
 }

@@ -2,77 +2,72 @@
 
 import { get, post } from "../api";
 import type { App } from "../app";
-import { browseButton } from "../browse";
-import { confirmed, formDialog } from "../dialog";
-import { h, keyed, setAttr, setText } from "../dom";
+import { confirmed } from "../dialog";
+import { button, h, keyed, muted, setAttr, setText } from "../dom";
 import { failureOf } from "../failure";
-import { type Action, exclude, move, options, pause, purge, rescan, resume, wait } from "../folders/actions";
+import { type Action, addFolder, exclude, move, options, pause, purge, rescan, resume, wait } from "../folders/actions";
+import { FileBrowser } from "../folders/browser";
 import { openHistory, openLog } from "../folders/history";
 import { FolderOffers } from "../folders/offers";
+import { openSharing } from "../folders/sharing";
 import { fillDetails, fillMembers, fillNotices, type Run } from "../folders/status";
+import { progressOf, stateWords } from "../folders/words";
 import { joinFolder } from "../join";
-import { Polled } from "../poll";
+import type { Polled } from "../poll";
+import { addressOf, go } from "../route";
 import { save } from "../save";
 import { askWhoJoins } from "../send";
-import type { AddedFolder, Folder, Folders, FoundFile, Leftovers, LeftFolder, LostVersion, Restored, TrashedFile } from "../shapes";
+import type { Folder, Folders, FoundFile, Leftovers, LeftFolder, LostVersion, Restored, TrashedFile } from "../shapes";
 import type { Panel } from "../tabs";
-import { attempt, copy, failed } from "../toast";
-import { ago, commands, count, nameOf, size, time, visible } from "../words";
-import { fillPlace, hint } from "./parts";
+import { attempt, copy } from "../toast";
+import { ago, count, nameOf, size, time, visible } from "../words";
+import { bar, fillBar, fillPlace, hint } from "./parts";
 
-const STATES: Record<Folder["state"], string> = {
-  scanning: "scanning",
-  missing: "not there",
-  syncing: "behind",
-  up_to_date: "up to date",
-  alone: "no member connected",
-  paused: "paused",
-  held: "changes held",
-};
+/** Most files of the trash that a card lists. The file browser has the others. */
+const TRASH_MAX = 20;
 
 /** The current row of each card, and how the card runs an action on it. */
 const cards = new WeakMap<HTMLElement, { row: Folder; run: Run }>();
 
-export function foldersPanel(app: App, shown: () => boolean): Panel {
+/** `folders` is shared with the dashboard. */
+export function foldersPanel(app: App, folders: Polled<Folders>): Panel {
+  const changed = (): void => void folders.now();
   const list = h("div", { class: "list" });
-  const none = hint("No folders yet. A folder that you add here stays the same on all your machines: what is saved on one is on the others at once, and deletions can be taken back.");
-  none.hidden = true;
-  const offers = new FolderOffers(() => void folders.now());
-  const folders: Polled<Folders> = new Polled("folders", shown, ({ folders: rows, offers: offered = [] }) => {
-    offers.show(offered);
-    none.hidden = rows.length > 0;
-    keyed(list, rows, (row) => row.path, (row) => make(app, row, () => void folders.now()), (item, row) => change(item, row));
-  });
-  const add = (): void => {
-    const words = "Its files stay where they are. Other machines join with the ticket that the folder gets.";
-    const fields = [
-      { name: "path", label: "Folder", hint: "/home/me/notes", required: true, max: 4096, beside: browseButton({ title: "Choose a folder", folders: true }) },
-      { name: "receive_only", label: "Only receive: give no changes made here to others", kind: "check" } as const,
-      { name: "confirm_deletes", label: "Hold mass deletions and rewrites until they are confirmed", kind: "check" } as const,
-    ];
-    formDialog("Add a folder", words, fields, "Add", async (data) => {
-      const { ticket } = await post<AddedFolder>("folders", {
-        path: String(data.get("path")).trim(),
-        receive_only: data.get("receive_only") !== null,
-        confirm_deletes: data.get("confirm_deletes") !== null,
-        create: false,
-      });
-      await folders.now();
-      void copy(ticket, "The ticket for your other machines");
-    });
-  };
-  const join = (): void => joinFolder({}, () => void folders.now());
+  const none = hint("No synced folders yet. Add one to keep it in sync across your devices, with a history of changed and deleted files.");
+  const offers = new FolderOffers(changed);
+  const browser = new FileBrowser(changed);
+  const overview = h("div", {},
+    h("div", { class: "buttons above" },
+      button("Add folder…", "primary", () => addFolder(changed), { name: "add-folder" }),
+      button("Join with a ticket…", "", () => joinFolder({}, changed), { name: "join-folder" })),
+    offers.element, none, list);
+  /** The folder whose details the address asks for. */
+  let expanded: string | null = null;
   return {
     name: "folders",
     title: "Folders",
-    element: h("div", {},
-      h("div", { class: "buttons above" },
-        h("button", { type: "button", class: "primary", name: "add-folder", onclick: add }, "Add a folder…"),
-        h("button", { type: "button", name: "join-folder", onclick: join }, "Join with a ticket…")),
-      offers.element, none, list),
-    // The status comes every 2 seconds.
+    element: h("div", {}, overview, browser.element),
+    open: (query) => {
+      overview.hidden = query.has("folder");
+      expanded = query.get("details");
+      browser.open(query);
+    },
     update: (state, before) => {
+      // The status comes every 2 seconds.
       if (!before || state.status !== before.status) folders.stale();
+      if (before && state !== before) return;
+      none.hidden = folders.value?.folders.length !== 0;
+      if (!folders.value) return;
+      const { folders: rows, offers: offered = [] } = folders.value;
+      offers.show(offered);
+      keyed(list, rows, (row) => row.path, (row) => make(app, row, changed), (item, row) => {
+        change(item, row);
+        if (row.path !== expanded) return;
+        (item.querySelector("details") as HTMLDetailsElement).open = true;
+        item.scrollIntoView();
+      });
+      expanded = null;
+      browser.update(rows);
     },
   };
 }
@@ -80,16 +75,15 @@ export function foldersPanel(app: App, shown: () => boolean): Panel {
 function make(app: App, row: Folder, changed: () => void): HTMLElement {
   const { path } = row;
   const card = { row, run: (action: Action): void => void action(card.row, changed) };
-  const button = (name: string, words: string, action: Action): HTMLElement =>
-    h("button", { type: "button", class: `small ${name}`, onclick: () => card.run(action) }, words);
+  const act = (name: string, words: string, action: Action): HTMLElement => button(words, `small ${name}`, () => card.run(action));
   const kept = h("div", { class: "leftovers" });
   const details = h("details", {}, h("summary"),
     h("div", { class: "buttons" },
-      button("rescan", "Rescan", rescan),
-      button("move", "Move…", move),
-      button("exclude", "Exclude…", exclude),
-      button("options", "Settings…", options),
-      button("purge", "Purge history…", purge)),
+      act("rescan", "Rescan", rescan),
+      act("move", "Move…", move),
+      act("exclude", "Exclude…", exclude),
+      act("options", "Settings…", options),
+      act("purge", "Purge history…", purge)),
     h("ul", { class: "trash differences" }), kept);
   const look = async (): Promise<void> => {
     try {
@@ -100,28 +94,29 @@ function make(app: App, row: Folder, changed: () => void): HTMLElement {
   };
   details.addEventListener("toggle", () => details.open && void look());
   const item = h("article", { class: "item folder", "data-folder": path },
-    h("header", {}, h("strong", { class: "peer name" }), h("span", { class: "pill" })),
-    h("p", { class: "place" }), h("p", { class: "numbers" }), h("p", { class: "problem" }),
+    h("header", {}, h("a", { class: "peer name", href: addressOf("folders", { folder: path }) }), h("span", { class: "pill" })),
+    h("p", { class: "place" }), bar(), h("p", { class: "numbers" }), h("p", { class: "problem" }),
     h("ul", { class: "notices" }), h("ul", { class: "sources members" }), h("ul", { class: "sources files" }),
     h("div", { class: "buttons" },
-      button("versions", "Restore…", (now) => openHistory(now, changed)),
-      button("changes", "Changes…", openLog),
-      button("wait", "Check sync…", wait),
-      button("pause", "Pause", (now) => (now.paused ? resume : pause)(now, changed)),
-      button("share", "Share…", (now) => import("../folders/sharing").then((part) => part.openSharing(app, now, changed), failed)),
-      h("button", { type: "button", class: "small send" }, "Send ticket…"),
-      h("button", { type: "button", class: "small ticket" }, "Copy ticket"),
-      h("button", { type: "button", class: "small leave" }, "Leave…")),
+      act("browse", "Browse files", () => go("folders", { folder: path })),
+      act("versions", "Restore…", (now) => openHistory(now, changed)),
+      act("changes", "Changes…", openLog),
+      act("wait", "Check sync…", wait),
+      act("pause", "Pause", (now) => (now.paused ? resume : pause)(now, changed)),
+      act("share", "Share…", (now) => openSharing(app, now, changed)),
+      button("Send ticket…", "small send"),
+      button("Copy ticket", "small ticket"),
+      button("Leave…", "small leave")),
     details);
   cards.set(item, card);
   const now = (): { name: string; ticket: string } => ({ name: item.dataset["name"] ?? "", ticket: item.dataset["ticket"] ?? "" });
   const part = (selector: string): HTMLElement => item.querySelector(selector) as HTMLElement;
   part(".send").onclick = () => askWhoJoins(app, now());
-  part(".ticket").onclick = () => void copy(now().ticket, "The ticket");
+  part(".ticket").onclick = () => void copy(now().ticket, "Ticket");
   part(".leave").onclick = async () => {
-    const words = "This machine gives and takes no more changes. The files stay here, and the other machines keep the folder.";
+    const words = "This device stops syncing the folder. Its files stay here and on the other devices.";
     if (!(await confirmed(`Leave ${now().name}?`, words, "Leave"))) return;
-    await attempt(post<LeftFolder>("folders/leave", { folder: path }), () => `${now().name} is left; its files stay`);
+    await attempt(post<LeftFolder>("folders/leave", { folder: path }), () => `Left ${now().name}; its files were kept`);
     changed();
   };
   return item;
@@ -140,28 +135,23 @@ function change(item: HTMLElement, row: Folder): void {
   setText(part(".pill"), stateWords(row));
   setAttr(part(".pill"), "data-kind", row.state);
   fillPlace(part(".place"), row.path);
+  fillBar(part(".bar"), progressOf(row), name);
+  part(".bar").hidden = row.wanted === 0;
   const others = row.with.map((member) => nameOf(member)).join(", ");
-  const parts = [count(row.files, "file"), size(row.bytes), others && `with ${others}`, row.changed_ms && `changed ${ago(row.changed_ms)} ago`, row.receive_only && "only receives"];
+  const parts = [count(row.files, "file"), size(row.bytes), others && `with ${others}`, row.changed_ms && `changed ${ago(row.changed_ms)} ago`, row.receive_only && "receive only"];
   setText(part(".numbers"), parts.filter(Boolean).join(" · "));
-  const waits = row.wanted > 0 && row.with.length === 0 && "waiting for a machine that has the changes";
+  const waits = row.wanted > 0 && row.with.length === 0 && "Waiting for a device that has the changes";
   // The reason of a stop is in a notice, with its remedies.
-  const problem = row.stopped ? "" : commands(visible(row.problem ?? "", 400));
+  const problem = row.stopped ? "" : visible(row.problem ?? "", 400);
   setText(part(".problem"), problem || (waits || ""));
   setText(part(".pause"), row.paused ? "Resume" : "Pause");
   fillNotices(part(".notices"), row, card.run);
   fillMembers(part(".members"), row);
   fillDetails(part(".differences"), row, card.run);
   const why = (word: string) => (file: string) => `${word}: ${visible(file, 400)}`;
-  const files = [...(row.waiting ?? []).filter((file) => file !== row.problem).map(why("Waits")), ...(row.left_out ?? []).map(why("Not shared"))];
+  const files = [...(row.waiting ?? []).filter((file) => file !== row.problem).map(why("Pending")), ...(row.left_out ?? []).map(why("Not synced"))];
   keyed(part(".files"), files, (file) => file, () => h("li"), setText);
   setText(part("summary"), row.conflicts ? `${count(row.conflicts, "conflict")}, trash and more` : "Trash and more");
-}
-
-function stateWords(row: Folder): string {
-  if (row.state === "syncing") return `${row.wanted} to come`;
-  if (row.state === "missing" && row.stopped && row.stopped !== "root_missing") return "stopped";
-  const differs = row.notices?.some((notice) => notice.kind === "member" || notice.kind === "local_changes");
-  return row.state === "up_to_date" && differs ? "up to date here, copies differ" : STATES[row.state];
 }
 
 function fill(box: HTMLElement, root: string, { conflicts, trash, more }: Leftovers, changed: () => void): void {
@@ -170,22 +160,22 @@ function fill(box: HTMLElement, root: string, { conflicts, trash, more }: Leftov
     const name = below(file.path);
     return h("li", {}, h("span", {}, `${words} · ${time(file.modified_ms)} · ${size(file.bytes)}`), h("code", { class: "peer" }, name),
       h("span", { class: "buttons" },
-        h("button", { type: "button", class: "small copy", onclick: () => void copy(file.path, "The path") }, "Copy path"),
-        h("button", { type: "button", class: "small save", onclick: () => void save(file.path, name) }, "Save to this computer")));
+        button("Copy path", "small copy", () => void copy(file.path, "Path")),
+        button("Download", "small save", () => void save(file.path, name))));
   };
   const conflict = ({ lost, stayed }: LostVersion): HTMLElement =>
-    h("ul", { class: "conflict", "data-conflict": lost.path }, stayed ? version("In use", stayed) : null, version("The other version", lost));
+    h("ul", { class: "conflict", "data-conflict": lost.path }, stayed ? version("Current", stayed) : null, version("Conflict copy", lost));
   const restore = async ({ path }: TrashedFile): Promise<void> => {
-    await attempt(post<Restored>("folders/restore", { path }), () => `${below(path)} is back`);
+    await attempt(post<Restored>("folders/restore", { path }), () => `Restored ${below(path)}`);
     changed();
   };
   const trashed = (file: TrashedFile): HTMLElement =>
     h("li", { "data-trashed": file.path }, h("span", { class: "peer" }, below(file.path)), h("span", { class: "muted" }, `${time(file.replaced_ms)} · ${size(file.bytes)}`),
-      h("button", { type: "button", class: "small restore", onclick: () => void restore(file) }, "Restore"));
+      button("Restore", "small restore", () => void restore(file)));
   box.replaceChildren(
-    ...(conflicts.length ? [h("p", { class: "muted" }, "Changed on two machines at once: the later version is in use, the other one lies beside it. Delete the one that you do not need."), ...conflicts.map(conflict)] : []),
-    h("p", { class: "muted" }, trash.length ? "Replaced or deleted files in the history of this machine:" : "The trash is empty."),
-    h("ul", { class: "trash" }, ...trash.map(trashed)),
-    more ? h("p", { class: "muted" }, "There is more than is listed here.") : "",
+    ...(conflicts.length ? [muted("These files were changed on two devices at once. The newer version kept the name. Delete the conflict copy when you no longer need it."), ...conflicts.map(conflict)] : []),
+    muted(trash.length ? "Recently replaced or deleted:" : "The trash is empty."),
+    h("ul", { class: "trash" }, ...trash.slice(0, TRASH_MAX).map(trashed)),
+    more || trash.length > TRASH_MAX ? muted("This list is incomplete. Browse the folder to see more.") : "",
   );
 }

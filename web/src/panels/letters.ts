@@ -5,36 +5,38 @@ import { field } from "../dialog";
 import { h, keyed, setAttr, setText } from "../dom";
 import { noticesSwitch, notify } from "../notices";
 import { Polled } from "../poll";
-import { Previews } from "../previews";
+import { PREVIEWED_MAX, Previews, summaryOf } from "../previews";
 import type { Conversation, Letter, Letters } from "../shapes";
 import { whoField } from "../send";
 import type { Panel } from "../tabs";
-import { splitTickets } from "../ticket";
+import { go } from "../route";
+import { Tickets } from "../tickets";
 import { attempt } from "../toast";
-import { ago, nameOf, visible } from "../words";
+import { ago, nameOf } from "../words";
 import { hint } from "./parts";
 import { Thread } from "./thread";
 
 export interface LettersPanel extends Panel {
-  /** Opens the conversation with a node. */
-  writeTo: (id: string) => void;
+  conversations: () => readonly Conversation[];
+  previews: Previews;
   /** How many letters are unread. */
   unread: () => number;
 }
 
 export function lettersPanel(app: App, changed: () => void): LettersPanel {
   const list = h("div", { class: "list" });
-  const none = hint("No letters yet. Only their reader can read them, and they also reach somebody who is offline.");
-  const to = field(whoField(app, { label: "Write to", required: true }));
+  const none = hint("No messages yet. Messages are end-to-end encrypted, and are delivered when an offline device returns.");
+  const to = field(whoField(app, { label: "New message to", required: true }));
   const begin = h("form", { name: "write-to", class: "inline" }, to, h("button", { type: "submit" }, "Open"));
   begin.addEventListener("submit", (event) => {
     event.preventDefault();
-    open(String(new FormData(begin).get("to")).trim());
+    app.writeTo(String(new FormData(begin).get("to")).trim());
     begin.reset();
   });
   const overview = h("div", {}, begin, none, list, noticesSwitch());
   const previews = new Previews();
-  const thread = new Thread(app, () => close(), () => letters.stale());
+  const tickets = new Tickets(() => show(letters.value?.conversations ?? []));
+  const thread = new Thread(app, () => go("letters"), () => letters.stale());
   const element = h("div", {}, overview, thread.element);
   // Also while nobody looks, because the title counts the letters.
   const letters = new Polled<Letters>("letters?limit=200", () => true, (value) => {
@@ -43,6 +45,7 @@ export function lettersPanel(app: App, changed: () => void): LettersPanel {
     changed();
     void attempt(previews.refresh()).then((fresh) => {
       show(value.conversations);
+      changed();
       if (fresh) notify(fresh, app.writeTo);
     });
   });
@@ -62,20 +65,21 @@ export function lettersPanel(app: App, changed: () => void): LettersPanel {
     const sent = letters.value?.letters.find((letter: Letter) => letter.to === who);
     const text = sent && app.written.get(sent.id);
     const mine = text && sent.created_ms >= (received?.at ?? 0);
-    return mine ? `You: ${visible(splitTickets(text).rest, 140)}` : (received?.text ?? "");
+    if (!mine) return received?.text ?? "";
+    return `You: ${summaryOf(tickets.of(text.slice(0, PREVIEWED_MAX)))}`;
   };
   const show = (conversations: readonly Conversation[]): void => {
     none.hidden = conversations.length > 0;
     keyed(list, conversations, (one) => one.with, (one) => {
-      return h("button", { type: "button", class: "item conversation", "data-with": one.with, onclick: () => open(one.with) },
+      return h("button", { type: "button", class: "item conversation", "data-with": one.with, onclick: () => app.writeTo(one.with) },
         h("strong", { class: "peer" }), h("span", { class: "badge" }), h("span", { class: "preview peer" }), h("span", { class: "muted" }));
     }, (item, one) => {
       const [name, badge, preview, rest] = Array.from(item.children) as [Element, Element, Element, Element];
       setText(preview, previewOf(one));
       setText(name, nameOf({ id: one.with, label: one.label }));
       setText(badge, one.unread ? `${one.unread} new` : "");
-      const waiting = one.waiting ? `, ${one.waiting} under way` : "";
-      setText(rest, `${one.received} in, ${one.sent} out${waiting} · ${ago(one.last_ms)} ago`);
+      const waiting = one.waiting ? `, ${one.waiting} pending` : "";
+      setText(rest, `${one.received} received, ${one.sent} sent${waiting} · ${ago(one.last_ms)} ago`);
       setAttr(item, "data-unread", one.unread ? "true" : null);
     });
   };
@@ -88,14 +92,16 @@ export function lettersPanel(app: App, changed: () => void): LettersPanel {
   const unread = (): number => letters.value?.conversations.reduce((sum, one) => sum + one.unread, 0) ?? 0;
   return {
     name: "letters",
-    title: "Letters",
+    title: "Messages",
     element,
     unread,
     badge: () => String(unread() || ""),
     hear: (state, before) => {
       if (state.whole !== before.whole || state.letterNews !== before.letterNews) letters.stale();
     },
-    writeTo: (id) => open(id),
+    previews,
+    conversations: () => letters.value?.conversations ?? [],
+    open: (query) => (query.get("with") ? open(query.get("with") ?? "") : close()),
     update: (state, before) => {
       if (state.files !== before?.files || state.transfers !== before?.transfers) thread.show();
       if (state.outbox !== before?.outbox) thread.turned(state.outbox);

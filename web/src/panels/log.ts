@@ -10,7 +10,7 @@ const LEVELS = ["error", "warn", "info", "debug", "trace"];
 
 export function logPanel(app: App): Panel {
   const lines = h("ol", { class: "log", tabindex: 0, "aria-label": "Log" });
-  const level = h("select", { name: "level", "aria-label": "Least level" }, ...LEVELS.map((one) => h("option", { value: one }, one)));
+  const level = h("select", { name: "level", "aria-label": "Log level" }, ...LEVELS.map((one) => h("option", { value: one }, one)));
   level.value = "info";
   const words = h("input", { type: "search", name: "log-filter", placeholder: "Filter the log", "aria-label": "Filter the log" });
   const shownOf = h("span", { class: "muted" });

@@ -18,7 +18,7 @@ export function membersPanel(app: App, shown: () => boolean): Panel {
   const load = async (): Promise<void> => {
     const { MembersView } = await import("../members/view");
     view ??= new MembersView(() => void members.now());
-    element.replaceChildren(view.element);
+    element.append(view.element);
     show();
   };
   return {

@@ -2,7 +2,7 @@
 
 import { post } from "../api";
 import { formDialog } from "../dialog";
-import { h, keyed, setText } from "../dom";
+import { button, h, keyed, partOf, setText } from "../dom";
 import type { Offered, OfferedPort } from "../shapes";
 import { attempt, said } from "../toast";
 import { count, visible } from "../words";
@@ -12,7 +12,7 @@ export class Offers {
   readonly #list = h("div", { class: "list" });
 
   constructor(readonly refresh: () => Promise<void>) {
-    this.element = h("section", { class: "offers", hidden: true }, h("h2", {}, "Offered ports"), this.#list);
+    this.element = h("section", { class: "offers", hidden: true }, h("h3", {}, "Offered ports"), this.#list);
   }
 
   show(offers: OfferedPort[]): void {
@@ -44,7 +44,7 @@ export class Offers {
         h("strong", { class: "peer name" }, `Port ${port} (${visible(service, 300)}) for ${audience}`),
         source === "settings"
           ? h("span", {}, "set in forward.offer")
-          : h("button", { type: "button", class: "small stop", onclick: () => void stop() }, "Stop"),
+          : button("Stop", "small stop", () => void stop()),
       ),
       h("p", { class: "numbers" }),
       h("p", { class: "problem" }),
@@ -54,6 +54,6 @@ export class Offers {
 
 function update(element: HTMLElement, offer: OfferedPort): void {
   const clients = offer.clients.map((client) => `${visible(client.name)}: ${count(client.connections, "connection")}`);
-  setText(element.querySelector(".numbers") as Element, clients.join(" · ") || "Nobody is connected");
-  setText(element.querySelector(".problem") as Element, visible(offer.problem ?? "", 300));
+  setText(partOf(element, ".numbers"), clients.join(" · ") || "No connections");
+  setText(partOf(element, ".problem"), visible(offer.problem ?? "", 300));
 }

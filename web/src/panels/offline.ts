@@ -1,16 +1,16 @@
 // The nodes that are gone for a while, folded into one line below the others.
 
 import type { App } from "../app";
-import { h, keyed, setAttr, setText } from "../dom";
+import { button, h, keyed, setAttr, setText } from "../dom";
 import type { Peer } from "../shapes";
-import { ago, count, nameOf } from "../words";
+import { ago, count, nameOf, stateName } from "../words";
 
 const SHOWN_MAX = 300;
 
 export class OfflineList {
   readonly element: HTMLElement;
   #fold = h("button", { type: "button", class: "fold", onclick: () => this.app.fold(!this.app.offline.shown) });
-  #all = h("button", { type: "button", class: "small", onclick: () => this.#remove(this.#rows) }, "Remove all");
+  #all = button("Hide all", "small", () => this.#remove(this.#rows));
   #list = h("ul");
   #more = h("p", { class: "muted more" });
   #rows: readonly Peer[] = [];
@@ -28,20 +28,20 @@ export class OfflineList {
     setAttr(this.#fold, "aria-expanded", String(open));
     this.#all.hidden = !open || rows.length < 2;
     this.#list.hidden = !open;
-    setText(this.#more, open && rows.length > SHOWN_MAX ? `and ${count(rows.length - SHOWN_MAX, "more node")}; Find shows them` : "");
+    setText(this.#more, open && rows.length > SHOWN_MAX ? `${count(rows.length - SHOWN_MAX, "more device")}; use the search` : "");
     if (!open) return this.#list.replaceChildren();
     keyed(this.#list, rows.slice(0, SHOWN_MAX), (row) => row.id ?? "", (row) => this.#make(row), (item, row) => {
       const { nodes } = this.app.store.state;
       const node = nodes.get(row.id ?? "");
       setText(item.children[0] as Element, nameOf({ id: row.id ?? "", label: row.label }));
-      setText(item.children[1] as Element, `${node?.state ?? row.state} ${ago(node?.since_ms ?? row.since_ms)} ago`);
+      setText(item.children[1] as Element, `${stateName(node?.state ?? row.state)} for ${ago(node?.since_ms ?? row.since_ms)}`);
     });
   }
 
   #make(row: Peer): HTMLLIElement {
     return h("li", { "data-offline": row.id },
       h("button", { type: "button", class: "peer link", onclick: () => this.app.choose(row.id ?? "") }), h("span", { class: "muted" }),
-      h("button", { type: "button", class: "small remove", title: "Out of sight in this browser, until it comes back", onclick: () => this.#remove([row]) }, "Remove"));
+      button("Hide", "small remove", () => this.#remove([row]), { title: "Hide in this browser until it reconnects" }));
   }
 
   #remove(rows: readonly Peer[]): void {

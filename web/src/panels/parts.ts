@@ -1,6 +1,6 @@
 // Small elements that several panels use.
 
-import { h, keyed, setAttr, setText } from "../dom";
+import { button, h, keyed, setAttr, setText } from "../dom";
 import type { FileRow } from "../shapes";
 import { copy } from "../toast";
 import { nameOf, short, size, visible } from "../words";
@@ -23,7 +23,7 @@ export function fillPill(cell: HTMLElement, word: string, kind = word): void {
 /** Shows where a file lies, with a way to copy it. */
 export function fillPlace(element: HTMLElement, path: string): void {
   if (!element.firstElementChild) {
-    element.append(h("span", { class: "peer" }), h("button", { type: "button", class: "small copy-place", onclick: () => void copy(element.title, "The path") }, "Copy"));
+    element.append(h("span", { class: "peer" }), button("Copy", "small copy-place", () => void copy(element.title, "Path")));
   }
   element.hidden = path === "";
   element.title = path;
@@ -34,6 +34,15 @@ export function fillPlace(element: HTMLElement, path: string): void {
 export function fillReceivers(list: HTMLElement, receivers: FileRow["receivers"]): void {
   keyed(list, receivers ?? [], ({ id }) => id, () => h("li"), (item, { id, label, bytes, bytes_per_second: rate }) =>
     setText(item, `to ${nameOf({ id, label })}: ${size(bytes)}${rate ? `, ${size(rate)}/s` : ""}`));
+}
+
+/** A progress bar; `fillBar` sets its value. */
+export const bar = (): HTMLElement => h("div", { class: "bar", role: "progressbar", "aria-valuemin": 0, "aria-valuemax": 100 }, h("div"));
+
+export function fillBar(element: Element, percent: number, label: string): void {
+  (element.firstElementChild as HTMLElement).style.width = `${percent}%`;
+  setAttr(element, "aria-valuenow", String(percent));
+  setAttr(element, "aria-label", label);
 }
 
 export const hint = (words: string): HTMLElement => h("p", { class: "muted hint" }, words);

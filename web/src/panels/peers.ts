@@ -9,31 +9,31 @@ import { indirectOf, reachOf } from "../reach";
 import type { Peer, Peers } from "../shapes";
 import type { Panel } from "../tabs";
 import { Table } from "../table";
-import { ago, commands, nameOf, rtt, visible } from "../words";
+import { ago, nameOf, rtt, stateName, visible } from "../words";
 import { fillNode, fillPill, hint } from "./parts";
 import { OfflineList } from "./offline";
 import type { Ports } from "./ports";
 
-const DIALLED = { out: "this node dialled it", in: "it dialled this node" };
+const DIALLED = { out: "outgoing", in: "incoming" };
 
 /** `peers` is shared with the card, which shows pins and bans. */
 export function peersPanel(app: App, peers: Polled<Peers>, ports: Ports): Panel {
   const table = new Table<Peer>(
-    "Peers",
+    "Devices",
     [
       {
-        name: "node", title: "Node", class: "grow", by: (peer) => nameOf({ id: peer.id ?? "", label: peer.label }).toLowerCase(),
+        name: "node", title: "Device", class: "grow", by: (peer) => nameOf({ id: peer.id ?? "", label: peer.label }).toLowerCase(),
         fill: (cell, peer) => {
           fillNode(cell, peer.id ?? "", peer.label || (peer.id ? "" : (peer.addr ?? "")));
           const indirect = indirectOf(peer);
-          const marks = [peer.pinned && "pinned", peer.banned && "banned", peer.problem && commands(visible(peer.problem, 120)), indirect && `not directly: ${indirect}`];
+          const marks = [peer.pinned && "pinned", peer.banned && "banned", peer.problem && visible(peer.problem, 120), indirect && `no direct connection: ${indirect}`];
           if (cell.children.length < 3) cell.append(h("span", { class: "problem" }));
           setText(cell.children[2] as Element, marks.filter(Boolean).join(", "));
         },
       },
-      { name: "state", title: "State", by: (peer) => peer.state, fill: (cell, peer) => fillPill(cell, stateOf(app, peer)) },
+      { name: "state", title: "State", by: (peer) => peer.state, fill: (cell, peer) => fillPill(cell, stateName(stateOf(app, peer)), stateOf(app, peer)) },
       {
-        name: "link", title: "Reached", class: "reached", by: (peer) => reachOf(peer, app.store.state.nodes),
+        name: "link", title: "Connection", class: "reached", by: (peer) => reachOf(peer, app.store.state.nodes),
         fill: (cell, peer) => {
           setText(cell, reachOf(peer, app.store.state.nodes));
           setAttr(cell, "title", peer.direction ? DIALLED[peer.direction] : null);
@@ -43,7 +43,7 @@ export function peersPanel(app: App, peers: Polled<Peers>, ports: Ports): Panel 
         name: "rtt", title: "RTT", class: "number", by: (peer) => peer.rtt_us ?? Infinity,
         fill: (cell, peer) => {
           setText(cell, rtt(peer.rtt_us));
-          setAttr(cell, "data-step", peer.rtt_us ? String(stepOf(peer.rtt_us)) : null);
+          setAttr(cell, "class", peer.rtt_us ? `number step-${stepOf(peer.rtt_us)}` : "number");
         },
       },
       { name: "since", title: "Since", class: "number", by: (peer) => -peer.since_ms, fill: (cell, peer) => setText(cell, ago(peer.since_ms)) },
@@ -53,11 +53,11 @@ export function peersPanel(app: App, peers: Polled<Peers>, ports: Ports): Panel 
     (row, peer) => {
       setAttr(row, "data-peer", peer.id ?? "");
       setAttr(row, "data-state", stateOf(app, peer));
-      row.classList.toggle("chosen", peer.id !== null && app.picture.scene.selected === peer.id);
+      row.classList.toggle("chosen", peer.id !== null && app.chosen === peer.id);
     },
   );
-  const none = hint("Nobody else yet. Press “Add a machine” to invite one.");
-  const unmatched = hint("Nobody fits what you look for.");
+  const none = hint("No other devices yet. Choose “Add device” to invite one.");
+  const unmatched = hint("No matching devices.");
   const offline = new OfflineList(app);
   const show = (): void => {
     const all = peers.value?.peers ?? [];
@@ -69,7 +69,7 @@ export function peersPanel(app: App, peers: Polled<Peers>, ports: Ports): Panel 
   };
   return {
     name: "peers",
-    title: "Peers",
+    title: "Devices",
     element: h("div", {}, none, unmatched, table.element, offline.element, ports.element, ports.offers.element),
     badge: () => "",
     // A link that others carry is in no event, but is counted.

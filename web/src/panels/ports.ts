@@ -2,7 +2,7 @@
 
 import { post } from "../api";
 import { formDialog } from "../dialog";
-import { h, keyed, setText } from "../dom";
+import { button, h, keyed, setText } from "../dom";
 import { Polled } from "../poll";
 import type { Forward, Forwarded, Forwards } from "../shapes";
 import { attempt, copy, said } from "../toast";
@@ -18,7 +18,7 @@ export class Ports {
 
   constructor(shown: () => boolean) {
     const list = h("div", { class: "list" });
-    this.element = h("section", { class: "ports", hidden: true }, h("h2", {}, "Forwarded ports"), list);
+    this.element = h("section", { class: "ports", hidden: true }, h("h3", {}, "Forwarded ports"), list);
     this.#rows = new Polled<Forwards>("forwards", shown, ({ forwards, offers }) => {
       this.offers.show(offers ?? []);
       this.element.hidden = forwards.length === 0;
@@ -32,16 +32,16 @@ export class Ports {
 
   /** Asks which port of a node to use here. */
   open(id: string, name: string, done: () => void): void {
-    const words = `Programs on this machine reach the port of ${name} through a local port. ${name} must offer the port first.`;
+    const words = `Forwards a local port to a port on ${name}. ${name} must offer the port first.`;
     const fields = [
-      { name: "port", label: "Port there", hint: "22", required: true, max: 5 },
-      { name: "local", label: "Port here (empty: any free one)", hint: "2222", max: 5 },
+      { name: "port", label: "Remote port", hint: "22", required: true, max: 5 },
+      { name: "local", label: "Local port (empty: any free port)", hint: "2222", max: 5 },
       { name: "save", label: "Keep this forward after a restart", kind: "check" } as const,
     ];
-    formDialog("Use a port", words, fields, "Use", async (data) => {
+    formDialog("Forward a port", words, fields, "Forward", async (data) => {
       const [port, local] = ["port", "local"].map((field) => numberOf(String(data.get(field)).trim()));
       const opened = await post<Forwarded>("forward", { to: id, port, local, save: data.get("save") !== null });
-      said(`127.0.0.1:${opened.local} leads to port ${port} of ${name}`);
+      said(`Forwarding 127.0.0.1:${opened.local} to port ${port} of ${name}`);
       await this.#rows.now();
       done();
     });
@@ -55,8 +55,8 @@ export class Ports {
     return h("article", { class: "item port", "data-port": local },
       h("header", {},
         h("strong", { class: "peer name" }),
-        h("button", { type: "button", class: "small", onclick: () => void copy(`127.0.0.1:${local}`, "The address") }, "Copy address"),
-        h("button", { type: "button", class: "small stop", onclick: () => void stop() }, "Stop"),
+        button("Copy address", "small", () => void copy(`127.0.0.1:${local}`, "Address")),
+        button("Stop", "small stop", () => void stop()),
       ),
       h("p", { class: "numbers" }),
       h("p", { class: "problem" }),
@@ -71,7 +71,7 @@ const numberOf = (text: string): number | string =>
 function change(element: HTMLElement, row: Forward): void {
   const [name, numbers, problem] = [".name", ".numbers", ".problem"].map((part) => element.querySelector(part) as Element) as [Element, Element, Element];
   setText(name, `127.0.0.1:${row.local} → port ${row.port} of ${visible(row.to)}`);
-  const passed = `${size(row.bytes_sent)} there, ${size(row.bytes_received)} back`;
+  const passed = `${size(row.bytes_sent)} sent, ${size(row.bytes_received)} received`;
   const interrupted = row.interrupted ? `, ${row.interrupted} interrupted` : "";
   setText(numbers, `${count(row.connections, "connection")} open${interrupted} · ${passed}`);
   setText(problem, visible(row.problem ?? "", 300));

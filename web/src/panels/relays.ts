@@ -14,25 +14,25 @@ export function relaysPanel(app: App, shown: () => boolean): Panel {
   const table = new Table<Relay>(
     "Relays",
     [
-      { name: "node", title: "Node", class: "grow", by: (row) => nameOf(row).toLowerCase(), fill: (cell, row) => fillNode(cell, row.id, row.label) },
-      { name: "offers", title: "Offers", by: (row) => offers(row), fill: (cell, row) => setText(cell, offers(row)) },
-      { name: "state", title: "State", by: (row) => row.state, fill: (cell, row) => setText(cell, visible(row.state, 60) + (row.guard ? ", kept as first" : "")) },
-      { name: "delivered", title: "Signed", class: "number", by: (row) => -row.delivered, fill: (cell, row) => setText(cell, String(row.delivered)) },
-      { name: "silent", title: "Silent", class: "number", by: (row) => -row.silent, fill: (cell, row) => setText(cell, String(row.silent)) },
+      { name: "node", title: "Device", class: "grow", by: (row) => nameOf(row).toLowerCase(), fill: (cell, row) => fillNode(cell, row.id, row.label) },
+      { name: "offers", title: "Services", by: (row) => offers(row), fill: (cell, row) => setText(cell, offers(row)) },
+      { name: "state", title: "State", by: (row) => row.state, fill: (cell, row) => setText(cell, visible(row.state, 60) + (row.guard ? ", entry guard" : "")) },
+      { name: "delivered", title: "Confirmed", class: "number", by: (row) => -row.delivered, fill: (cell, row) => setText(cell, String(row.delivered)) },
+      { name: "silent", title: "Unconfirmed", class: "number", by: (row) => -row.silent, fill: (cell, row) => setText(cell, String(row.silent)) },
     ],
     (row) => row.id,
     (row) => app.choose(row.id),
   );
   const relays = new Polled<Relays>("relays", shown, (value) => {
     const here = [
-      value.volunteer ? "This node passes letters on for others" : "This node passes no letters on",
-      value.mailbox ? `and keeps ${count(value.kept.letters, "letter")} for ${count(value.kept.readers, "absent reader")}` : "and keeps none for others",
+      value.volunteer ? "This device relays messages" : "This device does not relay messages",
+      value.mailbox ? `and stores ${count(value.kept.letters, "message")} for ${count(value.kept.readers, "offline recipient")}` : "and is not a mailbox",
     ];
     const ours = value.mailboxes.map((box) => nameOf(box)).join(", ");
-    setText(words, `${here.join(" ")}. ${ours ? `While it is away, ${ours} keep its letters.` : "Nobody has agreed to keep its letters."}`);
+    setText(words, `${here.join(" ")}. ${ours ? `Its mailboxes while it is offline: ${ours}.` : "No mailbox stores its messages while it is offline."}`);
     table.show(value.nodes);
   });
-  const about = hint("Signed: letters passed on by it that were confirmed by their reader. Silent: letters without an answer.");
+  const about = hint("A relayed message is confirmed when its recipient returns a delivery receipt.");
   return {
     name: "relays",
     title: "Relays",
@@ -44,4 +44,4 @@ export function relaysPanel(app: App, shown: () => boolean): Panel {
 }
 
 const offers = (row: Relay): string =>
-  [row.volunteer && "relay", row.mailbox && "mailbox"].filter(Boolean).join(" + ") || "nothing";
+  [row.volunteer && "relay", row.mailbox && "mailbox"].filter(Boolean).join(" + ") || "none";

@@ -3,12 +3,13 @@
 import { get, post } from "../api";
 import type { App } from "../app";
 import { formDialog } from "../dialog";
-import { h, keyed, setAttr, setText } from "../dom";
+import { alertBox, h, keyed, partOf, setAttr, setText } from "../dom";
 import { failureOf } from "../failure";
 import { icon } from "../icons";
 import { save } from "../save";
 import { joinFolder } from "../join";
-import { splitTickets, type FolderTicket, type Split, type Ticket } from "../ticket";
+import { replace } from "../route";
+import { type FolderTicket, type Split, type Ticket, Tickets } from "../tickets";
 import type { Correspondence, Deleted, Inbox, Letter, OutboxEvent, Pushed, Received } from "../shapes";
 import { attempt, failed, noted, said } from "../toast";
 import { count, nameOf, size, time, visible, visibleLines } from "../words";
@@ -38,14 +39,15 @@ export class Thread {
   readonly element = h("section", { class: "thread", hidden: true });
   #who = "";
   #title = h("h2", { class: "peer" });
-  #lines = h("ol", { class: "letters", "aria-live": "polite", "aria-label": "Letters", tabindex: 0 });
-  #problem = h("div", { role: "alert" });
-  #text = h("textarea", { name: "text", rows: 3, required: true, maxlength: 1_000_000, placeholder: "Write a letter", "aria-label": "Letter", "aria-describedby": "letter-keys", enterkeyhint: "send" });
+  #lines = h("ol", { class: "letters", "aria-live": "polite", "aria-label": "Messages", tabindex: 0 });
+  #problem = alertBox();
+  #text = h("textarea", { name: "text", rows: 3, required: true, maxlength: 1_000_000, placeholder: "Write a message", "aria-label": "Message", "aria-describedby": "letter-keys", enterkeyhint: "send" });
   #send = h("button", { type: "submit", class: "primary" }, "Send");
   #received = new Map<string, Came>();
   #sent = new Map<string, Sent>();
   /** The letters that were there when the conversation was opened are known. */
   #whole = false;
+  #tickets = new Tickets(() => this.show());
   #asking = false;
   #again = false;
 
@@ -56,7 +58,7 @@ export class Thread {
   ) {
     const attach = h("button", { type: "button", name: "attach", onclick: () => this.app.uploads.choose(this.#who, this.#name()) }, "Send a file…");
     const form = h("form", { name: "letter", class: "compose" }, this.#text, h("div", { class: "buttons" }, this.#send, attach),
-      h("p", { id: "letter-keys", class: "muted" }, "Enter sends, Shift + Enter begins a new line."), this.#problem);
+      h("p", { id: "letter-keys", class: "muted" }, "Enter to send, Shift+Enter for a new line."), this.#problem);
     form.addEventListener("submit", (event) => {
       event.preventDefault();
       void this.#push();
@@ -82,7 +84,6 @@ export class Thread {
     this.#whole = false;
     this.element.hidden = false;
     this.#problem.replaceChildren();
-    setText(this.#title, this.#name());
     this.sent(sent);
     this.came();
     this.#text.focus();
@@ -182,18 +183,18 @@ export class Thread {
   #delete(ids: string[] | null, mine: boolean): void {
     const name = this.#name();
     const [title, words] = ids
-      ? ["Delete this letter?", "It is deleted on this machine. A letter that is under way is not sent any more."]
-      : [`Delete the conversation with ${name}?`, "All letters in both directions are deleted on this machine."];
-    const fields = mine ? [{ name: "everywhere", label: `Also at ${name}, unless somebody there has read ${ids ? "it" : "them"}`, kind: "check" } as const] : [];
+      ? ["Delete this message?", "It is deleted on this device. A pending message is not sent."]
+      : [`Delete the conversation with ${name}?`, "All sent and received messages are deleted on this device."];
+    const fields = mine ? [{ name: "everywhere", label: `Also delete on ${name}, if unread`, kind: "check" } as const] : [];
     const who = this.#who;
     const dialog = formDialog(title, words, fields, "Delete", async (data) => {
       const done = await post<Deleted>("letters/delete", { with: who, ...(ids && { letters: ids }), everywhere: data.get("everywhere") !== null });
-      said(`${count(done.deleted, "letter")} deleted${done.asked ? `; ${name} is asked to delete ${done.asked === 1 ? "it" : "them"}, too` : ""}`);
+      said(`${count(done.deleted, "message")} deleted${done.asked ? `; deletion requested on ${name}` : ""}`);
       if (ids) this.again();
       else this.back();
       this.changed();
     }, "delete letters");
-    setAttr(dialog.querySelector("[type=submit]") as Element, "class", "danger");
+    setAttr(partOf(dialog, "[type=submit]"), "class", "danger");
   }
 
   async #push(): Promise<void> {
@@ -203,11 +204,11 @@ export class Thread {
     try {
       const letter = await post<Pushed>("letters", { to: this.#who, text });
       this.app.written.keep(letter.id, text);
-      if (this.#who !== letter.to) this.open(letter.to, []);
+      if (this.#who && this.#who !== letter.to) this.open(letter.to, []);
+      replace("letters", { with: this.#who });
       this.#sent.set(letter.id, letter);
       this.#text.value = "";
       for (const warning of letter.warnings ?? []) noted(visible(warning, 300));
-      setText(this.#title, this.#name());
       this.show();
       this.changed();
     } catch (error) {
@@ -230,24 +231,25 @@ export class Thread {
   /** The reason for its state, or its relays. */
   #note({ why, hops }: Sent): string {
     const { nodes } = this.app.store.state;
-    return why || (hops?.length ? `through ${hops.map((hop) => nameOf(nodes.get(hop), hop)).join(" and ")}` : "");
+    return why || (hops?.length ? `via ${hops.map((hop) => nameOf(nodes.get(hop), hop)).join(" and ")}` : "");
   }
 
   show(): void {
     if (!this.#who) return;
+    setText(this.#title, this.#name());
     const lines: Line[] = [];
     for (const [key, letter] of this.#received) {
-      const text = letter.text ?? `(${size(((letter.body_base64?.length ?? 0) * 3) / 4)} that are no text)`;
-      const note = letter.request ? "from somebody this node does not know" : "";
+      const text = letter.text ?? `(${size(((letter.body_base64?.length ?? 0) * 3) / 4)} of binary data)`;
+      const note = letter.request ? "from an unknown device" : "";
       lines.push({ key, mine: false, at: letter.received_ms, text, state: "", note });
     }
     for (const [key, letter] of this.#sent) {
-      const text = this.app.written.get(key) ?? "(Its text is not kept here.)";
+      const text = this.app.written.get(key) ?? "(Text not stored on this device.)";
       lines.push({ key, mine: true, at: letter.created_ms, text, state: letter.state, note: this.#note(letter) });
     }
     lines.sort((a, b) => a.at - b.at);
     const before = this.#lines.childElementCount;
-    keyed(this.#lines, lines.slice(-SHOWN_MAX), (line) => line.key, makeLine, (item, line) => changeLine(this.app, item, line, () => this.#delete([line.key.split(" ").at(-1) ?? ""], line.mine)));
+    keyed(this.#lines, lines.slice(-SHOWN_MAX), (line) => line.key, makeLine, (item, line) => changeLine(this.app, item, line, this.#tickets.of(line.text), () => this.#delete([line.key.split(" ").at(-1) ?? ""], line.mine)));
     if (this.#lines.childElementCount > before) this.#lines.scrollTop = this.#lines.scrollHeight;
   }
 }
@@ -255,24 +257,15 @@ export class Thread {
 function makeLine(line: Line): HTMLLIElement {
   return h("li", { class: line.mine ? "mine" : "theirs", "data-letter": line.key.split(" ").at(-1) },
     h("p", { class: "text peer" }), h("div", { class: "shared" }), h("div", { class: "shared folders" }), h("p", { class: "numbers" }, h("span"), h("span", { class: "pill" }), h("span"),
-      h("button", { type: "button", class: "icon delete", "aria-label": "Delete this letter", title: "Delete this letter" }, icon("close"))));
+      h("button", { type: "button", class: "icon delete", "aria-label": "Delete this message", title: "Delete this message" }, icon("close"))));
 }
 
-interface Searched extends Split {
-  text: string;
-}
-
-/** What was found in each letter, because a long one takes time. */
-const searched = new WeakMap<HTMLLIElement, Searched>();
-
-function changeLine(app: App, item: HTMLLIElement, line: Line, remove: () => void): void {
-  (item.querySelector(".delete") as HTMLElement).onclick = remove;
-  let found = searched.get(item);
-  if (found?.text !== line.text) searched.set(item, (found = { text: line.text, ...splitTickets(line.text) }));
-  setText(item.querySelector(".text") as Element, visibleLines(found.rest));
-  const shared = item.querySelector(".shared") as Element;
-  keyed(shared, found.tickets.slice(0, FILES_MAX), (ticket) => ticket.file, makeFile, (box, ticket) => changeFile(app, box, ticket));
-  keyed(item.querySelector(".folders") as Element, found.folders.slice(0, FILES_MAX), (ticket) => ticket.text, makeFolder, () => undefined);
+function changeLine(app: App, item: HTMLLIElement, line: Line, found: Split, remove: () => void): void {
+  partOf(item, ".delete").onclick = remove;
+  setText(partOf(item, ".text"), visibleLines(found.rest));
+  const shared = partOf(item, ".shared");
+  keyed(shared, found.files.slice(0, FILES_MAX), (ticket) => ticket.file_id, makeFile, (box, ticket) => changeFile(app, box, ticket));
+  keyed(partOf(item, ".folders"), found.folders.slice(0, FILES_MAX), ({ ticket }) => ticket, makeFolder, () => undefined);
   const [at, pill, note] = Array.from(item.querySelectorAll(".numbers > span")) as [Element, Element, Element];
   setText(at, time(line.at));
   setText(pill, line.state);
@@ -284,18 +277,18 @@ function changeLine(app: App, item: HTMLLIElement, line: Line, remove: () => voi
 /** A folder whose ticket is in a letter. */
 const makeFolder = (ticket: FolderTicket): HTMLElement =>
   h("div", { "data-shared-folder": visible(ticket.name, 80) }, h("strong", {}, "Shared folder"), h("span", { class: "muted peer" }, visible(ticket.name, 80)),
-    h("button", { type: "button", class: "small", onclick: () => joinFolder({ ticket: ticket.text, name: ticket.name }) }, "Take part…"));
+    h("button", { type: "button", class: "small", onclick: () => joinFolder(ticket) }, "Join…"));
 
 /** A file whose ticket is in a letter. */
-function makeFile({ text, file, bytes }: Ticket): HTMLElement {
-  const download = (): void => void attempt(post("get", { ticket: text, out: null, force: false }), () => "The download has begun");
+function makeFile({ ticket, file_id: file, bytes }: Ticket): HTMLElement {
+  const download = (): void => void attempt(post("get", { ticket, out: null, force: false }), () => "Download started");
   return h("div", { "data-shared": file },
     h("strong", {}, "Shared file"), h("span", {}, bytes ? size(bytes) : ""), h("span", { class: "muted" }),
     h("button", { type: "button", class: "small", onclick: download }, "Download"),
     h("button", { type: "button", class: "small save", hidden: true, title: "Save to this computer" }, "Save"));
 }
 
-function changeFile(app: App, box: HTMLElement, { file }: Ticket): void {
+function changeFile(app: App, box: HTMLElement, { file_id: file }: Ticket): void {
   const { files, transfers } = app.store.state;
   const row = files.get(file);
   const here = row !== undefined && row.pieces > 0 && row.pieces_held === row.pieces;
@@ -304,7 +297,7 @@ function changeFile(app: App, box: HTMLElement, { file }: Ticket): void {
   const [, , state, button, keep] = Array.from(box.children) as [Element, Element, Element, HTMLElement, HTMLElement];
   const last = [...transfers.values()].filter((one) => one.file_id === file && one.kind === "get").at(-1);
   const problem = !here && !running && last?.phase === "failed" ? visible(last.problem ?? "failed", 300) : "";
-  setText(state, running ? `${percent} %` : here ? "on this machine" : problem);
+  setText(state, running ? `${percent} %` : here ? "downloaded" : problem);
   button.hidden = here || running !== undefined;
   keep.hidden = !here;
   keep.onclick = () => void save(row?.path ?? "", visible(row?.name, 80));

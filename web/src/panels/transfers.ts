@@ -3,24 +3,31 @@
 import { resume, stopTransfer } from "../actions";
 import { post } from "../api";
 import type { App } from "../app";
-import { h, keyed, setAttr, setText } from "../dom";
+import { button, h, keyed, setAttr, setText } from "../dom";
 import { save } from "../save";
 import { askWhoGets } from "../send";
 import type { Transfer } from "../shapes";
 import type { Panel } from "../tabs";
 import { attempt, copy } from "../toast";
 import { clock, count, nameOf, size, visible } from "../words";
-import { fillPlace, fillReceivers, hint } from "./parts";
+import { bar, fillBar, fillPlace, fillReceivers, hint } from "./parts";
 
 const OVER = new Set(["done", "stopped", "failed"]);
+
+const PHASES: Partial<Record<Transfer["phase"], string>> = {
+  waiting: "queued",
+  seeking: "finding peers",
+  fetching: "downloading",
+  full: "disk full",
+};
 
 const titleOf = (row: Transfer): string =>
   visible(row.name, 80) || (row.file_id ? row.file_id.slice(0, 8) : visible(row.path, 80));
 
 export function transfersPanel(app: App): Panel {
   const list = h("div", { class: "list" });
-  const none = hint("No transfers yet. Under Files you share a file, or download one with a ticket.");
-  const clear = h("button", { type: "button", class: "small clear", hidden: true, onclick: () => void attempt(post("transfers/clear")) }, "Clear finished");
+  const none = hint("No transfers yet. Share or download a file in Files.");
+  const clear = button("Clear finished", "small clear", () => void attempt(post("transfers/clear")), { hidden: true });
   return {
     name: "transfers",
     title: "Transfers",
@@ -45,13 +52,13 @@ function make(row: Transfer): HTMLElement {
     h("header", {},
       h("strong", { class: "peer name" }),
       h("span", { class: "pill phase" }),
-      h("button", { type: "button", class: "small send" }, "Send to…"),
-      h("button", { type: "button", class: "small ticket" }, "Copy ticket"),
+      button("Send to…", "small send"),
+      button("Copy ticket", "small ticket"),
       h("button", { type: "button", class: "small save", title: "Save to this computer" }, "Save"),
-      h("button", { type: "button", class: "small resume" }, "Resume"),
-      h("button", { type: "button", class: "small stop" }, "Stop"),
+      button("Resume", "small resume"),
+      button("Stop", "small stop"),
     ),
-    h("div", { class: "bar", role: "progressbar", "aria-valuemin": 0, "aria-valuemax": 100 }, h("div")),
+    bar(),
     h("p", { class: "numbers" }),
     h("p", { class: "place" }),
     h("p", { class: "problem" }),
@@ -66,7 +73,7 @@ function change(app: App, element: HTMLElement, row: Transfer): void {
   const over = OVER.has(row.phase);
   setText(part(".name"), title);
   fillPlace(part(".place"), row.path);
-  setText(part(".phase"), row.phase === "done" && row.kind === "get" ? "verified" : row.phase);
+  setText(part(".phase"), row.phase === "done" && row.kind === "get" ? "verified" : (PHASES[row.phase] ?? row.phase));
   setAttr(part(".phase"), "data-kind", row.phase);
   setAttr(element, "data-phase", row.phase);
   const stop = part<HTMLButtonElement>(".stop");
@@ -79,22 +86,19 @@ function change(app: App, element: HTMLElement, row: Transfer): void {
   part(".resume").onclick = () => void resume(row.ticket ?? "", row.path, title);
   const ticket = part<HTMLButtonElement>(".ticket");
   ticket.hidden = !row.ticket;
-  ticket.onclick = () => void copy(row.ticket ?? "", "The ticket");
+  ticket.onclick = () => void copy(row.ticket ?? "", "Ticket");
   const send = part<HTMLButtonElement>(".send");
   send.hidden = row.phase !== "done" || !row.ticket;
   send.onclick = () => askWhoGets(app, row.file_id ?? "", { name: title, bytes: row.bytes, ticket: row.ticket ?? "" });
   const done = row.bytes > 0 ? Math.min(1, row.bytes_done / row.bytes) : row.phase === "done" ? 1 : 0;
-  const bar = part(".bar");
-  (bar.firstElementChild as HTMLElement).style.width = `${(done * 100).toFixed(1)}%`;
-  setAttr(bar, "aria-valuenow", String(Math.round(done * 100)));
-  setAttr(bar, "aria-label", `${title}: ${Math.round(done * 100)} percent`);
+  fillBar(part(".bar"), Math.round(done * 100), title);
   setText(part(".numbers"), numbers(row, done, over));
   const problem = visible(row.problem ?? "", 400) || (row.left_out ?? []).map((one) => visible(one, 120)).join("; ");
   setText(part(".problem"), problem);
   fillReceivers(part(".receivers"), row.receivers);
   const sources = over ? [] : row.sources;
   keyed(part(".sources"), sources, (source) => source.id, () => h("li"), (item, source) => {
-    const lies = source.lies ? `, ${count(source.lies, "wrong piece")}` : "";
+    const lies = source.lies ? `, ${count(source.lies, "corrupt piece")}` : "";
     const name = nameOf(app.store.state.nodes.get(source.id), source.id);
     // A source that only waits for a rate limit has no measured rate.
     const rate = source.bytes_per_second ? `, ${size(source.bytes_per_second)}/s` : "";

@@ -1,13 +1,13 @@
 // Nodes and links as text, for people who cannot see the picture.
 
-import type { App } from "./app";
-import { byId, h, setAttr, setText } from "./dom";
-import { icon } from "./icons";
-import { fillNode, fillPill } from "./panels/parts";
-import type { Link, NodeRow } from "./shapes";
-import { linkKey, type State } from "./store";
-import { Table } from "./table";
-import { ago, nameOf, rtt } from "./words";
+import type { App } from "../app";
+import { button, byId, h, setAttr, setText } from "../dom";
+import { icon } from "../icons";
+import { fillNode, fillPill } from "../panels/parts";
+import type { Link, NodeRow } from "../shapes";
+import { linkKey, type State } from "../store";
+import { Table } from "../table";
+import { ago, nameOf, rtt, stateName } from "../words";
 
 export class TextTable {
   #box = byId("text-table");
@@ -16,19 +16,19 @@ export class TextTable {
 
   constructor(readonly app: App) {
     const name = (id: string): string => nameOf(app.store.state.nodes.get(id), id);
-    this.#nodes = new Table<NodeRow>("Nodes", [
-      { name: "node", title: "Node", class: "grow", by: (row) => nameOf(row).toLowerCase(), fill: (cell, row) => fillNode(cell, row.id, row.label) },
-      { name: "state", title: "State", by: (row) => row.state, fill: (cell, row) => fillPill(cell, row.id === app.store.state.me ? `${row.state}, this node` : row.state, row.state) },
+    this.#nodes = new Table<NodeRow>("Devices", [
+      { name: "node", title: "Device", class: "grow", by: (row) => nameOf(row).toLowerCase(), fill: (cell, row) => fillNode(cell, row.id, row.label) },
+      { name: "state", title: "State", by: (row) => row.state, fill: (cell, row) => fillPill(cell, row.id === app.store.state.me ? "this device" : stateName(row.state), row.state) },
       { name: "since", title: "Since", class: "number", by: (row) => -row.since_ms, fill: (cell, row) => setText(cell, ago(row.since_ms)) },
     ], (row) => row.id, (row) => app.choose(row.id), (element, row) => setAttr(element, "data-node-row", row.id));
-    this.#links = new Table<Link>("Links", [
-      { name: "from", title: "Who dialled", class: "grow", by: (row) => name(row.from).toLowerCase(), fill: (cell, row) => fillNode(cell, row.from, app.store.state.nodes.get(row.from)?.label ?? "") },
-      { name: "to", title: "Whom", class: "grow", by: (row) => name(row.to).toLowerCase(), fill: (cell, row) => fillNode(cell, row.to, app.store.state.nodes.get(row.to)?.label ?? "") },
+    this.#links = new Table<Link>("Connections", [
+      { name: "from", title: "From", class: "grow", by: (row) => name(row.from).toLowerCase(), fill: (cell, row) => fillNode(cell, row.from, app.store.state.nodes.get(row.from)?.label ?? "") },
+      { name: "to", title: "To", class: "grow", by: (row) => name(row.to).toLowerCase(), fill: (cell, row) => fillNode(cell, row.to, app.store.state.nodes.get(row.to)?.label ?? "") },
       { name: "rtt", title: "RTT", class: "number", by: (row) => row.rtt_us || Infinity, fill: (cell, row) => setText(cell, rtt(row.rtt_us)) },
       { name: "state", title: "State", by: (row) => row.state, fill: (cell, row) => setText(cell, row.state) },
     ], (row) => linkKey(row.from, row.to), undefined, (element, row) => setAttr(element, "data-link-row", linkKey(row.from, row.to)));
-    const close = h("button", { type: "button", class: "icon dismiss", "aria-label": "Back to the picture", title: "Back to the picture (x)", onclick: () => this.toggle() }, icon("close"));
-    this.#box.append(close, h("h2", {}, "Nodes"), this.#nodes.element, h("h2", {}, "Links"), this.#links.element);
+    const close = button(icon("close"), "icon dismiss", () => this.toggle(), { "aria-label": "Back to the graph", title: "Back to the graph (x)" });
+    this.#box.append(close, h("h2", {}, "Devices"), this.#nodes.element, h("h2", {}, "Connections"), this.#links.element);
   }
 
   get shown(): boolean {

@@ -1,0 +1,29 @@
+// The address of a view, such as `#/folders?folder=…`. It is in the fragment, so the daemon serves one page for all.
+
+type Query = Record<string, string>;
+
+/** Views whose name in the address differs from the name of their panel. */
+const SLUGS: Query = { dashboard: "", peers: "devices", letters: "messages" };
+
+/** Empty values are left out. */
+export function addressOf(view: string, query: Query = {}): string {
+  const text = new URLSearchParams(Object.entries(query).filter(([, value]) => value)).toString();
+  return `#/${SLUGS[view] ?? view}${text && `?${text}`}`;
+}
+
+export function routeOf(hash: string): { view: string; query: URLSearchParams } {
+  const [, slug = "", query] = /^#\/([^?]*)\??(.*)/.exec(hash) ?? [];
+  return { view: Object.keys(SLUGS).find((view) => SLUGS[view] === slug) ?? slug, query: new URLSearchParams(query) };
+}
+
+/** Shows a view at once, and adds it to the browser's history. */
+export function go(view: string, query?: Query): void {
+  const address = addressOf(view, query);
+  if (address !== (location.hash || "#/")) history.pushState(null, "", address);
+  dispatchEvent(new Event("hashchange"));
+}
+
+/** Updates the address of a view if it is the current one, without a new history entry. */
+export function replace(view: string, query: Query): void {
+  if (routeOf(location.hash).view === view) history.replaceState(null, "", addressOf(view, query));
+}

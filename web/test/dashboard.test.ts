@@ -1,0 +1,53 @@
+import { expect, it } from "vitest";
+import { attention, type Facts } from "../src/dashboard/attention";
+import { deletedFiles } from "../src/folders/listing";
+import { pathIn, progressOf } from "../src/folders/words";
+import type { SentFile } from "../src/previews";
+import { addressOf, routeOf } from "../src/route";
+import type { FileRow, Folder, PathVersion, Status, Transfer } from "../src/shapes";
+import { EMPTY } from "../src/store";
+
+const NOTHING: Facts = { state: EMPTY, folders: [], offers: [], conversations: [], preview: () => "", sent: [] };
+const withProblems = (...problems: string[]): Facts["state"] => ({ ...EMPTY, status: { problems } as Status });
+const labels = (facts: Partial<Facts>): string[][] => attention({ ...NOTHING, ...facts }).map(({ remedies }) => remedies.map(({ label }) => label));
+
+it("gives every problem a button, also one that the page does not know", () => {
+  const state = withProblems("bob uses another member list", "no link to any peer", "something new");
+  expect(labels({ state })).toEqual([["Open members"], ["Show devices"], ["Show log"]]);
+  const notices = [{ kind: "other", problem: true, text: "new", fixes: [{ action: "other", effect: "do it", command: "" }] }];
+  expect(labels({ folders: [{ name: "a", notices } as Folder] })).toEqual([["Show details"]]);
+});
+
+it("lists a folder's problem once, and no notice that is only information", () => {
+  const fixes = [{ action: "revert", effect: "revert", command: "" }, { action: "confirm", effect: "confirm", command: "" }];
+  const notices = [{ kind: "held", problem: true, text: "held", fixes }, { kind: "polling", problem: false, text: "polling", fixes: [] }];
+  expect(labels({ state: withProblems("folder a: held; run it"), folders: [{ name: "a", notices } as Folder] })).toEqual([["Revert", "Confirm"]]);
+});
+
+it("offers a file that was sent until its download has started", () => {
+  const sent = [{ file_id: "f", bytes: 2048, message: { from: "b", label: "bob", text: "" } } as SentFile];
+  const during = (phase: Transfer["phase"]): Facts["state"] => ({ ...EMPTY, transfers: new Map([[1, { file_id: "f", phase } as Transfer]]) });
+  expect(labels({ sent })).toEqual([["Download 2.0 KiB", "Dismiss"]]);
+  expect(labels({ sent, state: during("failed") })).toHaveLength(1);
+  expect(labels({ sent, state: during("fetching") })).toEqual([]);
+  expect(labels({ sent, state: { ...EMPTY, files: new Map([["f", {} as FileRow]]) } })).toEqual([]);
+});
+
+it("shows full progress only when nothing is pending", () => {
+  expect([[0, 0], [0, 5], [1_000_000, 1]].map(([files = 0, wanted = 0]) => progressOf({ files, wanted }))).toEqual([100, 0, 99]);
+});
+
+it("lists a file as deleted only if it has not come back", () => {
+  const versions = [["d/back", 0, false], ["d/back", 1, true], ["d/e/Gone", 1, true], ["d/e/Gone", 2, true]]
+    .map(([path, number, deleted]) => ({ path, number, deleted, kind: "file" }) as PathVersion);
+  expect(deletedFiles(versions, "/f", "d", "gone").map(({ name, path }) => [name, path])).toEqual([["e/Gone", "/f/d/e/Gone"]]);
+  expect(deletedFiles(versions, "/f", "", "back")).toEqual([]);
+});
+
+it("keeps any path intact in an address, and leaves ~/ to the daemon", () => {
+  const dir = "a b+c/#?&=%25/ü";
+  const { view, query } = routeOf(addressOf("folders", { dir, after: "" }));
+  expect([view, [...query]]).toEqual(["folders", [["dir", dir]]]);
+  expect(["", "#/", "#/messages"].map((hash) => routeOf(hash).view)).toEqual(["dashboard", "dashboard", "letters"]);
+  expect(["~/notes/a", "~a"].map((typed) => pathIn("/f", typed))).toEqual(["~/notes/a", "/f/~a"]);
+});
