@@ -18,7 +18,7 @@ use crate::alarms::Alarms;
 use crate::api::control::{ControlConfig, starter};
 use crate::api::join_info::JoinInfo;
 use crate::api::{DaemonInfo, Token};
-use crate::cli::{CliError, Exit, Flags, ValidSettings, called, hint, start_line};
+use crate::cli::{CliError, Exit, Flags, ValidSettings, called, start_line, state_dir};
 use crate::logs;
 use crate::mail::rows::Recalled;
 use crate::mesh::address_book::AddressBook;
@@ -39,11 +39,13 @@ use crate::store::database::DbError;
 use crate::store::folders::FolderStore;
 use crate::store::identity::Identity;
 use crate::store::letters::LetterStore;
+use crate::store::log_file::{LogFile, Streams};
 use crate::store::members::MemberStore;
 use crate::store::pieces::PieceStore;
 use crate::store::runtime;
 use crate::store::state_dir::{StateDir, StateError};
 use crate::store::{random_secret, unix_ms};
+use crate::text::program::{KITH, PROGRAM};
 use crate::wire::bounded::Text;
 
 /// Maximum number of connections waiting to be accepted.
@@ -52,6 +54,8 @@ const BACKLOG: i32 = 1024;
 const MORE_PORTS: u16 = 16;
 /// Timeout for closing the databases when the process ends.
 const CLOSE: Duration = Duration::from_secs(5);
+/// Maximum width of an error in the log, in columns.
+const LOG_COLUMNS_MAX: usize = 2000;
 
 /// Loads the settings for a command line.
 pub fn effective(flags: &Flags) -> Result<ValidSettings, Problems> {
@@ -62,7 +66,33 @@ pub fn effective(flags: &Flags) -> Result<ValidSettings, Problems> {
 
 /// Runs the daemon in the foreground until it is stopped.
 pub fn run(flags: &Flags) -> Exit {
+    run_until_stopped(flags).unwrap_or_else(|error| error.report())
+}
+
+/// Runs the daemon for `up`: with a log file, and if `detach` is set, without a terminal.
+pub fn serve(flags: &Flags, detach: bool) -> Exit {
+    if detach && let Err(error) = crate::os::program::detach() {
+        return failed("cannot leave the terminal", &error, "").report();
+    }
+    let streams = if detach { Streams::Captured } else { Streams::Shared };
+    let opened = state_dir(flags).map(|dir| LogFile::open(&dir, streams)).transpose();
+    let unopened = opened.map(|file| file.map(logs::redirect)).err();
+    logs::set("info", logs::Format::Text);
+    // A node on a full or read-only disk still runs.
+    if let Some(error) = unopened {
+        log::warn!("cannot open the log file: {error}");
+    }
+    run_until_stopped(flags).unwrap_or_else(|error| {
+        log::error!("{}", crate::text::escape_to(&error.in_short(), LOG_COLUMNS_MAX));
+        logs::finish();
+        error.exit()
+    })
+}
+
+fn run_until_stopped(flags: &Flags) -> Result<Exit, CliError> {
     let ended = boot(flags).map(|boot| {
+        // The lock is held until the process exits, so that a free lock means that a new daemon can start.
+        std::mem::forget(boot.state.clone());
         if let Err(error) = crate::os::limits::raise_open_files() {
             log::warn!("cannot raise the limit of open files: {error}");
         }
@@ -74,12 +104,11 @@ pub fn run(flags: &Flags) -> Exit {
     });
     runtime::clean_up();
     logs::finish();
-    match ended {
-        Ok(Ok(0)) => Exit::Done,
+    match ended? {
+        Ok(0) => Ok(Exit::Done),
         // `Exit` has no variant for status 130, so the process exits with the number itself.
-        Ok(Ok(code)) => std::process::exit(code),
-        Ok(Err(error)) => failed("the daemon cannot run", &error, "").report(),
-        Err(trouble) => trouble.report(),
+        Ok(code) => std::process::exit(code),
+        Err(error) => Err(failed("the daemon cannot run", &error, "")),
     }
 }
 
@@ -130,9 +159,11 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
     let (book_db, mut book) = open_book(state.as_deref())?;
     let member_store = MemberStore::new(state.clone(), settings.network.member_list);
     let members = member_store.load().map_err(|error| {
-        let remedy = "restore it from a backup, or move it away and set network.member_list to the list's id, which \
-                      another machine shows (there: node members)";
-        failed("cannot read the member list", &error, remedy)
+        let remedy = format!(
+            "restore it from a backup, or move it away and set network.member_list to the id that {PROGRAM} members \
+             shows on another machine"
+        );
+        failed("cannot read the member list", &error, &remedy)
     })?;
     let start_ms = unix_ms();
     book.epoch = start_ms.max(book.epoch.saturating_add(1)).min(EPOCH_MAX);
@@ -186,12 +217,12 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
         id.short()
     );
     if members.list.is_none() {
-        log::info!("{}", hint(&how_to_join(settings, listen)));
+        log::info!("{}", how_to_join(settings, listen));
     }
     if members.list.is_none() && is_open(settings, listen) {
         log::warn!(
-            "anyone who reaches {listen} may join this network, since it has no secret: give all its nodes the same \
-             one, KITH__NETWORK__SECRET in the environment or secret below [network] in the settings"
+            "anyone who reaches {listen} may join this network, since it has no secret: set the same network.secret \
+             (KITH__NETWORK__SECRET) on every node, or create a private network with {PROGRAM} up"
         );
     }
     let (seeds, names) = seeds(&loaded.targets);
@@ -256,11 +287,12 @@ fn open_state(flags: &Flags, loaded: &Loaded) -> Result<Option<Arc<StateDir>>, C
         let named = flags.config.is_some() || flags.profile.is_some();
         let remedy = match error {
             StateError::Held { .. } if named => {
-                format!("this node runs already; to ask it: {} status", start_line(flags))
+                format!("this node is already running; see {} status", start_line(flags))
             }
             StateError::Held { .. } => {
-                "node stop ends that one; -s state.dir=DIR chooses another directory for this one"
-                    .into()
+                format!(
+                    "stop it with {KITH} stop, or choose another directory with -s state.dir=DIR"
+                )
             }
             _ => "-s state.dir=DIR chooses another directory".into(),
         };
@@ -271,8 +303,8 @@ fn open_state(flags: &Flags, loaded: &Loaded) -> Result<Option<Arc<StateDir>>, C
 fn open_pieces(settings: &Settings, state: Option<&StateDir>) -> Result<PieceStore, CliError> {
     let opened = PieceStore::open(state.map(StateDir::path), policy::files(settings));
     let (store, aside) = opened.map_err(|error| {
-        let remedy = "see that the state directory can be written to";
-        failed("cannot read what was shared and fetched", &chain(&error), remedy)
+        let remedy = "check that the state directory is writable";
+        failed("cannot read the list of shares and downloads", &chain(&error), remedy)
     })?;
     if let Some(aside) = aside {
         log::warn!("{aside}");
@@ -300,7 +332,7 @@ fn open_folders(state: Option<&StateDir>, private: Vec<PathBuf>) -> Result<Folde
     let (store, aside) =
         FolderStore::open(state.map(StateDir::path), private, Faults::from_environment()).map_err(
             |error| {
-                let remedy = "see that the state directory can be written to";
+                let remedy = "check that the state directory is writable";
                 failed("cannot read the list of folders", &chain(&error), remedy)
             },
         )?;
@@ -315,8 +347,8 @@ fn open_letters(
     state: Option<&StateDir>,
 ) -> Result<(LetterStore, Recalled), CliError> {
     let unreadable = |error: DbError| {
-        let remedy = "see that the state directory can be written to";
-        failed("cannot read the letters", &chain(&error), remedy)
+        let remedy = "check that the state directory is writable";
+        failed("cannot read the messages", &chain(&error), remedy)
     };
     let opened = LetterStore::open(state.map(StateDir::path), policy::letters(settings));
     let (store, aside) = opened.map_err(unreadable)?;
@@ -357,8 +389,8 @@ fn identity(settings: &Settings, state: Option<&StateDir>) -> Result<Identity, C
     })?;
     if made.dates().is_some_and(|dates| !dates.contains(unix_ms() / 1000)) {
         log::warn!(
-            "the dates on this node's certificate do not fit its clock: nodes of version 0.1 refuse it, others \
-             go by the key alone"
+            "this node's certificate is not valid at the current time: nodes of version 0.1 refuse it, later \
+             versions check only the key"
         );
     }
     Ok(made)
@@ -428,8 +460,8 @@ fn listen(settings: &Settings, any_port: bool) -> Result<(TcpListener, SocketAdd
     if listen.port != 0 && addr.port() != listen.port {
         let (taken, port) = (listen.port, addr.port());
         log::warn!(
-            "port {taken} is taken by another program, so this node listens on {port}; \
-             network.controller.listen.port = {port} keeps it there"
+            "port {taken} is in use, so this node listens on {port}; set \
+             network.controller.listen.port = {port} to keep it"
         );
     }
     Ok((socket, addr))
@@ -458,7 +490,7 @@ fn control(
     let token = match dir.token() {
         Err(error) if has_state && error.takes_no_writes() => {
             log::warn!(
-                "only verbs that name no state directory find this daemon: {}",
+                "only commands that name no state directory find this daemon: {}",
                 chain(&error)
             );
             (runtime, dir) = (true, runtime_dir()?);
@@ -495,20 +527,20 @@ fn control(
 fn how_to_join(settings: &Settings, listen: SocketAddr) -> String {
     let network = &settings.network;
     let addrs = dialable(listen, &network.controller.listen.advertise).unwrap_or_else(|error| {
-        log::warn!("cannot find out the addresses of this machine: {error}");
+        log::warn!("cannot list the addresses of this machine: {error}");
         Vec::new()
     });
     match addrs.first() {
         None if listen.ip().is_unspecified() => {
-            "others can join once this machine has a network address: node invite tells how".into()
+            format!("others can join once this machine has a network address: see {KITH} invite")
         }
         None => format!("only nodes on this machine can join: it listens on {listen}"),
         Some(addr)
             if network.secret.is_empty() && network.name == Settings::default().network.name =>
         {
-            format!("others join with: node --connect {addr}")
+            format!("others join with: {PROGRAM} --connect {addr}")
         }
-        Some(_) => "others join with: node join, and the line that node invite prints here".into(),
+        Some(_) => format!("others join with an invitation from: {KITH} invite"),
     }
 }
 

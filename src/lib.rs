@@ -2,9 +2,9 @@
 //! without a server.
 //!
 //! Reading order, from the lowest layer up: [`mesh`] (nodes and links), [`streams`] (pipes on a link), [`pieces`]
-//! (files by hash), [`folders`] (folders that stay the same), [`mail`] (letters), [`wire`] (frames on a link),
+//! (files by hash), [`folders`] (synced folders), [`mail`] (messages), [`wire`] (frames on a link),
 //! [`settings`], [`os`] (the platform layer), [`store`] (the disk), [`net`] (sockets), [`actors`] (the running daemon), [`api`] (the control API),
-//! [`cli`] (the verbs).
+//! [`cli`] (the commands).
 #![forbid(unsafe_code)]
 #![deny(missing_docs)]
 
@@ -25,15 +25,16 @@ mod tests;
 
 pub use kith_core::{folders, mail, members, mesh, pieces, seconds, streams, text, wire, wiring};
 
-/// The main function: runs the daemon or the verb on the command line.
+/// The main function: runs the daemon or the command on the command line.
 pub fn main() -> std::process::ExitCode {
     match cli::parse(std::env::args_os()) {
         Err(exit) => exit.into(),
         Ok(line) => {
-            cli::found_by(&line.flags);
+            cli::name_program(&line);
             match &line.verb {
-                Some(verb) => cli::run(&line.flags, verb, daemon::effective).into(),
                 None => daemon::run(&line.flags).into(),
+                Some(cli::Verb::Serve { detach }) => daemon::serve(&line.flags, *detach).into(),
+                Some(verb) => cli::run(&line.flags, verb, daemon::effective).into(),
             }
         }
     }

@@ -65,6 +65,13 @@ struct Logs {
 }
 
 static LOGS: OnceLock<Logs> = OnceLock::new();
+/// Where lines go in place of standard error, until logging starts.
+static OUTPUT: Mutex<Option<Box<dyn Write + Send>>> = Mutex::new(None);
+
+/// Writes the log to `output` in place of standard error. Has no effect after the first [`set`].
+pub fn redirect(output: impl Write + Send + 'static) {
+    *OUTPUT.lock().unwrap_or_else(PoisonError::into_inner) = Some(Box::new(output));
+}
 
 /// Checks log levels: a list such as `info,kith::net=debug`, or `off`.
 pub fn check(levels: &str) -> Result<(), String> {
@@ -74,7 +81,8 @@ pub fn check(levels: &str) -> Result<(), String> {
 /// Starts logging, or changes levels and format. `levels` should have passed [`check`]; invalid parts are ignored.
 pub fn set(levels: &str, format: Format) {
     let logs = LOGS.get_or_init(|| {
-        let writer = Writer::to(std::io::stderr()).ok();
+        let output = OUTPUT.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let writer = Writer::to(output.unwrap_or_else(|| Box::new(std::io::stderr()))).ok();
         Logs {
             printer: RwLock::new(printer(levels, format, writer.clone())),
             writer,

@@ -9,6 +9,7 @@ pub mod link;
 mod members;
 pub mod open;
 mod receive;
+mod setup;
 
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
@@ -24,7 +25,8 @@ pub use self::members::{
     AdminArgs, InviteArgs, Limit, MembersArgs, MembersVerb, RemoveArgs, RenameArgs,
 };
 pub use self::open::OpenArgs;
-pub use self::receive::ReceiveArgs;
+pub use self::receive::{MsgArgs, ReceiveArgs};
+pub use self::setup::{ConfigVerb, LogsArgs, UpArgs};
 pub use folders::{
     AcceptArgs, FolderMode, FolderVerb, OneFolder, OnePath, RestoreArgs, ShareArgs, WaitArgs,
 };
@@ -149,6 +151,7 @@ impl Flags {
             flags: given,
             sets: self.set.clone(),
             chosen: None,
+            draft: None,
         }
         .at_home()
     }
@@ -257,6 +260,11 @@ pub struct Follow {
 /// The commands. WHO is a node id, its first 8 or more digits, a name, or IP:port.
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub enum Verb {
+    /// Create or join a network, and run kith as a service
+    #[command(after_help = setup::UP)]
+    Up(UpArgs),
+    /// Stop kith, and do not start it at boot
+    Down,
     /// Show this node's status and problems
     #[command(after_help = help::STATUS)]
     Status {
@@ -295,6 +303,7 @@ pub enum Verb {
     /// Send files or directories to a node
     Send(SendArgs),
     /// Download the files that were sent to this node
+    #[command(after_help = receive::RECEIVE)]
     Receive(ReceiveArgs),
     /// Share files or directories, and print a ticket for each
     #[command(after_help = help::SHARE)]
@@ -336,8 +345,13 @@ pub enum Verb {
         show: ShowLive,
     },
     /// Send an encrypted message to a node, even if it is offline
-    Push(Box<PushArgs>),
+    Msg(MsgArgs),
     /// Print unread messages
+    #[command(after_help = receive::INBOX)]
+    Inbox(PullArgs),
+    /// Send a message, with options for routing and expiry
+    Push(Box<PushArgs>),
+    /// The same as inbox
     Pull(PullArgs),
     /// List conversations, and sent messages that are pending or have failed
     #[command(visible_alias = "messages")]
@@ -374,9 +388,23 @@ pub enum Verb {
     /// Diagnose problems with this node and machine, and suggest fixes
     #[command(after_help = help::DOCTOR)]
     Doctor(DoctorArgs),
-    /// Print all settings and their values
+    /// Print the daemon's log
+    Logs(LogsArgs),
+    /// Stop kith and remove its service; your files and data are kept
+    Uninstall,
+    /// Run the daemon with a log file, as up does
+    #[command(hide = true)]
+    Serve {
+        /// Leave the terminal's session, and write all output to the log file
+        #[arg(long)]
+        detach: bool,
+    },
+    /// Print all settings, or get, set or unset one
     #[command(after_help = help::CONFIG)]
     Config {
+        /// One setting.
+        #[command(subcommand)]
+        verb: Option<ConfigVerb>,
         /// Print JSON
         #[arg(long)]
         json: bool,
@@ -592,9 +620,11 @@ pub(super) fn fits(cli: &Cli) -> Result<(), CliError> {
         cli.verb,
         None | Some(
             Verb::Join(_)
+                | Verb::Up(_)
+                | Verb::Serve { .. }
                 | Verb::Check { .. }
                 | Verb::Doctor(_)
-                | Verb::Config { running: false, .. }
+                | Verb::Config { running: false, verb: None, .. }
         )
     );
     if reads_settings || cli.flags.running == RunFlags::default() {

@@ -17,6 +17,7 @@ use super::daemon::{Daemon, no_daemon};
 use super::error::{CliError, Exit};
 use crate::api::failure::ErrorBody;
 use crate::api::pieces::WAIT_MS_MAX;
+use crate::store::lock_holder::lock_holder;
 
 /// Timeout of a request; a little longer than the daemon's own timeout.
 const ASK_TIMEOUT: Duration = Duration::from_secs(6);
@@ -27,7 +28,9 @@ const ANSWER_BYTES_MAX: u64 = 64 << 20;
 /// Maximum length of the head of an answer in bytes.
 const HEAD_BYTES_MAX: usize = 16 * 1024;
 /// Maximum time to wait for a daemon to stop; a little longer than the daemon needs.
-const STOP_TIMEOUT: Duration = Duration::from_secs(8);
+const STOP_TIMEOUT: Duration = Duration::from_secs(20);
+/// Pause between two checks of [`poll`].
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Sends requests to a daemon.
 pub struct Client {
@@ -161,18 +164,26 @@ impl Client {
         events.take_while(|e| e.name != "whole" && begun.elapsed() < wait).collect()
     }
 
-    /// Waits until the daemon has stopped.
-    pub fn wait_for_end(&self) -> Result<(), CliError> {
-        let begun = Instant::now();
-        while TcpStream::connect_timeout(&self.daemon.addr, ASK_TIMEOUT).is_ok() {
-            if begun.elapsed() > STOP_TIMEOUT {
-                let why = "it said it would stop, and still listens after 8 seconds".into();
-                let remedy = "its log says what it waits for";
-                return Err(CliError::new(Exit::TimedOut, "the daemon still runs", why, remedy));
-            }
-            std::thread::sleep(Duration::from_millis(50));
-        }
-        Ok(())
+    /// Posts to a route that ends the daemon, and waits until a new daemon can start. Returns the answer as text.
+    pub fn stop(&self, path: &str) -> Result<String, CliError> {
+        let holder = || self.daemon.dir.as_deref().and_then(lock_holder);
+        let before = holder();
+        let answer = self.post_text(path, &())?;
+        let has_ended = || match before {
+            // A supervisor may start the next daemon at once.
+            Some(_) => holder() != before,
+            None => TcpStream::connect_timeout(&self.daemon.addr, ASK_TIMEOUT).is_err(),
+        };
+        poll(STOP_TIMEOUT, || Ok(has_ended().then_some(())))?.ok_or_else(|| {
+            let why = format!("it has not exited after {} seconds", STOP_TIMEOUT.as_secs());
+            CliError::new(
+                Exit::TimedOut,
+                "kith is still running",
+                why,
+                "its log says what it waits for",
+            )
+        })?;
+        Ok(answer)
     }
 
     fn url(&self, path: &str) -> String {
@@ -202,7 +213,7 @@ impl Client {
         match serde_json::from_str::<ErrorBody>(&body) {
             Ok(told) => Err(CliError::from_daemon(told.error)),
             Err(_) => Err(no_daemon(
-                &format!("something else answers on {}", self.daemon.addr),
+                &format!("another program answers on {}", self.daemon.addr),
                 &self.daemon.start,
             )),
         }
@@ -214,17 +225,32 @@ impl Client {
         match error {
             Error::Timeout(_) => {
                 let why = format!("{addr} did not answer within 6 seconds");
-                CliError::new(Exit::TimedOut, "gave up waiting", why, "ask again in a moment")
+                CliError::new(Exit::TimedOut, "timed out", why, "try again in a moment")
             }
             Error::Io(io) if io.kind() == ErrorKind::TimedOut => {
                 let why = format!("{addr} did not answer");
-                CliError::new(Exit::TimedOut, "gave up waiting", why, "ask again in a moment")
+                CliError::new(Exit::TimedOut, "timed out", why, "try again in a moment")
             }
             Error::Io(_) | Error::ConnectionFailed => {
                 no_daemon(&format!("{addr}: {error}"), &self.daemon.start)
             }
-            other => CliError::new(Exit::Internal, "cannot ask", other.to_string(), ""),
+            other => CliError::new(Exit::Internal, "request failed", other.to_string(), ""),
         }
+    }
+}
+
+/// Repeats `check` until it returns a value or an error. `None` after the timeout.
+pub fn poll<T>(
+    timeout: Duration,
+    mut check: impl FnMut() -> Result<Option<T>, CliError>,
+) -> Result<Option<T>, CliError> {
+    let begun = Instant::now();
+    loop {
+        let found = check()?;
+        if found.is_some() || begun.elapsed() > timeout {
+            return Ok(found);
+        }
+        std::thread::sleep(POLL_INTERVAL);
     }
 }
 
@@ -244,8 +270,13 @@ fn read_head(socket: &mut TcpStream) -> std::io::Result<String> {
 /// Parses an answer.
 pub fn parse<T: DeserializeOwned>(text: &str) -> Result<T, CliError> {
     serde_json::from_str(text).map_err(|error| {
-        let remedy = "see that this program and the daemon are of the same version";
-        CliError::new(Exit::Internal, "cannot read the answer", error.to_string(), remedy)
+        let remedy = "check that this program and the daemon have the same version";
+        CliError::new(
+            Exit::Internal,
+            "cannot read the daemon's response",
+            error.to_string(),
+            remedy,
+        )
     })
 }
 

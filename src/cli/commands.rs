@@ -1,23 +1,19 @@
 //! The verbs that change something. Each prints the result.
 
 use super::args::Verb;
-use super::client::Client;
+use super::client::{Client, parse};
 use super::error::CliError;
-use super::program_name::hint;
 use super::terminal_style::print;
 use crate::api::requests::{
     AskConnect, AskFile, AskShout, AskWho, Begun, Connected, Forgotten, Leaving, Overridden,
-    Rejoin, Reload, Shouted, Steered, Stopping,
+    Rejoin, Reload, Shouted, Steered,
 };
+use crate::text::program::{KITH, PROGRAM};
 use crate::text::typed::name_part;
 use crate::text::{escape, escape_to};
 
 /// Maximum width of a list of keys, or of the origin of a setting, in columns.
 const COLUMNS_MAX: usize = 4000;
-/// What a ban does not do.
-const BAN_IS_LOCAL: &str = "\
-This ban applies only to this machine. Other members still let the banned machine in, and pass on folder changes to and from it.
-To remove it everywhere, run node remove WHO (this needs a member list: node members enable).";
 
 /// Performs the verb and prints the result. Ignores the verbs of other modules.
 pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
@@ -30,17 +26,17 @@ pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
         Verb::Pin { who } => change_node(client, "pin", who, "pinned")?,
         Verb::Unpin { who } => change_node(client, "unpin", who, "unpinned")?,
         Verb::Ban { who } => {
-            format!("{}\n{}", change_node(client, "ban", who, "banned")?, hint(BAN_IS_LOCAL))
+            format!("{}\n{}", change_node(client, "ban", who, "banned")?, ban_is_local())
         }
         Verb::Unban { who } => change_node(client, "unban", who, "unbanned")?,
         Verb::Shout { text } => {
             let told: Shouted = client.post("shout", &AskShout { text: text.join(" ") })?;
             let plural = if told.links == 1 { "link" } else { "links" };
-            format!("sent on {} {plural}, to be passed on to everyone", told.links)
+            format!("sent on {} {plural}, to be relayed to all nodes", told.links)
         }
         Verb::Transfers { stop: Some(transfer), .. } => {
             let done: Begun = client.post(&format!("transfers/{transfer}/stop"), &())?;
-            format!("stopped transfer {}; what is there stays", done.transfer)
+            format!("stopped transfer {}; downloaded data is kept", done.transfer)
         }
         Verb::Forget { file } => {
             let done: Forgotten =
@@ -49,18 +45,23 @@ pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
         }
         Verb::Reload => reload(&client.post("reload", &())?),
         Verb::Leave => {
-            let leaving: Leaving = client.post("leave", &())?;
-            client.wait_for_end()?;
-            format!("said goodbye and stopped\n{}", rejoin(leaving.rejoin.as_ref()))
+            let leaving: Leaving = parse(&client.stop("leave")?)?;
+            format!("left the network and stopped\n{}", rejoin(leaving.rejoin.as_ref()))
         }
         Verb::Stop => {
-            let _: Stopping = client.post("stop", &())?;
-            client.wait_for_end()?;
+            client.stop("stop")?;
             "stopped".into()
         }
         Verb::Status { .. }
         | Verb::Peers { .. }
         | Verb::Top
+        | Verb::Up(_)
+        | Verb::Down
+        | Verb::Logs(_)
+        | Verb::Uninstall
+        | Verb::Serve { .. }
+        | Verb::Msg(_)
+        | Verb::Inbox(_)
         | Verb::Graph { .. }
         | Verb::Path { .. }
         | Verb::Ping { .. }
@@ -96,6 +97,14 @@ pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
         | Verb::Doctor(_) => return Ok(()),
     };
     print(&format!("{done}\n"))
+}
+
+/// What a ban does not do.
+fn ban_is_local() -> String {
+    format!(
+        "This ban applies only to this machine. Other members still let the banned machine in, and pass on folder changes to and from it.\n\
+         To remove it everywhere, run {KITH} remove WHO (this needs a member list: {KITH} members enable)."
+    )
 }
 
 fn change_node(client: &Client, verb: &str, who: &str, done: &str) -> Result<String, CliError> {
@@ -134,9 +143,9 @@ fn rejoin(rejoin: Option<&Rejoin>) -> String {
         ),
         None => "The network has no secret. To prevent rejoining, set network.secret to a value of your own.".into(),
     });
-    lines.push(
-        "With a member list, it stays a member until it is removed (node remove WHO).".into(),
-    );
+    lines.push(format!(
+        "With a member list, it stays a member until an admin runs {PROGRAM} remove WHO."
+    ));
     lines.join("\n")
 }
 
@@ -149,9 +158,9 @@ fn reload(done: &Reload) -> String {
     let waiting = list("needs a restart", &done.needs_restart);
     let overridden = overridden(&done.overridden);
     if applied.is_empty() && waiting.is_empty() {
-        return format!("read again: nothing changed{overridden}");
+        return format!("configuration reloaded: nothing changed{overridden}");
     }
-    format!("read again{applied}{waiting}{overridden}")
+    format!("configuration reloaded{applied}{waiting}{overridden}")
 }
 
 /// A line for each setting that the web UI overrides, and one that says how to drop an override.
@@ -163,6 +172,8 @@ fn overridden(settings: &[Overridden]) -> String {
         let line = format!("{key} (from {ignored}) has no effect: the web UI has set it in {by}");
         format!("\noverridden: {}", escape_to(&line, COLUMNS_MAX))
     };
-    let remedy = "\nTo drop an override, press Undo beside the setting in the web UI, or delete its line in settings.toml and run node reload.";
-    settings.iter().map(line).collect::<String>() + &hint(remedy)
+    let remedy = format!(
+        "\nTo drop an override, reset the setting in the web UI, or delete its line in settings.toml and run {KITH} reload."
+    );
+    settings.iter().map(line).collect::<String>() + &remedy
 }

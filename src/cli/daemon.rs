@@ -7,9 +7,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::args::Flags;
+use super::client::Client;
 use super::error::{CliError, Exit};
+use super::own_node::{default_profile, profiles};
 use super::program_name::called;
 use crate::settings::{self, data_dir, known_by, load, process_environment};
+use crate::store::log_file::LOG_FILE;
 use crate::store::runtime;
 use crate::text::in_shell;
 use crate::text::typed::{bare, is_blank};
@@ -18,9 +21,8 @@ use crate::text::typed::{bare, is_blank};
 const ADDR: &str = "control.addr";
 /// State directory and start command of the system service, as in dist/systemd/kith.service.
 const SERVICE: (&str, &str) = ("/var/lib/kith", "systemctl start kith");
-/// Unit file and start command of the user service, as in dist/systemd/user/kith.service.
-const USER_SERVICE: (&str, &str) =
-    ("/usr/lib/systemd/user/kith.service", "systemctl --user enable --now kith");
+/// The error when no daemon was found.
+const NOT_RUNNING: &str = "kith is not running";
 /// Timeout for connecting to a loopback address.
 const LISTENS_TIMEOUT: Duration = Duration::from_millis(300);
 /// Maximum size of a file with a token or an address, in bytes.
@@ -35,6 +37,8 @@ pub struct Daemon {
     pub token: String,
     /// The command that starts the daemon, for error messages.
     pub start: String,
+    /// The directory that the daemon has locked; `None` if the daemon was named by its address.
+    pub dir: Option<PathBuf>,
 }
 
 impl Daemon {
@@ -66,7 +70,6 @@ fn places(flags: &Flags) -> (Option<PathBuf>, Option<PathBuf>) {
 
 /// Finds the daemon by the flags, else by the environment, else the only running daemon.
 pub fn find(flags: &Flags) -> Result<Daemon, CliError> {
-    let env = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
     let token = flags.token.clone().or_else(|| env("KITH_TOKEN"));
     let chosen = flags.config.is_some() || flags.profile.is_some();
     if let Some(addr) = flags.control.clone().or_else(|| env("KITH_CONTROL").filter(|_| !chosen)) {
@@ -78,18 +81,89 @@ pub fn find(flags: &Flags) -> Result<Daemon, CliError> {
         let started_here =
             flags.config.is_none() && !dir.join(ADDR).exists() && here.join(ADDR).exists();
         let dir = if started_here { here } else { dir };
-        let start = start_line(flags);
+        let start = start_advice(flags, &dir);
         // The daemon may run with another state directory than `dir`, such as one created by version 0.1.0.
         let mut linked = known_by.map(|path| runtime::linked(Some(&path))).unwrap_or_default();
         linked.retain(|to| *to != dir);
         return or_linked(at(&dir, &start), &linked, &start);
     }
     if let Some(dir) = env("KITH_STATE") {
+        let dir = if Path::new(&dir).exists() { &dir } else { dir.trim_matches(is_blank) };
         let start = format!("{} -s {}", called(), in_shell(format!("state.dir={dir}")));
-        return at(Path::new(&dir), &start);
+        return at(Path::new(dir), &start);
     }
     let near = running();
     only_one(if near.is_empty() { running_elsewhere() } else { near })
+}
+
+/// The value of a variable, unless it is blank.
+fn env(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.chars().all(is_blank))
+}
+
+/// A client of the daemon with these flags, if it is running and answers.
+pub fn answering(flags: &Flags) -> Option<Client> {
+    let client = Client::to(find(flags).ok()?);
+    client.text("status").ok().map(|_| client)
+}
+
+/// Whether the system service is running, and this user may control it.
+pub fn system_service_answers() -> bool {
+    read(Path::new(SERVICE.0), SERVICE.1).is_ok_and(|daemon| daemon.listens())
+}
+
+/// Adds the user's default profile to flags that name no node, unless they would select another, running daemon.
+pub fn or_own_node(flags: &Flags) -> Flags {
+    if !flags.finding().is_empty() || env("KITH_CONTROL").or_else(|| env("KITH_STATE")).is_some() {
+        return flags.clone();
+    }
+    let own = Flags { profile: default_profile(), ..flags.clone() };
+    let is_other = |daemon: Daemon| daemon.dir != state_dir(&own);
+    if find(flags).is_ok_and(is_other) { flags.clone() } else { own }
+}
+
+/// The command that starts this node again, in the way it was set up.
+fn start_advice(flags: &Flags, dir: &Path) -> String {
+    let is_default = flags.config.is_none() && flags.profile == default_profile();
+    if Path::new(SERVICE.0) == dir {
+        SERVICE.1.into()
+    } else if is_default
+        && flags.profile.is_some()
+        && state_dir(&Flags { set: Vec::new(), ..flags.clone() }).as_deref() == Some(dir)
+    {
+        format!("{} up", called())
+    } else if dir.join(LOG_FILE).exists() {
+        format!("{} up", start_line(flags))
+    } else {
+        start_line(flags)
+    }
+}
+
+/// The error when no flag names a node and none is running.
+fn none_running() -> CliError {
+    let all = profiles();
+    let kith = called();
+    let (why, remedy) = match default_profile() {
+        Some(profile) => (
+            format!("your node (profile {profile}) is stopped"),
+            format!("start it with: {kith} up"),
+        ),
+        None if !all.is_empty() => {
+            let all = Vec::from_iter(all).join(", ");
+            (
+                format!("your profiles ({all}) are stopped"),
+                format!("start one with: {kith} -p PROFILE up"),
+            )
+        }
+        None if Path::new(SERVICE.0).exists() => {
+            ("the system service is stopped".into(), format!("start it with: {}", SERVICE.1))
+        }
+        None => (
+            "you have no node of your own, and no other node was named with -c and -p".into(),
+            format!("set one up with: {kith} up"),
+        ),
+    };
+    CliError::new(Exit::NoDaemon, NOT_RUNNING, why, &remedy)
 }
 
 /// Returns `found` if that daemon runs, else the only running daemon in `linked`. If `linked` has several running
@@ -115,11 +189,11 @@ fn named(addr: &str, token: Option<String>) -> Result<Daemon, CliError> {
         CliError::usage(what, &why, "the daemon prints its control address when it starts")
     })?;
     let token = token.ok_or_else(|| {
-        CliError::usage(what, "an address without its token", "set KITH_TOKEN, or give --token")
+        CliError::usage(what, "the address needs a token", "set KITH_TOKEN, or give --token")
     })?;
     // A token from a file with Windows line ends has a carriage return at its end.
     let token = token.trim_matches(is_blank).into();
-    Ok(Daemon { addr, token, start: called().into() })
+    Ok(Daemon { addr, token, start: called().into(), dir: None })
 }
 
 /// Parses a loopback address. Other addresses are refused, because the token is sent unencrypted.
@@ -136,8 +210,13 @@ fn at(dir: &Path, start: &str) -> Result<Daemon, CliError> {
                 no_daemon(&format!("no running node keeps its state in {shown}"), start)
             }
             ErrorKind::PermissionDenied => {
-                let why = format!("{shown} is open to its owner and root only");
-                CliError::new(Exit::NoDaemon, "no daemon that you may ask", why, as_root())
+                let why = format!("{shown} is accessible only to its owner and root");
+                CliError::new(
+                    Exit::NoDaemon,
+                    "no permission to control this daemon",
+                    why,
+                    as_root(),
+                )
             }
             _ => no_daemon(&format!("{error} in {shown}"), start),
         }
@@ -149,7 +228,7 @@ fn read(dir: &Path, start: &str) -> io::Result<Daemon> {
     let content = |name: &str| {
         let file = dir.join(name);
         if fs::metadata(&file)?.len() > FILE_BYTES_MAX {
-            return Err(io::Error::other(format!("{name} is far too long")));
+            return Err(io::Error::other(format!("{name} is too long")));
         }
         let told =
             |error: io::Error| io::Error::new(error.kind(), format!("cannot read {name}: {error}"));
@@ -158,7 +237,7 @@ fn read(dir: &Path, start: &str) -> io::Result<Daemon> {
     let addr = loopback(&content(ADDR)?)
         .ok_or_else(|| io::Error::other("control.addr holds no loopback address"))?;
     let token = content("control.token")?.trim().to_owned();
-    Ok(Daemon { addr, token, start: start.into() })
+    Ok(Daemon { addr, token, start: start.into(), dir: Some(dir.into()) })
 }
 
 /// The running daemons in the usual state directories.
@@ -194,18 +273,20 @@ fn running_elsewhere() -> Vec<(PathBuf, Daemon)> {
 fn only_one(mut running: Vec<(PathBuf, Daemon)>) -> Result<Daemon, CliError> {
     match running.len() {
         0 if closed(Path::new(SERVICE.0)) => {
-            let what = "no daemon that you may ask";
-            let why = "none of yours runs here; the system's own service answers root only";
-            let own = user_service().map_or_else(|| format!("{} -p home", called()), Into::into);
-            let remedy = format!("start your own with: {own}; to ask the service, {}", as_root());
-            Err(CliError::new(Exit::NoDaemon, what, why.into(), &remedy))
+            let why = "you have no running node, and only root may control the system service";
+            let remedy = format!(
+                "start your own with: {} up; for the system service, {}",
+                called(),
+                as_root()
+            );
+            Err(CliError::new(Exit::NoDaemon, NOT_RUNNING, why.into(), &remedy))
         }
-        0 => Err(no_daemon("none was named, and none of yours runs here", called())),
+        0 => Err(none_running()),
         1 => Ok(running.remove(0).1),
         many => {
             let dirs: Vec<String> =
                 running.iter().map(|(dir, _)| dir.display().to_string()).collect();
-            let why = format!("{many} run here: {}", dirs.join(", "));
+            let why = format!("{many} are running: {}", dirs.join(", "));
             // The message shows the flags of one of these daemons as an example.
             let flags = running.iter().find_map(|(_, daemon)| daemon.start.split_once(" -"));
             let one =
@@ -219,8 +300,8 @@ fn only_one(mut running: Vec<(PathBuf, Daemon)>) -> Result<Daemon, CliError> {
 /// How to repeat the command as root. `sudo` uses another `PATH`, in which `node` may be Node.js.
 fn as_root() -> &'static str {
     match called() {
-        "kith" => "type the same with sudo before it: sudo kith …",
-        _ => "type the same as root",
+        "kith" => "repeat the command with sudo",
+        _ => "repeat the command as root",
     }
 }
 
@@ -233,12 +314,7 @@ fn closed(dir: &Path) -> bool {
 /// The error when no daemon was found.
 pub fn no_daemon(why: &str, start: &str) -> CliError {
     let remedy = format!("start it with: {start}");
-    CliError::new(Exit::NoDaemon, "no daemon to ask", why.into(), &remedy)
-}
-
-/// The command that starts the user service, if it is installed.
-pub fn user_service() -> Option<&'static str> {
-    Path::new(USER_SERVICE.0).exists().then_some(USER_SERVICE.1)
+    CliError::new(Exit::NoDaemon, NOT_RUNNING, why.into(), &remedy)
 }
 
 /// The command that starts a daemon with these flags.
@@ -326,8 +402,12 @@ mod tests {
 
     #[test]
     fn one_of_several_is_never_guessed() {
-        let daemon =
-            Daemon { addr: ([127, 0, 0, 1], 1).into(), token: "t".into(), start: "".into() };
+        let daemon = Daemon {
+            dir: None,
+            addr: ([127, 0, 0, 1], 1).into(),
+            token: "t".into(),
+            start: "".into(),
+        };
         let both = vec![("a".into(), daemon.clone()), ("b".into(), daemon.clone())];
         assert_eq!(only_one(both).err().map(|t| t.report()), Some(Exit::Usage));
         assert_eq!(only_one(vec![]).err().map(|t| t.report()), Some(Exit::NoDaemon));

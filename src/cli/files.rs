@@ -437,7 +437,7 @@ pub(super) fn existing(path: &Path) -> Result<String, CliError> {
 }
 
 /// The absolute target of a download: an existing directory, or a new name in an existing directory.
-fn target(out: Option<&Path>) -> Result<String, CliError> {
+pub(super) fn target(out: Option<&Path>) -> Result<String, CliError> {
     let out = out.unwrap_or(Path::new("."));
     let what = format!("cannot put it into {}", out.display());
     if out.is_dir() {

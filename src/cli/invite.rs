@@ -11,7 +11,6 @@ use ratatui::crossterm::terminal;
 use super::args::{Flags, InviteArgs, Limit};
 use super::client::{Client, parse};
 use super::error::{CliError, Exit};
-use super::program_name::hint;
 use super::queries::pretty;
 use super::terminal_style::{TerminalStyle, print};
 use super::{daemon, table};
@@ -21,6 +20,7 @@ use crate::api::shapes::Shaped;
 use crate::mesh::ip_scope::is_public;
 use crate::store::unix_ms;
 use crate::text::escape;
+use crate::text::program::{KITH, PROGRAM};
 
 /// Black on white from the fixed part of the 256 colors, independent of the terminal's theme.
 const BLACK_ON_WHITE: &str = "\x1b[38;5;16;48;5;231m";
@@ -43,7 +43,7 @@ pub fn invite(flags: &Flags, args: &InviteArgs, style: TerminalStyle) -> Result<
         let room = terminal::size().ok().filter(|_| !args.qr);
         beside += &picture(&invitation.line, style.color, room);
     }
-    beside += &hint(&about(&invitation));
+    beside += &about(&invitation);
     // A closed stderr must not prevent the output.
     let _ = std::io::stderr().write_all(beside.as_bytes());
     print(&format!("{}\n", invitation.line))
@@ -123,7 +123,7 @@ fn limits(terms: &IssuedInvitation) -> String {
     });
     format!(
         "It admits {machines} (expires: {expires}), so send it privately. This node must be running when it is used.\n\
-         {}To revoke it: node invite --revoke {}\n",
+         {}To revoke it: {KITH} invite --revoke {}\n",
         replaces.unwrap_or_default(),
         terms.id
     )
@@ -131,20 +131,21 @@ fn limits(terms: &IssuedInvitation) -> String {
 
 /// Explains the invitation.
 fn about(invitation: &Invitation) -> String {
-    let mut text = String::from("On the other machine type node join, and give it this line.\n");
+    let mut text =
+        format!("On the other machine, run {PROGRAM} up followed by the invitation below.\n");
     let limits = invitation.terms.as_ref().map(limits);
     text += match invitation.has_secret {
         _ if limits.is_some() => limits.as_deref().unwrap_or_default(),
-        true => "Whoever has this line can join your network: send it only to whom you trust.\n",
+        true => "Anyone who has it can join your network, so send it privately.\n",
         false => {
-            "This network has no secret: whoever reaches one of its addresses can join, even without this line.\n\
-             To set one, write the same network.secret into the settings of each machine and start them again.\n"
+            "This network has no secret: anyone who can reach it can join, even without an invitation.\n\
+             To close it, set the same network.secret on each machine and restart kith there.\n"
         }
     };
     if !invitation.reachable {
         text += &format!(
             "It works on this machine only: others cannot dial {}. The settings network.controller.listen.addr and \
-             advertise say where this node can be dialled.\n",
+             advertise set the addresses at which others reach it.\n",
             escape(&invitation.addrs.join(", "))
         );
     } else if let Some(warning) = reach_warning(invitation) {

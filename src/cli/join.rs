@@ -7,49 +7,47 @@ mod contact;
 mod edit;
 mod redeem;
 
-use std::fs::{self, DirBuilder, OpenOptions, Permissions};
+use std::fs;
 use std::io::{self, BufRead, ErrorKind, IsTerminal, Read, Write};
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt, chown};
+use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
-use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::args::{Flags, JoinArgs};
 use super::client::Client;
-use super::daemon::{self, start_line, user_service};
+use super::config_file::{content, replace, unwritten};
+use super::daemon::{self, start_line};
 use super::error::{CliError, Exit};
-use super::program_name::hint;
+use super::own_node::{HOME, OwnNode};
 use super::terminal_style::print;
 use crate::api::members::Members;
 use crate::api::shapes::{Peers, Shaped};
 use crate::members::ListSetting;
 use crate::members::invitation::MemberInvitation;
 use crate::mesh::invitation::{BadInvitation, Invitation, Place};
-use crate::settings::{Loaded, Sources, config_home, load, process_environment};
+use crate::os::program::host_name;
+use crate::settings::{Loaded, Sources, load};
 use crate::store::book_db::{BOOK_FILE, BookDb};
 use crate::store::members::MEMBERS_FILE;
 use crate::store::state_dir::StateDir;
+use crate::text::program::PROGRAM;
 use crate::text::typed::decode;
 use crate::text::{escape, in_shell};
 use crate::wire::bounded::{List, Text};
 
-/// The name of the default profile.
-const HOME: &str = "home";
-/// The settings directory of the system service, as in dist/systemd/kith.service.
-const SERVICE: &str = "/etc/kith";
 /// Maximum number of bytes of input, including text around the invitation.
 const INPUT_BYTES_MAX: u64 = 64 << 10;
 /// What a new settings file contains below the label.
 const NEW: &str = "\
-# Settings of this node. What is not set here is as built in.
+# Settings of this node. Anything that is not set here has its default.
 
 [network]
-# Only nodes of the same name and secret link. Whoever knows both can join: keep this file to yourself.
+# Only nodes with the same name and secret connect. Keep this file private.
 name = \"\"
 secret = \"\"
 
 [network.controller.target]
-# Nodes to dial first.
+# Addresses to connect to first.
 connect = []
 ";
 
@@ -57,23 +55,8 @@ connect = []
 pub fn join(flags: &Flags, args: &JoinArgs) -> Result<(), CliError> {
     let line = read_invitation(args.line.as_deref())?;
     let node = OwnNode::of(flags)?;
-    let before = node.settings()?;
-    let approve =
-        |same: bool| if same || args.replace { Ok(()) } else { node.refuse_to_leave(&before) };
-    let (invitation, list) = match line {
-        Line::Secret(invitation) => {
-            let same = is_of(&before, &invitation);
-            approve(same)?;
-            // The list of the old network would refuse everybody in the new one.
-            let list = (!same && node.has_member_list(&before)).then_some(ListSetting::Off);
-            (invitation, list)
-        }
-        Line::Member(line) => {
-            (node.redeem(&line, &before, approve)?, Some(ListSetting::List(line.list)))
-        }
-    };
+    let Entered { before, invitation, list } = node.enter(&line, args.replace, "join")?;
     let same = is_of(&before, &invitation);
-    node.write(&invitation, list, !same)?;
     print(&format!(
         "wrote {}: network \"{}\" at {}\n",
         node.file.display(),
@@ -93,12 +76,16 @@ pub fn join(flags: &Flags, args: &JoinArgs) -> Result<(), CliError> {
             return contact::connect(&client, &addrs(&invitation));
         }
         warn_if_unanswered();
-        let restart = node.service().unwrap_or_else(|| format!("{start} stop, then {start}"));
+        let restart = match node.service() {
+            Some(restart) => restart,
+            None if super::setup::is_set_up(&node.flags) => format!("{start} up"),
+            None => format!("{start} stop, then {start}"),
+        };
         if same {
             return print(&format!("restart the node to use the member list: {restart}\n"));
         }
         return print(&format!(
-            "the node that runs is in its old network until it is restarted: {restart}\n"
+            "the running node stays in its old network until it is restarted: {restart}\n"
         ));
     }
     match node.service() {
@@ -108,14 +95,8 @@ pub fn join(flags: &Flags, args: &JoinArgs) -> Result<(), CliError> {
         }
         None if args.no_run => print(&format!("start it with: {start}\n")),
         None => {
-            let always = match (&node.flags.config, user_service()) {
-                (None, Some(always)) if node.flags.profile.as_deref() == Some(HOME) => {
-                    format!("; to have it run always: {always}")
-                }
-                _ => String::new(),
-            };
             print(&format!(
-                "this node runs until Ctrl-C; the next time start it with: {start}{always}\n"
+                "this node runs until Ctrl-C; start it again with: {start}, or as a service with: {start} up\n"
             ))?;
             Err(node.run())
         }
@@ -124,7 +105,7 @@ pub fn join(flags: &Flags, args: &JoinArgs) -> Result<(), CliError> {
 
 /// An invitation of either kind.
 #[derive(Debug, PartialEq, Eq)]
-enum Line {
+pub enum Line {
     /// It contains the network's secret.
     Secret(Invitation),
     /// An admin must redeem it.
@@ -157,10 +138,10 @@ fn runs_with(client: &Client, list: ListSetting) -> bool {
 }
 
 /// Reads the invitation from the argument, else from standard input.
-fn read_invitation(line: Option<&str>) -> Result<Line, CliError> {
+pub fn read_invitation(line: Option<&str>) -> Result<Line, CliError> {
     let read = match line {
         Some(line) if line != "-" => line.parse(),
-        None if io::stdin().is_terminal() => read_pasted(&mut io::stdin().lock())?,
+        _ if io::stdin().is_terminal() => read_pasted(&mut io::stdin().lock())?,
         _ => {
             let mut bytes = Vec::new();
             let read = io::stdin().lock().take(INPUT_BYTES_MAX).read_to_end(&mut bytes);
@@ -170,14 +151,14 @@ fn read_invitation(line: Option<&str>) -> Result<Line, CliError> {
     };
     let invitation = read.map_err(|why| {
         let remedy = match why {
-            BadInvitation::Ticket | BadInvitation::Folder => "",
-            BadInvitation::Newer => "install that version here, too",
-            _ => {
-                "copy all of the line that node invite prints on a machine of the network; without a secret the \
-                 address of one is enough: node --connect ADDRESS"
-            }
+            BadInvitation::Ticket | BadInvitation::Folder => String::new(),
+            BadInvitation::Newer => "upgrade kith on this machine".into(),
+            _ => format!(
+                "copy the whole line that {PROGRAM} invite prints on a member; a network without a secret needs only \
+                 an address: {PROGRAM} --connect ADDRESS"
+            ),
         };
-        CliError::usage("this is no invitation", &why.to_string(), remedy)
+        CliError::usage("invalid invitation", &why.to_string(), &remedy)
     })?;
     match &invitation {
         Line::Secret(invitation) => check_values(invitation)?,
@@ -195,9 +176,9 @@ fn unread(why: &dyn std::fmt::Display) -> CliError {
 fn read_pasted(input: &mut impl BufRead) -> Result<Result<Line, BadInvitation>, CliError> {
     let say = |text: &str| {
         // If stderr is closed, the line may still arrive on stdin.
-        let _ = io::stderr().write_all(hint(text).as_bytes());
+        let _ = io::stderr().write_all(text.as_bytes());
     };
-    say("Paste the line that node invite printed on the other machine:\n");
+    say(&format!("Paste the invitation that {PROGRAM} invite printed on the other machine:\n"));
     let mut text = String::new();
     loop {
         let before = text.len();
@@ -207,7 +188,7 @@ fn read_pasted(input: &mut impl BufRead) -> Result<Result<Line, BadInvitation>, 
             Err(BadInvitation::Checksum)
                 if !text[before..].trim().is_empty() && (text.len() as u64) < INPUT_BYTES_MAX =>
             {
-                say("That is not all of it. Paste the rest, or press Enter to stop:\n");
+                say("The invitation is incomplete. Paste the rest, or press Enter to stop:\n");
             }
             read => return Ok(read),
         }
@@ -235,48 +216,47 @@ fn is_of(loaded: &Loaded, invitation: &Invitation) -> bool {
     network.name == *invitation.network && network.secret.expose() == &*invitation.secret
 }
 
-/// The node on this machine that joins the network.
-struct OwnNode {
-    /// The flags that select the node.
-    flags: Flags,
-    /// The settings file of the node.
-    file: PathBuf,
-    /// The environment file of a systemd service, which contains the secret. `None` for other nodes.
-    environment: Option<PathBuf>,
+/// The result of [`OwnNode::enter`].
+pub struct Entered {
+    /// The settings before the change.
+    before: Loaded,
+    invitation: Invitation,
+    list: Option<ListSetting>,
 }
 
 impl OwnNode {
-    fn of(flags: &Flags) -> Result<OwnNode, CliError> {
-        let mut flags = flags.clone();
-        let dir = match &flags.config {
-            Some(dir) => dir.clone(),
-            None => {
-                flags.profile.get_or_insert_with(|| HOME.into());
-                config_home(&process_environment()).ok_or_else(|| {
-                    let why = "neither XDG_CONFIG_HOME nor HOME is an absolute path";
-                    cannot(why, "set HOME, or name a directory with -c")
-                })?
+    /// Redeems the invitation if necessary, and writes its network to the configuration. `command` is the one that the
+    /// user has typed.
+    pub fn enter(&self, line: &Line, replace: bool, command: &str) -> Result<Entered, CliError> {
+        let before = self.settings()?;
+        let approve = |same: bool| {
+            if same || replace { Ok(()) } else { self.refuse_to_leave(&before, command) }
+        };
+        let (invitation, list) = match line {
+            Line::Secret(invitation) => {
+                let same = is_of(&before, invitation);
+                approve(same)?;
+                // The list of the old network would refuse everybody in the new one.
+                let list = (!same && self.has_member_list(&before)).then_some(ListSetting::Off);
+                (invitation.clone(), list)
+            }
+            Line::Member(line) => {
+                (self.redeem(line, &before, approve)?, Some(ListSetting::List(line.list)))
             }
         };
-        let environment = dir.join("environment");
-        let is_service = environment.exists() || dir == Path::new(SERVICE);
-        let name = flags.profile.as_deref().unwrap_or("default");
-        Ok(OwnNode {
-            file: dir.join("network").join(format!("{name}.toml")),
-            environment: is_service.then_some(environment),
-            flags,
-        })
+        self.write(&invitation, list, !is_of(&before, &invitation))?;
+        Ok(Entered { before, invitation, list })
     }
 
     /// The command that restarts the node's systemd service. The unit has the same name as the settings directory.
-    fn service(&self) -> Option<String> {
+    pub fn service(&self) -> Option<String> {
         let dir = self.environment.as_ref()?.parent()?.file_name();
         let unit = dir.map_or("kith".into(), |name| in_shell(name.to_string_lossy()));
         Some(format!("systemctl restart {unit}"))
     }
 
     /// The settings with which the daemon would start.
-    fn settings(&self) -> Result<Loaded, CliError> {
+    pub fn settings(&self) -> Result<Loaded, CliError> {
         let mut sources = self.flags.sources();
         if sources.config_dir.is_some() && !self.file.exists() {
             sources.profile = None;
@@ -336,7 +316,7 @@ impl OwnNode {
     }
 
     /// Fails if joining would make this node lose its current network.
-    fn refuse_to_leave(&self, settings: &Loaded) -> Result<(), CliError> {
+    fn refuse_to_leave(&self, settings: &Loaded, command: &str) -> Result<(), CliError> {
         let known = match self.known() {
             Some(0) => return Ok(()),
             Some(1) => "1 other node".into(),
@@ -346,7 +326,7 @@ impl OwnNode {
         let name = escape(&settings.settings.network.name);
         let why = format!("it belongs to a network \"{name}\" and knows {known}");
         let remedy = format!(
-            "to leave that network: {} join --replace; to be in both, run a second node: node -p NAME join",
+            "to leave that network: {} {command} --replace INVITATION; to be in both, run a second node: {PROGRAM} -p NAME {command} INVITATION",
             start_line(&self.flags)
         );
         Err(CliError::new(Exit::Failed, "this node is in another network", why, &remedy))
@@ -374,8 +354,7 @@ impl OwnNode {
 
     /// A client of this node's daemon, if the daemon runs.
     fn running(&self) -> Option<Client> {
-        let client = Client::to(daemon::find(&self.flags).ok()?);
-        client.text("status").ok().map(|_| client)
+        daemon::answering(&self.flags)
     }
 
     /// Writes the settings, and restores the old ones if the new ones have no effect.
@@ -395,10 +374,20 @@ impl OwnNode {
             addrs: &addrs,
             replaces,
         };
-        let text = edit::settings(&old.clone().unwrap_or_else(begin), network);
+        let mut text = old.clone().unwrap_or_else(begin);
+        if replaces && self.settings()?.settings.label == HOME {
+            // Earlier versions of `init` gave every machine this label.
+            let renamed =
+                host_name().map(|host| crate::settings::edit::set(&text, "label", &host.into()));
+            text =
+                renamed.transpose().map_err(|error| unwritten(&self.file, &error))?.unwrap_or(text);
+        }
+        let text = edit::settings(&text, network);
         let text = text.ok_or_else(|| {
-            let why =
-                format!("{} has no sections as they are in default.toml", self.file.display());
+            let why = format!(
+                "the sections of {} differ from those of default.toml",
+                self.file.display()
+            );
             cannot(
                 &why,
                 "write network.name, network.secret and network.controller.target.connect by hand",
@@ -444,7 +433,7 @@ impl OwnNode {
             false => "network.name",
         };
         let layer = after.origin(other).unwrap_or_default();
-        let why = format!("{other} is set by {layer}, which stands above {}", self.file.display());
+        let why = format!("{other} is set by {layer}, which overrides {}", self.file.display());
         Err(cannot(&why, "remove it there, and join again"))
     }
 
@@ -464,22 +453,15 @@ impl OwnNode {
     }
 }
 
-/// The settings of a new node. Its label is the host name, because the default profile has the same name on
+/// The configuration of a new node. Its label is the host name, because the default profile has the same name on
 /// all machines.
 fn begin() -> String {
     match host_name() {
         Some(host) => {
-            format!("# The name others see.\nlabel = {}\n\n{NEW}", toml::Value::from(host))
+            format!("# The name that others see.\nlabel = {}\n\n{NEW}", toml::Value::from(host))
         }
         None => NEW.into(),
     }
-}
-
-/// The host name without its domain; `None` if it does not tell machines apart.
-fn host_name() -> Option<String> {
-    let host = fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    let host = host.trim().split('.').next().unwrap_or_default();
-    (!matches!(host, "" | "localhost" | "(none)")).then(|| host.to_owned())
 }
 
 fn unstarted(error: &io::Error) -> CliError {
@@ -487,49 +469,7 @@ fn unstarted(error: &io::Error) -> CliError {
 }
 
 fn cannot(why: &str, remedy: &str) -> CliError {
-    CliError::new(Exit::Failed, "cannot write the network into the settings", why.into(), remedy)
-}
-
-fn unwritten(path: &Path, error: &dyn std::fmt::Display) -> CliError {
-    cannot(&format!("{}: {error}", path.display()), "")
-}
-
-/// The content of a file; `None` if it does not exist.
-fn content(path: &Path) -> Result<Option<String>, CliError> {
-    match fs::read(path) {
-        Ok(bytes) => decode(&bytes).map(Some).map_err(|error| unwritten(path, &error)),
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(unwritten(path, &error)),
-    }
-}
-
-/// Replaces a file atomically and keeps its permissions. But if all users had access and the new text contains a
-/// secret, only the owner keeps access.
-fn replace(path: &Path, text: &str, secret: bool) -> Result<(), CliError> {
-    let write = || -> io::Result<()> {
-        // Follows a symbolic link instead of replacing it.
-        let path = fs::canonicalize(path).unwrap_or_else(|_| path.into());
-        let dir = path.parent().unwrap_or(Path::new("."));
-        let closed = if secret { 0o700 } else { 0o755 };
-        DirBuilder::new().recursive(true).mode(closed).create(dir)?;
-        let old = fs::metadata(&path).ok();
-        let mode = old.as_ref().map_or(0o644, |old| old.mode() & 0o777);
-        let mode = if secret && mode & 0o007 != 0 { 0o600 } else { mode };
-        let new = path.with_extension("new");
-        match fs::remove_file(&new) {
-            Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
-            _ => {}
-        }
-        let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new)?;
-        file.write_all(text.as_bytes())?;
-        if let Some(old) = old {
-            chown(&new, Some(old.uid()), Some(old.gid()))?;
-        }
-        file.set_permissions(Permissions::from_mode(mode))?;
-        file.sync_all()?;
-        fs::rename(&new, &path)
-    };
-    write().map_err(|error| unwritten(path, &error))
+    CliError::new(Exit::Failed, "cannot write the network to the configuration", why.into(), remedy)
 }
 
 #[cfg(test)]
@@ -571,28 +511,5 @@ mod tests {
             check_values(&Invitation { places: List::first_of([host]), ..invitation("ours") })
                 .is_err()
         );
-    }
-
-    #[test]
-    fn a_file_with_a_secret_is_closed_to_others() {
-        let dir = tempfile::tempdir().unwrap();
-        let mode = |path: &Path| fs::metadata(path).unwrap().mode() & 0o777;
-        let (new, open, group) =
-            (dir.path().join("a/b/new"), dir.path().join("open"), dir.path().join("group"));
-        for (path, old, secret, expected) in [
-            (&new, None, true, 0o600),
-            (&open, Some(0o644), false, 0o644),
-            (&open, Some(0o644), true, 0o600),
-            // A group that was chosen explicitly keeps access.
-            (&group, Some(0o640), true, 0o640),
-        ] {
-            if let Some(old) = old {
-                fs::write(path, "old").unwrap();
-                fs::set_permissions(path, Permissions::from_mode(old)).unwrap();
-            }
-            assert_eq!(replace(path, "new", secret), Ok(()));
-            assert_eq!((mode(path), fs::read_to_string(path).unwrap()), (expected, "new".into()));
-        }
-        assert_eq!(mode(&dir.path().join("a")), 0o700);
     }
 }

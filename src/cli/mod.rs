@@ -9,6 +9,8 @@
 pub mod args;
 mod client;
 mod commands;
+mod config;
+mod config_file;
 mod conversations;
 mod daemon;
 mod doctor;
@@ -27,10 +29,14 @@ mod members;
 mod notify;
 pub mod offline;
 mod open;
+mod own_node;
 mod program_name;
 mod progress;
 mod queries;
+mod receive;
 mod send;
+mod setup;
+mod summary;
 mod table;
 mod terminal_style;
 mod top;
@@ -41,7 +47,7 @@ use args::{LettersArgs, OneLetter};
 pub use daemon::{start_line, state_dir};
 pub use error::{CliError, Exit};
 pub use offline::{LoadSettings, ValidSettings};
-pub use program_name::{called, found_by, hint};
+pub use program_name::{called, name_program};
 
 /// Parses the command line. If this returns `Err`, the help, the version or the error is already printed.
 pub fn parse(words: impl IntoIterator<Item = std::ffi::OsString>) -> Result<Cli, Exit> {
@@ -66,17 +72,24 @@ pub fn run(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Exit {
 fn perform(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Result<(), CliError> {
     let style = terminal_style::TerminalStyle::of_stdout();
     match verb {
-        Verb::Check { json } => offline::check(flags, effective, *json),
-        Verb::Config { json, origin, running: false } => {
-            offline::config(flags, effective, *json, *origin, style)
+        Verb::Up(args) => setup::up(flags, args),
+        Verb::Down => setup::down(flags),
+        Verb::Logs(args) => setup::logs(flags, args),
+        Verb::Uninstall => setup::uninstall(flags),
+        Verb::Check { json } => offline::check(&daemon::or_own_node(flags), effective, *json),
+        Verb::Config { verb: Some(verb), .. } => config::config(flags, verb),
+        Verb::Config { json, origin, running: false, .. } => {
+            offline::config(&daemon::or_own_node(flags), effective, *json, *origin, style)
         }
         Verb::Init { dir, state } => offline::init(flags, dir.as_deref(), state.as_deref()),
         Verb::Completions { shell } => manual::completions(*shell),
         Verb::Man => manual::man(),
-        Verb::Doctor(args) => doctor::doctor(flags, args, style),
+        Verb::Doctor(args) => doctor::doctor(&daemon::or_own_node(flags), args, style),
         Verb::Share { paths, follow, link } if link.link => link::share(paths, link, follow.json),
         Verb::Share { paths, follow, .. } => files::share(flags, paths, follow),
-        Verb::Receive(args) => link::receive(args.out.as_deref(), &args.link),
+        Verb::Receive(args) if args.link.link => link::receive(args.out.as_deref(), &args.link),
+        Verb::Receive(args) => receive::receive(flags, args, style),
+        Verb::Msg(args) => send::msg(flags, args),
         Verb::Open(args) => open::open(flags, args),
         Verb::Events(args) => hooks::events(flags, args),
         Verb::Hooks(args) => hooks::hooks(flags, args),
@@ -91,7 +104,7 @@ fn perform(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Result<(), Cl
         Verb::Top => top::run(flags, style),
         Verb::Push(args) => letters::push(flags, args),
         Verb::Send(args) => send::send(flags, args),
-        Verb::Pull(args) => letters::pull(flags, args),
+        Verb::Pull(args) | Verb::Inbox(args) => letters::pull(flags, args),
         Verb::Letters(LettersArgs { one: Some(OneLetter::Read(args)), .. }) => {
             conversations::read(flags, args)
         }

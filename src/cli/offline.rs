@@ -10,7 +10,8 @@ use serde::Serialize;
 
 use super::args::Flags;
 use super::error::{CliError, Exit};
-use super::program_name::{called, hint};
+use super::own_node::HOME;
+use super::program_name::called;
 use super::queries::pretty;
 use super::table::{Column, Table};
 use super::terminal_style::{TerminalStyle, print};
@@ -64,12 +65,12 @@ pub fn check(flags: &Flags, effective: LoadSettings, json: bool) -> Result<(), C
     }
     let good = read.map_err(|problems| CliError::settings(&problems))?;
     warn(&good.warnings);
-    print(&format!("{} settings, all good\n", good.rows.len()))
+    print(&format!("{} settings, all valid\n", good.rows.len()))
 }
 
 /// Prints warnings to stderr.
 fn warn(warnings: &[String]) {
-    let line = |text: &String| format!("warning: {}\n", tame(&hint(text), WARNING_COLUMNS_MAX));
+    let line = |text: &String| format!("warning: {}\n", tame(text, WARNING_COLUMNS_MAX));
     let lines: String = warnings.iter().map(line).collect();
     // stderr may be closed.
     let _ = std::io::stderr().write_all(lines.as_bytes());
@@ -127,7 +128,9 @@ pub fn init(flags: &Flags, dir: Option<&Path>, state: Option<&Path>) -> Result<(
         Some(dir) => write_profile(flags, dir, false, state),
         None => match config_home(&process_environment()) {
             Some(own) => write_profile(flags, &own, true, state),
-            None => Err(cannot("HOME is not set", "name a directory: node init DIR")),
+            None => {
+                Err(cannot("HOME is not set", &format!("name a directory: {} init DIR", called())))
+            }
         },
     };
     print(&written?)
@@ -141,7 +144,7 @@ fn write_profile(
     own: bool,
     state: Option<&Path>,
 ) -> Result<String, CliError> {
-    let profile = flags.profile.as_deref().unwrap_or("home");
+    let profile = flags.profile.as_deref().unwrap_or(HOME);
     let files = [format!("network/{profile}.toml"), format!("peers/{profile}.json")];
     for file in &files {
         let file = dir.join(file);
@@ -174,7 +177,15 @@ fn write_profile(
     // a random one, so that strangers cannot join.
     let secret = own.then(store::random_secret).transpose();
     let secret = secret.map_err(|error| cannot(&error.to_string(), ""))?;
-    let text = starter(profile, free_port(&dir), &utf8(&peers)?, state.as_deref(), secret.as_ref());
+    // The default profile has the same name on all machines, so it cannot be the label.
+    let label = crate::os::program::host_name().filter(|_| own && profile == HOME);
+    let text = starter(
+        label.as_deref().unwrap_or(profile),
+        free_port(&dir),
+        &utf8(&peers)?,
+        state.as_deref(),
+        secret.as_ref(),
+    );
     let mode = if own { 0o600 } else { 0o666 };
     write_new(&settings, &text, mode)?;
     write_new(&peers, "[]\n", mode)?;
@@ -196,7 +207,7 @@ fn free_port(dir: &Path) -> u16 {
 
 /// The content of a new profile.
 fn starter(
-    profile: &str,
+    label: &str,
     port: u16,
     peers: &str,
     state: Option<&str>,
@@ -205,21 +216,24 @@ fn starter(
     // A JSON string is also a valid TOML string.
     let quoted = |text: &str| serde_json::Value::from(text).to_string();
     let state = state.map_or_else(String::new, |dir| {
-        format!("\n[state]\n# Its key, whom it knows, its letters.\ndir = {}\n", quoted(dir))
+        format!(
+            "\n[state]\n# Holds the key, the address book and the messages.\ndir = {}\n",
+            quoted(dir)
+        )
     });
     let secret = secret.map_or_else(String::new, |secret| {
         format!(
-            "\n[network]\n# Only nodes with the same secret link; {} invite hands it on. Keep this file to yourself.\n\
+            "\n[network]\n# Only nodes with the same secret connect; {} invite passes it on. Keep this file private.\n\
              secret = \"{}\"\n",
             called(),
             HEXLOWER.encode(secret)
         )
     });
     format!(
-        "# Settings of this node. What is not set here is as in default.toml;\n\
-         # {} config --origin prints all settings in force and where each comes from.\n\
+        "# Settings of this node. Anything that is not set here has its default;\n\
+         # {} config --origin prints all settings and where they come from.\n\
          \n\
-         # The name others see.\n\
+         # The name that others see.\n\
          label = {}\n\
          {secret}\
          \n\
@@ -232,7 +246,7 @@ fn starter(
          path = {}\n\
          {state}",
         called(),
-        quoted(profile),
+        quoted(label),
         quoted(peers)
     )
 }
@@ -269,7 +283,10 @@ mod tests {
         };
         let told = write("alice", &config, None).unwrap();
         let real = config.canonicalize().unwrap();
-        assert!(told.contains(&format!(": node -c '{}' -p alice\n", real.display())), "{told}");
+        assert!(
+            told.contains(&format!(": {} -c '{}' -p alice\n", called(), real.display())),
+            "{told}"
+        );
         let alice = read("alice", &config);
         assert_eq!(alice.settings.label, "alice");
         let peers = &alice.settings.network.controller.target.path;

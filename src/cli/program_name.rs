@@ -10,7 +10,8 @@ use std::sync::{LazyLock, OnceLock};
 
 use clap::CommandFactory;
 
-use super::args::{Cli, Flags};
+use super::args::{Cli, Flags, Verb};
+use super::own_node::default_profile;
 
 /// The program's name in messages.
 const NODE: &str = "node";
@@ -35,11 +36,20 @@ fn name(started: Option<OsString>) -> &'static str {
     if Path::new(&started).file_name().is_some_and(|name| name == KITH) { KITH } else { NODE }
 }
 
-/// Stores the flags that select the daemon, for the commands in messages.
-pub fn found_by(flags: &Flags) {
-    // The flags are set once, because a process performs one verb.
-    let _ = FINDS.set(flags.finding());
-    crate::text::program::set(called(), flags.finding());
+/// Sets the name and the flags with which messages suggest commands.
+pub fn name_program(line: &Cli) {
+    let is_daemon = matches!(line.verb, None | Some(Verb::Serve { .. }));
+    let flags = if is_daemon { of_daemon(&line.flags) } else { line.flags.finding() };
+    let _ = FINDS.set(flags.clone());
+    crate::text::program::set(called(), flags);
+}
+
+/// The flags that select a daemon from any directory. The user's default profile needs none.
+fn of_daemon(flags: &Flags) -> String {
+    let config = flags.sources().config_dir.map(|dir| std::path::absolute(&dir).unwrap_or(dir));
+    let is_default = config.is_none() && flags.profile == default_profile();
+    let profile = flags.profile.clone().filter(|_| !is_default);
+    Flags { config, profile, ..flags.clone() }.of_node()
 }
 
 /// Adapts the commands in a text, such as `node peers` or `node -c config`.

@@ -8,7 +8,7 @@ use super::client::{Client, parse, segment};
 use super::error::CliError;
 use super::terminal_style::{TerminalStyle, print};
 use super::watch::{PERIOD, Snapshot, repeat, watch};
-use super::{folders, offline, table};
+use super::{folders, offline, summary, table};
 use crate::api::folders::Folders;
 use crate::api::requests::{AskWho, Config, Forwards, Ping};
 use crate::api::shapes::{
@@ -20,7 +20,9 @@ use crate::store::unix_ms;
 pub fn show(client: &Client, verb: &Verb, style: TerminalStyle) -> Option<Result<(), CliError>> {
     Some(match verb {
         Verb::Status { show } => {
-            live(client, "status", *show, style, |s: Status, _, style| Ok(table::status(&s, style)))
+            live(client, "status", *show, style, |status: Status, _, style| {
+                Ok(table::status(&status, &summary::rows(client), style))
+            })
         }
         Verb::Peers { show } => live(client, "peers", *show, style, |peers: Peers, now, style| {
             let Shaped { body: status, .. } = client.get("status")?;
@@ -57,15 +59,7 @@ pub fn show(client: &Client, verb: &Verb, style: TerminalStyle) -> Option<Result
         Verb::Forwards { json } => {
             once(client.text("forwards"), *json, |all: Forwards| Ok(table::forwards(&all, style)))
         }
-        Verb::Folders { name, show } => {
-            let draw = |all: Folders, now, style| match name {
-                Some(name) if !all.folders.is_empty() => {
-                    Ok(table::folder_details(folders::lookup(&all.folders, name)?, now, style))
-                }
-                _ => Ok(table::folders(&all, style)),
-            };
-            live(client, "folders", *show, style, draw)
-        }
+        Verb::Folders { name, show } => folders(client, name.as_deref(), *show, style),
         Verb::Letters(args) => letters(client, args, style),
         Verb::Relays { show } => {
             live(client, "relays", *show, style, |relays: Relays, _, style| {
@@ -78,6 +72,22 @@ pub fn show(client: &Client, verb: &Verb, style: TerminalStyle) -> Option<Result
         }
         _ => return None,
     })
+}
+
+/// Lists the folders, or shows one in detail.
+pub fn folders(
+    client: &Client,
+    name: Option<&str>,
+    show: ShowLive,
+    style: TerminalStyle,
+) -> Result<(), CliError> {
+    let draw = |all: Folders, now, style| match name {
+        Some(name) if !all.folders.is_empty() => {
+            Ok(table::folder_details(folders::lookup(&all.folders, name)?, now, style))
+        }
+        _ => Ok(table::folders(&all, style)),
+    };
+    live(client, "folders", show, style, draw)
 }
 
 fn letters(client: &Client, args: &LettersArgs, style: TerminalStyle) -> Result<(), CliError> {

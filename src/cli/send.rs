@@ -1,28 +1,42 @@
-//! `node send`: shares files with one node, and sends it their tickets in a letter.
+//! `msg`, and `send`, which shares files with one node and sends it their tickets in a message.
 
 use std::path::PathBuf;
 
 use serde::Serialize;
 
-use super::args::{Flags, Follow, SendArgs};
+use super::args::{Flags, Follow, MsgArgs, PushArgs, SendArgs};
 use super::client::Client;
 use super::error::CliError;
 use super::files::{self, ShareOutput};
-use super::letters::{json, print_note};
+use super::letters::{self, json, print_note};
 use super::terminal_style::print;
 use super::{daemon, table};
 use crate::api::requests::{AskPush, AskShare, ShareBegun};
 use crate::api::shapes::{Pushed, Shaped, Transfer};
 use crate::pieces::ticket::Ticket;
+use crate::text::program::KITH;
 
-/// `node send --json`
+/// `kith send --json`
 #[derive(Serialize)]
 struct SendOutput {
     letter: Pushed,
     files: Vec<ShareOutput>,
 }
 
-/// `node send FILE… --to WHO`: the letter is sent only if all files are shared.
+/// `kith msg WHO TEXT…`
+pub fn msg(flags: &Flags, args: &MsgArgs) -> Result<(), CliError> {
+    let msg = (args.text != ["-"]).then(|| args.text.join(" "));
+    let push = PushArgs {
+        to: args.who.clone(),
+        msg,
+        wait: args.wait,
+        json: args.json,
+        ..PushArgs::default()
+    };
+    letters::push(flags, &push)
+}
+
+/// `kith send FILE… --to WHO`: the letter is sent only if all files are shared.
 pub fn send(flags: &Flags, args: &SendArgs) -> Result<(), CliError> {
     let paths = args.paths.iter().map(|path: &PathBuf| files::existing(path));
     let paths = paths.collect::<Result<Vec<_>, _>>()?;
@@ -42,13 +56,13 @@ pub fn send(flags: &Flags, args: &SendArgs) -> Result<(), CliError> {
         AskPush { to, text: Some(letter(args.msg.as_deref(), &shared)), ..AskPush::default() };
     let pushed = client.post::<Shaped<Pushed>>("letters", &asked).inspect_err(|_| {
         let shared = shared.iter().map(|file| file.name.as_str()).collect::<Vec<_>>().join(", ");
-        print_note(&format!("{shared} stays shared; node forget FILE ends that"));
+        print_note(&format!("{shared} stays shared; to stop sharing it, run {KITH} forget FILE"));
     })?;
     let Shaped { body: mut letter, .. } = pushed;
     letter.warnings.extend(warnings);
     for file in shared.iter().filter(|file| is_public(file)) {
         print_note(&format!(
-            "{} was public already and stays public; to restrict it, run node forget FILE and send it again",
+            "{} was public already and stays public; to restrict it, run {KITH} forget FILE and send it again",
             file.name
         ));
     }

@@ -11,6 +11,8 @@ mod file;
 pub mod limits;
 mod meta;
 pub mod processes;
+pub mod program;
+pub mod service;
 pub mod space;
 pub mod stdio;
 pub mod sync;

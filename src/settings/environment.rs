@@ -1,9 +1,11 @@
 //! Settings from environment variables.
 
 use std::ffi::{OsStr, OsString};
+use std::path::Path;
 
 use toml::Value;
 
+use super::check::ValueType;
 use super::layer::{RawSetting, from_plain_text};
 use super::problem::{SettingProblem, shown_text};
 use super::table::{ROWS, ends, find};
@@ -59,7 +61,9 @@ pub(super) fn from_environment(variables: &[(String, OsString)]) -> Environment 
         let (key, name) = (key.replace("__", "."), shown_text(name));
         match utf8(text.as_encoded_bytes()) {
             Ok(text) => {
+                let text = without_stray_blanks(&key, text);
                 read.warnings.extend(comment(&key, &name, text));
+                read.warnings.extend(padded(&key, &name, text));
                 read.entries.push(RawSetting {
                     value: from_plain_text(&key, text),
                     key,
@@ -89,6 +93,32 @@ pub(super) fn from_environment(variables: &[(String, OsString)]) -> Environment 
     read
 }
 
+/// Removes what an editor or a file with CRLF line ends leaves around a value.
+///
+/// Spaces stay in a network's name and secret, and in a path that exists with them: released versions used such values
+/// as they were, so trimming them would split a network or lose a directory.
+fn without_stray_blanks<'a>(key: &str, text: &'a str) -> &'a str {
+    let line = text.trim_matches(['\r', '\n', '\t']);
+    let is_path = find(key).is_some_and(|row| matches!(row.kind, ValueType::Path));
+    if identifies_network(key) || is_path && Path::new(line).exists() {
+        line
+    } else {
+        text.trim_matches(is_blank)
+    }
+}
+
+fn identifies_network(key: &str) -> bool {
+    find(key).is_some_and(|row| matches!(row.key, "network.name" | "network.secret"))
+}
+
+/// Warns of spaces that are kept, because other machines may not have them.
+fn padded(key: &str, name: &str, text: &str) -> Option<String> {
+    let value = from_plain_text(key, text);
+    let is_padded = value.as_str() == Some(text) && text.trim_matches(is_blank) != text;
+    (identifies_network(key) && is_padded)
+        .then(|| format!("{name}: the spaces at its start or end are part of the value"))
+}
+
 /// Removes a byte-order mark or `export` before a name. Both can come from a file of variables.
 fn bare_name(name: &str) -> &str {
     let name = name.trim_matches(is_blank);
@@ -99,7 +129,7 @@ fn levels(text: &OsStr) -> Result<Value, String> {
     let text = utf8(text.as_encoded_bytes()).map_err(|error| error.to_string())?;
     let kind = &find(LEVELS).ok_or("there is no such setting")?.kind;
     let wrong = |why: Option<String>| why.unwrap_or_else(|| kind.expected());
-    kind.accept(&Value::from(text)).map_err(wrong)
+    kind.accept(&Value::from(text.trim_matches(is_blank))).map_err(wrong)
 }
 
 /// The environment variable of a setting.
@@ -120,7 +150,7 @@ fn misspelt(name: &str, text: &OsStr) -> Option<String> {
     let whole = ROWS.iter().find(|row| letters(row.key) == given);
     let row =
         whole.or_else(|| ROWS.iter().find(|row| ends(row.key).any(|end| letters(end) == given)))?;
-    Some(format!("{} is no setting; did you mean {}?", shown_text(name), variable(row.key)))
+    Some(format!("{} is not a setting; did you mean {}?", shown_text(name), variable(row.key)))
 }
 
 /// Warns if a comment follows a value: environment files do not support comments there.
@@ -140,6 +170,28 @@ mod tests {
         let variables: Vec<_> =
             variables.iter().map(|(n, t)| (n.to_string(), OsString::from(t))).collect();
         from_environment(&variables)
+    }
+
+    #[test]
+    fn stray_blanks_are_removed_unless_they_may_be_meant() {
+        let dir = tempfile::tempdir().unwrap();
+        let existing = format!("{}/state ", dir.path().display());
+        std::fs::create_dir(&existing).unwrap();
+        for (name, text, value, warnings) in [
+            ("KITH__LABEL", " nas \r", "nas", 0),
+            ("KITH__NETWORK__SECRET", "hush\r\n", "hush", 0),
+            ("KITH__NETWORK__SECRET", "\"hush\" \r", "hush", 0),
+            ("KITH__NETWORK__SECRET", "hush \r", "hush ", 1),
+            ("KITH__NETWORK__NAME", " ours", " ours", 1),
+            ("KITH__NETWORK__PROXY", "http://proxy:3128 \r", "http://proxy:3128", 0),
+            ("KITH__STATE__DIR", "/no/such/state \r", "/no/such/state", 0),
+            ("KITH__STATE__DIR", &format!("{existing}\r"), &existing, 0),
+            ("RUST_LOG", "debug\r", "debug", 0),
+        ] {
+            let read = read(&[(name, text)]);
+            assert_eq!(read.entries[0].value.as_str(), Some(value), "{text:?}");
+            assert_eq!(read.warnings.len(), warnings, "{text:?}");
+        }
     }
 
     /// Reads these variables, which must cause no errors or warnings, and returns their entries.
@@ -200,7 +252,7 @@ mod tests {
         ] {
             let read = read(&[(name, "1")]);
             assert!(read.entries.is_empty() && read.problems.is_empty());
-            assert_eq!(read.warnings, [format!("{name} is no setting; did you mean {meant}?")]);
+            assert_eq!(read.warnings, [format!("{name} is not a setting; did you mean {meant}?")]);
         }
     }
 

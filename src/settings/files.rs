@@ -12,6 +12,9 @@ use crate::text::typed::decode;
 /// Maximum size of a configuration file in bytes.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
+/// A file and the text that is read in its place.
+type Draft<'a> = Option<&'a (PathBuf, String)>;
+
 /// The settings from the configuration directory.
 #[derive(Default)]
 pub(super) struct Directory {
@@ -21,7 +24,7 @@ pub(super) struct Directory {
 }
 
 /// Reads the default and profile files of a configuration directory.
-pub(super) fn read_directory(config: &Path, profile: Option<&str>) -> Directory {
+pub(super) fn read_directory(config: &Path, profile: Option<&str>, draft: Draft<'_>) -> Directory {
     let mut all = Directory::default();
     let network = config.join("network");
     if !network.is_dir() {
@@ -29,9 +32,9 @@ pub(super) fn read_directory(config: &Path, profile: Option<&str>) -> Directory 
         all.problems.push(SettingProblem::NoDirectory { path });
         return all;
     }
-    all.read(network.join("default.toml"));
+    all.read(network.join("default.toml"), draft);
     if let Some(name) = profile.filter(|name| *name != "default" && is_profile_name(name))
-        && !all.read(network.join(format!("{name}.toml")))
+        && !all.read(network.join(format!("{name}.toml")), draft)
     {
         let known = profiles(&network);
         let near = nearest_of(name, known.iter().map(|k| (k.as_str(), k.as_str())));
@@ -43,19 +46,21 @@ pub(super) fn read_directory(config: &Path, profile: Option<&str>) -> Directory 
 }
 
 /// Reads the user's own settings. Missing files are fine.
-pub(super) fn read_own(config: &Path, profile: &str) -> Directory {
+pub(super) fn read_own(config: &Path, profile: &str, draft: Draft<'_>) -> Directory {
     let (mut all, network) = (Directory::default(), config.join("network"));
-    all.read(network.join("default.toml"));
+    all.read(network.join("default.toml"), draft);
     if profile != "default" && is_profile_name(profile) {
-        all.read(network.join(format!("{profile}.toml")));
+        all.read(network.join(format!("{profile}.toml")), draft);
     }
     all
 }
 
 impl Directory {
     /// Reads a file. Returns false if it does not exist.
-    fn read(&mut self, path: PathBuf) -> bool {
-        let text = match read_text(&path) {
+    fn read(&mut self, path: PathBuf, draft: Draft<'_>) -> bool {
+        let draft = draft.filter(|(file, _)| *file == path);
+        let text = match draft.map_or_else(|| read_text(&path), |(_, text)| Ok(Some(text.clone())))
+        {
             Ok(Some(text)) => text,
             Ok(None) => return false,
             Err(problem) => {

@@ -41,6 +41,8 @@ pub struct Sources {
     pub sets: Vec<String>,
     /// The text of [`CHOSEN_FILE`]. If `None`, the file is read from the state directory.
     pub chosen: Option<String>,
+    /// A configuration file and the text that is read in its place, to validate a change before it is written.
+    pub draft: Option<(PathBuf, String)>,
 }
 
 /// Checked settings.
@@ -153,10 +155,11 @@ fn load_with(sources: &Sources, chosen: Option<(PathBuf, String)>) -> Result<Loa
             problems.push(SettingProblem::Unreadable { path, message: why.into() });
         }
     }
+    let draft = sources.draft.as_ref();
     let mut directory = match (&sources.config_dir, &sources.profile) {
-        (Some(config), profile) if known => read_directory(config, profile.as_deref()),
+        (Some(config), profile) if known => read_directory(config, profile.as_deref(), draft),
         (None, Some(profile)) => {
-            config_home(&sources.env).map(|own| read_own(&own, profile)).unwrap_or_default()
+            config_home(&sources.env).map(|own| read_own(&own, profile, draft)).unwrap_or_default()
         }
         _ => Directory::default(),
     };

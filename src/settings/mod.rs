@@ -12,6 +12,7 @@
 
 mod check;
 mod chosen;
+pub mod edit;
 mod environment;
 mod explained;
 mod files;

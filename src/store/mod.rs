@@ -14,6 +14,8 @@ pub mod identity;
 mod key_file;
 pub mod letters;
 pub mod local_files;
+pub mod lock_holder;
+pub mod log_file;
 pub mod members;
 pub mod pieces;
 pub mod runtime;

@@ -16,6 +16,7 @@ mod programs;
 mod remote_ui;
 mod restarting;
 mod routing;
+mod setup;
 mod steering;
 mod trusting;
 mod tunnels;

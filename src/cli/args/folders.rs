@@ -10,6 +10,12 @@ use crate::text::amount::{self, AmountError};
 /// What to do with a folder.
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub enum FolderVerb {
+    /// List synced folders and offers
+    List {
+        /// Output options.
+        #[command(flatten)]
+        show: super::ShowLive,
+    },
     /// Start syncing an existing directory, and print a ticket for other machines
     Add {
         /// The directory
@@ -182,9 +188,15 @@ pub struct OnePath {
 /// The arguments of `folder share` and `folder unshare`.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub struct ShareArgs {
-    /// The folder.
-    #[command(flatten)]
-    pub one: OneFolder,
+    /// The folder's name or directory
+    #[arg(value_name = "NAME", required_unless_present = "all")]
+    pub folder: Option<String>,
+    /// All folders of this node
+    #[arg(long, conflicts_with = "folder")]
+    pub all: bool,
+    /// Print JSON (with --all: one object for each folder)
+    #[arg(long)]
+    pub json: bool,
     /// The machine, by name or id; may be repeated
     #[arg(long, value_name = "WHO", required = true)]
     pub with: Vec<String>,

@@ -104,6 +104,8 @@ Example:
 
 pub const CONFIG: &str = "\
 Examples:
+  kith config set listen.port 9000
+  kith config get label
   kith config --origin
   kith config --running";
 

@@ -1,10 +1,44 @@
-//! The arguments of `receive`.
+//! The arguments of `msg` and `receive`.
 
 use std::path::PathBuf;
 
 use clap::Args;
 
-use super::LinkArgs;
+use super::{LinkArgs, Progress};
+
+pub(super) const RECEIVE: &str = "\
+Downloads the files that members sent with send in the last 30 days, and that this node does not have yet. In your home directory,
+they go to Downloads, so that a sender cannot plant a dotfile.
+
+Examples:
+  kith receive
+  kith receive --list
+  kith receive --from nas --out films/
+  kith receive --link";
+
+pub(super) const INBOX: &str = "\
+A message is marked as read once it has been printed.
+
+Examples:
+  kith inbox
+  kith inbox --peek
+  kith inbox --follow --notify";
+
+/// Arguments of `msg`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
+pub struct MsgArgs {
+    /// The recipient: a name, or an id
+    pub who: String,
+    /// The message; - reads it from standard input
+    #[arg(required = true)]
+    pub text: Vec<String>,
+    /// Wait until it is delivered
+    #[arg(short, long)]
+    pub wait: bool,
+    /// Print JSON
+    #[arg(long)]
+    pub json: bool,
+}
 
 /// Arguments of `receive`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
@@ -12,6 +46,21 @@ pub struct ReceiveArgs {
     /// Directory for the files [default: the current directory]
     #[arg(short, long, value_name = "DIR")]
     pub out: Option<PathBuf>,
+    /// Only files from this node
+    #[arg(long, value_name = "WHO", conflicts_with = "link")]
+    pub from: Option<String>,
+    /// List the waiting files without downloading them
+    #[arg(long, conflicts_with_all = ["link", "out"])]
+    pub list: bool,
+    /// Overwrite existing files
+    #[arg(short, long, conflicts_with_all = ["link", "list"])]
+    pub force: bool,
+    /// How to show progress on standard error
+    #[arg(long, value_name = "HOW", value_enum, default_value_t, conflicts_with = "link")]
+    pub progress: Progress,
+    /// Print JSON: the list, or one object for each downloaded file
+    #[arg(long, conflicts_with = "link")]
+    pub json: bool,
     /// Options of a link for a browser.
     #[command(flatten)]
     pub link: LinkArgs,

@@ -44,7 +44,7 @@ pub fn daemon(fake: &Fake) -> (Daemon, Drain) {
         });
     });
     let addr = told.recv().unwrap();
-    (Daemon { addr, token: TOKEN.into(), start: "node".into() }, ends)
+    (Daemon { addr, token: TOKEN.into(), start: "node".into(), dir: None }, ends)
 }
 
 #[test]
@@ -103,7 +103,7 @@ fn verbs_that_show_find_their_answer() {
         Verb::Transfers { stop: None, show },
         Verb::Pieces { show },
         Verb::Pieces { show: once },
-        Verb::Config { json: false, origin: true, running: true },
+        Verb::Config { verb: None, json: false, origin: true, running: true },
         Verb::Letters(LettersArgs::default()),
         Verb::Letters(LettersArgs {
             with: Some("bob".into()),
@@ -411,7 +411,8 @@ fn a_number_that_means_another_transfer_is_not_followed() {
 
 #[test]
 fn each_way_to_get_no_answer_has_its_exit_status() {
-    let daemon = |addr| Daemon { addr, token: "wrong".into(), start: "node -p bob".into() };
+    let daemon =
+        |addr| Daemon { addr, token: "wrong".into(), start: "node -p bob".into(), dir: None };
     let exit = |client: &Client| client.get::<Value>("status").unwrap_err().report();
     let good = api(Fake::default());
     assert_eq!(exit(&Client::to(daemon(good.daemon.addr))), Exit::Failed, "another token");

@@ -283,7 +283,7 @@ mod tests {
             // The connection stays open until the reader has finished.
             let _ = lines.next();
         });
-        Client::to(Daemon { addr, token: "t".into(), start: "node".into() })
+        Client::to(Daemon { addr, token: "t".into(), start: "node".into(), dir: None })
     }
 
     fn event(name: &str, data: Value) -> String {

@@ -7,7 +7,7 @@ use super::naming::{SANDBOXED, absolute, around, is_missing, whole};
 use super::{post_and_print, print_answer};
 use crate::api::folders::{
     AcceptedFolders, AskAccept, AskAcceptAll, AskDecline, AskShareFolder, AskUnshareFolder,
-    FolderAccess, FolderOffer, FolderParticipants, FolderShared, ShareOutcome, quantity,
+    FolderAccess, FolderOffer, FolderParticipants, FolderShared, Folders, ShareOutcome, quantity,
 };
 use crate::cli::args::{AcceptArgs, OneFolder, ShareArgs};
 use crate::cli::client::{Client, segment};
@@ -17,19 +17,51 @@ use crate::cli::table::{folder_members, sentence};
 use crate::cli::terminal_style::TerminalStyle;
 use crate::store::unix_ms;
 use crate::text::escape;
+use crate::text::program::KITH;
 
 pub fn share(client: &Client, args: &ShareArgs, read_only: bool) -> Result<(), CliError> {
-    let folder = whole(client, &args.one.folder)?.key().to_owned();
-    let ask = AskShareFolder { folder, with: args.with.clone(), read_only };
     let access = FolderAccess::of(!read_only);
-    post_and_print(client, "share", &ask, args.one.json, |done| outcomes(done, access)).map(drop)
+    for_each_folder(client, args, |folder| {
+        let ask = AskShareFolder { folder, with: args.with.clone(), read_only };
+        post_and_print(client, "share", &ask, args.json, |done| outcomes(done, access)).map(drop)
+    })
 }
 
 pub fn unshare(client: &Client, args: &ShareArgs) -> Result<(), CliError> {
-    let folder = whole(client, &args.one.folder)?.key().to_owned();
-    let ask = AskUnshareFolder { folder, with: args.with.clone() };
     let describe = |done: &FolderShared| outcomes(done, FolderAccess::Excluded);
-    post_and_print(client, "unshare", &ask, args.one.json, describe).map(drop)
+    for_each_folder(client, args, |folder| {
+        let ask = AskUnshareFolder { folder, with: args.with.clone() };
+        post_and_print(client, "unshare", &ask, args.json, describe).map(drop)
+    })
+}
+
+/// Calls `change` with the key of the named folder, or of every folder. A failure does not stop the other folders.
+fn for_each_folder(
+    client: &Client,
+    args: &ShareArgs,
+    change: impl Fn(String) -> Result<(), CliError>,
+) -> Result<(), CliError> {
+    if let Some(folder) = &args.folder {
+        return change(whole(client, folder)?.key().to_owned());
+    }
+    let all = client.get::<Folders>("folders")?.folders;
+    if all.is_empty() {
+        let remedy = format!("{KITH} folder add DIR");
+        return Err(CliError::new(
+            Exit::Failed,
+            "this node has no folders",
+            String::new(),
+            &remedy,
+        ));
+    }
+    let results = all.iter().map(|folder| change(folder.key().to_owned()));
+    let mut errors: Vec<CliError> = results.filter_map(Result::err).collect();
+    errors.dedup();
+    let last = errors.pop();
+    for error in errors {
+        error.report();
+    }
+    last.map_or(Ok(()), Err)
 }
 
 fn outcomes(done: &FolderShared, access: FolderAccess) -> String {

@@ -20,7 +20,7 @@ const REMEDY: &str = "check that kith runs on the other machine and that its por
 pub fn connect(client: &Client, addrs: &[String]) -> Result<(), CliError> {
     let status: Shaped<Status> = client.get("status")?;
     if status.body.links > 0 {
-        return print("this node runs, and is linked in that network\n");
+        return print("this node is already connected to that network\n");
     }
     let mut exit = None;
     let mut reasons = Vec::new();
@@ -38,11 +38,11 @@ pub fn connect(client: &Client, addrs: &[String]) -> Result<(), CliError> {
     }
     match exit {
         Some(exit) => {
-            let what = "no address of the invitation leads to a link";
+            let what = "cannot connect to any address in the invitation";
             Err(CliError::new(exit, what, reasons.join("; "), REMEDY))
         }
         None => print(
-            "this node runs in that network and has no link yet: the invitation names no address\n",
+            "this node is in that network but not connected yet: the invitation has no address\n",
         ),
     }
 }

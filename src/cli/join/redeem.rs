@@ -10,10 +10,10 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::OwnNode;
 use crate::api::shapes::{Shaped, Status};
 use crate::cli::daemon;
 use crate::cli::error::{CliError, Exit};
+use crate::cli::own_node::OwnNode;
 use crate::members::HOLD_MAX;
 use crate::members::frame::{Redemption, Rejection};
 use crate::members::invitation::MemberInvitation;
@@ -28,6 +28,7 @@ use crate::settings::Loaded;
 use crate::store::identity::{Identity, KEY_FILE};
 use crate::store::state_dir::StateDir;
 use crate::text::escape;
+use crate::text::program::PROGRAM;
 use crate::wire::bounded::Text;
 
 /// Maximum time for one request, including the connection.
@@ -239,7 +240,7 @@ impl Attempt<'_> {
                 "to join as a new machine, stop kith, move {} and the synced folders aside, and use a new invitation",
                 dir.display()
             ),
-            _ => "ask an admin for a new invitation (there: node invite)".into(),
+            _ => format!("ask an admin for a new invitation: {PROGRAM} invite"),
         };
         Failure::Final(cannot(rejection, &remedy))
     }

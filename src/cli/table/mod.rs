@@ -77,9 +77,12 @@ const LINKS: [Column; 4] = [
 ];
 
 /// `kith status`
-pub fn status(status: &Status, style: TerminalStyle) -> String {
+pub fn status(status: &Status, summary: &[(&str, String)], style: TerminalStyle) -> String {
     let mut table = Table::pairs(style);
     let mut row = |key: &str, value: String| table.pair(key, value);
+    for (key, value) in summary {
+        row(key, value.clone());
+    }
     row("version", escape(&status.version));
     row("uptime", age(status.uptime_s * 1000));
     row("listening", join(status.listen.iter().map(ToString::to_string), "nowhere"));

@@ -1,0 +1,60 @@
+//! The arguments of `up`, `logs` and the subcommands of `config`.
+
+use clap::{Args, Subcommand};
+
+pub(super) const UP: &str = "\
+Without an invitation, it creates a private network, or starts the node that you already have. It installs a systemd user service,
+or runs kith in the background if there is no systemd user manager. It is safe to repeat: it restarts kith only after an upgrade,
+or to apply a setting that needs a restart. Settings given with --port or -s are saved.
+
+Examples:
+  kith up
+  kith up kithjoin1...
+  kith up --port 9000 -s label=garage";
+
+/// Arguments of `up`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
+pub struct UpArgs {
+    /// The invitation that invite printed on another machine; - reads it from standard input
+    pub invitation: Option<String>,
+    /// Leave the network that this node is in
+    #[arg(long, requires = "invitation")]
+    pub replace: bool,
+    /// Run in the background without installing a service
+    #[arg(long)]
+    pub no_service: bool,
+}
+
+/// Arguments of `logs`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
+pub struct LogsArgs {
+    /// Number of lines to print
+    #[arg(short = 'n', long, value_name = "N", default_value_t = 100)]
+    pub lines: usize,
+    /// Keep printing new lines
+    #[arg(short, long)]
+    pub follow: bool,
+}
+
+/// Subcommands of `config`.
+#[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
+pub enum ConfigVerb {
+    /// Print the value of a setting
+    Get {
+        /// The setting, or an unambiguous end of its key such as listen.port
+        key: String,
+    },
+    /// Validate a value, save it in the profile, and apply it
+    Set {
+        /// The setting, or an unambiguous end of its key such as listen.port
+        key: String,
+        /// The new value
+        #[arg(allow_hyphen_values = true)]
+        value: String,
+    },
+    /// Remove a setting from the profile, which restores its default
+    Unset {
+        /// The setting, or an unambiguous end of its key such as listen.port
+        key: String,
+    },
+}

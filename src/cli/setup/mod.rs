@@ -1,0 +1,80 @@
+//! `up`, `down`, `logs` and `uninstall`: setting up a node and keeping it running.
+//!
+//! Reading order: `up` (the steps), `profile` (the configuration), `runner` (service or background process), `logs`.
+
+mod logs;
+mod profile;
+mod runner;
+mod up;
+
+pub use self::logs::logs;
+pub use self::up::up;
+
+use self::runner::Runner;
+use super::args::Flags;
+use super::config_file::shown;
+use super::daemon;
+use super::error::CliError;
+use super::own_node::OwnNode;
+use super::terminal_style::print;
+use crate::store::log_file::LOG_FILE;
+use crate::text::program::{KITH, PROGRAM};
+
+/// Whether `up` has started this node before.
+pub fn is_set_up(flags: &Flags) -> bool {
+    daemon::state_dir(flags).is_some_and(|dir| dir.join(LOG_FILE).exists())
+}
+
+/// Stops the node, and keeps it from starting at boot.
+pub fn down(flags: &Flags) -> Result<(), CliError> {
+    let node = user_node(flags, "disable --now")?;
+    let state = if Runner::of(&node)?.disable()? { "stopped" } else { "not running" };
+    print(&format!("kith is {state}, and will not start at boot; {KITH} up starts it\n"))
+}
+
+/// Stops the node and removes its service. Deletes none of the user's data.
+pub fn uninstall(flags: &Flags) -> Result<(), CliError> {
+    let node = user_node(flags, "disable --now")?;
+    let runner = Runner::of(&node)?;
+    let mut text =
+        String::from(if runner.disable()? { "stopped kith\n" } else { "kith is not running\n" });
+    if let Some(unit) = runner.remove()? {
+        text += &format!("removed {}\n", shown(unit));
+    }
+    text += "your synced folders and downloads are unchanged; also kept:\n";
+    let kept = [
+        (Some(node.file.clone()), "configuration"),
+        (
+            daemon::state_dir(&node.flags),
+            "key, messages, folder index and files received in the web UI",
+        ),
+        (Some(runner.program().to_owned()), "the program"),
+    ];
+    for (path, what) in kept {
+        if let Some(path) = path.filter(|path| path.exists()) {
+            text += &format!("  {} ({what})\n", shown(&path));
+        }
+    }
+    text += &format!(
+        "{KITH} up restores this node. To take it out of the network, run on an admin: {PROGRAM} remove NAME\n"
+    );
+    print(&text)
+}
+
+/// The node that the flags name. Refuses the system service, for which `systemctl ACTION` does the job.
+fn user_node(flags: &Flags, action: &str) -> Result<OwnNode, CliError> {
+    let node = OwnNode::existing(flags)?;
+    let is_named = flags.config.is_some() || flags.profile.is_some();
+    let means_system = !is_named && !node.file.exists() && daemon::system_service_answers();
+    if node.environment.is_none() && !means_system {
+        return Ok(node);
+    }
+    let remedy = format!(
+        "run {PROGRAM} as your own user, or manage the system service with: systemctl {action} kith"
+    );
+    Err(CliError::usage(
+        "this node is a system service",
+        "this command manages only user services",
+        &remedy,
+    ))
+}

@@ -1,0 +1,119 @@
+//! The configuration that `up` writes.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use data_encoding::HEXLOWER;
+
+use crate::api::members::Members;
+use crate::cli::args::Flags;
+use crate::cli::client::Client;
+use crate::cli::config_file::{Draft, shown};
+use crate::cli::error::{CliError, Exit};
+use crate::cli::own_node::OwnNode;
+use crate::cli::terminal_style::print;
+use crate::members::ListSetting;
+use crate::settings::{Loaded, Sources, load};
+use crate::store::book_db::BOOK_FILE;
+use crate::store::random_secret;
+use crate::store::state_dir::{Durability, StateDir};
+use crate::text::program::KITH;
+
+/// Exists in the state directory from the creation of a network until it has its member list, so that an interrupted
+/// `up` can finish. A network that was set up in another way never gets a list unasked: it would lock out its nodes.
+const UNFINISHED: &str = "setup-unfinished";
+
+/// Saves settings from flags in the profile, because the service is started without them. Returns the node without
+/// those flags.
+///
+/// `KITH__` variables are saved in a new profile. They never change an existing one, since they may be left over in a
+/// shell.
+pub fn save_transient(node: OwnNode) -> Result<OwnNode, CliError> {
+    let Flags { config, profile, .. } = node.flags.clone();
+    let plain = OwnNode::of(&Flags { config, profile, ..Flags::default() })?;
+    let mut sources = plain.flags.sources();
+    sources.env.retain(|(name, _)| !name.to_lowercase().contains("kith__"));
+    let stored = checked(&sources)?;
+    let transient = checked(&node.flags.sources())?.transient(&stored);
+    if transient.is_empty() {
+        return Ok(plain);
+    }
+    if plain.file.exists()
+        && let Some(variable) = transient.iter().find(|setting| !setting.origin.starts_with('-'))
+    {
+        let why = format!(
+            "{} differs from {}, and a service does not see it",
+            variable.origin,
+            shown(&plain.file)
+        );
+        let remedy = format!("unset it, or save it: {KITH} config set {} VALUE", variable.key);
+        return Err(CliError::usage("cannot start with this environment", &why, &remedy));
+    }
+    let mut draft = Draft::open(&plain)?;
+    for setting in &transient {
+        draft.set(setting.key, &setting.value)?;
+    }
+    draft.save()?;
+    let keys: Vec<&str> = transient.iter().map(|setting| setting.key).collect();
+    print(&format!("saved {} in {}\n", keys.join(", "), shown(&plain.file)))?;
+    Ok(plain)
+}
+
+/// Gives the user's node a network of its own, unless it has run before or its configuration names a network.
+pub fn create_network_if_new(node: &OwnNode) -> Result<(), CliError> {
+    let loaded = node.settings()?;
+    let dir = state_dir(&loaded)?;
+    let is_new = node.flags.config.is_none()
+        && loaded.settings.network.secret.is_empty()
+        && is_unjoined(&loaded)
+        && !dir.join(BOOK_FILE).exists();
+    if !is_new {
+        return Ok(());
+    }
+    let state = StateDir::open(dir).map_err(|error| failed(&error))?;
+    state
+        .write_atomic(UNFINISHED, b"", 0o600, Durability::Synced)
+        .map_err(|error| failed(&error))?;
+    let secret = random_secret().map_err(|error| failed(&error))?;
+    let mut draft = Draft::open(node)?;
+    draft.set("network.secret", &HEXLOWER.encode(&secret).into())?;
+    draft.save().map(drop)
+}
+
+/// Gives a newly created network its member list. Returns whether it did.
+pub fn finish_network(node: &OwnNode, client: &Client) -> Result<bool, CliError> {
+    let loaded = node.settings()?;
+    let marker: PathBuf = state_dir(&loaded)?.join(UNFINISHED);
+    if !marker.exists() {
+        return Ok(false);
+    }
+    let enables = is_unjoined(&loaded) && client.get::<Members>("members")?.list.is_none();
+    if enables {
+        client.post_patiently("members/enable", &())?;
+    }
+    crate::os::unless_gone(fs::remove_file(&marker)).map_err(|error| failed(&error))?;
+    Ok(enables)
+}
+
+fn is_unjoined(loaded: &Loaded) -> bool {
+    loaded.targets.is_empty() && loaded.settings.network.member_list == ListSetting::Stored
+}
+
+/// The state directory, which a node needs to survive a restart.
+pub fn state_dir(loaded: &Loaded) -> Result<&Path, CliError> {
+    loaded.state_dir.as_deref().ok_or_else(|| {
+        CliError::usage(
+            "this node has no state directory",
+            "HOME is not set",
+            "set HOME or state.dir",
+        )
+    })
+}
+
+fn checked(sources: &Sources) -> Result<Loaded, CliError> {
+    load(sources).map_err(|problems| CliError::settings(&problems))
+}
+
+fn failed(why: &dyn std::fmt::Display) -> CliError {
+    CliError::new(Exit::Failed, "cannot create the network", why.to_string(), "")
+}

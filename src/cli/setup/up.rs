@@ -1,0 +1,70 @@
+//! `up`: creates or joins a network, and starts the node. Each step does nothing if it has been done before.
+
+use std::time::Duration;
+
+use super::runner::Runner;
+use super::{profile, user_node};
+use crate::api::members::Members;
+use crate::api::shapes::{LinkWord, Peers, Shaped, Status};
+use crate::cli::args::{Flags, UpArgs};
+use crate::cli::client::{Client, poll};
+use crate::cli::error::{CliError, Exit};
+use crate::cli::join;
+use crate::cli::letters::print_note;
+use crate::cli::terminal_style::print;
+use crate::text::escape;
+use crate::text::program::KITH;
+
+/// How long to wait for the first connection after joining.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(45);
+
+/// Runs `up`.
+pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
+    let invitation =
+        args.invitation.as_deref().map(|text| join::read_invitation(Some(text))).transpose()?;
+    let node = profile::save_transient(user_node(flags, "enable --now")?)?;
+    let runner = Runner::of(&node)?;
+    match &invitation {
+        Some(invitation) => drop(node.enter(invitation, args.replace, "up")?),
+        None => profile::create_network_if_new(&node)?,
+    }
+    let (client, how) = runner.start(!args.no_service)?;
+    if profile::finish_network(&node, &client)? {
+        print("created a private network\n")?;
+    }
+    let Shaped { body: status, .. } = client.get::<Shaped<Status>>("status")?;
+    print(&format!("{} ({}) is running {how}\n", escape(&status.label), status.id.0.short()))?;
+    if invitation.is_some() {
+        return print(&format!("connected to {}\n", wait_for_peers(&client)?));
+    }
+    if client.get::<Members>("members")?.list.is_none()
+        && node.settings()?.settings.network.secret.is_empty()
+    {
+        print_note(&format!(
+            "warning: this network has no secret or member list, so anyone who can reach it may join; to close it: {KITH} members enable"
+        ));
+    }
+    if client.get::<Shaped<Peers>>("peers")?.body.peers.is_empty() {
+        print(&format!("to add a machine: {KITH} invite\n"))?;
+    }
+    Ok(())
+}
+
+/// Waits until a peer is connected, and returns the names of the connected peers.
+fn wait_for_peers(client: &Client) -> Result<String, CliError> {
+    let connected = poll(CONNECT_TIMEOUT, || {
+        let peers = client.get::<Shaped<Peers>>("peers")?.body.peers;
+        let up = peers.iter().filter(|peer| peer.link == LinkWord::Up && !peer.label.is_empty());
+        let names: Vec<String> = up.take(10).map(|peer| escape(&peer.label)).collect();
+        Ok((!names.is_empty()).then(|| names.join(", ")))
+    })?;
+    if let Some(names) = connected {
+        return Ok(names);
+    }
+    let peers = client.get::<Shaped<Peers>>("peers")?.body.peers;
+    let reasons = peers.into_iter().filter_map(|peer| peer.problem).take(5).collect();
+    let remedy =
+        format!("kith keeps trying; check that it runs on the other machine, or run {KITH} doctor");
+    Err(CliError::new(Exit::TimedOut, "no peer is connected yet", String::new(), &remedy)
+        .because(reasons))
+}

@@ -1,0 +1,80 @@
+//! The rows of `status` that summarise devices, folders, messages and files.
+
+use std::collections::BTreeMap;
+
+use super::client::Client;
+use super::error::CliError;
+use super::receive::{recent_senders, waiting_files};
+use crate::api::folders::{FolderState, Folders, quantity};
+use crate::api::shapes::{Letters, NodeState, Peer, Peers, Shaped};
+use crate::text::escape;
+use crate::text::program::KITH;
+
+/// Maximum number of names in a list of devices.
+const NAMES_MAX: usize = 5;
+
+/// The rows as pairs of key and escaped text. A part that the daemon cannot report shows the reason and hides no other.
+pub fn rows(client: &Client) -> Vec<(&'static str, String)> {
+    let peers = client.get::<Shaped<Peers>>("peers");
+    let conversations =
+        client.get::<Shaped<Letters>>("letters?limit=1").map(|all| all.body.conversations);
+    let unread = conversations.clone().map(|all| all.iter().map(|with| with.unread).sum());
+    let files = conversations.and_then(|all| waiting_files(client, &recent_senders(&all)));
+    let rows = [
+        ("devices", peers.map(|peers| devices(&peers.body.peers))),
+        ("folders", client.get::<Shaped<Folders>>("folders").map(|all| folders(&all.body))),
+        ("messages", unread.map(|unread| pending(unread, "unread", "inbox"))),
+        ("files", files.map(|files| pending(files.len() as u64, "waiting", "receive"))),
+    ];
+    rows.into_iter().map(|(key, text)| (key, text.unwrap_or_else(unavailable))).collect()
+}
+
+fn unavailable(error: CliError) -> String {
+    format!("unavailable: {}", escape(&error.in_short()))
+}
+
+fn devices(peers: &[Peer]) -> String {
+    let known = peers.iter().filter(|peer| peer.id.is_some() && !peer.banned);
+    let (online, offline): (Vec<&Peer>, Vec<&Peer>) =
+        known.partition(|peer| peer.state == NodeState::Alive);
+    let groups = [("online", online), ("offline", offline)];
+    let groups = groups.iter().filter(|(_, peers)| !peers.is_empty());
+    let parts: Vec<String> = groups
+        .map(|(state, peers)| format!("{} {state} ({})", peers.len(), names(peers)))
+        .collect();
+    if parts.is_empty() { format!("none; add one with {KITH} invite") } else { parts.join(", ") }
+}
+
+fn names(peers: &[&Peer]) -> String {
+    let names: Vec<String> = peers.iter().take(NAMES_MAX).map(|peer| escape(&peer.label)).collect();
+    names.join(", ") + if peers.len() > NAMES_MAX { ", …" } else { "" }
+}
+
+fn folders(all: &Folders) -> String {
+    let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
+    for folder in &all.folders {
+        let state = match folder.state {
+            FolderState::Scanning => "scanning",
+            FolderState::Missing => "stopped",
+            FolderState::Syncing => "syncing",
+            FolderState::UpToDate => "up to date",
+            FolderState::Alone => "with no peers connected",
+            FolderState::Paused => "paused",
+            FolderState::Held => "with held changes",
+        };
+        *counts.entry(state).or_default() += 1;
+    }
+    let mut parts: Vec<String> =
+        counts.iter().map(|(state, count)| format!("{count} {state}")).collect();
+    if !all.offers.is_empty() {
+        parts.push(format!("{} ({KITH} folder list)", quantity(all.offers.len() as u64, "offer")));
+    }
+    if parts.is_empty() { "none".into() } else { parts.join(", ") }
+}
+
+fn pending(count: u64, state: &str, command: &str) -> String {
+    match count {
+        0 => format!("none {state}"),
+        count => format!("{count} {state} ({KITH} {command})"),
+    }
+}

@@ -1,0 +1,52 @@
+//! `config get`, `set` and `unset`.
+
+use std::fs;
+
+use super::{Home, free_port};
+
+const PROFILE: &str = ".config/kith/network/home.toml";
+
+#[test]
+fn a_change_is_validated_first_and_keeps_comments() {
+    let home = Home::new("unused");
+    let text = "# Mine.\nlabel = \"old\" # short\n\n[network.controller.listen]\n# Forwarded.\nport = 9000\n";
+    home.write(PROFILE, text);
+    for [key, value] in
+        [["listen.port", "70000"], ["lable", "x"], ["heartbeat_period", "50"], ["hooks", "[]"]]
+    {
+        assert_eq!(home.run(&["config", "set", key, value]).code, Some(2), "{key}");
+        assert_eq!(fs::read_to_string(home.profile()).unwrap(), text);
+    }
+    home.ok(&["config", "set", "label", "new name"]);
+    assert_eq!(fs::read_to_string(home.profile()).unwrap(), text.replace("old", "new name"));
+    assert_eq!(home.ok(&["config", "get", "label"]), "new name\n");
+    home.ok(&["config", "unset", "listen.port"]);
+    assert_eq!(home.ok(&["config", "get", "listen.port"]), "8100\n");
+    assert!(fs::read_to_string(home.profile()).unwrap().contains("# Forwarded."));
+    assert!(!home.ok(&["config", "set", "network.secret", "hush"]).contains("hush"));
+}
+
+#[test]
+fn a_broken_file_is_repaired_one_error_at_a_time() {
+    let home = Home::new("unused");
+    home.write(PROFILE, "lable = 'x'\n[network.controller.listen]\nport = 'many'\n");
+    let first = home.run(&["config", "unset", "lable"]);
+    assert!(first.code == Some(0) && first.stderr.contains("another error remains"), "{first:?}");
+    assert_eq!(home.run(&["check"]).code, Some(2));
+    home.ok(&["config", "set", "listen.port", "9000"]);
+    home.ok(&["check"]);
+}
+
+#[test]
+fn a_running_node_applies_a_change_or_up_restarts_it() {
+    let laptop = Home::first("laptop");
+    let pid = laptop.pid();
+    assert!(laptop.ok(&["config", "set", "log.levels", "warn"]).contains("configuration reloaded"));
+    assert!(laptop.ok(&["config", "--running"]).contains("\"warn\""));
+    let port = free_port().to_string();
+    let said = laptop.ok(&["config", "set", "listen.port", &port]);
+    assert!(said.ends_with("restart to apply network.controller.listen.port: node up\n"), "{said}");
+    assert_eq!(laptop.pid(), pid);
+    laptop.ok(&["up"]);
+    assert_eq!(laptop.json("status")["listen"][0], format!("127.0.0.1:{port}"));
+}

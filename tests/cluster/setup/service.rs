@@ -1,0 +1,1 @@
+//! `up` under a real `systemd --user`.
