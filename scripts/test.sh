@@ -74,7 +74,7 @@ step() { # NAME COMMAND...
 }
 
 lint_scripts() {
-    shellcheck -x scripts/*.sh .ci/run dist/debian/p*
+    shellcheck -x scripts/*.sh tests/cluster/setup/*.sh .ci/run dist/debian/p*
 }
 
 # Older Python files predate these checks.

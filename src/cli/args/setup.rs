@@ -20,6 +20,9 @@ pub struct UpArgs {
     /// Leave the network that this node is in
     #[arg(long, requires = "invitation")]
     pub replace: bool,
+    /// Port to listen on [default: 8100, or the next free one]
+    #[arg(long, value_name = "PORT", value_parser = super::port, id = "up_port")]
+    pub port: Option<u16>,
     /// Run in the background without installing a service
     #[arg(long)]
     pub no_service: bool,

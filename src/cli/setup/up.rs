@@ -22,7 +22,9 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(45);
 pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
     let invitation =
         args.invitation.as_deref().map(|text| join::read_invitation(Some(text))).transpose()?;
-    let node = profile::save_transient(user_node(flags, "enable --now")?)?;
+    let mut flags = flags.clone();
+    flags.running.port = args.port.or(flags.running.port);
+    let node = profile::save_transient(user_node(&flags, "enable --now")?)?;
     let runner = Runner::of(&node)?;
     match &invitation {
         Some(invitation) => drop(node.enter(invitation, args.replace, "up")?),
