@@ -3,8 +3,11 @@
 use std::fmt;
 use std::net::SocketAddr;
 
+use actix_web::HttpRequest;
 use actix_web::http::header::{AsHeaderName, HeaderMap};
 use subtle::ConstantTimeEq;
+
+use crate::store::web_grants::WebGrant;
 
 /// The default port of `http://` URLs.
 const HTTP_PORT: u16 = 80;
@@ -31,35 +34,73 @@ impl fmt::Debug for Token {
     }
 }
 
-/// The accepted values of the Host header. Other values are refused to stop DNS rebinding, where a web page points its
-/// own host name at this address.
+/// The host name and port in a Host or Origin header.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Authority {
+    /// The name in lower case; an IPv6 address has its brackets.
+    pub name: String,
+    /// The port. Clients omit port 80 (RFC 9110, 4.2.3).
+    pub port: u16,
+}
+
+impl Authority {
+    /// Parses `name` or `name:port`. The name is not checked, so compare it with a known one.
+    pub fn parse(text: &str) -> Option<Authority> {
+        let (name, port) = match text.rsplit_once(':').filter(|_| !text.ends_with(']')) {
+            Some((name, port)) if port.bytes().all(|b| b.is_ascii_digit()) => {
+                (name, port.parse().ok()?)
+            }
+            Some(_) => return None,
+            None => (text, HTTP_PORT),
+        };
+        Some(Authority { name: name.to_ascii_lowercase(), port })
+    }
+}
+
+/// The accepted names in the Host header. Other names are refused to stop DNS rebinding, where a web page points its
+/// own host name at this address. Any port is accepted, because an ssh tunnel changes it.
 #[derive(Clone, Debug)]
-pub struct AllowedHosts(Vec<String>);
+pub struct AllowedHosts {
+    addr: SocketAddr,
+    subdomains: bool,
+}
 
 impl AllowedHosts {
-    /// Accepts the loopback names with the port of `addr`, and `addr` itself. For port 80, also accepts them without
-    /// the port, because clients omit it (RFC 9110, 4.2.3).
+    /// Accepts the loopback names, and the address of `addr`.
     pub fn of(addr: SocketAddr) -> AllowedHosts {
-        let port = addr.port();
-        let names = ["127.0.0.1", "[::1]", "localhost"];
-        let mut hosts: Vec<String> = names.iter().map(|n| format!("{n}:{port}")).collect();
-        hosts.push(addr.to_string());
-        if port == HTTP_PORT {
-            let short = hosts.iter().filter_map(|host| host.strip_suffix(":80")).map(str::to_owned);
-            hosts.extend(short.collect::<Vec<_>>());
-        }
-        AllowedHosts(hosts)
+        AllowedHosts { addr, subdomains: false }
     }
 
-    /// Whether the Host header may have this value.
-    pub fn has_host(&self, host: &str) -> bool {
-        self.0.iter().any(|ours| ours.eq_ignore_ascii_case(host))
+    /// Records whether this server has its port on every address of `*.localhost`.
+    pub fn with_subdomains(self, subdomains: bool) -> AllowedHosts {
+        AllowedHosts { subdomains, ..self }
     }
 
-    /// Whether this Origin header names this server.
-    pub fn has_origin(&self, origin: &str) -> bool {
-        origin.strip_prefix("http://").is_some_and(|host| self.has_host(host))
+    /// Whether a browser that opens `*.localhost` on this port cannot reach another program.
+    pub fn has_subdomains(&self) -> bool {
+        self.subdomains
     }
+
+    /// Whether the Host header names this node.
+    pub fn has_host(&self, host: &Authority) -> bool {
+        ["127.0.0.1", "[::1]", "localhost"].contains(&host.name.as_str())
+            || (self.addr.is_ipv4() && host.name == self.addr.ip().to_string())
+    }
+
+    /// Whether a page of this origin may send requests to `host`: only its own origin, except that the loopback names
+    /// are equivalent on the control port.
+    pub fn has_origin(&self, origin: &str, host: &Authority) -> bool {
+        let Some(origin) = origin.strip_prefix("http://").and_then(Authority::parse) else {
+            return false;
+        };
+        let is_direct = |name: &Authority| name.port == self.addr.port() && self.has_host(name);
+        origin == *host || (is_direct(&origin) && is_direct(host))
+    }
+}
+
+/// The grant of the member whose connection carries the request; `None` for a connection on this machine.
+pub(super) fn grant_of(request: &HttpRequest) -> Option<WebGrant> {
+    request.conn_data::<WebGrant>().copied()
 }
 
 /// The credentials of a request; empty for public paths.
@@ -84,24 +125,55 @@ pub(super) fn only(headers: &HeaderMap, name: impl AsHeaderName) -> Option<&str>
 mod tests {
     use super::*;
 
+    fn accepts(hosts: &AllowedHosts, host: &str) -> bool {
+        Authority::parse(host).is_some_and(|host| hosts.has_host(&host))
+    }
+
     #[test]
-    fn port_80_may_be_left_out_and_no_other() {
-        for addr in ["127.0.0.1:80", "[::1]:80"] {
-            let hosts = AllowedHosts::of(addr.parse().unwrap());
-            for host in ["127.0.0.1", "[::1]", "localhost", "LocalHost", "127.0.0.1:80", "[::1]:80"]
-            {
-                assert!(hosts.has_host(host), "{host}");
-                assert!(hosts.has_origin(&format!("http://{host}")), "{host}");
-                assert!(!hosts.has_origin(&format!("https://{host}")), "{host}");
+    fn loopback_names_are_accepted_with_any_port_and_no_other_name_is() {
+        let hosts = AllowedHosts::of("127.0.0.2:7777".parse().unwrap());
+        for name in ["127.0.0.1", "127.0.0.2", "[::1]", "localhost", "LocalHost"] {
+            for port in ["", ":80", ":7777", ":9000"] {
+                assert!(accepts(&hosts, &format!("{name}{port}")), "{name}{port}");
             }
-            for host in ["evil.example", "evil.example:80", "127.0.0.1:8080", "::1", ""] {
-                assert!(!hosts.has_host(host), "{host}");
-                assert!(!hosts.has_origin(&format!("http://{host}")), "{host}");
+            for port in [":", ":+80", ":65536", ":80:80", ":80@a.example", ".example", "/"] {
+                assert!(!accepts(&hosts, &format!("{name}{port}")), "{name}{port}");
             }
         }
-        let hosts = AllowedHosts::of("127.0.0.2:80".parse().unwrap());
-        assert!(hosts.has_host("127.0.0.2") && !hosts.has_host("127.0.0.3"));
-        let hosts = AllowedHosts::of("127.0.0.1:8080".parse().unwrap());
-        assert!(hosts.has_host("127.0.0.1:8080") && !hosts.has_host("127.0.0.1"));
+        for host in ["evil.example", "evil.example:7777", "127.0.0.3", "a.localhost", "::1", ""] {
+            assert!(!accepts(&hosts, host), "{host}");
+        }
+    }
+
+    #[test]
+    fn a_page_may_send_requests_only_to_its_own_origin() {
+        let hosts = AllowedHosts::of("127.0.0.1:7777".parse().unwrap());
+        for (origin, host, allowed) in [
+            ("http://127.0.0.1:9000", "127.0.0.1:9000", true),
+            ("http://localhost:7777", "127.0.0.1:7777", true),
+            ("http://localhost", "localhost:80", true),
+            ("http://nas-a.localhost:7777", "nas-a.localhost:7777", true),
+            ("https://127.0.0.1:9000", "127.0.0.1:9000", false),
+            ("http://127.0.0.1:9001", "127.0.0.1:9000", false),
+            ("http://127.0.0.1:7777", "127.0.0.1:9000", false),
+            ("http://127.0.0.1:9000", "127.0.0.1:7777", false),
+            ("http://localhost:9000", "127.0.0.1:9000", false),
+            ("http://nas-a.localhost:7777", "127.0.0.1:7777", false),
+            ("http://nas-a.localhost:7777", "desk-b.localhost:7777", false),
+            ("http://127.0.0.1:7777", "nas-a.localhost:7777", false),
+        ] {
+            let host = Authority::parse(host).unwrap();
+            assert_eq!(hosts.has_origin(origin, &host), allowed, "{origin} {host:?}");
+        }
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn nothing_but_a_port_may_follow_a_loopback_name(rest in r"[0-9a:.@/\[\]+-]{0,8}") {
+            let hosts = AllowedHosts::of("127.0.0.1:7777".parse().unwrap());
+            let port = rest.strip_prefix(':').filter(|port| !port.starts_with('+'));
+            let valid = rest.is_empty() || port.is_some_and(|port| port.parse::<u16>().is_ok());
+            proptest::prop_assert_eq!(accepts(&hosts, &format!("localhost{rest}")), valid);
+        }
     }
 }

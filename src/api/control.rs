@@ -1,6 +1,6 @@
 //! The Control actor: serves the API, and writes the files that verbs and people read.
 
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -10,8 +10,9 @@ use actix::{
 };
 use tokio::sync::watch;
 
+use super::server::{Endpoint, serve_at};
 use super::shapes::{self, Shaped};
-use super::{DaemonInfo, Drain, RunningApi, export, serve};
+use super::{ApiError, DaemonInfo, Drain, RunningApi, export, remote_ui};
 use crate::actors::boot::{ControlHandle, ControlParts, StartControl};
 use crate::actors::messages::{Answers, Stop};
 use crate::actors::{Lifeline, send_unbounded, to};
@@ -83,12 +84,13 @@ impl Control {
         let ControlParts { services, view, pieces, mail, answers, lifeline } = parts;
         self.lifeline = Some(lifeline);
         let ControlConfig { facts, dir, graph_files, .. } = self.plan.clone();
-        let listen = self.address();
         let drain = self.drain.clone();
-        let serving = serve(listen, services, facts, view.clone(), pieces, mail, drain);
-        let RunningApi { addr, handle, server } = serving.map_err(|e| match &e {
-            super::ApiError::Listen { source, .. } => format!("{e}: {source}"),
-            super::ApiError::NotLoopback(_) => e.to_string(),
+        let serving = self.endpoint().and_then(|endpoint| {
+            serve_at(endpoint, services, facts, view.clone(), pieces, mail, drain)
+        });
+        let RunningApi { addr, handle, server, context } = serving.map_err(|e| match &e {
+            ApiError::Listen { source, .. } => format!("{e}: {source}"),
+            ApiError::NotLoopback(_) => e.to_string(),
         })?;
         log::info!("control API on {addr}");
         self.serving = Some(handle);
@@ -98,6 +100,7 @@ impl Control {
             }
             ctx.stop();
         }));
+        ctx.spawn(remote_ui::server::serve(context).into_actor(self));
         self.stay_found(addr, false, ctx);
         if graph_files {
             ctx.spawn(keep_files(dir, view).into_actor(self));
@@ -106,17 +109,14 @@ impl Control {
         Ok(())
     }
 
-    /// The address to listen on: usually the configured address. With port 0, each start gets a new port, and the verbs
-    /// read it from a file. If the disk accepts no writes, this file cannot change, so the address of the last start is
-    /// used again.
-    fn address(&self) -> SocketAddr {
-        let ControlConfig { listen, dir, .. } = &self.plan;
-        if listen.port() != 0 || dir.takes_writes() {
-            return *listen;
-        }
+    /// Binds the configured address. Without a configured port, the port of the last start is used again if it is free,
+    /// so that bookmarks, open tabs and ssh tunnels keep working.
+    fn endpoint(&self) -> Result<Endpoint, ApiError> {
+        let ControlConfig { listen, dir, runtime, .. } = &self.plan;
         let old = dir.read_small(ADDR_FILE).and_then(|text| text.trim().parse::<SocketAddr>().ok());
-        let fits = |old: &SocketAddr| old.ip() == listen.ip() && TcpListener::bind(old).is_ok();
-        old.filter(fits).unwrap_or(*listen)
+        let mut endpoint = Endpoint::bind(*listen, old.map(|old| old.port()))?;
+        endpoint.state = (!runtime).then(|| dir.clone());
+        Ok(endpoint)
     }
 
     /// Writes the files with the address and token for the verbs, and repeats this every [`LOOK_EVERY`]. The files may
@@ -125,7 +125,7 @@ impl Control {
     fn stay_found(&mut self, addr: SocketAddr, failing: bool, ctx: &mut Context<Self>) {
         let written = self.write_files(addr);
         if let (Err(error), false) = (&written, failing) {
-            log::error!("the verbs cannot find this daemon, it will be tried again: {error}");
+            log::error!("commands cannot find this daemon: {error}; retrying");
         }
         let failing = written.is_err();
         ctx.run_later(LOOK_EVERY, move |control, ctx| control.stay_found(addr, failing, ctx));

@@ -11,19 +11,33 @@ use actix_web::http::{Method, StatusCode};
 use actix_web::middleware::Next;
 use actix_web::{Error, ResponseError, web};
 
-use super::access::{Credentials, only};
+use super::access::{Authority, Credentials, grant_of, only};
 use super::bodies::{BODY_BYTES_MAX, LETTER_BODY_BYTES_MAX};
 use super::context::ApiContext;
 use super::failure::{Code, Failure, set_security_headers};
-use super::sessions::SESSION;
+use super::remote_ui::{self, proxy};
+use super::session::cookie_name;
+use super::sessions::{PAGE_HEADER, SESSION, cookies};
 use super::{folders, page, save};
+use crate::mesh::NodeId;
+use crate::store::unix_ms;
+use crate::text::program::KITH;
 
 /// The path of the route that accepts letters.
 const LETTERS: &str = "/api/v1/letters";
 /// Maximum time from the header of a request to its answer, unless the request waits for a folder or the router.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+/// The same for a request through the mesh, whose body may arrive over a slow link.
+const REMOTE_REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
 /// The API paths that need no token. `POST` to [`SESSION`], which begins a browser session, needs none either.
 const OPEN: [&str; 2] = ["/healthz", "/readyz"];
+
+/// Which node answers a request that passed the checks.
+enum Admitted {
+    Here(Credentials),
+    /// That node checks the credentials.
+    Remote(NodeId),
+}
 
 /// Admits or refuses a request, limits its duration, and sets the common headers.
 pub async fn guard(
@@ -32,7 +46,14 @@ pub async fn guard(
     next: Next<BoxBody>,
 ) -> Result<ServiceResponse<BoxBody>, Error> {
     let shown = match admit(&context, &req) {
-        Ok(shown) => shown,
+        Ok(Admitted::Here(shown)) => shown,
+        Ok(Admitted::Remote(node)) => {
+            let (request, payload) = req.into_parts();
+            let mut response = proxy::forward(&context, node, &request, payload).await;
+            set_security_headers(response.headers_mut());
+            response.head_mut().set_connection_type(ConnectionType::Close);
+            return Ok(ServiceResponse::new(request, response));
+        }
         Err(failure) => {
             log::debug!("refused {} {}: {failure}", req.method(), req.path());
             let mut refused = failure.error_response();
@@ -44,12 +65,15 @@ pub async fn guard(
     req.extensions_mut().insert(shown);
     let takes_long = folders::may_take_long(req.method(), req.path())
         || super::hooks::may_take_long(req.path())
+        || remote_ui::may_take_long(req.method(), req.path())
         || super::members::may_take_long(req.method(), req.path())
         || super::invitation::may_take_long(req.method(), req.path());
     let mut response = if takes_long {
         next.call(req).await?
     } else {
-        let answer = actix_web::rt::time::timeout(REQUEST_TIMEOUT, next.call(req)).await;
+        let remote = grant_of(req.request()).is_some();
+        let timeout = if remote { REMOTE_REQUEST_TIMEOUT } else { REQUEST_TIMEOUT };
+        let answer = actix_web::rt::time::timeout(timeout, next.call(req)).await;
         answer.map_err(|_| Failure::slow())??
     };
     set_security_headers(response.headers_mut());
@@ -60,40 +84,47 @@ pub async fn guard(
     Ok(response)
 }
 
-/// Checks the host, origin, credentials and length of a request, and whether the daemon is shutting down. Returns the
-/// credentials, or the first error.
-fn admit(context: &ApiContext, req: &ServiceRequest) -> Result<Credentials, Failure> {
-    if !only(req.headers(), HOST).is_some_and(|host| context.hosts.has_host(host)) {
-        return Err(Failure::new(
-            StatusCode::MISDIRECTED_REQUEST,
-            Code::Denied,
-            "this is not the place you asked for",
-            "the Host header does not name this daemon's loopback address and port",
-            "ask 127.0.0.1, [::1] or localhost, with the port in control.addr",
-        ));
-    }
+/// Checks the host and origin of a request, and then the rest if it is for this node.
+fn admit(context: &ApiContext, req: &ServiceRequest) -> Result<Admitted, Failure> {
+    let host = only(req.headers(), HOST).and_then(Authority::parse).ok_or_else(misdirected)?;
+    let remote = if context.hosts.has_host(&host) {
+        None
+    } else {
+        remote_ui::local_only(req.request())?;
+        Some(context.sessions.node_at(&host.name).ok_or_else(misdirected)?)
+    };
     let foreign = req.headers().contains_key(ORIGIN)
-        && !only(req.headers(), ORIGIN).is_some_and(|origin| context.hosts.has_origin(origin));
+        && !only(req.headers(), ORIGIN).is_some_and(|page| context.hosts.has_origin(page, &host));
     if foreign {
         let why = "the request comes from a web page of another origin";
         return Err(denied(StatusCode::FORBIDDEN, why));
     }
-    if OPEN.contains(&req.path()) || page::is_page(req.method(), req.path()) {
+    match remote {
+        Some(_) if context.drain.has_begun() => Err(Failure::stopping()),
+        Some(node) => Ok(Admitted::Remote(node)),
+        None => admit_here(context, req).map(Admitted::Here),
+    }
+}
+
+/// Checks the credentials and length of a request, and whether the daemon is shutting down. Returns the credentials, or
+/// the first error.
+fn admit_here(context: &ApiContext, req: &ServiceRequest) -> Result<Credentials, Failure> {
+    let local = grant_of(req.request()).is_none();
+    if (local && OPEN.contains(&req.path())) || page::is_page(req.method(), req.path()) {
         return Ok(Credentials::default());
     }
-    let begins = req.path() == SESSION && req.method() == Method::POST;
-    let token = only(req.headers(), AUTHORIZATION).and_then(bearer);
-    let port = context.addr.port();
-    let session = match save::follows_link(req.method(), req.path()) {
-        true => context.sessions.by_cookie(req.request(), port),
-        false => context.sessions.shown(req.request(), port),
-    };
+    if req.method() == Method::CONNECT {
+        remote_ui::local_only(req.request())?;
+    }
+    let begins = (req.path() == SESSION && req.method() == Method::POST)
+        || remote_ui::is_link_request(req.request());
+    let token = only(req.headers(), AUTHORIZATION).and_then(bearer).filter(|_| local);
     let shown = Credentials {
         token: token.is_some_and(|token| context.facts.token.fits(token.as_bytes())),
-        session,
+        session: session(context, req),
     };
     if !begins && !shown.token && shown.session.is_none() {
-        let why = "the request carries no token of this daemon";
+        let why = "the request has no valid token or session";
         return Err(denied(StatusCode::UNAUTHORIZED, why));
     }
     if context.drain.has_begun() {
@@ -105,6 +136,28 @@ fn admit(context: &ApiContext, req: &ServiceRequest) -> Result<Credentials, Fail
         return Err(Failure::body(&actix_web::error::JsonPayloadError::Overflow { limit }));
     }
     Ok(shown)
+}
+
+/// The cookie of the request's session, if it has a valid one.
+fn session(context: &ApiContext, req: &ServiceRequest) -> Option<String> {
+    let page = if save::follows_link(req.method(), req.path()) {
+        None
+    } else {
+        Some(only(req.headers(), PAGE_HEADER)?)
+    };
+    let request = req.request();
+    let mut shown = cookies(request, &cookie_name(context, request)).into_iter();
+    shown.find(|cookie| context.sessions.knows(cookie, page, grant_of(request), unix_ms()))
+}
+
+fn misdirected() -> Failure {
+    Failure::new(
+        StatusCode::MISDIRECTED_REQUEST,
+        Code::Denied,
+        "unknown host name",
+        "the Host header names neither the loopback address nor a remote web UI",
+        format!("use 127.0.0.1, [::1] or localhost, or get a new link with {KITH} open"),
+    )
 }
 
 /// The token in `Bearer TOKEN`. The scheme is case-insensitive (RFC 9110, 11.1).

@@ -14,7 +14,7 @@ use super::context::ApiContext;
 use super::failure::{Code, Failure};
 
 /// The content security policy: only resources of this server.
-const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; \
+pub(super) const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; \
                       font-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'none'; \
                       frame-ancestors 'none'";
 /// The cache policy of built files, whose names change with their content.
@@ -72,7 +72,7 @@ pub(super) async fn serve(
             status,
             Code::NotFound,
             "no such route",
-            "nothing is here",
+            "the API has no such path",
             remedy,
         ));
     };

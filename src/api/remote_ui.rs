@@ -1,5 +1,263 @@
-//! The routes of the remote web UI.
+//! The web UI of another node, through the mesh: its routes and their bodies.
+//!
+//! A browser asks its own daemon for a host name that stands for the other node. [`proxy`] sends each such request
+//! through a tunnel, and on the other node [`server`] answers it with the same application as on the control port. A
+//! request needs both the member's grant and a session of that grant.
 
+mod client;
+pub(super) mod proxy;
+pub(super) mod server;
+
+use std::time::Duration;
+
+use actix_web::http::{Method, StatusCode};
+use actix_web::{HttpRequest, web};
+use bytes::Bytes;
+use http_body_util::{BodyExt, Empty, Limited};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use self::client::RemoteError;
+use super::access::grant_of;
+use super::answers::{Answer, answer, ask};
+use super::commands::named;
+use super::context::ApiContext;
+use super::failure::{Code, Failure, Refusal};
+use super::forwards::Names;
+use super::requests::Link;
 use super::route_group::routes;
+use super::session::save_or_warn;
+use super::sessions::{KEY_LIFE, SESSION_LINK};
+use super::shapes::{HexId, Shaped};
+use crate::actors::messages::{Refused, WebUiAccess};
+use crate::mesh::NodeId;
+use crate::store::unix_ms;
+use crate::text::program::KITH;
 
-routes![];
+/// Timeout for getting a sign-in link from another node, including the wait for a connection.
+pub const LINK_TIMEOUT: Duration = Duration::from_secs(25);
+/// Marks the request in which a granted member's daemon asks for a link. [`proxy`] never passes this header on.
+const LINK_HEADER: &str = "x-kith-sign-in";
+/// Maximum size of another node's answer with a link.
+const LINK_BYTES_MAX: usize = 4096;
+
+routes![remote_link, web_grants, grant_web_ui, revoke_web_ui];
+
+/// Body of the `POST remote-ui` routes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AskRemoteUi {
+    /// The other node: id, prefix of an id, or label.
+    pub who: String,
+}
+
+/// A node that may open this node's web UI.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct WebUiGrant {
+    /// Its id.
+    pub id: HexId,
+    /// Its label or short id.
+    pub name: String,
+}
+
+/// Response to `GET remote-ui/grants`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct WebUiGrants {
+    /// The nodes that may open this node's web UI.
+    pub grants: Vec<WebUiGrant>,
+}
+
+/// Response to `POST remote-ui/grant` and `POST remote-ui/revoke`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct WebUiGrantChanged {
+    /// The node whose access has changed.
+    pub grant: WebUiGrant,
+    /// The label or short id of this node.
+    pub node: String,
+    /// Whether the change survives a restart. It does if the node has a state directory.
+    pub saved: bool,
+}
+
+/// Whether a request waits for another node.
+pub(super) fn may_take_long(method: &Method, path: &str) -> bool {
+    method == Method::POST && path == "/api/v1/remote-ui/link"
+}
+
+/// Whether the daemon of a granted member asks for a sign-in link.
+pub(super) fn is_link_request(request: &HttpRequest) -> bool {
+    grant_of(request).is_some()
+        && request.method() == Method::POST
+        && request.path() == SESSION_LINK
+        && request.headers().contains_key(LINK_HEADER)
+}
+
+/// Refuses requests that came through the mesh, so that a session can neither outlast its grant nor use this node's.
+pub(super) fn local_only(request: &HttpRequest) -> Result<(), Failure> {
+    if grant_of(request).is_none() {
+        return Ok(());
+    }
+    Err(Failure::new(
+        StatusCode::FORBIDDEN,
+        Code::Denied,
+        "not allowed",
+        "this request is not available through the remote web UI",
+        "run the command on that machine",
+    ))
+}
+
+/// Creates a sign-in link for the web UI of another node
+///
+/// That node must have granted access to this one. The link leads to this daemon, which passes requests on.
+#[utoipa::path(post, path = "/api/v1/remote-ui/link", tag = "page", request_body = AskRemoteUi, responses(
+    (status = 200, description = "the link", body = Shaped<Link>),
+    (status = 404, description = "the node is unknown", body = Refusal),
+    (status = 409, description = "the name is ambiguous, or the node is offline, too old, or has granted no access", body = Refusal),
+))]
+async fn remote_link(
+    context: web::Data<ApiContext>,
+    request: HttpRequest,
+    body: web::Json<AskRemoteUi>,
+) -> Answer<Link> {
+    local_only(&request)?;
+    let node = named(&context, &body.who).await?;
+    let expires_s = KEY_LIFE.as_secs();
+    if node == context.facts.id {
+        let key = context.sessions.key(None, unix_ms())?;
+        save_or_warn(&context).await;
+        return answer(Link { url: format!("http://{}/#{key}", context.addr), expires_s });
+    }
+    let port = context.addr.port();
+    if !context.hosts.has_subdomains() {
+        let why = format!("kith does not have port {port} on both 127.0.0.1 and [::1]");
+        let failure = Failure::refused("cannot open a remote web UI", Refused { why });
+        return Err(
+            failure.trying("set control.listen to a free port on 127.0.0.1, and restart kith")
+        );
+    }
+    let key = match tokio::time::timeout(LINK_TIMEOUT, fetch_key(&context, node)).await {
+        Ok(Ok(key)) => key,
+        Ok(Err(error)) => return Err(error.explain(&context, node, StatusCode::CONFLICT).await),
+        Err(_) => {
+            let error = RemoteError::Unreachable("it did not answer in time".into());
+            return Err(error.explain(&context, node, StatusCode::CONFLICT).await);
+        }
+    };
+    let host = context.sessions.host_of(node, &Names::of(&context).await?.get(&node))?;
+    save_or_warn(&context).await;
+    answer(Link { url: format!("http://{host}:{port}/#{key}"), expires_s })
+}
+
+/// Asks another node for the key of a sign-in link.
+async fn fetch_key(context: &ApiContext, node: NodeId) -> Result<String, RemoteError> {
+    let request = hyper::Request::post(SESSION_LINK).header(LINK_HEADER, "1");
+    let response = client::send(context, node, request, Empty::<Bytes>::new()).await?;
+    let status = response.status();
+    let body = Limited::new(response.into_body(), LINK_BYTES_MAX).collect().await;
+    let body = body.map_err(RemoteError::http)?.to_bytes();
+    key_in(&body).ok_or_else(|| RemoteError::Http(format!("it sent no link (HTTP {status})")))
+}
+
+/// The key in another node's answer. Nothing else of that answer may reach the link.
+fn key_in(body: &[u8]) -> Option<String> {
+    let link: Link = serde_json::from_slice(body).ok()?;
+    let (_, key) = link.url.split_once('#')?;
+    let valid = (1..=128).contains(&key.len()) && key.bytes().all(|b| b.is_ascii_alphanumeric());
+    valid.then(|| key.to_owned())
+}
+
+/// Lists the nodes that may open this node's web UI
+#[utoipa::path(get, path = "/api/v1/remote-ui/grants", tag = "page", responses(
+    (status = 200, description = "the grants", body = Shaped<WebUiGrants>),
+    (status = 409, description = "the saved grants cannot be read", body = Refusal),
+))]
+async fn web_grants(context: web::Data<ApiContext>) -> Answer<WebUiGrants> {
+    let nodes = manage(&context, WebUiAccess::List, "cannot list the grants").await?;
+    let names = Names::of(&context).await?;
+    let grants = nodes.into_iter().map(|id| WebUiGrant { id: HexId(id), name: names.get(&id) });
+    answer(WebUiGrants { grants: grants.collect() })
+}
+
+/// Allows another node to open this node's web UI
+///
+/// This gives it full control of this node. The grant is saved, and binds to the node's key.
+#[utoipa::path(post, path = "/api/v1/remote-ui/grant", tag = "page", request_body = AskRemoteUi, responses(
+    (status = 200, description = "the grant", body = Shaped<WebUiGrantChanged>),
+    (status = 404, description = "the node is unknown", body = Refusal),
+    (status = 409, description = "the name is ambiguous, or the grant was refused", body = Refusal),
+))]
+async fn grant_web_ui(
+    context: web::Data<ApiContext>,
+    request: HttpRequest,
+    body: web::Json<AskRemoteUi>,
+) -> Answer<WebUiGrantChanged> {
+    const WHAT: &str = "cannot grant access";
+    local_only(&request)?;
+    let node = named(&context, &body.who).await?;
+    if node == context.facts.id {
+        let failure = Failure::refused(WHAT, Refused { why: "that is this node itself".into() });
+        return Err(failure.trying("name the node on which the browser runs"));
+    }
+    manage(&context, WebUiAccess::Grant(node), WHAT).await?;
+    changed(&context, node).await
+}
+
+/// Revokes another node's access to this node's web UI, and ends its connections and sessions
+#[utoipa::path(post, path = "/api/v1/remote-ui/revoke", tag = "page", request_body = AskRemoteUi, responses(
+    (status = 200, description = "the revoked grant", body = Shaped<WebUiGrantChanged>),
+    (status = 404, description = "the node is unknown", body = Refusal),
+    (status = 409, description = "the name is ambiguous, or the node has no grant", body = Refusal),
+))]
+async fn revoke_web_ui(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskRemoteUi>,
+) -> Answer<WebUiGrantChanged> {
+    const WHAT: &str = "cannot revoke access";
+    let granted = manage(&context, WebUiAccess::List, WHAT).await?;
+    // A grant outlives the address book's entry of its node, and must stay revocable by the id that the list shows.
+    let mut by_id = granted.iter().filter(|id| [id.to_string(), id.short()].contains(&body.who));
+    let node = match (by_id.next(), by_id.next()) {
+        (Some(id), None) => *id,
+        _ => named(&context, &body.who).await?,
+    };
+    if !granted.contains(&node) {
+        let why = format!("{} ({}) has no grant", body.who, node.short());
+        let remedy = format!("{KITH} open --grants lists the grants");
+        return Err(Failure::refused(WHAT, Refused { why }).trying(remedy));
+    }
+    manage(&context, WebUiAccess::Revoke(node), WHAT).await?;
+    changed(&context, node).await
+}
+
+async fn manage(
+    context: &ApiContext,
+    request: WebUiAccess,
+    what: &str,
+) -> Result<Vec<NodeId>, Failure> {
+    let nodes = ask("forwarder", &context.services.web_ui, request).await?;
+    nodes.map_err(|refused| Failure::refused(what, refused))
+}
+
+async fn changed(context: &ApiContext, node: NodeId) -> Answer<WebUiGrantChanged> {
+    let names = Names::of(context).await?;
+    answer(WebUiGrantChanged {
+        grant: WebUiGrant { id: HexId(node), name: names.get(&node) },
+        node: names.get(&context.facts.id),
+        saved: context.facts.state_dir.is_some(),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_plain_key_is_taken_from_the_link_of_another_node() {
+        let key = |url: &str| {
+            key_in(serde_json::json!({"url": url, "expires_s": 1}).to_string().as_bytes())
+        };
+        assert_eq!(key("http://elsewhere.example/#abc234").as_deref(), Some("abc234"));
+        for url in ["", "http://a/#", "http://a/#a b", "#a\u{1b}[2J", "#a#b", "#a\nhttp://b"] {
+            assert_eq!(key(url), None, "{url}");
+        }
+    }
+}

@@ -1,6 +1,7 @@
 //! Starts the HTTP server on a loopback address: one worker, with limits on everything.
 
-use std::net::{SocketAddr, TcpListener};
+use std::io::ErrorKind;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
@@ -14,10 +15,12 @@ use tokio::sync::watch;
 use super::access::AllowedHosts;
 use super::context::{ApiContext, DaemonInfo, Drain};
 use super::guard::{REQUEST_TIMEOUT, guard};
+use super::sessions::Sessions;
 use super::{bodies, page, routes, tunnel};
 use crate::actors::messages::{MailView, PiecesView};
 use crate::actors::services::Services;
 use crate::mesh::view::View;
+use crate::store::state_dir::StateDir;
 use crate::store::uploads::Uploads;
 
 /// Maximum number of concurrent connections.
@@ -26,6 +29,9 @@ pub const CONNECTIONS_MAX: usize = 128;
 const BACKLOG: u32 = 64;
 /// Timeout of idle connections.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
+
+/// How many free ports are tried to find one that is free on both loopback addresses.
+const PORT_ATTEMPTS: usize = 8;
 
 /// Why the API could not be started. Nothing is left running.
 #[derive(Debug, thiserror::Error)]
@@ -51,6 +57,58 @@ pub struct RunningApi {
     pub handle: ServerHandle,
     /// A future that completes when the API has stopped. The server only runs while this future is polled.
     pub server: Server,
+    pub(super) context: web::Data<ApiContext>,
+}
+
+/// The sockets of the API, and where its sign-ins are kept.
+pub(super) struct Endpoint {
+    listener: TcpListener,
+    addr: SocketAddr,
+    /// The same port on the other loopback address.
+    twin: Option<TcpListener>,
+    /// Whether no other program can have the port on either loopback address. Browsers try both for `*.localhost`, so
+    /// such a program would receive the sign-in links for other nodes.
+    exclusive: bool,
+    pub(super) state: Option<Arc<StateDir>>,
+}
+
+impl Endpoint {
+    /// Listens on `listen`. For port 0, takes the `previous` port if it is free, and else any free one.
+    pub(super) fn bind(listen: SocketAddr, previous: Option<u16>) -> Result<Endpoint, ApiError> {
+        if !listen.ip().is_loopback() {
+            return Err(ApiError::NotLoopback(listen));
+        }
+        let cannot = |source| ApiError::Listen { addr: listen, source };
+        if listen.port() != 0 {
+            return Endpoint::at(listen).map_err(cannot);
+        }
+        let ports = previous.into_iter().chain([0; PORT_ATTEMPTS]);
+        let mut bound = ports.filter_map(|port| Endpoint::at((listen.ip(), port).into()).ok());
+        let suits = |endpoint: &Endpoint| endpoint.exclusive || twin_of(listen.ip()).is_none();
+        bound.find(suits).map_or_else(|| Endpoint::at(listen).map_err(cannot), Ok)
+    }
+
+    fn at(addr: SocketAddr) -> std::io::Result<Endpoint> {
+        let listener = TcpListener::bind(addr)?;
+        let addr = listener.local_addr()?;
+        let (twin, exclusive) =
+            match twin_of(addr.ip()).map(|ip| TcpListener::bind((ip, addr.port()))) {
+                Some(Ok(twin)) => (Some(twin), true),
+                // Any other error means that this machine lacks the address.
+                Some(Err(error)) => (None, error.kind() != ErrorKind::AddrInUse),
+                None => (None, false),
+            };
+        Ok(Endpoint { listener, addr, twin, exclusive, state: None })
+    }
+}
+
+/// The other address of `localhost`.
+fn twin_of(ip: IpAddr) -> Option<IpAddr> {
+    match ip {
+        IpAddr::V4(Ipv4Addr::LOCALHOST) => Some(Ipv6Addr::LOCALHOST.into()),
+        IpAddr::V6(Ipv6Addr::LOCALHOST) => Some(Ipv4Addr::LOCALHOST.into()),
+        _ => None,
+    }
 }
 
 /// Starts the API on `listen`; port 0 takes any free one. The API refuses requests once `drain` has begun. Must be
@@ -64,12 +122,22 @@ pub fn serve(
     mail: watch::Receiver<Arc<MailView>>,
     drain: Drain,
 ) -> Result<RunningApi, ApiError> {
-    if !listen.ip().is_loopback() {
-        return Err(ApiError::NotLoopback(listen));
-    }
-    let cannot = |source| ApiError::Listen { addr: listen, source };
-    let listener = TcpListener::bind(listen).map_err(cannot)?;
-    let addr = listener.local_addr().map_err(cannot)?;
+    serve_at(Endpoint::bind(listen, None)?, services, facts, view, pieces, mail, drain)
+}
+
+/// Like [`serve`], on sockets that are already bound.
+pub(super) fn serve_at(
+    endpoint: Endpoint,
+    services: Services,
+    facts: DaemonInfo,
+    view: watch::Receiver<Arc<View>>,
+    pieces: watch::Receiver<Arc<PiecesView>>,
+    mail: watch::Receiver<Arc<MailView>>,
+    drain: Drain,
+) -> Result<RunningApi, ApiError> {
+    let Endpoint { listener, addr, twin, exclusive, state } = endpoint;
+    let cannot = |source| ApiError::Listen { addr, source };
+    let sessions = state.map(|state| Sessions::load(state, addr.port(), exclusive));
     let uploads = Uploads::new(facts.downloads.clone(), &facts.id.short());
     let context = web::Data::new(ApiContext {
         services,
@@ -78,16 +146,17 @@ pub fn serve(
         pieces,
         mail,
         places: Default::default(),
-        hosts: AllowedHosts::of(addr),
+        hosts: AllowedHosts::of(addr).with_subdomains(exclusive),
         addr,
-        sessions: Default::default(),
+        sessions: sessions.unwrap_or_default(),
         links: Default::default(),
         uploads: Arc::new(uploads),
         tidies: AtomicBool::new(false),
         drain,
         requests: Default::default(),
     });
-    let server = HttpServer::new(move || app(context.clone()))
+    let shared = context.clone();
+    let mut server = HttpServer::new(move || app(shared.clone()))
         .workers(1)
         .worker_max_blocking_threads(2)
         .max_connections(CONNECTIONS_MAX)
@@ -98,9 +167,12 @@ pub fn serve(
         .disable_signals()
         .shutdown_timeout(1)
         .listen(listener)
-        .map_err(cannot)?
-        .run();
-    Ok(RunningApi { addr, handle: server.handle(), server })
+        .map_err(cannot)?;
+    if let Some(twin) = twin {
+        server = server.listen(twin).map_err(cannot)?;
+    }
+    let server = server.run();
+    Ok(RunningApi { addr, handle: server.handle(), server, context })
 }
 
 /// The application: all routes behind the guard.

@@ -1,16 +1,102 @@
 //! The command `open`.
 
+use std::io::Write;
+use std::time::Duration;
+
 use super::args::{Flags, OpenArgs};
-use super::client::Client;
+use super::client::{Client, parse};
 use super::daemon;
 use super::error::CliError;
 use super::queries::once;
+use crate::api::remote_ui::{
+    AskRemoteUi, LINK_TIMEOUT, WebUiGrant, WebUiGrantChanged, WebUiGrants,
+};
 use crate::api::requests::Link;
+use crate::text::escape;
+use crate::text::program::{KITH, PROGRAM};
 
-/// Prints a sign-in link. Starting a browser with it would show its key in the list of processes.
+/// Prints a sign-in link, or manages which nodes may get one. Starting a browser with the link would show its key in
+/// the list of processes.
 pub fn open(flags: &Flags, args: &OpenArgs) -> Result<(), CliError> {
-    let client = Client::to(daemon::find(flags)?);
-    once(client.post_text("session/link", &()), args.json, |link: Link| {
-        Ok(format!("{}\n", link.url))
-    })
+    let daemon = daemon::find(flags)?;
+    let control = daemon.addr;
+    let client = Client::to(daemon);
+    if let Some(who) = &args.grant {
+        let answer = client.post_text("remote-ui/grant", &AskRemoteUi { who: who.clone() });
+        return once(answer, args.json, |changed| Ok(granted(&changed)));
+    }
+    if let Some(who) = &args.revoke {
+        let answer = client.post_text("remote-ui/revoke", &AskRemoteUi { who: who.clone() });
+        return once(answer, args.json, |changed: WebUiGrantChanged| {
+            Ok(format!("revoked the web UI access of {}\n", describe(&changed.grant)))
+        });
+    }
+    if args.grants {
+        return once(client.text("remote-ui/grants"), args.json, |all| Ok(list(&all)));
+    }
+    let mut answer = match &args.who {
+        Some(who) => {
+            let timeout = LINK_TIMEOUT + Duration::from_secs(10);
+            client.post_within("remote-ui/link", &AskRemoteUi { who: who.clone() }, timeout)?
+        }
+        None => client.post_text("session/link", &())?,
+    };
+    if let Some(port) = args.local_port {
+        let mut json: serde_json::Value = parse(&answer)?;
+        json["url"] = with_port(&parse::<Link>(&answer)?.url, port).into();
+        answer = json.to_string();
+        if !args.json {
+            let ssh = format!("ssh -N -L {port}:{control} THIS_MACHINE");
+            writeln!(std::io::stderr(), "on the machine with the browser, run: {ssh}")
+                .map_err(|error| CliError::output(&error))?;
+        }
+    }
+    once(Ok(answer), args.json, |link: Link| Ok(format!("{}\n", link.url)))
+}
+
+/// The link as a browser at the other end of an ssh tunnel needs it.
+fn with_port(url: &str, port: u16) -> String {
+    let (origin, key) = url.split_once("/#").unwrap_or((url, ""));
+    let host = origin.rsplit_once(':').map(|(host, _)| host);
+    let host = host.filter(|host| host.ends_with(".localhost")).unwrap_or("http://127.0.0.1");
+    format!("{host}:{port}/#{key}")
+}
+
+fn describe(grant: &WebUiGrant) -> String {
+    format!("{} ({})", escape(&grant.name), grant.id.0.short())
+}
+
+fn granted(changed: &WebUiGrantChanged) -> String {
+    let until = if changed.saved { "" } else { " until kith stops (no state directory)" };
+    format!(
+        "{} may now open this node's web UI, with full control{until}\non {}, run: {PROGRAM} open {}\n",
+        describe(&changed.grant),
+        escape(&changed.grant.name),
+        escape(&changed.node),
+    )
+}
+
+fn list(all: &WebUiGrants) -> String {
+    if all.grants.is_empty() {
+        return format!(
+            "no other node may open this web UI; allow one with: {KITH} open --grant WHO\n"
+        );
+    }
+    all.grants.iter().map(|grant| describe(grant) + "\n").collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_link_for_an_ssh_tunnel_keeps_its_key_and_the_name_of_a_remote_node() {
+        for (url, expected) in [
+            ("http://127.0.0.1:7777/#key", "http://127.0.0.1:9000/#key"),
+            ("http://[::1]:7777/#key", "http://127.0.0.1:9000/#key"),
+            ("http://nas-abc.localhost:7777/#key", "http://nas-abc.localhost:9000/#key"),
+        ] {
+            assert_eq!(with_port(url, 9000), expected);
+        }
+    }
 }

@@ -51,7 +51,7 @@ pub fn losses(dir: &Path) -> [Option<String>; 4] {
 pub fn random_secret() -> std::io::Result<[u8; 32]> {
     let mut bytes = [0; 32];
     let filled = aws_lc_rs::rand::fill(&mut bytes);
-    filled.map_err(|_| std::io::Error::other("no randomness to be had"))?;
+    filled.map_err(|_| std::io::Error::other("the random number generator failed"))?;
     Ok(bytes)
 }
 

@@ -83,13 +83,27 @@ fn a_port_that_is_not_offered_is_refused_with_the_setting_that_would_offer_it() 
         problem.as_str().is_some_and(|why| why.contains("forward.offer"))
     });
     for (args, why) in [
-        (["forward", "x", "alice:1"], "is no port"),
+        (["forward", "x", "alice:1"], "is not a valid local port"),
         (["forward", "0", "alice"], "does not name a node and its port"),
         (["forward", "0", "nobody:1"], "nobody"),
     ] {
         let refused = bob.ask(&args);
         assert!(refused.code != Some(0) && refused.stderr.contains(why), "{refused:?}");
     }
+}
+
+#[test]
+fn forward_warns_of_a_port_that_is_not_offered_without_contacting_the_service() {
+    let service = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let port = service.local_addr().expect("bound").port();
+    let (alice, bob) = linked(&format!("[\"{port}\"]"));
+    wait_until("alice is known", || bob.sees(&alice.id) == "alive");
+    let offered = bob.ask(&["forward", "0", &format!("alice:{port}")]);
+    assert!(offered.code == Some(0) && offered.stderr.is_empty(), "{offered:?}");
+    service.set_nonblocking(true).expect("set");
+    assert!(service.accept().is_err());
+    let other = bob.ask(&["forward", "0", "alice:22"]);
+    assert!(other.code == Some(0) && other.stderr.contains("offer 22 --to"), "{other:?}");
 }
 
 #[test]

@@ -60,7 +60,7 @@ impl Forwarder {
                         .parse()
                         .map_or(listener.spec.to.clone(), |id| self.name(&id));
                     let (local, port) = (listener.local, listener.spec.port);
-                    return refused(format!("port {local} already leads to {to}:{port}"));
+                    return refused(format!("port {local} is already forwarded to {to}:{port}"));
                 }
                 self.listeners.all.remove(index)
             }
@@ -142,7 +142,7 @@ impl Handler<CloseForward> for Forwarder {
     fn handle(&mut self, CloseForward(port): CloseForward, _: &mut Context<Self>) -> Answer<()> {
         let saved = self.saved.content.open.extract_if(.., |spec| spec.local == port).count();
         let closed = match saved + self.close_ports(|listener| listener.local == port) {
-            0 => refused(format!("port {port} leads to no other node")),
+            0 => refused(format!("port {port} is not forwarded")),
             _ => Ok(()),
         };
         self.answer(closed, saved > 0)

@@ -3,12 +3,14 @@
 pub(super) mod shapes;
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use actix_web::web;
 
 use self::shapes::{
-    AskForward, AskForwardStop, AskOffer, AskOfferStop, DefinedIn, Forward, Forwarded, Forwards,
-    OfferClient, OfferStopped, Offered, OfferedPort, StdioForward,
+    AskForward, AskForwardCheck, AskForwardStop, AskOffer, AskOfferStop, DefinedIn, Forward,
+    ForwardChecked, Forwarded, Forwards, OfferClient, OfferStopped, Offered, OfferedPort,
+    StdioForward,
 };
 use super::answers::{Answer, answer, ask};
 use super::commands::named;
@@ -19,24 +21,28 @@ use super::route_group::routes;
 use super::shapes::Shaped;
 use crate::actors::messages::{
     AddOffer, CloseForward, ForwardRow, ForwardSource, ForwardsWanted, OfferRow, OpenForward,
-    PeersWanted, Refused, StopOffer,
+    OpenPort, PeersWanted, Refused, StopOffer,
 };
 use crate::mesh::NodeId;
 use crate::streams::forward_spec::ForwardSpec;
+use crate::streams::forwarder::NOT_OFFERED;
 use crate::streams::offer::Offer;
 
 /// Maximum number of nodes that one offer names.
 const OFFERED_TO_MAX: usize = 256;
 
-routes![forward, forwards, stop_forward, offer, stop_offer];
+/// How long another node may take to say whether it offers a port; shorter than the timeout of a request.
+const PROBE_WITHIN: Duration = Duration::from_secs(3);
+
+routes![forward, check_forward, forwards, stop_forward, offer, stop_offer];
 
 /// Forwards a port of this machine to a port of another node
 ///
 /// The other node must offer the port. Without `save`, the forward lasts until the daemon stops.
 #[utoipa::path(post, path = "/api/v1/forward", tag = "steer", request_body = AskForward, responses(
-    (status = 200, description = "which port it is here", body = Shaped<Forwarded>),
-    (status = 404, description = "nobody fits", body = Refusal),
-    (status = 409, description = "several fit, or it was refused", body = Refusal),
+    (status = 200, description = "the local port", body = Shaped<Forwarded>),
+    (status = 404, description = "the node is unknown", body = Refusal),
+    (status = 409, description = "the name is ambiguous, or the forward was refused", body = Refusal),
 ))]
 async fn forward(context: web::Data<ApiContext>, body: web::Json<AskForward>) -> Answer<Forwarded> {
     let AskForward { local, to, port, save } = body.into_inner();
@@ -55,9 +61,38 @@ async fn forward(context: web::Data<ApiContext>, body: web::Json<AskForward>) ->
     answer(Forwarded { local })
 }
 
+/// Asks another node whether it offers a port to this one
+///
+/// The service behind the port is not contacted.
+#[utoipa::path(post, path = "/api/v1/forward/check", tag = "steer", request_body = AskForwardCheck, responses(
+    (status = 200, description = "the node's answer", body = Shaped<ForwardChecked>),
+    (status = 404, description = "the node is unknown", body = Refusal),
+    (status = 409, description = "the name is ambiguous", body = Refusal),
+))]
+async fn check_forward(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskForwardCheck>,
+) -> Answer<ForwardChecked> {
+    let port = body.port;
+    if port == 0 {
+        return Err(Failure::usage("port 0 cannot be offered", "name a port from 1 to 65535"));
+    }
+    let to = named(&context, &body.to).await?;
+    if !context.view().alive().any(|node| node.id == to) {
+        return answer(ForwardChecked { refusal: None });
+    }
+    let probe = OpenPort { to, port, probe: true };
+    let opened = ask("forwarder", &context.services.open_port, probe).await?;
+    let (_sender, mut receiver) =
+        opened.map_err(|refused| Failure::refused("cannot check the port", refused))?;
+    let answered = tokio::time::timeout(PROBE_WITHIN, receiver.established()).await;
+    let refusal = answered.ok().and_then(Result::err).filter(|why| why.contains(NOT_OFFERED));
+    answer(ForwardChecked { refusal })
+}
+
 /// Lists the forwarded and the offered ports, with their connections
 #[utoipa::path(get, path = "/api/v1/forwards", tag = "steer", responses(
-    (status = 200, description = "the ports, and what has passed", body = Shaped<Forwards>),
+    (status = 200, description = "the ports and their traffic", body = Shaped<Forwards>),
 ))]
 async fn forwards(context: web::Data<ApiContext>) -> Answer<Forwards> {
     let report = ask("forwarder", &context.services.forwards, ForwardsWanted).await?;
@@ -81,8 +116,8 @@ async fn forwards(context: web::Data<ApiContext>) -> Answer<Forwards> {
 
 /// Stops forwarding a port, resets its connections, and deletes it if it was saved
 #[utoipa::path(post, path = "/api/v1/forward/stop", tag = "steer", request_body = AskForwardStop, responses(
-    (status = 200, description = "it is closed", body = Shaped<Forwarded>),
-    (status = 409, description = "it led nowhere", body = Refusal),
+    (status = 200, description = "the forward is closed", body = Shaped<Forwarded>),
+    (status = 409, description = "the port is not forwarded", body = Refusal),
 ))]
 async fn stop_forward(
     context: web::Data<ApiContext>,
@@ -142,16 +177,16 @@ async fn stop_offer(
 }
 
 /// The labels of all known nodes, including those that have been offline since this daemon started.
-struct Names(BTreeMap<NodeId, String>);
+pub(super) struct Names(BTreeMap<NodeId, String>);
 
 impl Names {
-    async fn of(context: &ApiContext) -> Result<Names, Failure> {
+    pub(super) async fn of(context: &ApiContext) -> Result<Names, Failure> {
         let rows = ask("registry", &context.services.peers, PeersWanted).await?;
         let known = resolve_node::known(&context.view(), &rows);
         Ok(Names(known.into_iter().map(|node| (node.id, node.label)).collect()))
     }
 
-    fn get(&self, id: &NodeId) -> String {
+    pub(super) fn get(&self, id: &NodeId) -> String {
         self.0.get(id).filter(|label| !label.is_empty()).cloned().unwrap_or_else(|| id.short())
     }
 }

@@ -19,6 +19,24 @@ pub struct AskForward {
     pub save: bool,
 }
 
+/// Body of `POST forward/check`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AskForwardCheck {
+    /// The other node: id, prefix of an id, or label.
+    pub to: String,
+    /// The port of the other node.
+    #[schema(minimum = 1)]
+    pub port: u16,
+}
+
+/// Answer to `POST forward/check`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ForwardChecked {
+    /// The node's refusal, if it does not offer the port. Null if it does, or if it is offline, slow or too old to say.
+    pub refusal: Option<String>,
+}
+
 /// Body of `POST forward/stop`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]

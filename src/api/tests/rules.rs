@@ -8,11 +8,13 @@ use super::*;
 
 #[actix::test]
 async fn only_our_own_names_are_answered() {
-    for host in ["127.0.0.1:7777", "[::1]:7777", "localhost:7777", "LocalHost:7777"] {
+    for host in ["127.0.0.1:7777", "[::1]:7777", "LocalHost:7777", "localhost:9000", "127.0.0.1"] {
         let asks = request(Method::GET, "/api/v1/status").insert_header(("host", host));
         assert_eq!(send(&Fake::default(), asks).await.0, 200, "{host}");
     }
-    for host in ["evil.example:7777", "127.0.0.1", "127.0.0.1:80", "localhost.evil:7777", ""] {
+    for host in
+        ["evil.example:7777", "evil.example", "nas.localhost:7777", "localhost.evil:7777", ""]
+    {
         for path in ["/api/v1/status", "/healthz", "/nothing"] {
             let asks = request(Method::GET, path).insert_header(("host", host));
             assert_eq!(send(&Fake::default(), asks).await.0, 421, "{host} {path}");

@@ -26,7 +26,7 @@ async fn a_browser_is_let_in_by_a_link_that_works_once() {
     let set = response.headers().get("set-cookie").unwrap().to_str().unwrap().to_owned();
     let (cookie, rules) = set.split_once("; ").unwrap();
     assert!(cookie.starts_with("kith-7777="), "{set}");
-    assert_eq!(rules, "HttpOnly; SameSite=Strict; Path=/api/");
+    assert_eq!(rules, "HttpOnly; SameSite=Strict; Path=/api/; Max-Age=2592000");
     let body: Value = serde_json::from_slice(&read_body(response).await).unwrap();
     assert_eq!((&body["label"], &body["id"]), (&"alice".into(), &id(1).to_string().into()));
     let page_key = body["page_key"].as_str().unwrap();

@@ -43,8 +43,9 @@ async fn tunnel(
     options: web::Query<Options>,
     payload: web::Payload,
 ) -> Result<HttpResponse, Failure> {
-    let (who, port) = node_and_port(&to)
-        .ok_or_else(|| Failure::usage(format!("{to:?} names no node and port"), "write nas:22"))?;
+    let (who, port) = node_and_port(&to).ok_or_else(|| {
+        Failure::usage(format!("{to:?} is not of the form WHO:PORT"), "write nas:22")
+    })?;
     let to = named(&context, who).await?;
     let refused = |why| Failure::refused(&format!("cannot reach port {port} of {who}"), why);
     let open = OpenPort { to, port, probe: false };

@@ -2,26 +2,28 @@
 
 mod stdio;
 
+use std::io::Write;
+
 use super::args::{Flags, ForwardArgs, OfferArgs};
 use super::client::Client;
 use super::error::CliError;
-use super::program_name::{called, hint};
 use super::terminal_style::{TerminalStyle, print};
 use super::{daemon, table};
 use crate::api::requests::{
-    AskForward, AskForwardStop, AskOffer, AskOfferStop, Forwarded, Forwards, OfferStopped, Offered,
-    OfferedPort,
+    AskForward, AskForwardCheck, AskForwardStop, AskOffer, AskOfferStop, ForwardChecked, Forwarded,
+    Forwards, OfferStopped, Offered, OfferedPort,
 };
 use crate::streams::forward_spec::node_and_port;
 use crate::streams::offer::Offer;
 use crate::text::escape;
+use crate::text::program::{KITH, PROGRAM};
 
 /// `kith forward`: connects a port of this machine, or standard input and output, with a port of another node.
 pub fn forward(flags: &Flags, args: &ForwardArgs) -> Result<(), CliError> {
     let client = Client::to(daemon::find(flags)?);
     let local = || {
         args.local.parse().map_err(|_| {
-            let why = format!("{:?} is no port of this machine", args.local);
+            let why = format!("{:?} is not a valid local port", args.local);
             let remedy = "write a number such as 2222, or - for standard input and output";
             CliError::usage("cannot forward", &why, remedy)
         })
@@ -44,7 +46,26 @@ pub fn forward(flags: &Flags, args: &ForwardArgs) -> Result<(), CliError> {
     let ask = AskForward { local: local()?, to: who.to_owned(), port, save: args.save };
     let opened: Forwarded = client.post("forward", &ask)?;
     let saved = if args.save { " (saved)" } else { "" };
-    print(&format!("127.0.0.1:{} leads to port {port} of {}{saved}\n", opened.local, escape(who)))
+    print(&format!(
+        "127.0.0.1:{} forwards to port {port} of {}{saved}\n",
+        opened.local,
+        escape(who)
+    ))?;
+    warn_unless_offered(&client, who, port)
+}
+
+/// The forward stays open whatever the answer, because the port may be offered later.
+fn warn_unless_offered(client: &Client, who: &str, port: u16) -> Result<(), CliError> {
+    let ask = AskForwardCheck { to: who.to_owned(), port };
+    let who = escape(who);
+    let warning = match client.post("forward/check", &ask) {
+        Ok(ForwardChecked { refusal: None }) => return Ok(()),
+        Ok(_) => format!(
+            "{who} does not offer port {port} to this node; on {who}, run: {PROGRAM} offer {port} --to WHO"
+        ),
+        Err(error) => format!("cannot check the port of {who}: {}", error.in_short()),
+    };
+    writeln!(std::io::stderr(), "warning: {warning}").map_err(|error| CliError::output(&error))
 }
 
 /// `kith offer`: offers a port to other nodes, withdraws an offer, or lists the offers.
@@ -56,7 +77,7 @@ pub fn offer(flags: &Flags, args: &OfferArgs, style: TerminalStyle) -> Result<()
     };
     if args.stop {
         let offer = Offer::to_nodes(service, Vec::new()).map_err(|error| {
-            let remedy = hint("node offer lists the offered ports");
+            let remedy = format!("{KITH} offer lists the offered ports");
             CliError::usage("cannot withdraw the offer", &error.to_string(), &remedy)
         })?;
         let stopped: OfferStopped =
@@ -73,7 +94,7 @@ pub fn offer(flags: &Flags, args: &OfferArgs, style: TerminalStyle) -> Result<()
     }
     let to = audience(&to);
     let until = if saved { "" } else { " until kith stops (no state directory)" };
-    let usage = format!("{} forward LOCAL_PORT", called());
+    let usage = format!("{PROGRAM} forward LOCAL_PORT");
     print(&format!(
         "offering {service} as port {port} to {to}{until}\non the other machine: {usage} {}:{port}\n",
         escape(&node)

@@ -10,7 +10,6 @@ use bytes::{Bytes, BytesMut};
 use crate::api::tunnel::frames::{PAYLOAD_MAX, TunnelFrame};
 use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
-use crate::cli::program_name::hint;
 use crate::os::stdio::close_stdout;
 
 fn broken(why: impl ToString) -> CliError {
@@ -48,7 +47,7 @@ pub(super) fn forward(client: &Client, who: &str, port: u16) -> Result<(), CliEr
             TunnelFrame::Reset(why) => return Err(broken(why)),
             TunnelFrame::Refused(why) => {
                 let what = format!("cannot reach port {port} of {who}");
-                return Err(CliError::new(Exit::Failed, &what, hint(&why), ""));
+                return Err(CliError::new(Exit::Failed, &what, why, ""));
             }
         }
     }

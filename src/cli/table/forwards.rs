@@ -4,13 +4,12 @@ use std::fmt::Write;
 
 use super::{Column, Table, sentence};
 use crate::api::requests::{DefinedIn, Forwards, OfferClient};
-use crate::cli::program_name::hint;
 use crate::cli::terminal_style::TerminalStyle;
 use crate::text::{escape, size};
 
 const FORWARDS: [Column; 6] = [
-    Column::new("HERE"),
-    Column::new("LEADS TO").cut(8),
+    Column::new("LOCAL"),
+    Column::new("REMOTE").cut(8),
     Column::new("OPEN").spare(2),
     Column::new("SENT").spare(1),
     Column::new("RECEIVED").spare(1),
@@ -49,7 +48,7 @@ fn client(client: &OfferClient) -> String {
 fn note(notes: &mut String, subject: &str, problem: Option<&String>) {
     if let Some(problem) = problem {
         // Writing to a String cannot fail.
-        let _ = writeln!(notes, "! {subject}: {}", sentence(&hint(problem)));
+        let _ = writeln!(notes, "! {subject}: {}", sentence(problem));
     }
 }
 
@@ -82,7 +81,7 @@ pub fn forwards(all: &Forwards, style: TerminalStyle) -> String {
         ]);
     }
     let mut text = if all.forwards.is_empty() && all.stdio.is_empty() {
-        "no port leads to another node\n".to_owned()
+        "no ports are forwarded\n".to_owned()
     } else {
         table.lines() + &notes
     };

@@ -2,11 +2,12 @@
 //! need the reason when a connection fails.
 
 use std::io::{self, ErrorKind};
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::task::{Context, Poll, ready};
 
 use bytes::{Bytes, BytesMut};
-use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream};
+use futures_util::future::{FusedFuture, FutureExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream};
 use tokio::sync::{mpsc, oneshot};
 
 use super::LocalEnd;
@@ -114,35 +115,44 @@ pub fn byte_stream(
     let sender = PipeSender(sender.0.clone());
     let (stream, inner) = tokio::io::duplex(2 * FILLING_BYTES);
     let (mut input, mut output) = tokio::io::split(inner);
-    let send = async move {
-        loop {
-            let mut bytes = BytesMut::with_capacity(FILLING_BYTES);
-            let more = input.read_buf(&mut bytes).await.is_ok_and(|count| count > 0);
-            if sender.send(more.then(|| bytes.freeze())).await.is_err() || !more {
-                // The sender must outlive the connection, whose end the other half reports.
-                return std::future::pending().await;
+    let moving = async move {
+        let mut sending = pin!(send_all(&mut input, &sender).fuse());
+        let mut receiving = pin!(receive_all(&mut receiver, &mut output));
+        let received = loop {
+            tokio::select! {
+                () = &mut sending => {}
+                received = &mut receiving => break received,
             }
-        }
-    };
-    let receive = async move {
-        loop {
-            let passed = match receiver.receive().await {
-                Received::Bytes(bytes) => output.write_all(&bytes).await,
-                Received::Eof => output.shutdown().await,
-                Received::Closed(_) => return,
-            };
-            if passed.is_err() {
-                return;
-            }
-        }
-    };
-    let moving = async {
-        tokio::select! {
-            () = send => {}
-            () = receive => {}
+        };
+        // The stream was dropped, but what was written to it must still be sent.
+        if received.is_err() && !sending.is_terminated() {
+            sending.await;
         }
     };
     (stream, moving)
+}
+
+async fn send_all(input: &mut (impl AsyncRead + Unpin), sender: &PipeSender) {
+    loop {
+        let mut bytes = BytesMut::with_capacity(FILLING_BYTES);
+        let more = input.read_buf(&mut bytes).await.is_ok_and(|count| count > 0);
+        if sender.send(more.then(|| bytes.freeze())).await.is_err() || !more {
+            return;
+        }
+    }
+}
+
+async fn receive_all(
+    receiver: &mut PipeReceiver,
+    output: &mut (impl AsyncWrite + Unpin),
+) -> io::Result<()> {
+    loop {
+        match receiver.receive().await {
+            Received::Bytes(bytes) => output.write_all(&bytes).await?,
+            Received::Eof => output.shutdown().await?,
+            Received::Closed(_) => return Ok(()),
+        }
+    }
 }
 
 /// Tells the client of a step, unless the client is gone.
