@@ -213,6 +213,30 @@ fn revoking_or_banning_ends_connections_and_sessions_for_good() {
 }
 
 #[test]
+fn a_removed_member_loses_access_and_a_replacement_inherits_none() {
+    let nas = node("nas").set("network.secret=hush").start();
+    nas.tell(&["members", "enable"]);
+    let join = |label: &str, terms: &[&str]| {
+        let invitation = nas.tell(&[&["invite"], terms].concat());
+        let member = node(label).joins_by(invitation.trim()).start();
+        wait_until("a link", || member.linked(&nas.id) && member.sees(&nas.id) == "alive");
+        member
+    };
+    let laptop = join("laptop", &[]);
+    let tab = granted(&nas, &laptop);
+    let events = tab.events();
+    nas.tell(&["remove", "laptop", "--yes"]);
+    events.assert_ends();
+    assert_ne!(tab.status(), 200);
+
+    let desk = join("desk", &[]);
+    assert_eq!(granted(&nas, &desk).status(), 200);
+    let replacement = join("new", &["--replace", "desk"]);
+    assert_refused(&replacement, &["open", "nas"], "has not granted access");
+    assert_eq!(grants(&nas), json!([]));
+}
+
+#[test]
 fn a_remote_sign_in_survives_a_restart_of_either_node() {
     let nas = node("nas").start();
     let laptop = joining("laptop", &nas);
