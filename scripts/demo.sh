@@ -105,7 +105,7 @@ build_quickly
 own=1
 if [[ -e $ROOT/profiles/alice/control.addr ]] && ready "$(<"$ROOT/profiles/alice/control.addr")"; then
     own=''
-    say 'using the nodes that run'
+    say 'using the running nodes'
 else
     home=$temp
     mkdir -p "$temp/config"

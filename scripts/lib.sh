@@ -19,7 +19,7 @@ now_ms() {
 }
 
 # Checks that $1 is an integer of at least 1; $2 is the name of its flag.
-need_number() { [[ $1 =~ ^[1-9][0-9]{0,5}$ ]] || die "$2 wants a whole number of at least 1, not '$1'"; }
+need_number() { [[ $1 =~ ^[1-9][0-9]{0,5}$ ]] || die "$2 needs a whole number of at least 1, not '$1'"; }
 
 build() {
     [[ -n ${KITH_NODE:-} ]] && return # somebody brought a binary

@@ -10,7 +10,7 @@ usage: scripts/start.sh [--for SECONDS] [--nodes N] [--fresh]
 
 Builds once, then starts the nodes alice, bob, carol, dave and erin (config/, profiles/).
 On a terminal: a b c d e stop that node and start it again, g shows the graph, t the table,
-o the addresses of their pages, l switches the logs on and off, q (or Ctrl-C) stops all.
+o the links to their web UIs, l toggles the logs, q (or Ctrl-C) stops all.
 
   --for SECONDS  no keys: run that long, print the graph as every node sees it, and exit 0 only if
                  all see the same one with every node alive and every link confirmed: one between
@@ -90,7 +90,7 @@ show_death() {
     local code=0
     wait "${pid[$1]}" 2>/dev/null || code=$?
     unset "pid[$1]"
-    warn "$1 ended by itself (exit status $code); the last lines of $(log_of "$1"):"
+    warn "$1 exited unexpectedly (exit status $code); the last lines of $(log_of "$1"):"
     tail -c "+${log_begin[$1]}" "$(log_of "$1")" | tail -n 5 | sed 's/^/    /' >&2
 }
 
@@ -115,7 +115,7 @@ table() {
 pages() {
     local name
     say ''
-    say 'Their pages, each for one browser, within ten minutes:'
+    say 'Web UI sign-in links, each valid for one browser and ten minutes:'
     for name in "${names[@]:0:5}"; do
         alive "${pid[$name]:-}" && printf '%-8s  %s\n' "$name" "$(ask "$name" open)"
     done
@@ -285,7 +285,7 @@ toggle_logs() {
 key_loop() {
     local key name code
     pages
-    say 'a b c d e stop or start that node · g graph · t table · o pages · l logs · q quit'
+    say 'a b c d e stop or start that node · g graph · t table · o web UIs · l logs · q quit'
     while :; do
         for name in "${!pid[@]}"; do alive "${pid[$name]}" || show_death "$name"; done
         code=0
@@ -342,7 +342,7 @@ if [[ -n $seconds ]]; then
     followers=("$!")
     wait "$!" || true
     for name in "${names[@]}"; do alive "${pid[$name]}" || { show_death "$name" && failed=1; }; done
-    [[ -z $failed ]] || die "a node ended by itself"
+    [[ -z $failed ]] || die "a node exited unexpectedly"
     judge
 else
     key_loop

@@ -74,7 +74,7 @@ fn key_files_that_are_missing_or_open_to_others_are_refused() {
     failed(&daemon(&home, &["--key", &good]), 2, &["mode 0644", "chmod 600"]);
     fs::write(home.path().join("text.pem"), "hello\n").expect("ours");
     mode(&home.path().join("text.pem"), 0o600);
-    failed(&daemon(&home, &["--key", "text.pem"]), 2, &["text.pem holds no PEM section"]);
+    failed(&daemon(&home, &["--key", "text.pem"]), 2, &["text.pem has no PEM section"]);
     failed(&daemon(&home, &["--key", "."]), 2, &["cannot load the key of this node"]);
 }
 
@@ -85,7 +85,7 @@ fn a_certificate_of_another_key_is_refused() {
     let cert = home.path().join("b.crt").to_string_lossy().into_owned();
     openssl(&["req", "-x509", "-key", &other, "-out", &cert, "-days", "9", "-subj", "/CN=b"]);
     let done = daemon(&home, &["--key", &ours, "--cert", &cert]);
-    failed(&done, 2, &["does not belong to the key", &ours, &cert]);
+    failed(&done, 2, &["does not match the key", &ours, &cert]);
     failed(&daemon(&home, &["--cert", &cert]), 2, &["network.cert", "network.key"]);
 }
 
@@ -283,21 +283,24 @@ fn files_and_tickets_that_are_none_are_told_with_what_to_do() {
     fs::write(home.path().join("file"), "x").expect("ours");
     let long = "x".repeat(100_000);
     for (args, says) in [
-        (&["share", "gone"][..], &["cannot share gone", "No such file", "try: name a file"][..]),
+        (
+            &["share", "gone"][..],
+            &["cannot share gone", "No such file", "try: give an existing file"][..],
+        ),
         (&["share", "gone", ""], &["PATH"]),
         (&["share", ""], &["PATH"]),
         (&["share", "file/below"], &["cannot share file/below", "Not a directory"]),
-        (&["get", "kith1nonsense"], &["cannot read the ticket", "try: copy the whole ticket"]),
-        (&["get", ""], &["cannot read the ticket", "nothing was given"]),
-        (&["get", "\u{1b}[2J"], &["cannot read the ticket"]),
-        (&["get", &long], &["cannot read the ticket", "too long"]),
-        (&["get", &FILE_ID[1..]], &["cannot read the ticket"]),
+        (&["get", "kith1nonsense"], &["invalid ticket", "try: copy the whole ticket"]),
+        (&["get", ""], &["invalid ticket", "the ticket is empty"]),
+        (&["get", "\u{1b}[2J"], &["invalid ticket"]),
+        (&["get", &long], &["invalid ticket", "too long"]),
+        (&["get", &FILE_ID[1..]], &["invalid ticket"]),
         (
             &["get", FILE_ID, "--out", "gone/disc.iso"],
-            &["gone/disc.iso", "no directory gone", "try: mkdir -p gone"],
+            &["gone/disc.iso", "directory gone does not exist", "try: mkdir -p gone"],
         ),
-        (&["get", FILE_ID, "--out", "gone/"], &["no directory gone/", "mkdir"]),
-        (&["get", FILE_ID, "--out", "file/x"], &["no directory file"]),
+        (&["get", FILE_ID, "--out", "gone/"], &["directory gone/ does not exist", "mkdir"]),
+        (&["get", FILE_ID, "--out", "file/x"], &["directory file does not exist"]),
     ] {
         let done = run(home.path(), args);
         failed(&done, 2, says);
@@ -318,12 +321,22 @@ fn letters_that_are_none_are_told_with_what_to_do() {
     let to = ["push", "--to", "bob"];
     for (args, says) in [
         (&[][..], &["--msg <TEXT>", "--file <FILE>"][..]),
-        (&["--msg", ""], &["cannot send a letter to bob", "the letter is empty", "try: --msg"]),
-        (&["--file", "empty"], &["the letter is empty"]),
-        (&["-"], &["the letter is empty"]),
-        (&["--file", "-"], &["the letter is empty"]),
-        (&["--file", "large"], &["at most 1.0 MiB (1048576 bytes)", "try: node share"]),
-        (&["--file", "gone"], &["gone cannot be read: No such file", "try: name a file"]),
+        (
+            &["--msg", ""],
+            &[
+                "cannot send a message to bob",
+                "the message is empty",
+                "try: give a text with --msg",
+            ],
+        ),
+        (&["--file", "empty"], &["the message is empty"]),
+        (&["-"], &["the message is empty"]),
+        (&["--file", "-"], &["the message is empty"]),
+        (
+            &["--file", "large"],
+            &["the limit of 1.0 MiB (1048576 bytes)", "try: send it as a file: node send"],
+        ),
+        (&["--file", "gone"], &["cannot read gone: No such file", "try: give an existing file"]),
         (&["--file", "."], &[". cannot be read: Is a directory"]),
         (&["--file", "\u{1b}[2J"], &["cannot be read"]),
         (&["--msg", "hi", "-"], &["cannot be used with"]),
@@ -374,18 +387,22 @@ fn a_letter_to_nobody_or_to_oneself_is_not_taken() {
     let alice = node("alice").start();
     let own = alice.id.clone();
     let push = |to: &str| alice.ask(&["push", "--to", to, "--msg", "hi"]);
-    failed(&push("nobody"), 1, &["cannot tell who \"nobody\" is", "try: node peers"]);
-    failed(&push("\u{1b}[2J"), 1, &["cannot tell who \"\\u{1b}[2J\" is"]);
-    failed(&push("192.0.2.1"), 1, &["192.0.2.1", "give its port, too"]);
-    failed(&push("127.0.0.1:1"), 1, &["cannot tell who is at 127.0.0.1:1"]);
+    failed(
+        &push("nobody"),
+        1,
+        &["cannot identify the node \"nobody\"", &format!("try: {}", alice.suggested("peers"))],
+    );
+    failed(&push("\u{1b}[2J"), 1, &["cannot identify the node \"\\u{1b}[2J\""]);
+    failed(&push("192.0.2.1"), 1, &["192.0.2.1", "add its port"]);
+    failed(&push("127.0.0.1:1"), 1, &["cannot identify the node at 127.0.0.1:1"]);
     for to in ["alice", own.as_str(), &own[..8]] {
-        failed(&push(to), 2, &["addressed to this node itself", "try: name another node"]);
+        failed(&push(to), 2, &["the recipient is this node", "try: choose another node"]);
     }
     let done = alice.ask(&["push", "--to", "nobody", "--msg", "hi", "--plain"]);
     assert_eq!((done.code, done.stdout.as_str()), (Some(1), "FAIL\n"), "{done:#?}");
-    failed(&alice.ask(&["letters", "show", "xyz"]), 2, &["not the id of a letter", "first 8"]);
-    failed(&alice.ask(&["pull", "--with", "nobody"]), 1, &["cannot tell who"]);
-    failed(&alice.ask(&["letters", "--with", "nobody"]), 1, &["cannot tell who"]);
+    failed(&alice.ask(&["letters", "show", "xyz"]), 2, &["not a message id", "first 8"]);
+    failed(&alice.ask(&["pull", "--with", "nobody"]), 1, &["cannot identify the node"]);
+    failed(&alice.ask(&["letters", "--with", "nobody"]), 1, &["cannot identify the node"]);
     drop(alice);
 }
 
@@ -467,7 +484,7 @@ fn a_full_disk_is_told_at_the_start_and_survived_while_running() {
     wait_until("the complaint", || alice.stderr().contains("not saved"));
     alice.assert_well();
     fs::remove_file(disk.0.join("ballast")).expect("ours");
-    wait_until("saved at last", || alice.stderr().contains("is saved again"));
+    wait_until("saved at last", || alice.stderr().contains("works again"));
     alice.assert_well();
 }
 
@@ -516,7 +533,7 @@ fn help_and_version_are_printed_to_stdout() {
         assert_eq!((done.code, done.stderr.as_str()), (Some(0), ""), "{args:?}");
         assert!(!done.stdout.is_empty(), "{args:?}");
     }
-    assert!(run(home.path(), &["--help"]).stdout.contains("Exit status: 0 done, 1 failed"));
+    assert!(run(home.path(), &["--help"]).stdout.contains("Exit status: 0 success, 1 failure"));
 }
 
 #[test]

@@ -295,7 +295,7 @@ fn what_has_a_better_way_is_not_used() {
         ("todo!(", "the code, or an error that says what is missing"),
         ("unimplemented!(", "the code, or an error that says what is missing"),
         ("dbg!(", "log::debug!"),
-        ("println!(", "the StdoutPrinter in the daemon, terminal_style::print in a verb"),
+        ("println!(", "the StdoutPrinter in the daemon, terminal_style::print in a command"),
         ("thread::sleep(", "a timer of the actor, or a wait with a bound"),
         ("unsafe ", "a library that has it reviewed"),
     ];
@@ -398,27 +398,41 @@ fn texts(code: &str) -> Vec<(usize, String)> {
     found
 }
 
-/// The commands in a text. A command consists of verbs, flags with their values, quoted words, placeholders, and words
+/// How a command starts in a product string: inserted where a message is built, or literally in help texts.
+const PROGRAM_NAMES: [&str; 3] = ["{KITH} ", "{PROGRAM} ", "kith "];
+
+/// The commands in a text. A command consists of subcommands, flags with their values, quoted words, placeholders, and words
 /// that are no prose, such as paths and numbers. Any other word ends it, except in an indented example, where the
 /// command is the whole line. Valid values replace the placeholders.
-fn commands(text: &str, program: &Command) -> Vec<Vec<String>> {
+fn commands(text: &str, names: &[&str], program: &Command) -> Vec<Vec<String>> {
     let letter = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '/');
     let mut found = Vec::new();
     for line in text.lines() {
         let example = line.starts_with("  ");
-        for (start, _) in
-            line.match_indices("node ").filter(|(at, _)| !line[..*at].ends_with(letter))
-        {
-            let rest = line[start + "node ".len()..].split(['|', '>']).next().unwrap_or_default();
+        let mut starts: Vec<_> = names.iter().flat_map(|name| line.match_indices(name)).collect();
+        starts.retain(|(at, _)| {
+            !line[..*at].ends_with(letter) && !ends_with_determiner(&line[..*at])
+        });
+        starts.sort_unstable();
+        for (start, name) in starts {
+            let rest = line[start + name.len()..].split(['|', '>']).next().unwrap_or_default();
             found.extend(command(rest, example, program));
         }
     }
     found
 }
 
+/// Whether the next word is a noun, as in "let this node join".
+fn ends_with_determiner(text: &str) -> bool {
+    const DETERMINERS: [&str; 10] =
+        ["a", "another", "any", "each", "every", "no", "one", "that", "the", "this"];
+    let last = text.split_whitespace().next_back().unwrap_or_default();
+    DETERMINERS.iter().any(|word| last.eq_ignore_ascii_case(word))
+}
+
 fn command(rest: &str, example: bool, program: &Command) -> Option<Vec<String>> {
     let (mut verb, mut value, mut quoted) = (program, false, false);
-    let mut said = vec!["node".to_owned()];
+    let mut said = vec!["kith".to_owned()];
     for word in rest.split(' ') {
         let in_quotes = quoted;
         let open = word.strip_prefix('\'');
@@ -466,7 +480,14 @@ fn commands_and_settings_named_in_texts_are_there() {
     for source in product() {
         for (line, text) in texts(&source.lines.join("\n")) {
             let at = format!("{}:{line}", source.path);
-            for said in commands(&text, &program) {
+            for said in commands(&text, &["node "], &program) {
+                wrong.push(format!(
+                    "{at}: `node {}` runs Node.js; instead: {{KITH}} or {{PROGRAM}} from text::program, or \
+                     `kith` in help; in: {text}",
+                    said[1..].join(" ")
+                ));
+            }
+            for said in commands(&text, &PROGRAM_NAMES, &program) {
                 seen += 1;
                 if let Err(error) = program.clone().try_get_matches_from(&said) {
                     let error = error.to_string();
@@ -488,6 +509,54 @@ fn commands_and_settings_named_in_texts_are_there() {
     }
     none(wrong);
     assert!(seen > 60, "only {seen} commands were found");
+}
+
+/// The help of a command and of all its subcommands, each with the command's name.
+fn help_texts(command: &mut Command, found: &mut Vec<(String, String)>) {
+    let help = command.render_long_help().to_string();
+    found.push((command.get_bin_name().unwrap_or(command.get_name()).to_owned(), help));
+    for below in command.get_subcommands_mut().filter(|below| below.get_name() != "help") {
+        help_texts(below, found);
+    }
+}
+
+#[test]
+fn the_help_uses_standard_terms() {
+    const PARAPHRASES: [(&str, &str); 15] = [
+        ("verb", "command"),
+        ("verbs", "commands"),
+        ("letter", "message"),
+        ("letters", "messages"),
+        ("reader", "recipient"),
+        ("the page", "the web UI"),
+        ("the full screen", "the terminal UI"),
+        ("carrier", "relay"),
+        ("carried link", "relayed connection"),
+        ("being read", "scanning"),
+        ("stay the same", "synced"),
+        ("anew", "again"),
+        ("for good", "as a service, or permanently"),
+        ("daemon to ask", "kith is not running"),
+        ("read again", "reloaded"),
+    ];
+    let mut program = Cli::command();
+    program.build();
+    let mut helps = Vec::new();
+    help_texts(&mut program, &mut helps);
+    assert!(helps.len() > 60, "only {} commands were found", helps.len());
+    let mut wrong = Vec::new();
+    for (name, help) in helps {
+        for line in help.lines() {
+            // `letters` is the name of a released command.
+            let prose = line.trim_start().trim_start_matches("letters ");
+            let prose = prose.replace("kith letters", "").to_lowercase();
+            for (word, instead) in PARAPHRASES.iter().filter(|(word, _)| says(&prose, word)) {
+                wrong
+                    .push(format!("{name} --help says \"{word}\"; instead: {instead}; in: {line}"));
+            }
+        }
+    }
+    none(wrong);
 }
 
 #[test]
@@ -522,20 +591,22 @@ fn a_path_is_found_however_it_is_written() {
 fn a_command_is_found_in_prose() {
     let program = Cli::command();
     let named = |text: &str| {
-        let found = commands(text, &program);
+        let found = commands(text, &PROGRAM_NAMES, &program);
         found.iter().map(|said| said[1..].join(" ")).collect::<Vec<_>>()
     };
-    assert_eq!(named("node peers lists them; a node is one"), ["peers"]);
+    assert_eq!(named("{KITH} peers lists them; kith is running"), ["peers"]);
     assert_eq!(
-        named("node get TICKET uses it (node letters show {id})"),
+        named("{PROGRAM} get TICKET uses it ({KITH} letters show {id})"),
         ["get 1", "letters show 1"]
     );
     assert_eq!(
-        named("node push --to bob --msg 'at twelve?' --wait"),
+        named("kith push --to bob --msg 'at twelve?' --wait"),
         ["push --to bob --msg 'at --wait"]
     );
-    assert_eq!(named("node -c my-net -p alice runs it; this node pins"), ["-c my-net -p alice"]);
-    assert_eq!(named("it is:\n  date | node why bob"), ["why bob"]);
+    assert_eq!(named("kith -c my-net -p alice runs it"), ["-c my-net -p alice"]);
+    let leftovers = commands("let this node join; run node peers", &["node "], &program);
+    assert_eq!(leftovers, [["kith", "peers"]]);
+    assert_eq!(named("it is:\n  date | kith why bob"), ["why bob"]);
     let code = "let a = 'x'; // \"no\"\nlet b = \"one \\\n    two\"; let c = '\"'; f(\"three\")";
     assert_eq!(texts(code), [(2, "one two".into()), (3, "three".into())]);
 }

@@ -291,7 +291,7 @@ fn a_ping_is_repeated_and_survives_that_nobody_answers() {
     let why = Watching::run(&alice, &["why", "bob", "--watch", "--json"]);
     wait_until("three answers", || ping.lines().len() >= 3 && json.lines().len() >= 3);
     for line in ping.lines() {
-        assert!(line.starts_with(&format!("bob ({}) answered in ", bob.short())), "{line}");
+        assert!(line.starts_with(&format!("bob ({}) replied in ", bob.short())), "{line}");
     }
     for line in json.lines() {
         let answer: Value = serde_json::from_str(&line).expect("an object a line");

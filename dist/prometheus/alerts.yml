@@ -1,5 +1,5 @@
-# Alerts on the metrics of kith daemons. Each says what it means and what to do; thresholds are for some dozens of
-# nodes and want to be looked at in larger networks.
+# Alerts on the metrics of kith daemons. Each says what it means and what to do. The thresholds suit a few dozen
+# nodes; review them for larger networks.
 
 groups:
   - name: kith
@@ -10,8 +10,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} is not answering"
-          description: "The daemon does not run, its API has moved to another port (see control.addr), or the token is not its own."
+          summary: "{{ $labels.instance }} is not responding"
+          description: "The daemon is not running, its API has moved to another port (see control.addr), or the token is wrong."
 
       - alert: KithPartDoesNotAnswer
         expr: kith_service_up == 0
@@ -19,16 +19,16 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The {{ $labels.service }} of {{ $labels.instance }} does not answer"
-          description: "Either it is being started again or the main thread is held up; the log says why."
+          summary: "The {{ $labels.service }} of {{ $labels.instance }} is not responding"
+          description: "It is restarting, or the main thread is blocked; the log says why."
 
       - alert: KithActorsRebuilt
         expr: increase(kith_actor_rebuilds_total[15m]) > 0
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} had to build its actors again"
-          description: "A part of it failed. The log has the reason; please report it."
+          summary: "{{ $labels.instance }} restarted its actors"
+          description: "One of them failed. The log has the reason; please report it."
 
       - alert: KithAlone
         expr: kith_joined == 0
@@ -36,8 +36,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} has no link to any other node"
-          description: "None of the nodes it is configured to join can be reached: node peers says what is in the way."
+          summary: "{{ $labels.instance }} has no peers connected"
+          description: "None of its configured peers is reachable; kith peers shows why."
 
       - alert: KithNodesUnreachable
         expr: kith_nodes{state="unreachable"} > 0
@@ -45,8 +45,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} sees {{ $value }} nodes on the other side of a split"
-          description: "They went away together and are probably alive: look at the network between."
+          summary: "{{ $labels.instance }} sees {{ $value }} nodes behind a network partition"
+          description: "They became unreachable together and are probably still running; check the network between them."
 
       - alert: KithNodesFailed
         expr: kith_nodes{state="failed"} > 0
@@ -55,7 +55,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} sees {{ $value }} failed nodes"
-          description: "node graph lists them, node why WHO says what was seen of one."
+          description: "kith graph lists them, and kith why WHO shows the events for one."
 
       - alert: KithViewsDiffer
         expr: max(kith_nodes{state="alive"}) - min(kith_nodes{state="alive"}) > 0
@@ -63,8 +63,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Daemons of one network count different numbers of nodes alive"
-          description: "For more than a moment that means a split, or links that only one end believes in. (Scrape one network under one Prometheus, or add its name as a label and group by it.)"
+          summary: "Daemons of one network disagree on the number of live nodes"
+          description: "If this lasts, it indicates a network partition or half-open connections. (Scrape one network under one Prometheus, or add its name as a label and group by it.)"
 
       - alert: KithLinksFlap
         expr: rate(kith_links_broken_total[10m]) * 60 > 6
@@ -72,8 +72,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Links of {{ $labels.instance }} break {{ $value | humanize }} times a minute"
-          description: "They are made again at once, so that nobody else notices: look for a bad path, or for two daemons with one key."
+          summary: "Connections of {{ $labels.instance }} break {{ $value | humanize }} times a minute"
+          description: "They reconnect immediately, so other nodes do not notice. Check for an unreliable network path, or two daemons with one key."
 
       - alert: KithMachineSlow
         expr: kith_slowness_level >= 4
@@ -81,8 +81,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The machine of {{ $labels.instance }} runs the daemon late"
-          description: "All waits are stretched, and silence is noticed later. Give it more processor time, or look for what takes it."
+          summary: "The machine of {{ $labels.instance }} is overloaded"
+          description: "Timeouts are extended, so failures are detected later. Give the daemon more CPU time, or find what is using it."
 
       - alert: KithProblems
         expr: kith_problems > 0
@@ -90,16 +90,16 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value }} problems a person should look at"
-          description: "node status says which: an identity that changed behind an address or a label, for one."
+          summary: "{{ $labels.instance }} has {{ $value }} problems that need attention"
+          description: "kith status lists them, such as a changed identity behind an address or a name."
 
       - alert: KithWrongBytes
         expr: increase(kith_pieces_wrong_total[15m]) > 3
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} was given wrong bytes"
-          description: "Nothing wrong was kept. The log names who gave them: a bad disk there, or worse."
+          summary: "{{ $labels.instance }} received corrupt data"
+          description: "The data was discarded. The log names the sender, which may have a failing disk or be compromised."
 
       - alert: KithDiskFull
         expr: kith_transfers{kind="get",phase="full"} > 0
@@ -107,16 +107,16 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Downloads of {{ $labels.instance }} wait for room on the disk"
-          description: "They go on by themselves once there is some; pieces.quota_bytes is a bound, too."
+          summary: "Downloads of {{ $labels.instance }} are waiting for disk space"
+          description: "They resume automatically when space is free. pieces.quota_bytes also limits them."
 
       - alert: KithLettersExpire
         expr: increase(kith_letters_ended_total{state=~"expired|failed"}[1h]) > 0
         labels:
           severity: warning
         annotations:
-          summary: "Letters from {{ $labels.instance }} were not delivered"
-          description: "node letters says which and why: mostly a reader that was away for longer than mail.ttl."
+          summary: "Messages from {{ $labels.instance }} were not delivered"
+          description: "kith messages shows which and why. Usually the recipient was offline for longer than mail.ttl."
 
       - alert: KithFolderProblem
         expr: kith_folder_problems > 0
@@ -125,7 +125,7 @@ groups:
           severity: warning
         annotations:
           summary: "The folder {{ $labels.folder }} on {{ $labels.instance }} needs attention"
-          description: "It has stopped, holds changes, cannot apply changes or is out of space. node folders prints the remedies."
+          description: "It has stopped, holds changes, cannot apply changes or is out of space. kith folders shows the fixes."
 
       - alert: KithFolderMassChange
         expr: kith_folder_mass_changes > 0
@@ -133,7 +133,7 @@ groups:
           severity: warning
         annotations:
           summary: "Many files in {{ $labels.folder }} on {{ $labels.instance }} were deleted or rewritten"
-          description: "node folders prints the commands that undo the change or dismiss this alert."
+          description: "kith folders prints the commands that undo the change or dismiss this alert."
 
       - alert: KithFolderMemberBehind
         expr: kith_folder_member_backlog > 0
@@ -142,7 +142,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.label }} has lacked changes of {{ $labels.folder }} for a day"
-          description: "The member is offline, paused or cannot apply them. Run node folders there."
+          description: "The member is offline, paused or cannot apply them. Run kith folders there."
 
       - alert: KithAlmostFull
         expr: >
@@ -154,8 +154,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} is near one of its bounds"
-          description: "Of letters kept for others, of the inbox, of files or of nodes; beyond it new ones are refused. The settings say how to raise it."
+          summary: "{{ $labels.instance }} is near one of its limits"
+          description: "The limit on messages stored for others, the inbox, files or nodes. Beyond it, new ones are refused. Raise it in the configuration."
 
       - alert: KithDescriptorsRunOut
         expr: process_open_fds{job="kith"} / process_max_fds{job="kith"} > 0.8
@@ -163,5 +163,5 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} uses four fifths of its file descriptors"
-          description: "Each link takes one: raise the limit (LimitNOFILE of the unit)."
+          summary: "{{ $labels.instance }} uses 80% of its file descriptors"
+          description: "Each connection uses one. Raise the limit (LimitNOFILE in the service unit)."

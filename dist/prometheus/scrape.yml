@@ -1,7 +1,7 @@
-# How Prometheus reads the metrics of a kith daemon. The API listens on the loopback only, so Prometheus (or its
-# agent: prometheus --enable-feature=agent, grafana-agent, vmagent) runs on the same machine and sends on from there.
+# How Prometheus reads the metrics of a kith daemon. The API listens on loopback only, so Prometheus (or its
+# agent: prometheus --enable-feature=agent, grafana-agent, vmagent) runs on the same machine and forwards the metrics.
 #
-# Give the API a port that stays: control.listen = "127.0.0.1:9300" in the profile. By default it is any free one,
+# Give the API a fixed port: control.listen = "127.0.0.1:9300" in the profile. By default it is a random free port,
 # written to control.addr in the state directory.
 
 global:
@@ -13,14 +13,14 @@ rule_files:
 scrape_configs:
   - job_name: kith
     metrics_path: /metrics
-    # The state directory's control.token. It opens the whole API, not only the metrics: let nobody but Prometheus
+    # The state directory's control.token. It grants access to the whole API, not only the metrics: let only Prometheus
     # read it (it has mode 0600: run both as one user, or copy it where the user of Prometheus alone can read it).
     authorization:
       type: Bearer
       credentials_file: /var/lib/kith/control.token
-    # A daemon answers within 5 s, or says that it cannot.
+    # A daemon responds within 5 s, with the metrics or an error.
     scrape_timeout: 5s
-    # Far more than a daemon tells (about 170 samples, and one for each own link, 256 at most).
+    # Far more than a daemon exports (about 170 samples, plus one per connection, up to 256).
     sample_limit: 2000
     label_value_length_limit: 512
     static_configs:

@@ -387,7 +387,7 @@ impl Talk<'_> {
                 Incoming::Frame(Frame::Gossip(_) | Frame::Packet(_) | Frame::Mail(_))
                     if self.carried =>
                 {
-                    let text = "it spoke of the network or of letters on a link that others carry";
+                    let text = "it sent gossip or mail on a relayed connection";
                     return ConnectionEnd::Broken(text.into());
                 }
                 Incoming::Frame(Frame::Gossip(gossip)) => {
@@ -450,7 +450,9 @@ impl Talk<'_> {
                         return ConnectionEnd::Ours;
                     }
                 }
-                Incoming::Frame(_) => return ConnectionEnd::Broken("it greeted twice".into()),
+                Incoming::Frame(_) => {
+                    return ConnectionEnd::Broken("it sent a second hello".into());
+                }
             }
         }
     }

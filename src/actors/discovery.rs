@@ -66,8 +66,8 @@ impl Discovery {
             Err(why) => {
                 if !std::mem::replace(&mut self.warned, true) {
                     log::warn!(
-                        "mDNS: {why}; until then nodes are found by their addresses only (tried again \
-                         each {} s; off with network.discovery.mdns = false)",
+                        "mDNS: {why}; until then, nodes are found only by address (retrying every {} s; \
+                         disable with network.discovery.mdns = false)",
                         AGAIN.as_secs()
                     );
                 }
@@ -125,19 +125,19 @@ fn watch_on(watch: Watch, sighted: &Recipient<Tell<Peers>>, mut ending: Ending) 
             DiscoveryEvent::Announced => log::info!("mDNS: announced on the local network"),
             DiscoveryEvent::NotAnnounced(Some(why)) => log::warn!("mDNS: this node is not announced: {why}"),
             DiscoveryEvent::NotAnnounced(None) => log::warn!(
-                "mDNS: no interface takes the announcement; is there one besides the loopback that is up, \
-                 has an address and multicast? It is announced as soon as there is"
+                "mDNS: no usable interface; this node is announced as soon as a non-loopback interface is up \
+                 with an address and multicast"
             ),
             DiscoveryEvent::Renamed(name) if told => {
-                log::info!("mDNS: announced as {} now", crate::text::escape(&name));
+                log::info!("mDNS: now announced as {}", crate::text::escape(&name));
             }
             DiscoveryEvent::Renamed(_) => {}
         }
     });
     if over == WatchEnd::Stuck {
         log::error!(
-            "mDNS: the library does not end and goes on announcing; nobody is looked for until \
-             network.discovery.mdns is switched off and on, or the daemon started again"
+            "mDNS: the responder did not stop and is still announcing; discovery is off until \
+             network.discovery.mdns is toggled or the daemon is restarted"
         );
     }
     ending.over = Some(over);
@@ -167,12 +167,12 @@ impl Handler<WatchEnded> for Discovery {
             // The mDNS library did not react to the shutdown. A new watch would only add another thread that cannot be
             // ended.
             Some(WatchEnd::Stuck) => return,
-            Some(WatchEnd::Stopped) => log::debug!("mDNS: the library has stopped"),
+            Some(WatchEnd::Stopped) => log::debug!("mDNS: the responder has stopped"),
             Some(WatchEnd::Overrun) => log::warn!(
-                "mDNS: more is said on the local network than is listened to; looking again in {} s",
+                "mDNS: too much traffic on the local network; resuming discovery in {} s",
                 PAUSE.as_secs()
             ),
-            None => log::error!("mDNS: watching crashed; looking again in {} s", PAUSE.as_secs()),
+            None => log::error!("mDNS: discovery crashed; restarting it in {} s", PAUSE.as_secs()),
         }
         ctx.run_later(PAUSE, Self::begin);
     }

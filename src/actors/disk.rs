@@ -76,14 +76,14 @@ impl Handler<SaveBook> for Disk {
         match self.book.save(&book) {
             Ok(_) => {
                 if std::mem::take(&mut self.failing) {
-                    log::info!("the address book is saved again");
+                    log::info!("saving the address book works again");
                     self.alarms.clear(Topic::AddressBook);
                 }
                 Ok(())
             }
             Err(error) => {
                 let why = error.to_string();
-                let text = format!("the address book was not saved, it will be tried again: {why}");
+                let text = format!("cannot save the address book; will retry: {why}");
                 if !std::mem::replace(&mut self.failing, true) {
                     log::error!("{text}");
                 }

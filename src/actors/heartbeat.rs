@@ -76,20 +76,20 @@ impl Handler<Probe> for Heartbeat {
     fn handle(&mut self, Probe { peer }: Probe, ctx: &mut Context<Self>) -> Self::Result {
         let refused = |why: &str| Refused { why: why.into() };
         if !self.links.contains_key(&peer) {
-            let why = refused("there is no link to it");
+            let why = refused("it is not connected");
             return Box::pin(async { Err(why) });
         }
         let waiting = self.probes.entry(peer).or_default();
         // Callers that have stopped waiting do not count.
         waiting.retain(|tx| !tx.is_closed());
         if waiting.len() >= PROBES_MAX {
-            let why = refused("too many are measuring it already");
+            let why = refused("too many pings to it are in progress");
             return Box::pin(async { Err(why) });
         }
         let (tx, rx) = oneshot::channel();
         waiting.push(tx);
         self.handle_event(Event::Probe { peer }, ctx);
-        let silent = refused("it did not answer");
+        let silent = refused("it did not reply");
         Box::pin(async { rx.await.ok().flatten().ok_or(silent) })
     }
 }

@@ -41,7 +41,7 @@ impl Actor for Listener {
             if let Some(socket) = socket
                 && let Err(error) = accept(socket, &arrived).await
             {
-                log::error!("cannot listen any more: {error}");
+                log::error!("the listener has failed: {error}");
             }
         };
         ctx.spawn(accept.into_actor(self).map(|(), _, ctx| ctx.stop()));
@@ -68,7 +68,7 @@ async fn accept(
             }
             Err(error) => {
                 if !std::mem::replace(&mut failing, true) {
-                    log::warn!("cannot accept connections: {error}; trying again");
+                    log::warn!("cannot accept connections: {error}; retrying");
                 }
                 tokio::time::sleep(PAUSE).await;
             }

@@ -34,7 +34,7 @@ impl Notices {
         }
         match std::mem::take(&mut self.untold) {
             0 => Some(text.to_owned()),
-            untold => Some(format!("{text} ({untold} other warnings were not shown)")),
+            untold => Some(format!("{text} ({untold} other warnings suppressed)")),
         }
     }
 }
@@ -49,6 +49,6 @@ mod tests {
         let now = Time::from_ms(1000);
         assert_eq!((0..100).filter_map(|_| notices.line(now, "x")).count(), 8);
         let later = notices.line(Time::from_ms(2000), "y").expect("one a second");
-        assert_eq!(later, "y (92 other warnings were not shown)");
+        assert_eq!(later, "y (92 other warnings suppressed)");
     }
 }

@@ -64,9 +64,9 @@ pub struct Ports {
 }
 
 /// The alarm for two daemons with one key.
-const SAME_KEY: &str = "another daemon runs with this node's key, as after a disk or state directory was copied, and other \
-    nodes link with one of the two only: stop one; to make it a node of its own, remove identity.key and identity.crt \
-    from its state directory before it starts again";
+const SAME_KEY: &str = "another daemon is using this node's key, probably because a disk or state directory was copied; peers \
+     connect to only one of the two. Stop one; to make it a separate node, remove identity.key and \
+     identity.crt from its state directory before it starts again";
 
 /// Receives the outcome of a dial.
 type DialWaiter = oneshot::Sender<Result<(NodeId, SocketAddr), DialError>>;
@@ -302,7 +302,7 @@ impl Driver for RegistryDriver {
                     actor.open(conn, Origin::Carried { stream, dialled: Some(peer) });
                 }
                 None => {
-                    let how = ConnectionEnd::Broken("the link to the carrier is gone".into());
+                    let how = ConnectionEnd::Broken("the connection to the relay was lost".into());
                     actor.later(Event::Closed { conn, how }, ctx);
                 }
             },
@@ -321,7 +321,7 @@ impl Driver for RegistryDriver {
             Effect::Up { peer, conn, dir, ref card, .. } => {
                 let Some((link, _)) = actor.greeted.get(&conn) else { return };
                 let up = LinkRef::Up(link.clone());
-                let how = if dir == Direction::Out { "dialled" } else { "accepted" };
+                let how = if dir == Direction::Out { "outgoing" } else { "incoming" };
                 let label = card.card().map_or("", |c| &*c.label);
                 let text = format!("link to {} up: {how}", named(&peer, label));
                 actor.mention_up(peer, conn, text, ctx);
@@ -344,12 +344,12 @@ impl Driver for RegistryDriver {
                 let Some((link, _)) = actor.greeted.get(&conn) else { return };
                 let up = LinkRef::Up(link.clone());
                 let label = card.card().map_or("", |c| &*c.label);
-                log::info!(peer:%, conn; "link to {} up over other nodes", named(&peer, label));
+                log::info!(peer:%, conn; "link to {} up through a relay", named(&peer, label));
                 actor.ports.cores.tell_of_link(&up, wiring::peers(effect));
             }
             Effect::CarriedDown { peer } => {
                 let label = actor.core.label_of(&peer).to_owned();
-                log::info!(peer:%; "link to {} over other nodes down", named(&peer, &label));
+                log::info!(peer:%; "relayed link to {} down", named(&peer, &label));
                 actor.ports.cores.tell_of_link(&LinkRef::Down(peer), wiring::peers(effect));
             }
             Effect::Down { peer, why } => {

@@ -41,7 +41,7 @@ fn log_loss(message: &str, error: &dyn std::fmt::Display) {
     }
     let untold = std::mem::replace(&mut *lost, (Some(Instant::now()), 0)).1;
     drop(lost);
-    log::warn!("{message} was lost: {error} ({untold} more since the last such line)");
+    log::warn!("{message} was dropped: {error} ({untold} more since the last report)");
 }
 
 /// Sends a message even if the mailbox is full. This is only for messages that must arrive, and whose number has

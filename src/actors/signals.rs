@@ -19,7 +19,7 @@ pub async fn signals(
         signal(SignalKind::hangup()),
     );
     let (Ok(mut term), Ok(mut int), Ok(mut hup)) = streams else {
-        log::warn!("signals cannot be heard: stop this daemon by its control API");
+        log::warn!("cannot handle signals; stop this daemon through its control API");
         return;
     };
     let mut told = false;
@@ -29,13 +29,13 @@ pub async fn signals(
             _ = int.recv() => "SIGINT",
             _ = hup.recv() => {
                 if let Ok(Err(refused)) = reload.send(Reload).await {
-                    log::error!("settings not reloaded: {refused}");
+                    log::error!("configuration not reloaded: {refused}");
                 }
                 continue;
             }
         };
         if std::mem::replace(&mut told, true) {
-            log::warn!("{why} again: ending at once");
+            log::warn!("{why} again: exiting immediately");
             interrupted();
         }
         send_unbounded(&shutdown, Shutdown { why, leave: false });

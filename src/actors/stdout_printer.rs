@@ -42,7 +42,7 @@ impl StdoutPrinter {
     /// Prints a line. The line is lost if too many lines wait already.
     pub fn line(&self, line: String) {
         if self.0.try_send(line).is_err() {
-            log::debug!("standard output does not keep up: a line was lost");
+            log::debug!("standard output is too slow: a line was dropped");
         }
     }
 

@@ -210,17 +210,15 @@ impl Handler<Trace> for Topology {
 /// Explains to people why a probe was not answered.
 fn why(lost: TraceError) -> String {
     match lost {
-        TraceError::NoPath => "no chain of links leads there, as far as is known here".into(),
+        TraceError::NoPath => "there is no known route".into(),
         TraceError::TooFar => {
-            format!("the cheapest way there has more than {} links", PATH_MAX - 1)
+            format!("the best route has more than {} hops", PATH_MAX - 1)
         }
-        TraceError::Silent => {
-            "nobody answered in time; a link on the way may just have gone".into()
-        }
+        TraceError::Silent => "timed out; a link on the route may have just gone down".into(),
         TraceError::Stuck(at) => {
-            format!("it came as far as {}, and no way led on from there", at.short())
+            format!("it reached {}, which has no onward route", at.short())
         }
-        TraceError::TooMany => "this node has sent too many lately; ask again in a moment".into(),
+        TraceError::TooMany => "this node has reached its rate limit; try again in a moment".into(),
     }
 }
 

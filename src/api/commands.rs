@@ -24,6 +24,7 @@ use crate::mesh::NodeId;
 use crate::mesh::peers::Command;
 use crate::net::names::look_up;
 use crate::text::address::{dialable, zoned};
+use crate::text::program::KITH;
 use crate::text::typed::bare;
 
 /// Timeout for resolving a host name.
@@ -58,7 +59,7 @@ async fn other(context: &ApiContext, text: &str, verb: &str) -> Result<NodeId, F
 }
 
 fn itself(verb: &str, peer: NodeId) -> Failure {
-    let why = messages::Refused { why: "that is this node itself".into() };
+    let why = messages::Refused { why: "that is this node".into() };
     Failure::refused(&format!("cannot {verb} {}", peer.short()), why)
 }
 
@@ -81,9 +82,9 @@ async fn decide(
 
 /// Measures the round-trip time to a node
 ///
-/// The ping uses the link with the node. If there is no link, it goes over other nodes.
+/// The ping uses the direct connection, or is routed through other nodes if there is none.
 #[utoipa::path(post, path = "/api/v1/ping", tag = "steer", request_body = AskWho, responses(
-    (status = 200, description = "the round trip", body = Shaped<Ping>),
+    (status = 200, description = "the round-trip time", body = Shaped<Ping>),
     (status = 404, description = "no node matches", body = Refusal),
     (status = 409, description = "several match, or it was refused", body = Refusal),
 ))]
@@ -105,17 +106,17 @@ async fn ping(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answer
     answer(Ping { id: HexId(peer), rtt_us, hops: walk.hops.len() })
 }
 
-/// Dials an address, and answers once there is a link or the dial has failed
+/// Connects to an address, and responds once the attempt has succeeded or failed
 #[utoipa::path(post, path = "/api/v1/connect", tag = "steer", request_body = AskConnect, responses(
     (status = 200, description = "the node at the address", body = Shaped<Connected>),
-    (status = 409, description = "no link could be made", body = Refusal),
-    (status = 503, description = "no link yet; the dial goes on for some seconds", body = Refusal),
+    (status = 409, description = "the connection failed", body = Refusal),
+    (status = 503, description = "not connected yet; the attempt continues for a few seconds", body = Refusal),
 ))]
 async fn connect(context: web::Data<ApiContext>, body: web::Json<AskConnect>) -> Answer<Connected> {
     let begun = Instant::now();
     let text = dialable(&body.addr).map_err(|error| {
-        let why = format!("\"{}\" is no address to dial: {error}", body.addr);
-        Failure::usage(why, "write IP:port, [IPv6]:port or host:port")
+        let why = format!("invalid address \"{}\": {error}", body.addr);
+        Failure::usage(why, "use IP:port, [IPv6]:port or host:port")
     })?;
     let addrs = lookup(&text).await?;
     let (id, addr) = dial(&context, &text, addrs, begun).await?;
@@ -137,9 +138,9 @@ async fn dial(
         true => Failure::new(
             StatusCode::SERVICE_UNAVAILABLE,
             Code::Timeout,
-            format!("no link with {text} yet"),
+            format!("not connected to {text} yet"),
             no_link.why,
-            "the dial goes on for some seconds; node peers shows what comes of it",
+            &format!("the attempt continues for a few seconds; {KITH} peers shows the result"),
         ),
     })
 }
@@ -158,12 +159,12 @@ async fn lookup(text: &str) -> Result<Vec<SocketAddr>, Failure> {
     let found = tokio::time::timeout(LOOKUP_TIMEOUT, look_up(text.to_owned())).await;
     match found {
         Ok(Ok(addrs)) => Ok(addrs.into_iter().take(LOOKUP_ADDRS_MAX).collect()),
-        Ok(Err(error)) => Err(refused(format!("its name cannot be looked up: {error}"))),
-        Err(_) => Err(refused("its name could not be looked up within 2 seconds".into())),
+        Ok(Err(error)) => Err(refused(format!("cannot resolve its name: {error}"))),
+        Err(_) => Err(refused("resolving its name timed out after 2 seconds".into())),
     }
 }
 
-/// Closes the link with a node, and keeps it closed
+/// Disconnects from a node, and does not reconnect
 #[utoipa::path(post, path = "/api/v1/disconnect", tag = "steer", request_body = AskWho, responses(
     (status = 200, description = "done", body = Shaped<Steered>),
     (status = 404, description = "no node matches", body = Refusal),
@@ -187,7 +188,7 @@ async fn pin(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answer<
 
 /// Removes all pins of a node
 ///
-/// This also frees the node's label for another node. The label of a node that left long ago can be unpinned, too.
+/// This also frees the node's name for another node. The name of a node that left long ago can be unpinned, too.
 #[utoipa::path(post, path = "/api/v1/unpin", tag = "steer", request_body = AskWho, responses(
     (status = 200, description = "done", body = Shaped<Steered>),
     (status = 404, description = "no node matches", body = Refusal),
@@ -229,7 +230,7 @@ async fn unpin(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answe
     }
 }
 
-/// Bans a node: closes the link with it, and refuses new links
+/// Bans a node: disconnects it and refuses new connections
 ///
 /// The ban is local. Other members still accept the node, and pass on its changes to synced folders.
 #[utoipa::path(post, path = "/api/v1/ban", tag = "steer", request_body = AskWho, responses(
@@ -242,7 +243,7 @@ async fn ban(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answer<
     decide(&context, "ban", peer, Command::Ban).await
 }
 
-/// Accepts a banned node again
+/// Unbans a node
 #[utoipa::path(post, path = "/api/v1/unban", tag = "steer", request_body = AskWho, responses(
     (status = 200, description = "done", body = Shaped<Steered>),
     (status = 404, description = "no node matches", body = Refusal),
@@ -254,36 +255,37 @@ async fn unban(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answe
     decide(&context, "unban", peer, Command::Unban).await
 }
 
-/// Sends a text to all nodes
+/// Broadcasts a message to all online nodes
 #[utoipa::path(post, path = "/api/v1/shout", tag = "steer", request_body = AskShout, responses(
-    (status = 200, description = "the number of links that it was sent over", body = Shaped<Shouted>),
+    (status = 200, description = "the number of connections it was sent on", body = Shaped<Shouted>),
     (status = 409, description = "it was refused", body = Refusal),
 ))]
 async fn shout(context: web::Data<ApiContext>, body: web::Json<AskShout>) -> Answer<Shouted> {
     let text = body.into_inner().text;
     if text.is_empty() || text.len() > SHOUT_BYTES_MAX {
-        let why = format!("a shout has 1 to {SHOUT_BYTES_MAX} bytes, this has {}", text.len());
-        return Err(Failure::usage(why, "write less, or anything at all"));
+        let why =
+            format!("a shout must have 1 to {SHOUT_BYTES_MAX} bytes; this has {}", text.len());
+        return Err(Failure::usage(why, "use a non-empty message within the limit"));
     }
     let result = ask("topology", &context.services.shout, Shout { text }).await?;
     answer(Shouted { links: done("cannot shout", result)? })
 }
 
-/// Reads the settings files again, and applies the changes
+/// Reloads the configuration
 ///
-/// If the settings files have errors, the daemon keeps the settings in force.
+/// If the configuration files have errors, the daemon keeps its current configuration.
 #[utoipa::path(post, path = "/api/v1/reload", tag = "steer", responses(
     (status = 200, description = "what was applied, and what needs a restart", body = Shaped<Reload>),
     (status = 409, description = "it was refused", body = Refusal),
 ))]
 async fn reload(context: web::Data<ApiContext>) -> Answer<Reload> {
     let result = ask("supervisor", &context.services.reload, messages::Reload).await?;
-    answer(done("the settings were not changed", result)?.into())
+    answer(done("the configuration was not reloaded", result)?.into())
 }
 
-/// Leaves the network: says goodbye, forgets all peers, and stops the daemon
+/// Leaves the network: notifies and forgets all peers, and stops the daemon
 ///
-/// The settings stay as they are. The answer says which of them make the node rejoin at its next start.
+/// The configuration is not changed. The response lists the settings that would make the node rejoin at its next start.
 #[utoipa::path(post, path = "/api/v1/leave", tag = "steer", responses(
     (status = 200, description = "the daemon is stopping", body = Shaped<Leaving>),
 ))]
@@ -295,17 +297,17 @@ async fn leave(context: web::Data<ApiContext>) -> Answer<Leaving> {
     // A mistake in the settings must not keep a node from leaving.
     let rejoin =
         rejoin.inspect_err(|why| log::warn!("cannot tell whether this node will rejoin: {why}"));
-    let message = Shutdown { why: "node leave", leave: true };
+    let message = Shutdown { why: "the leave command", leave: true };
     ask("supervisor", &context.services.shutdown, message).await?;
     answer(Leaving { stopping: true, rejoin: rejoin.ok() })
 }
 
-/// Says goodbye to the other nodes, and stops the daemon
+/// Notifies the peers, and stops the daemon
 #[utoipa::path(post, path = "/api/v1/stop", tag = "steer", responses(
     (status = 200, description = "the daemon is stopping", body = Shaped<Stopping>),
 ))]
 async fn stop(context: web::Data<ApiContext>) -> Answer<Stopping> {
-    let message = Shutdown { why: "node stop", leave: false };
+    let message = Shutdown { why: "the stop command", leave: false };
     ask("supervisor", &context.services.shutdown, message).await?;
     answer(Stopping { stopping: true })
 }

@@ -8,7 +8,7 @@ use super::answers::{Answer, answer, ask};
 use super::context::ApiContext;
 use super::correspondents::{self, Names};
 use super::failure::{Failure, Refusal};
-use super::letters::{INBOX_BYTES, bounded, done, unknown};
+use super::letters::{INBOX_BYTES, bounded, done, typed_digits, unknown};
 use super::read::Named;
 use super::requests::{AskDelete, Deleted};
 use super::resolve_node::PREFIX_DIGITS_MIN;
@@ -19,7 +19,8 @@ use crate::actors::messages::{
 };
 use crate::mail::event::Deletion;
 use crate::mesh::NodeId;
-use crate::text::typed::{bare, id_digits};
+use crate::text::program::KITH;
+use crate::text::typed::bare;
 
 routes![conversation, delete];
 
@@ -50,12 +51,13 @@ fn place(text: &str) -> Option<Place> {
     Some(Place { came: number(came)?, sent: number(sent)? })
 }
 
-/// Lists the last letters from and to a node, oldest first
+/// Lists the latest messages to and from a node, oldest first
 ///
-/// Letters are not marked as read. An answer has at most about 4 MiB of text. To get earlier letters, send the answer's
-/// field `older` as `before`. The setting `mail.keep_sent` decides whether the texts of sent letters are kept.
+/// Messages are not marked as read. A response has at most about 4 MiB of text. To get earlier messages, pass the
+/// response's `older` field as `before`. The setting `mail.keep_sent` controls whether the text of sent messages is
+/// stored.
 #[utoipa::path(get, path = "/api/v1/conversation/{who}", tag = "letters", params(Named, AskConversation), responses(
-    (status = 200, description = "the letters, or none", body = Shaped<Correspondence>),
+    (status = 200, description = "the messages, if any", body = Shaped<Correspondence>),
     (status = 404, description = "no node matches", body = Refusal),
     (status = 409, description = "several match, or they cannot be read", body = Refusal),
 ))]
@@ -67,12 +69,15 @@ async fn conversation(
     let limit = bounded(query.limit)?;
     let before = query.before.as_deref().map_or(Some(Place::END), place);
     let before = before.ok_or_else(|| {
-        Failure::usage("before is no place in a conversation", "give it as older in an answer")
+        Failure::usage(
+            "before is not a valid cursor",
+            "pass the older field of a previous response",
+        )
     })?;
     let with = correspondents::with(&context, &named.who).await?;
     let wanted = ConversationWanted { with, before, limit, bytes_max: INBOX_BYTES };
     let page = ask("courier", &context.services.conversation, wanted).await?;
-    let page = done("cannot read that conversation", page)?;
+    let page = done("cannot read the conversation", page)?;
     let names = Names::of(&context, std::iter::once(with)).await;
     answer(Correspondence {
         with: HexId(with),
@@ -91,26 +96,25 @@ async fn named(
     let mut letters = Vec::new();
     for text in ids {
         let text = bare(text);
-        // `push` prints ids with this prefix.
-        let digits = id_digits(text.strip_prefix("letter ").unwrap_or(text)).unwrap_or_default();
+        let digits = typed_digits(text);
         if digits.len() < PREFIX_DIGITS_MIN {
             let why = format!(
-                "\"{text}\" is not the id of a letter, nor its first {PREFIX_DIGITS_MIN} digits"
+                "\"{text}\" is not a message id, or a prefix of at least {PREFIX_DIGITS_MIN} digits"
             );
-            return Err(Failure::usage(why, "node letters read WHO shows the ids"));
+            return Err(Failure::usage(why, &format!("{KITH} messages read WHO shows the ids")));
         }
         let wanted = FindLetters { digits, with };
         let found = ask("courier", &context.services.find_letters, wanted).await?;
-        let found = done("cannot look for that letter", found)?;
+        let found = done("cannot look up the message", found)?;
         match found[..] {
-            [] => return Err(unknown(text, "no letter that was sent or came begins so")),
+            [] => return Err(unknown(text, "no sent or received message has this id prefix")),
             [letter] => letters.push(letter),
             _ => {
                 let from = found.iter().filter_map(|letter| letter.from);
                 let names = Names::of(context, from).await;
                 let name = |letter: &FoundLetter| match letter.from {
                     Some(from) => format!("from {}", names.label(&from)),
-                    None => "sent from here".into(),
+                    None => "sent from this node".into(),
                 };
                 let fits = found.iter().map(|letter| (letter.id.to_string(), name(letter)));
                 return Err(Failure::which_letter(text, fits.collect()));
@@ -120,14 +124,14 @@ async fn named(
     Ok(letters)
 }
 
-/// Deletes letters on this node
+/// Deletes messages on this node
 ///
-/// The texts are soon erased from the disk. Letters that are under way are not sent again. If such a letter may have
-/// reached its reader's node, that node is asked to delete it. With `everywhere`, the readers' nodes are also asked to
-/// delete delivered letters. Letters that somebody has read stay on the readers' nodes.
+/// Their text is erased from the disk shortly afterwards. Pending messages are not retried; if one may have reached its
+/// recipient, that node is asked to delete it. With `everywhere`, recipients are also asked to delete delivered
+/// messages. Messages that a recipient has read stay there.
 #[utoipa::path(post, path = "/api/v1/letters/delete", tag = "letters", request_body = AskDelete, responses(
-    (status = 200, description = "what was deleted, and what that means for the readers", body = Shaped<Deleted>),
-    (status = 404, description = "no node or letter matches", body = Refusal),
+    (status = 200, description = "what was deleted, and the effect on the recipients", body = Shaped<Deleted>),
+    (status = 404, description = "no node or message matches", body = Refusal),
     (status = 409, description = "several match, or they cannot be deleted", body = Refusal),
 ))]
 async fn delete(context: web::Data<ApiContext>, body: web::Json<AskDelete>) -> Answer<Deleted> {
@@ -142,15 +146,15 @@ async fn delete(context: web::Data<ApiContext>, body: web::Json<AskDelete>) -> A
         }
         (Some(with), None) => Deleting::Conversation(with),
         _ => {
-            let why = format!("it says neither with whom, nor which 1 to {NAMED_MAX} letters");
-            return Err(Failure::usage(why, "give with, letters, or both"));
+            let why = format!("the request names neither a node nor 1 to {NAMED_MAX} messages");
+            return Err(Failure::usage(why, "set `with`, `letters`, or both"));
         }
     };
     let mut all = Deleted::default();
     loop {
         let message = DeleteLetters { which: which.clone(), everywhere };
         let deleted = ask("courier", &context.services.delete_letters, message).await?;
-        let DeletedLetters { came, sent } = done("cannot delete letters", deleted)?;
+        let DeletedLetters { came, sent } = done("cannot delete messages", deleted)?;
         let count = |which: Deletion| sent.iter().filter(|one| **one == which).count() as u64;
         all.deleted += came + sent.len() as u64;
         all.withdrawn += count(Deletion::Withdrawn);

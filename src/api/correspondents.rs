@@ -11,6 +11,7 @@ use super::resolve_node::{self, Addressee, NodeLookupError};
 use crate::actors::messages::{Connect, PeerRow, PeersWanted, PinsWanted, Refused};
 use crate::mesh::NodeId;
 use crate::mesh::view::View;
+use crate::text::program::KITH;
 
 /// Maximum length of a text that names a node in a request, in bytes. Labels, addresses and ids are shorter.
 const WHO_BYTES_MAX: usize = 256;
@@ -24,7 +25,7 @@ async fn named(context: &ApiContext, text: &str) -> Result<(Addressee, String), 
         return Ok((Addressee::Certain(id), text.into()));
     }
     if text.len() > WHO_BYTES_MAX {
-        return Err(Failure::usage("that is no name of a node: too long", "name it by its id"));
+        return Err(Failure::usage("the node name is too long", "use its id"));
     }
     let rows = ask("registry", &context.services.peers, PeersWanted).await?;
     let mut known = resolve_node::known(&context.view(), &rows);
@@ -38,7 +39,7 @@ async fn named(context: &ApiContext, text: &str) -> Result<(Addressee, String), 
         let unknown_ip = error == NodeLookupError::Nobody && text.parse::<IpAddr>().is_ok();
         let failure = Failure::who(&text, error);
         if unknown_ip {
-            failure.trying("give its port, too: an unknown IP:port is dialled")
+            failure.trying("add its port; kith connects to an unknown IP:port")
         } else {
             failure
         }
@@ -60,10 +61,11 @@ pub(super) async fn with(context: &ApiContext, text: &str) -> Result<NodeId, Fai
 fn namesake(view: &View, name: &str, reader: NodeId) -> Option<String> {
     let other =
         view.alive().find(|node| node.id != reader && *node.card.label == *name)?.id.short();
-    let there = if view.alive().any(|node| node.id == reader) { "there" } else { "away" };
+    let there = if view.alive().any(|node| node.id == reader) { "online" } else { "offline" };
     let reader = reader.short();
     Some(format!(
-        "more than one node is called {name}: this letter goes to {reader}, which had the name first and is {there}; {other} is there too, and --to {other} writes to that one"
+        "more than one node is called {name}: this message goes to {reader}, which had the name first and is \
+         {there}; {other} is also online, and --to {other} selects it"
     ))
 }
 
@@ -78,14 +80,14 @@ pub(super) async fn reader(
         Addressee::Unpinned(id) => {
             let who = id.short();
             let why = format!(
-                "no node is known by the name {text} yet: this letter goes to {who}, the only one with that label"
+                "the name {text} is not bound to a node yet: this message goes to {who}, the only node that uses it"
             );
             (id, Some(why))
         }
         Addressee::AnnouncesAddress(id) => {
             let who = id.short();
             let why = format!(
-                "no node was reached at {text} yet: this letter goes to {who}, which announces that address"
+                "no node has been reached at {text} yet: this message goes to {who}, which advertises that address"
             );
             (id, Some(why))
         }
@@ -95,12 +97,13 @@ pub(super) async fn reader(
             let answered = ask("registry", &context.services.connect, connect).await?;
             let (id, _) = answered.map_err(|no_link| {
                 let refused = Refused { why: no_link.why };
-                Failure::refused(&format!("cannot tell who is at {addr}"), refused)
-                    .trying("when it answers, or by its id, it can be written to")
+                Failure::refused(&format!("cannot identify the node at {addr}"), refused)
+                    .trying("try again when it responds, or use its id")
             })?;
             let who = id.short();
             let why = format!(
-                "no node was known at {addr}: this letter goes to {who}, which answered there and is pinned to it; node unpin {who} forgets that"
+                "no node was known at {addr}: this message goes to {who}, which answered there and is now \
+                 pinned to it; {KITH} unpin {who} undoes that"
             );
             (id, Some(why))
         }

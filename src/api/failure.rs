@@ -17,6 +17,7 @@ use super::resolve_node::NodeLookupError;
 use super::shapes::Shaped;
 use crate::actors::messages::Refused;
 use crate::pieces::FileId;
+use crate::text::program::KITH;
 
 /// Maximum number of candidates listed for an ambiguous letter.
 const CANDIDATES_MAX: usize = 8;
@@ -116,26 +117,26 @@ impl Failure {
 
     /// 400: the request is invalid.
     pub fn usage(why: impl Into<String>, remedy: &str) -> Failure {
-        Failure::new(StatusCode::BAD_REQUEST, Code::Usage, "cannot read the request", why, remedy)
+        Failure::new(StatusCode::BAD_REQUEST, Code::Usage, "invalid request", why, remedy)
     }
 
     /// 404 or 409: the text does not name exactly one node.
     pub fn who(text: &str, error: NodeLookupError) -> Failure {
-        let what = format!("cannot tell who \"{text}\" is");
+        let what = format!("cannot identify the node \"{text}\"");
         let mut failure = match &error {
             NodeLookupError::Nobody | NodeLookupError::TooFew(_) => Failure::new(
                 StatusCode::NOT_FOUND,
                 Code::NotFound,
                 what,
                 error.to_string(),
-                "node peers lists everyone known",
+                &format!("{KITH} peers lists all known nodes"),
             ),
             NodeLookupError::Ambiguous(_) => Failure::new(
                 StatusCode::CONFLICT,
                 Code::Ambiguous,
                 what,
                 error.to_string(),
-                "name it by its id: the first 8 digits do, if no other id begins so",
+                "use its id; the first 8 digits are enough if they are unique",
             ),
         };
         failure.problem.candidates = error
@@ -148,15 +149,15 @@ impl Failure {
 
     /// 404 or 409: the text does not name exactly one file.
     pub fn which(text: &str, error: FileLookupError) -> Failure {
-        let what = format!("cannot tell which file \"{text}\" is");
+        let what = format!("cannot identify the file \"{text}\"");
         let why = error.to_string();
         match error {
             FileLookupError::None | FileLookupError::TooFew(_) => {
-                let remedy = "node pieces lists all that are known here";
+                let remedy = &format!("{KITH} pieces lists all known files");
                 Failure::new(StatusCode::NOT_FOUND, Code::NotFound, what, why, remedy)
             }
             FileLookupError::Ambiguous { fits, .. } => {
-                let remedy = "name it by its id: the first 8 digits do, if no other id begins so";
+                let remedy = "use its id; the first 8 digits are enough if they are unique";
                 let mut failure =
                     Failure::new(StatusCode::CONFLICT, Code::Ambiguous, what, why, remedy);
                 let candidate =
@@ -170,10 +171,10 @@ impl Failure {
     /// 409: the ids of several letters start with these digits. `fits` has the id of each letter, and its sender or
     /// reader.
     pub fn which_letter(text: &str, fits: Vec<(String, String)>) -> Failure {
-        let what = format!("cannot tell which letter \"{text}\" is");
-        let (status, why) = (StatusCode::CONFLICT, format!("{} letters begin so", fits.len()));
+        let what = format!("cannot identify the message \"{text}\"");
+        let (status, why) = (StatusCode::CONFLICT, format!("{} messages match", fits.len()));
         let mut failure =
-            Failure::new(status, Code::Ambiguous, what, why, "write more digits of its id");
+            Failure::new(status, Code::Ambiguous, what, why, "use more digits of its id");
         let fits = fits.into_iter().take(CANDIDATES_MAX);
         failure.problem.candidates = fits.map(|(id, label)| Candidate { id, label }).collect();
         failure
@@ -187,15 +188,19 @@ impl Failure {
     /// 503: an actor did not answer.
     pub fn mailbox(service: &str, error: MailboxError) -> Failure {
         let (code, why) = match error {
-            MailboxError::Closed => {
-                (Code::Unavailable, format!("the {service} is being started again"))
-            }
+            MailboxError::Closed => (Code::Unavailable, format!("the {service} is restarting")),
             MailboxError::Timeout => {
-                (Code::Timeout, format!("the {service} did not answer in time"))
+                (Code::Timeout, format!("the {service} did not respond in time"))
             }
         };
         let status = StatusCode::SERVICE_UNAVAILABLE;
-        Failure::new(status, code, "no answer from inside the daemon", why, "ask again in a moment")
+        Failure::new(
+            status,
+            code,
+            "no response from inside the daemon",
+            why,
+            "try again in a moment",
+        )
     }
 
     /// 503: the request took too long.
@@ -203,9 +208,9 @@ impl Failure {
         Failure::new(
             StatusCode::SERVICE_UNAVAILABLE,
             Code::Timeout,
-            "gave up waiting",
-            "the request was not done within 5 seconds; it may still happen",
-            "node status and node peers show what came of it",
+            "timed out",
+            "the request did not complete within 5 seconds; it may still take effect",
+            &format!("{KITH} status and {KITH} peers show the result"),
         )
     }
 
@@ -214,7 +219,7 @@ impl Failure {
         Failure::new(
             StatusCode::SERVICE_UNAVAILABLE,
             Code::Unavailable,
-            "not taking requests any more",
+            "no longer accepting requests",
             "the daemon is shutting down",
             "start it again",
         )
@@ -222,13 +227,13 @@ impl Failure {
 
     /// 405: wrong method. `allowed` lists the right ones.
     pub fn method(allowed: &str) -> Failure {
-        let (status, why) = (StatusCode::METHOD_NOT_ALLOWED, "this route answers another method");
-        Failure::new(status, Code::Usage, "not done", why, format!("ask with {allowed}"))
+        let (status, why) = (StatusCode::METHOD_NOT_ALLOWED, "method not allowed");
+        Failure::new(status, Code::Usage, "the request failed", why, format!("use {allowed}"))
     }
 
     /// 400, 413 or 415: the body is invalid.
     pub fn body(error: &JsonPayloadError) -> Failure {
-        let remedy = "send one JSON object, at most 1 MiB; a letter's may have a third more";
+        let remedy = "send one JSON object of at most 1 MiB, or a third more for a message";
         let mut failure = Failure::usage(error.to_string(), remedy);
         failure.status = match error {
             JsonPayloadError::Overflow { .. } | JsonPayloadError::OverflowKnownLength { .. } => {

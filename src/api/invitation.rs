@@ -25,6 +25,7 @@ use crate::mesh::invitation::{self, Place};
 use crate::mesh::peers::RouterPort;
 use crate::mesh::record::Direction;
 use crate::net::interfaces;
+use crate::text::program::KITH;
 use crate::wire::bounded::{List, Text};
 
 /// Maximum wait for the router. A router that ignores all three protocols takes 7.5 s to rule out.
@@ -68,11 +69,11 @@ pub(super) fn may_take_long(method: &Method, path: &str) -> bool {
     method == Method::POST && path == "/api/v1/invitation"
 }
 
-/// Returns the line with which another machine can join
+/// Returns an invitation for another machine
 ///
-/// The line contains the network's secret, so show it only to people who may join. With a member list, use POST.
+/// The invitation contains the network's secret, so show it only to people who may join. With a member list, use POST.
 #[utoipa::path(get, path = "/api/v1/invitation", tag = "see", responses(
-    (status = 200, description = "the line, and its content", body = Shaped<Invitation>),
+    (status = 200, description = "the invitation and its contents", body = Shaped<Invitation>),
     (status = 409, description = "there is a member list, or the secret has changed", body = Refusal),
 ))]
 async fn invitation(context: web::Data<ApiContext>) -> Answer<Invitation> {
@@ -83,13 +84,13 @@ async fn invitation(context: web::Data<ApiContext>) -> Answer<Invitation> {
     write(&context, None, None).await
 }
 
-/// Asks the router to forward a port, then returns the line with which another machine can join
+/// Asks the router to forward a port, then returns an invitation for another machine
 ///
-/// Waits up to 10 seconds for the router. Show the line only to people who may join. The body is optional.
+/// Waits up to 10 seconds for the router. Show the invitation only to people who may join. The body is optional.
 #[utoipa::path(post, path = "/api/v1/invitation", tag = "steer", request_body = AskInvitation, responses(
     (status = 404, description = "no member matches `replace`", body = Refusal),
     (status = 409, description = "it was refused", body = Refusal),
-    (status = 200, description = "the line, and its content", body = Shaped<Invitation>),
+    (status = 200, description = "the invitation and its contents", body = Shaped<Invitation>),
 ))]
 async fn invite(context: web::Data<ApiContext>, body: web::Bytes) -> Answer<Invitation> {
     let terms: Option<AskInvitation> = match body.trim_ascii() {
@@ -105,7 +106,7 @@ async fn invite(context: web::Data<ApiContext>, body: web::Bytes) -> Answer<Invi
         None => {
             return Err(refused(
                 &ListRefusal::NoList.to_string(),
-                "without a list, an invitation cannot have limits",
+                "without a member list, an invitation cannot have limits",
             ));
         }
     };
@@ -120,7 +121,7 @@ async fn invite(context: web::Data<ApiContext>, body: web::Bytes) -> Answer<Invi
 }
 
 fn refused(why: &str, remedy: &str) -> Failure {
-    Failure::refused("cannot make an invitation", Refused { why: why.into() }).trying(remedy)
+    Failure::refused("cannot create an invitation", Refused { why: why.into() }).trying(remedy)
 }
 
 /// Fails if the settings name another network than the one that is running, because the invitation would be stale.
@@ -129,8 +130,8 @@ async fn check_settings(context: &ApiContext) -> Result<(), Failure> {
         ask("supervisor", &context.services.pending_restart, PendingRestartWanted).await?;
     let pending = pending.map_err(|invalid| {
         refused(
-            &format!("the settings are invalid: {}", invalid.why),
-            "node check lists the errors",
+            &format!("invalid configuration: {}", invalid.why),
+            &format!("{KITH} check lists the errors"),
         )
     })?;
     match pending
@@ -184,13 +185,14 @@ async fn write(
     let settings = ask("supervisor", &context.services.config, ConfigWanted).await?;
     let cannot = |why: String| {
         let status = StatusCode::INTERNAL_SERVER_ERROR;
-        Failure::new(status, Code::Internal, "cannot write an invitation", why, "")
+        Failure::new(status, Code::Internal, "cannot encode the invitation", why, "")
     };
     let entrance = &context.facts.entrance;
     let listen = context.facts.listen.first().copied();
-    let listen = listen.ok_or_else(|| cannot("this node does not listen".into()))?;
+    let listen = listen.ok_or_else(|| cannot("this node is not listening".into()))?;
     let own = interfaces::dialable(listen, &entrance.advertise);
-    let own = own.map_err(|error| cannot(format!("the addresses of this machine: {error}")))?;
+    let own =
+        own.map_err(|error| cannot(format!("cannot list this machine's addresses: {error}")))?;
     let registry = ask("registry", &context.services.status, StatusWanted).await?;
     let router = router.or(registry.router);
     let forwarded = router.as_ref().and_then(RouterPort::public);

@@ -31,6 +31,7 @@ use crate::mail::rows::{OutLetter, Shards};
 use crate::mail::seal::TTL_S_MAX;
 use crate::mail::shards::{BODY_BYTES_MAX, FRAGMENTS_MAX};
 use crate::mesh::NodeId;
+use crate::text::program::KITH;
 use crate::text::typed::{bare, id_digits};
 
 /// Maximum length of the text of a letter in bytes, regardless of the settings.
@@ -63,30 +64,34 @@ pub fn shards(text: &str) -> Result<Shards, String> {
 
 /// Takes the text of the letter out of the request. Fails if the text is missing, empty or too long.
 fn body_of(asked: &mut AskPush) -> Result<Vec<u8>, Failure> {
-    let remedy = "give exactly one of text and body_base64, and something in it";
+    let remedy = "set exactly one of text and body_base64 to a non-empty value";
     let body = match (asked.text.take(), asked.body_base64.take()) {
         (Some(text), None) => text.into_bytes(),
         (None, Some(base64)) => BASE64.decode(base64.as_bytes()).map_err(|error| {
-            Failure::usage(format!("body_base64 is no base64: {error}"), "RFC 4648, with padding")
+            Failure::usage(
+                format!("body_base64 is not valid base64: {error}"),
+                "use RFC 4648 with padding",
+            )
         })?,
-        _ => return Err(Failure::usage("a letter has one text", remedy)),
+        _ => return Err(Failure::usage("a message needs exactly one body", remedy)),
     };
     match body.len() {
-        0 => Err(Failure::usage("the letter is empty", remedy)),
+        0 => Err(Failure::usage("the message is empty", remedy)),
         1..=TEXT_BYTES_MAX => Ok(body),
         bytes => {
-            let why = format!("a letter has at most {TEXT_BYTES_MAX} bytes, this has {bytes}");
-            Err(Failure::usage(why, "node share PATH shares larger things"))
+            let why =
+                format!("a message can have at most {TEXT_BYTES_MAX} bytes; this has {bytes}");
+            Err(Failure::usage(why, &format!("use {KITH} share PATH for larger content")))
         }
     }
 }
 
-/// Sends a letter
+/// Sends a message
 ///
-/// The answer comes when the letter is on the disk. The daemon then tries to deliver the letter until its lifetime
-/// ends. The body of this request may be longer than other bodies, so that 1 MiB fits in base64.
+/// Responds once the message is on disk. The daemon then tries to deliver it until it expires. This request has a
+/// higher body limit than others, so that 1 MiB fits in base64.
 #[utoipa::path(post, path = "/api/v1/letters", tag = "letters", request_body = AskPush, responses(
-    (status = 200, description = "the letter is on the disk", body = Shaped<Pushed>),
+    (status = 200, description = "the message is on disk", body = Shaped<Pushed>),
     (status = 404, description = "no node matches", body = Refusal),
     (status = 409, description = "several match, or it was refused", body = Refusal),
 ))]
@@ -95,28 +100,29 @@ async fn push(context: web::Data<ApiContext>, body: web::Json<AskPush>) -> Answe
     let body = body_of(&mut asked)?;
     let AskPush { to, hops, ttl_s, id: key, .. } = asked;
     if let Some(hops) = hops.filter(|hops| *hops > RELAYS_MAX) {
-        let why = format!("a letter passes at most {RELAYS_MAX} relays, not {hops}");
-        return Err(Failure::usage(why, "0 sends it straight to its reader"));
+        let why = format!("a message can use at most {RELAYS_MAX} relays, not {hops}");
+        return Err(Failure::usage(why, "0 sends it directly to the recipient"));
     }
     if ttl_s.is_some_and(|s| !(1..=TTL_S_MAX).contains(&s)) {
-        let why = format!("a letter is tried for 1 to {TTL_S_MAX} seconds");
-        return Err(Failure::usage(why, "leave ttl_s out for what the settings say"));
+        let why = format!("a message's lifetime must be 1 to {TTL_S_MAX} seconds");
+        return Err(Failure::usage(why, "omit ttl_s to use the configured default"));
     }
     if key.as_ref().is_some_and(|key| !(1..=KEY_BYTES_MAX).contains(&key.len())) {
-        let why = format!("the id that a writer gives has 1 to {KEY_BYTES_MAX} bytes");
-        return Err(Failure::usage(why, "leave it out, and each letter is a new one"));
+        let why = format!("the idempotency key must have 1 to {KEY_BYTES_MAX} bytes");
+        return Err(Failure::usage(why, "omit it to send a new message each time"));
     }
     let shards = asked.shards.as_deref().map(shards).transpose();
-    let shards = shards.map_err(|why| Failure::usage(why, "leave them out for one fragment"))?;
+    let shards =
+        shards.map_err(|why| Failure::usage(why, "omit shards to send a single fragment"))?;
     let (reader, warning) = correspondents::reader(&context, &to).await?;
     if reader == context.facts.id {
-        let (status, why) = (StatusCode::BAD_REQUEST, "it is addressed to this node itself");
-        let remedy = "name another node: node peers lists them";
-        return Err(Failure::new(status, Code::Usage, "cannot send that letter", why, remedy));
+        let (status, why) = (StatusCode::BAD_REQUEST, "the recipient is this node");
+        let remedy = &format!("choose another node; {KITH} peers lists them");
+        return Err(Failure::new(status, Code::Usage, "cannot send the message", why, remedy));
     }
     let message = Push(Draft { to: reader, body, key, hops, shards, ttl_s });
     let sent = ask("courier", &context.services.push, message).await?;
-    let letter = done(&format!("cannot send a letter to {}", reader.short()), sent)?;
+    let letter = done(&format!("cannot send a message to {}", reader.short()), sent)?;
     let letter = shape(&context, &letter).await;
     answer(Pushed { letter, warnings: warning.into_iter().collect() })
 }
@@ -148,7 +154,10 @@ struct Which {
 pub(super) fn bounded(limit: Option<usize>) -> Result<usize, Failure> {
     match limit.unwrap_or(LIMIT) {
         limit @ 1..=LIMIT_MAX => Ok(limit),
-        _ => Err(Failure::usage(format!("limit is 1 to {LIMIT_MAX}"), "ask for fewer")),
+        _ => Err(Failure::usage(
+            format!("limit must be 1 to {LIMIT_MAX}"),
+            "use a limit in that range",
+        )),
     }
 }
 
@@ -159,9 +168,9 @@ async fn correspondent(context: &ApiContext, who: Option<&str>) -> Result<Option
     }
 }
 
-/// Lists the letters sent from this node, newest first, and all conversations
+/// Lists the messages sent from this node, newest first, and all conversations
 #[utoipa::path(get, path = "/api/v1/letters", tag = "letters", params(Which), responses(
-    (status = 200, description = "sent letters, and conversations", body = Shaped<Letters>),
+    (status = 200, description = "sent messages and conversations", body = Shaped<Letters>),
     (status = 404, description = "no node matches", body = Refusal),
     (status = 409, description = "several match, or they cannot be read", body = Refusal),
 ))]
@@ -169,7 +178,7 @@ async fn letters(context: web::Data<ApiContext>, query: web::Query<Which>) -> An
     let limit = bounded(query.limit)?;
     let with = correspondent(&context, query.with.as_deref()).await?;
     let listed = ask("courier", &context.services.letters, LettersWanted { with, limit }).await?;
-    let listed = done("cannot list the letters", listed)?;
+    let listed = done("cannot list the messages", listed)?;
     let readers = listed.sent.iter().map(|letter| letter.reader);
     let all = readers.chain(listed.conversations.iter().map(|c| c.with));
     let names = Names::of(&context, all).await;
@@ -200,16 +209,16 @@ struct Lettered {
 }
 
 fn too_long(wait_ms: u64) -> Option<Failure> {
-    let why = format!("wait_ms is at most {WAIT_MS_MAX}, this is {wait_ms}");
-    (wait_ms > WAIT_MS_MAX).then(|| Failure::usage(why, "ask again when it has been answered"))
+    let why = format!("wait_ms must be at most {WAIT_MS_MAX}, not {wait_ms}");
+    (wait_ms > WAIT_MS_MAX).then(|| Failure::usage(why, "repeat the request to wait longer"))
 }
 
-/// Shows a letter that was sent from this node, with its path
+/// Shows a sent message with its route
 ///
-/// With `wait_ms`, the answer waits until the state changes. A finished letter is returned at once.
+/// With `wait_ms`, the response waits until the state changes. A message in a final state is returned immediately.
 #[utoipa::path(get, path = "/api/v1/letters/{letter}", tag = "letters", params(Lettered, Wait), responses(
-    (status = 200, description = "the letter", body = Shaped<Letter>),
-    (status = 404, description = "no letter matches", body = Refusal),
+    (status = 200, description = "the message", body = Shaped<Letter>),
+    (status = 404, description = "no message matches", body = Refusal),
     (status = 409, description = "several match, or it cannot be read", body = Refusal),
 ))]
 async fn letter(
@@ -271,43 +280,54 @@ impl MailWatcher<'_> {
 
 async fn one(context: &ApiContext, id: LetterId) -> Result<OutLetter, Failure> {
     let found = ask("courier", &context.services.letter, LetterWanted(id)).await?;
-    let found = done("cannot look at that letter", found)?;
-    found.ok_or_else(|| unknown(&id.to_string(), "it was not sent from here, or is forgotten"))
+    let found = done("cannot show the message", found)?;
+    found.ok_or_else(|| {
+        unknown(&id.to_string(), "it was not sent from this node, or is no longer in the history")
+    })
 }
 
 pub(super) fn unknown(text: &str, why: &str) -> Failure {
-    let what = format!("there is no letter {text}");
+    let what = format!("there is no message {text}");
     let status = StatusCode::NOT_FOUND;
-    Failure::new(status, Code::NotFound, what, why, "node letters lists those sent from here")
+    Failure::new(
+        status,
+        Code::NotFound,
+        what,
+        why,
+        &format!("{KITH} messages lists the sent messages"),
+    )
+}
+
+/// The digits of a pasted message id; empty if it is none. `push` prints ids after "message", formerly after "letter".
+pub(super) fn typed_digits(text: &str) -> String {
+    let id = ["message ", "letter "].iter().find_map(|word| text.strip_prefix(word));
+    id_digits(id.unwrap_or(text)).unwrap_or_default()
 }
 
 /// Finds a sent letter by its full id, or by the beginning of its id. The beginning must be unique among the last
 /// 10,000 sent letters.
 async fn find(context: &ApiContext, text: &str) -> Result<OutLetter, Failure> {
     let text = bare(text);
-    // `push` and `letters` print ids with this prefix.
-    let prefix = id_digits(text.strip_prefix("letter ").unwrap_or(text)).unwrap_or_default();
+    let prefix = typed_digits(text);
     if let Ok(id) = prefix.parse() {
         return one(context, id).await;
     }
     if prefix.len() < PREFIX_DIGITS_MIN {
         let why = match prefix.len() {
             few @ 2.. => {
-                format!(
-                    "{few} digits are too few, {PREFIX_DIGITS_MIN} or more tell the id of a letter"
-                )
+                format!("{few} digits are too few; a message id needs at least {PREFIX_DIGITS_MIN}")
             }
-            _ => format!("\"{text}\" is not the id of a letter"),
+            _ => format!("\"{text}\" is not a message id"),
         };
-        let remedy = "name it by its id: the first 8 digits do, if no other begins so";
+        let remedy = "use its id; the first 8 digits are enough if they are unique";
         return Err(Failure::usage(why, remedy));
     }
     let wanted = LettersWanted { with: None, limit: LIMIT_MAX };
     let listed = ask("courier", &context.services.letters, wanted).await?;
-    let mut sent = done("cannot look at that letter", listed)?.sent;
+    let mut sent = done("cannot show the message", listed)?.sent;
     sent.retain(|letter| letter.id.to_string().starts_with(&prefix));
     match sent.len() {
-        0 => Err(unknown(text, "none of the last 10000 that were sent from here begins so")),
+        0 => Err(unknown(text, "none of the last 10000 sent messages has this id prefix")),
         1 => Ok(sent.remove(0)),
         _ => {
             let names = Names::of(context, sent.iter().map(|letter| letter.reader)).await;
@@ -341,13 +361,13 @@ struct AskInbox {
     wait_ms: u64,
 }
 
-/// Returns received letters, oldest first
+/// Returns received messages, oldest first
 ///
-/// The letters are lent to the caller: for 30 s no other caller gets them. `POST inbox/ack` marks them as read; without
-/// it, a later request gets them again. With `peek`, letters are not lent. An answer has at most about 4 MiB of text,
-/// so repeat the request until the answer is empty.
+/// The messages are leased to the caller: for 30 s, no other caller gets them. `POST inbox/ack` marks them as read;
+/// otherwise a later request returns them again. With `peek`, messages are not leased. A response has at most about 4
+/// MiB of text, so repeat the request until the response is empty.
 #[utoipa::path(get, path = "/api/v1/inbox", tag = "letters", params(AskInbox), responses(
-    (status = 200, description = "the letters, or none", body = Shaped<Inbox>),
+    (status = 200, description = "the messages, if any", body = Shaped<Inbox>),
     (status = 404, description = "no node matches", body = Refusal),
     (status = 409, description = "several match, or they cannot be read", body = Refusal),
 ))]
@@ -385,12 +405,12 @@ async fn pull(
     let AskInbox { peek, after, .. } = *query;
     let message = Pull { with, peek, after, limit, bytes_max: INBOX_BYTES };
     let pulled = ask("courier", &context.services.pull, message).await?;
-    done("cannot look into the inbox", pulled)
+    done("cannot read the inbox", pulled)
 }
 
-/// Marks received letters as read
+/// Marks received messages as read
 ///
-/// The senders of the letters are informed, unless the settings forbid it.
+/// Their senders get a read receipt, unless the configuration disables that.
 #[utoipa::path(post, path = "/api/v1/inbox/ack", tag = "letters", request_body = AskAcknowledge, responses(
     (status = 200, description = "how many of them were unread", body = Shaped<Acknowledged>),
     (status = 409, description = "it cannot be saved", body = Refusal),
@@ -401,13 +421,13 @@ async fn acknowledge(
 ) -> Answer<Acknowledged> {
     let seen = body.letters.iter().map(|Came { id, from }| (from.0, id.0)).collect();
     let acknowledged = ask("courier", &context.services.acknowledge, Acknowledge(seen)).await?;
-    let what = "cannot remember which letters were shown";
+    let what = "cannot mark the messages as read";
     answer(Acknowledged { acknowledged: done(what, acknowledged)? })
 }
 
-/// Lists relays and mailboxes, and the counters of packets and letters
+/// Lists relays and mailboxes, with packet and message counters
 #[utoipa::path(get, path = "/api/v1/relays", tag = "letters", responses(
-    (status = 200, description = "all other live nodes, as relays", body = Shaped<Relays>),
+    (status = 200, description = "all other online nodes, as relays", body = Shaped<Relays>),
 ))]
 async fn relays(context: web::Data<ApiContext>) -> Answer<Relays> {
     let relays = ask("courier", &context.services.relays, RelaysWanted).await?;

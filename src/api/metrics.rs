@@ -93,10 +93,10 @@ routes![metrics];
 
 /// Returns metrics for Prometheus
 ///
-/// The format is OpenMetrics 1.0, with a help text for each family. If a part of the daemon does not answer in time,
+/// The format is OpenMetrics 1.0, with a help text for each family. If a part of the daemon does not respond in time,
 /// its metrics are missing and its `kith_service_up` is 0.
 #[utoipa::path(get, path = "/metrics", tag = "see", responses(
-    (status = 200, description = "all families", body = String, content_type = "application/openmetrics-text"),
+    (status = 200, description = "all metric families", body = String, content_type = "application/openmetrics-text"),
 ))]
 async fn metrics(context: web::Data<ApiContext>) -> HttpResponse {
     let seen = Scrape::of(&context).await;
@@ -104,7 +104,7 @@ async fn metrics(context: web::Data<ApiContext>) -> HttpResponse {
         Ok(text) => HttpResponse::Ok().content_type(CONTENT_TYPE).body(text),
         // Writing to a String cannot fail.
         Err(error) => {
-            log::error!("the metrics cannot be written: {error}");
+            log::error!("cannot encode the metrics: {error}");
             HttpResponse::InternalServerError().finish()
         }
     }

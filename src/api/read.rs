@@ -18,28 +18,28 @@ use super::shapes::{Graph, Health, HexId, Path, Peers, Router, Shaped, Status, W
 use crate::actors::messages::{ConfigWanted, PeersWanted, StatusWanted, Trace, WhyWanted};
 use crate::alarms::Topic;
 use crate::mesh::NodeId;
+use crate::text::program::KITH;
 
 /// How long the status waits for the folders.
 const FOLDERS_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
 
 routes![healthz, readyz, status, peers, graph, path, why, config];
 
-/// Whether the daemon runs
+/// Liveness check
 ///
-/// Needs no token. The answer is the text `ok`.
+/// Needs no token. The response is the text `ok`.
 #[utoipa::path(get, path = "/healthz", tag = "health", security(()), responses(
-    (status = 200, description = "it runs", body = String, content_type = "text/plain"),
+    (status = 200, description = "the daemon is running", body = String, content_type = "text/plain"),
 ))]
 async fn healthz() -> HttpResponse {
     HttpResponse::Ok().content_type("text/plain").body("ok\n")
 }
 
-/// Whether the daemon can be used
+/// Readiness check
 ///
-/// The daemon must listen for peers. If the settings name another node to join, the daemon must also have a link. Needs
-/// no token.
+/// The daemon is ready if it is listening for peers and, if any are configured, is connected to one. Needs no token.
 #[utoipa::path(get, path = "/readyz", tag = "health", security(()), responses(
-    (status = 200, description = "it can be used", body = Shaped<Ready>),
+    (status = 200, description = "the daemon is ready", body = Shaped<Ready>),
 ))]
 async fn readyz(context: web::Data<ApiContext>) -> Answer<Ready> {
     if context.drain.has_begun() {
@@ -47,17 +47,23 @@ async fn readyz(context: web::Data<ApiContext>) -> Answer<Ready> {
     }
     let status = ask("registry", &context.services.status, StatusWanted).await?;
     let why = if context.facts.listen.is_empty() {
-        "it does not listen for peers"
+        "it is not listening for peers"
     } else if !status.joined {
-        "it has no link to any other node yet"
+        "no peers are connected yet"
     } else {
         return answer(Ready { ready: true, impaired: context.facts.alarms.topics() });
     };
     let unready = StatusCode::SERVICE_UNAVAILABLE;
-    Err(Failure::new(unready, Code::Unavailable, "not ready", why, "node status says more"))
+    Err(Failure::new(
+        unready,
+        Code::Unavailable,
+        "not ready",
+        why,
+        &format!("{KITH} status has the details"),
+    ))
 }
 
-/// The status of this daemon, with its problems
+/// Returns this node's status and problems
 #[utoipa::path(get, path = "/api/v1/status", tag = "see", responses(
     (status = 200, description = "the status", body = Shaped<Status>),
 ))]
@@ -86,7 +92,7 @@ pub(super) async fn status_now(
         None => problems.push("the status of synced folders is unavailable; try again".into()),
     }
     if !registry.joined {
-        problems.push("no link to any of the configured peers yet".into());
+        problems.push("not connected to any configured peer yet".into());
     }
     Ok(Status {
         id: HexId(facts.id),
@@ -108,7 +114,7 @@ pub(super) async fn status_now(
     })
 }
 
-/// Lists the other nodes, with this node's links to them
+/// Lists the other nodes and this node's connections to them
 #[utoipa::path(get, path = "/api/v1/peers", tag = "see", responses(
     (status = 200, description = "all other known nodes", body = Shaped<Peers>),
 ))]
@@ -185,10 +191,10 @@ struct PathQuery {
     walk: Option<Flag>,
 }
 
-/// The fastest path to a node
+/// Returns the fastest route to a node
 #[utoipa::path(get, path = "/api/v1/path/{who}", tag = "see", params(Named, PathQuery), responses(
-    (status = 200, description = "the nodes on the path, and its round trip", body = Shaped<Path>),
-    (status = 404, description = "no node matches, or no path leads there", body = Refusal),
+    (status = 200, description = "the nodes on the route, and its round-trip time", body = Shaped<Path>),
+    (status = 404, description = "no node matches, or there is no route", body = Refusal),
     (status = 409, description = "several match", body = Refusal),
 ))]
 async fn path(
@@ -202,8 +208,8 @@ async fn path(
             StatusCode::NOT_FOUND,
             Code::NotFound,
             format!("no path to {}", to.short()),
-            "no chain of links that both ends confirm leads there",
-            format!("node why {} explains what is known of it", to.short()),
+            "there is no route over links that both ends confirm",
+            format!("{KITH} why {} shows what is known about it", to.short()),
         ));
     };
     if query.walk == Some(Flag::Yes) && to != context.facts.id {
@@ -213,7 +219,7 @@ async fn path(
     answer(way)
 }
 
-/// The evidence behind the state of a node
+/// Returns the events behind a node's state
 #[utoipa::path(get, path = "/api/v1/why/{who}", tag = "see", params(Named), responses(
     (status = 200, description = "the observations, oldest first", body = Shaped<Why>),
     (status = 404, description = "no node matches", body = Refusal),
@@ -263,7 +269,7 @@ impl PartialSchema for Flag {
     }
 }
 
-/// The settings in force, secrets redacted
+/// Returns the effective configuration, with secrets redacted
 #[utoipa::path(get, path = "/api/v1/config", tag = "see", params(ConfigQuery), responses(
     (status = 200, description = "in the order of default.toml", body = Shaped<Config>),
 ))]

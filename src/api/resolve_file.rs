@@ -15,13 +15,13 @@ const CANDIDATES_MAX: usize = 8;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FileLookupError {
     /// No file matches.
-    #[error("no file is known here by that id, ticket or name")]
+    #[error("no file has that id, ticket or name")]
     None,
     /// The text is the beginning of a known id, but has too few digits.
-    #[error("{0} digits are too few, {PREFIX_DIGITS_MIN} or more tell an id")]
+    #[error("{0} digits are too few; an id needs at least {PREFIX_DIGITS_MIN}")]
     TooFew(usize),
     /// Several files match.
-    #[error("{count} files fit")]
+    #[error("{count} files match")]
     Ambiguous {
         /// Number of files that match.
         count: usize,

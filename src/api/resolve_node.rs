@@ -34,13 +34,13 @@ pub struct KnownNode {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NodeLookupError {
     /// No node matches.
-    #[error("no node is known by that id, label or address")]
+    #[error("no node has that name, id or address")]
     Nobody,
     /// The text is the beginning of a known id, but has too few digits.
-    #[error("{0} digits are too few, {PREFIX_DIGITS_MIN} or more tell an id")]
+    #[error("{0} digits are too few; an id needs at least {PREFIX_DIGITS_MIN}")]
     TooFew(usize),
     /// Several nodes match.
-    #[error("{} nodes fit{}", .0.len(), online_one(.0))]
+    #[error("{} nodes match{}", .0.len(), online_one(.0))]
     Ambiguous(Vec<KnownNode>),
 }
 
@@ -48,7 +48,7 @@ pub enum NodeLookupError {
 fn online_one(fits: &[KnownNode]) -> String {
     let mut there = fits.iter().filter(|known| known.alive);
     match (there.next(), there.next()) {
-        (Some(one), None) => format!(", and only {} is there now", one.id.short()),
+        (Some(one), None) => format!(", and only {} is online", one.id.short()),
         _ => String::new(),
     }
 }
@@ -309,7 +309,7 @@ mod tests {
         assert_eq!(find(&id(2).short()[..7]), Err(NodeLookupError::TooFew(7)));
         assert_eq!(find("ba"), Err(NodeLookupError::Nobody), "the beginning of no id");
         let few = find("2222").unwrap_err().to_string();
-        assert_eq!(few, "4 digits are too few, 8 or more tell an id");
+        assert_eq!(few, "4 digits are too few; an id needs at least 8");
         let mut twin = id(2);
         twin.0[31] ^= 1;
         let mut all = known(&view(), &[]);

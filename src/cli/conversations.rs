@@ -37,7 +37,7 @@ pub fn read(flags: &Flags, args: &ReadArgs) -> Result<(), CliError> {
     }
     if page.older.is_some() && !args.json {
         let shown = page.letters.len();
-        print_note(&format!("there are older letters than these {shown}: --limit shows more"));
+        print_note(&format!("showing the last {shown} messages; use --limit to see older ones"));
     }
     Ok(())
 }

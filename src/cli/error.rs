@@ -177,9 +177,9 @@ mod tests {
     fn an_error_says_what_why_and_what_to_try() {
         let problem = Problem {
             code: Code::Ambiguous,
-            what: "cannot tell who \"twin\x1b[2J\" is".into(),
+            what: "cannot identify the node \"twin\x1b[2J\"".into(),
             why: "2 nodes fit".into(),
-            remedy: "name it by its id".into(),
+            remedy: "use its id".into(),
             candidates: vec![
                 Candidate { id: id(5).to_string(), label: "twin".into() },
                 Candidate { id: id(6).to_string(), label: "twin\n".into() },
@@ -188,11 +188,11 @@ mod tests {
         let trouble = CliError::from_daemon(problem);
         assert_eq!(trouble.exit, Exit::Failed);
         insta::assert_snapshot!(trouble.lines(), @r#"
-    error: cannot tell who "twin\u{1b}[2J" is
+    error: cannot identify the node "twin\u{1b}[2J"
     because: 2 nodes fit
     because: twin has the id 5555555555555555555555555555555555555555555555555555555555555555
     because: twin\n has the id 6666666666666666666666666666666666666666666666666666666666666666
-    try: name it by its id
+    try: use its id
     "#);
     }
 

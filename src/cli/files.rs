@@ -22,6 +22,7 @@ use crate::api::requests::{AskGet, AskShare, Begun, ShareBegun};
 use crate::api::shapes::{HexFile, Kind, Phase, Shaped, Transfer};
 use crate::pieces::ticket::{PASTED_BYTES_MAX, Ticket};
 use crate::pieces::{FileId, names};
+use crate::text::program::KITH;
 use crate::text::typed::decode;
 use crate::text::{escape_to, in_shell};
 
@@ -30,8 +31,6 @@ const LINE_COLUMNS_MAX: usize = 4096;
 /// Maximum number of shares in progress. The daemon hashes 64 shares at once for all clients, and remembers only the
 /// last 64 finished ones.
 const AHEAD: usize = 32;
-/// Printed when a verb is interrupted.
-const GOES_ON: &str = "no longer waiting; the transfer continues in the daemon: node transfers shows it, node transfers --stop NR ends it";
 
 /// `node share --json`
 #[derive(Serialize)]
@@ -146,7 +145,7 @@ pub(super) fn shared(done: Transfer) -> Result<ShareOutput, CliError> {
         (Some(ticket), Some(file_id)) => {
             Ok(ShareOutput { ticket, file_id, size, pieces, left_out, replaced })
         }
-        _ => Err(unsaid("the daemon says it is shared, and tells no ticket")),
+        _ => Err(unsaid("the daemon reported the file as shared, but returned no ticket")),
     }
 }
 
@@ -158,7 +157,7 @@ pub(super) fn until_shared(
 ) -> Result<Transfer, CliError> {
     let awaited = Awaited { transfer: begun.transfer, kind: Kind::Share, file: None };
     let done = wait(client, &awaited, follow, None)?;
-    done.ok_or_else(|| unsaid("the daemon does not say whether it is shared"))
+    done.ok_or_else(|| unsaid("the daemon did not report whether the file is shared"))
 }
 
 /// `node get TICKET`
@@ -190,11 +189,11 @@ fn get_it(
 /// The ticket from the arguments or from standard input. A ticket with line breaks that is pasted without quotes
 /// becomes several arguments.
 fn ticket(words: &[String]) -> Result<Ticket, CliError> {
-    let what = "cannot read the ticket";
+    let what = "invalid ticket";
     let text = match words {
         [dash] if dash == "-" => pasted_in(io::stdin().lock()).map_err(|error| {
-            let why = format!("standard input cannot be read: {error}");
-            CliError::usage(what, &why, "node get TICKET takes it as a word")
+            let why = format!("cannot read standard input: {error}");
+            CliError::usage(what, &why, &format!("pass it as an argument: {KITH} get TICKET"))
         })?,
         words => words.join("\n"),
     };
@@ -203,8 +202,8 @@ fn ticket(words: &[String]) -> Result<Ticket, CliError> {
             && Path::new(file).is_file()
             && File::open(file).and_then(pasted_in).is_ok_and(|text| Ticket::pasted(&text).is_ok())
         {
-            let why = format!("{file} is a file with a ticket in it");
-            return CliError::usage(what, &why, &format!("node get - < {}", in_shell(file)));
+            let why = format!("{file} is a file that contains a ticket");
+            return CliError::usage(what, &why, &format!("{KITH} get - < {}", in_shell(file)));
         }
         let remedy = "copy the whole ticket again, as share printed it";
         CliError::usage(what, &error.to_string(), remedy)
@@ -214,8 +213,8 @@ fn ticket(words: &[String]) -> Result<Ticket, CliError> {
         let letters = text.chars().filter(|c| c.is_alphanumeric()).collect::<String>();
         let letters = letters.to_ascii_lowercase();
         if ![ticket.to_string(), ticket.file.to_string()].iter().any(|end| letters.ends_with(end)) {
-            let why = format!("{last} is no part of it");
-            let remedy = "node get TICKET --out PATH says where the file is to go";
+            let why = format!("{last} is not part of the ticket");
+            let remedy = &format!("to choose the destination, use {KITH} get TICKET --out PATH");
             return Err(CliError::usage(what, &why, remedy));
         }
     }
@@ -240,7 +239,7 @@ pub(super) fn get_one(
     let awaited = Awaited { transfer: begun.transfer, kind: Kind::Get, file: Some(file) };
     let Some(done) = wait(client, &awaited, follow, until)? else { return Ok(()) };
     let Some(file_id) = done.file_id.filter(|_| done.verified) else {
-        return Err(unsaid("the daemon says it is done, and not that it is verified"));
+        return Err(unsaid("the daemon reported the download as done, but not as verified"));
     };
     if follow.json {
         return json(got(file_id, done));
@@ -259,21 +258,25 @@ fn got(file_id: HexFile, done: Transfer) -> GetOutput {
 }
 
 fn unsaid(why: &str) -> CliError {
-    let remedy = "see that this program and the daemon are of the same version";
-    CliError::new(Exit::Internal, "cannot read the answer", why.into(), remedy)
+    let remedy = "check that this program and the daemon have the same version";
+    CliError::new(Exit::Internal, "cannot read the response", why.into(), remedy)
 }
 
 fn json(shape: impl Serialize) -> Result<(), CliError> {
     let value: Value = serde_json::to_value(Shaped::new(shape))
-        .map_err(|error| unsaid(&format!("it cannot be written as JSON: {error}")))?;
+        .map_err(|error| unsaid(&format!("cannot encode it as JSON: {error}")))?;
     print(&pretty(&value))
 }
 
 fn interrupt_says(follow: &Follow, unsent: Arc<AtomicUsize>) {
     if !follow.no_wait {
+        let continues = format!(
+            "stopped waiting; the transfer continues in the background: {KITH} transfers shows it, and \
+             {KITH} transfers --stop NR stops it"
+        );
         interrupt::says(move || match unsent.load(Ordering::Relaxed) {
-            0 => GOES_ON.into(),
-            some => format!("{GOES_ON}\nnot started: the last {some} of the paths"),
+            0 => continues.clone(),
+            some => format!("{continues}\nnot started: the last {some} of the paths"),
         });
     }
 }
@@ -300,14 +303,17 @@ impl Awaited {
 
     fn lost(&self) -> CliError {
         let (what, remedy) = match self.kind {
-            Kind::Share => {
-                ("share", "node pieces shows whether it is shared; if not, share it again")
-            }
-            Kind::Get => ("get", "type the same command again: it continues where it was"),
+            Kind::Share => (
+                "share",
+                format!("{KITH} pieces shows whether it is shared; if not, share it again"),
+            ),
+            Kind::Get => ("download", "run the same command again to resume".to_owned()),
         };
-        let why =
-            format!("the daemon was restarted, and transfer {} is another one now", self.transfer);
-        CliError::new(Exit::Failed, format!("cannot follow the {what} any more"), why, remedy)
+        let why = format!(
+            "the daemon was restarted, and {} is now the number of a different transfer",
+            self.transfer
+        );
+        CliError::new(Exit::Failed, format!("lost track of the {what}"), why, &remedy)
     }
 }
 
@@ -331,17 +337,17 @@ fn wait(
     shown.end();
     let last = last?;
     for line in &last.left_out {
-        shown.note(&format!("left out: {}", escape_to(line, LINE_COLUMNS_MAX)));
+        shown.note(&format!("skipped: {}", escape_to(line, LINE_COLUMNS_MAX)));
     }
     for old in &last.replaced {
         let old = old.0.short();
         shown.note(&format!(
-            "the earlier version ({old}) is not shared any more: give the new ticket to those who have the old one"
+            "the earlier version ({old}) is no longer shared; send the new ticket to anyone who has the old one"
         ));
     }
     for liar in last.sources.iter().filter(|s| s.lies > 0) {
         let who = liar.id.0.short();
-        shown.note(&format!("{who} gave pieces with a wrong hash ({}); not used", liar.lies));
+        shown.note(&format!("{who} sent corrupt pieces ({}), which were discarded", liar.lies));
     }
     let verb = if kind == Kind::Share { "share" } else { "get" };
     let what = match last.name.as_str() {
@@ -362,7 +368,7 @@ fn wait(
         }
         Phase::Stopped => {
             let why = format!("transfer {} was stopped", last.transfer);
-            let remedy = "type the same command again: it continues where it was";
+            let remedy = "run the same command again to resume";
             Err(CliError::new(Exit::Failed, what, why, remedy))
         }
         _ => {
@@ -374,14 +380,14 @@ fn wait(
 
 fn summary(done: &Transfer) -> String {
     let (size, seconds) = (crate::text::size(done.bytes), done.seconds);
-    let but = if done.left_out.is_empty() { "" } else { ", without what was left out" };
+    let but = if done.left_out.is_empty() { "" } else { ", without the skipped files" };
     let done = match done.kind {
         Kind::Share => {
             let pieces = table::counted(done.pieces, "piece");
             format!("shared: {size} in {pieces}, hashed in {seconds:.1} s")
         }
         Kind::Get if done.bytes > 0 && done.bytes_received == 0 => {
-            format!("verified: {size}, all of it was here already")
+            format!("verified: {size}, already present")
         }
         Kind::Get => {
             let peers = done.sources.iter().filter(|s| s.pieces > 0).count();
@@ -416,10 +422,10 @@ fn until_over(
 
 fn too_long(now: &Transfer) -> CliError {
     let remedy = format!(
-        "it continues in the daemon: node transfers shows it, node transfers --stop {} ends it",
+        "it continues in the background: {KITH} transfers shows it, and {KITH} transfers --stop {} stops it",
         now.transfer
     );
-    CliError::new(Exit::TimedOut, "gave up waiting", table::standing(now), &remedy)
+    CliError::new(Exit::TimedOut, "timed out", table::standing(now), &remedy)
 }
 
 /// The absolute path of a file or directory to share. A symbolic link is shared as a link. If the path ends with a
@@ -431,7 +437,7 @@ pub(super) fn existing(path: &Path) -> Result<String, CliError> {
     let whole = if through { fs::canonicalize(path) } else { whole(path) };
     let whole = whole.and_then(|whole| fs::symlink_metadata(&whole).map(|_| whole));
     let whole = whole.map_err(|error| {
-        CliError::usage(&what, &error.to_string(), "name a file or directory that is there")
+        CliError::usage(&what, &error.to_string(), "give an existing file or directory")
     })?;
     text(whole, &what)
 }
@@ -439,7 +445,7 @@ pub(super) fn existing(path: &Path) -> Result<String, CliError> {
 /// The absolute target of a download: an existing directory, or a new name in an existing directory.
 pub(super) fn target(out: Option<&Path>) -> Result<String, CliError> {
     let out = out.unwrap_or(Path::new("."));
-    let what = format!("cannot put it into {}", out.display());
+    let what = format!("cannot download to {}", out.display());
     if out.is_dir() {
         let here = fs::canonicalize(out);
         let here = here.map_err(|error| CliError::usage(&what, &error.to_string(), ""))?;
@@ -448,7 +454,7 @@ pub(super) fn target(out: Option<&Path>) -> Result<String, CliError> {
     let named_as_directory = out.as_os_str().as_encoded_bytes().ends_with(b"/");
     let missing = if named_as_directory { out } else { parent(out) };
     if named_as_directory || !missing.is_dir() {
-        let why = format!("there is no directory {}", missing.display());
+        let why = format!("the directory {} does not exist", missing.display());
         let remedy = format!("mkdir -p {}", in_shell(missing.display()));
         return Err(CliError::usage(&what, &why, &remedy));
     }
@@ -472,8 +478,8 @@ fn whole(path: &Path) -> io::Result<PathBuf> {
 fn text(path: PathBuf, what: &str) -> Result<String, CliError> {
     path.into_os_string().into_string().or_else(|path| {
         names::portable_path(path.as_encoded_bytes()).map_err(|error| {
-            let why = format!("{} is not UTF-8, and {error}", path.display());
-            CliError::usage(what, &why, "give it another name")
+            let why = format!("{} is not valid UTF-8, and {error}", path.display());
+            CliError::usage(what, &why, "rename it")
         })
     })
 }
@@ -570,13 +576,15 @@ mod tests {
         ] {
             assert_eq!(read(words), Ok(given.clone()), "{words:?}");
         }
-        assert_eq!(read(&[&text, "films/"]).unwrap_err(), "films/ is no part of it");
-        assert!(read(&[half]).unwrap_err().contains("cut off"));
+        assert_eq!(read(&[&text, "films/"]).unwrap_err(), "films/ is not part of the ticket");
+        assert!(read(&[half]).unwrap_err().contains("truncated"));
         let (_home, at) = home();
         let (file, other) = (at.join("mail.txt"), at.join("file"));
         fs::write(&file, format!("Hello,\r\n> {half}\r\n> {rest}\r\n")).unwrap();
-        assert!(read(&[&file.display().to_string()]).unwrap_err().contains("with a ticket in it"));
-        assert!(read(&[&other.display().to_string()]).unwrap_err().contains("no ticket"));
+        assert!(
+            read(&[&file.display().to_string()]).unwrap_err().contains("that contains a ticket")
+        );
+        assert!(read(&[&other.display().to_string()]).unwrap_err().contains("invalid ticket"));
     }
 
     #[test]

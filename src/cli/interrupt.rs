@@ -2,8 +2,6 @@
 
 use std::io::Write;
 
-use super::program_name::hint;
-
 /// The usual exit status after SIGINT.
 const INTERRUPTED: i32 = 130;
 
@@ -15,7 +13,7 @@ pub fn says(words: impl Fn() -> String + Send + 'static) {
         let heard = runtime.and_then(|runtime| runtime.block_on(tokio::signal::ctrl_c()));
         if heard.is_ok() {
             // stderr may be closed.
-            let _ = std::io::stderr().write_all(format!("\n{}\n", hint(&words())).as_bytes());
+            let _ = std::io::stderr().write_all(format!("\n{}\n", words()).as_bytes());
             std::process::exit(INTERRUPTED);
         }
     };

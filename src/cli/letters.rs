@@ -11,7 +11,6 @@ use super::args::{Flags, PullArgs, PushArgs};
 use super::client::{Client, segment, wait_ms_until};
 use super::error::{CliError, Exit};
 use super::notify::Notices;
-use super::program_name::hint;
 use super::queries::pretty;
 use super::terminal_style::{print, print_for_good, somebody_reads};
 use super::{daemon, interrupt, table};
@@ -22,6 +21,7 @@ use crate::api::shapes::{Graph, HexId, Inbox, Letter, LetterState, Pushed, Recei
 use crate::pieces::ticket::Ticket;
 use crate::store::unix_ms;
 use crate::text::escape_to;
+use crate::text::program::KITH;
 use crate::text::typed::decode;
 
 /// Maximum length of a text that is sent as a JSON string, in bytes. Such a text fits in a request even if escaping
@@ -40,7 +40,7 @@ const LINE_COLUMNS_MAX: usize = 400;
 
 /// `node push`
 pub fn push(flags: &Flags, args: &PushArgs) -> Result<(), CliError> {
-    let what = format!("cannot send a letter to {}", args.to);
+    let what = format!("cannot send a message to {}", args.to);
     let pushed = body(args, &what).and_then(|body| {
         let client = Client::to(daemon::find(flags)?);
         push_to(&client, args, body)
@@ -64,7 +64,7 @@ fn body(args: &PushArgs, what: &str) -> Result<Vec<u8>, CliError> {
         }
         _ => {
             let bytes = bounded(std::io::stdin().lock()).map_err(|error| {
-                let why = format!("standard input cannot be read: {error}");
+                let why = format!("cannot read standard input: {error}");
                 CliError::usage(what, &why, "use --msg TEXT or --file FILE instead")
             })?;
             (bytes, "standard input".into())
@@ -72,18 +72,23 @@ fn body(args: &PushArgs, what: &str) -> Result<Vec<u8>, CliError> {
     };
     let (body, is_text) = decode_text(bytes);
     match body.len() {
-        0 => Err(CliError::usage(what, "the letter is empty", "--msg TEXT gives it a text")),
+        0 => Err(CliError::usage(what, "the message is empty", "give a text with --msg TEXT")),
         1..=TEXT_BYTES_MAX => {
             if !is_text {
-                print_note(&format!("warning: {from} is not UTF-8: the reader is shown no text"));
+                print_note(&format!(
+                    "warning: {from} is not valid UTF-8, so the recipient will not see it as text"
+                ));
             }
             Ok(body)
         }
         _ => {
             let most = crate::text::size(TEXT_BYTES_MAX as u64);
-            let why =
-                format!("a letter has at most {most} ({TEXT_BYTES_MAX} bytes), this has more");
-            Err(CliError::usage(what, &why, "node share FILE shares it; send its ticket instead"))
+            let why = format!("the message exceeds the limit of {most} ({TEXT_BYTES_MAX} bytes)");
+            Err(CliError::usage(
+                what,
+                &why,
+                &format!("send it as a file: {KITH} send FILE --to WHO"),
+            ))
         }
     }
 }
@@ -103,8 +108,8 @@ fn decode_text(bytes: Vec<u8>) -> (Vec<u8>, bool) {
 
 fn file(path: &Path, what: &str) -> Result<Vec<u8>, CliError> {
     File::open(path).and_then(bounded).map_err(|error| {
-        let why = format!("{} cannot be read: {error}", path.display());
-        CliError::usage(what, &why, "name a file that is there and yours to read")
+        let why = format!("cannot read {}: {error}", path.display());
+        CliError::usage(what, &why, "give an existing file that you can read")
     })
 }
 
@@ -152,14 +157,14 @@ pub(super) fn push_to(client: &Client, args: &PushArgs, body: Vec<u8>) -> Result
 
 /// Prints a line to stderr. Ignores errors, because the result is still printed to stdout.
 pub(super) fn print_note(line: &str) {
-    let line = format!("{}\n", escape_to(&hint(line), LINE_COLUMNS_MAX));
+    let line = format!("{}\n", escape_to(&line, LINE_COLUMNS_MAX));
     let _ = std::io::stderr().write_all(line.as_bytes());
 }
 
 /// Formats the value as JSON, indented or in a single line.
 pub(super) fn json(shape: impl Serialize, tall: bool) -> Result<String, CliError> {
     let value = serde_json::to_value(Shaped::new(shape)).map_err(|error| {
-        CliError::new(Exit::Internal, "cannot print the answer", error.to_string(), "")
+        CliError::new(Exit::Internal, "cannot print the response", error.to_string(), "")
     })?;
     Ok(if tall { pretty(&value) } else { format!("{value}\n") })
 }
@@ -176,15 +181,18 @@ fn wait(
     let short = id.short();
     interrupt::says(move || {
         format!(
-            "no longer waiting; the letter stays on its way: node letters show {short} tells where it is"
+            "stopped waiting; delivery continues in the background: {KITH} messages show {short} shows its status"
         )
     });
     let until = args.timeout.map(|s| begun + Duration::from_secs(s.into()));
     while !letter.state.is_over() {
         let Some(wait_ms) = wait_ms_until(until) else {
-            let why = format!("the letter is {}, and stays on its way", letter.state.as_str());
-            let remedy = format!("node letters show {} tells where it is", id.short());
-            return Err(CliError::new(Exit::TimedOut, "gave up waiting", why, &remedy));
+            let why = format!(
+                "the message is {}, and delivery continues in the background",
+                letter.state.as_str()
+            );
+            let remedy = format!("{KITH} messages show {} shows its status", id.short());
+            return Err(CliError::new(Exit::TimedOut, "timed out", why, &remedy));
         };
         let path = format!("letters/{id}?wait_ms={wait_ms}");
         let Shaped { body: now, .. } = client.get::<Shaped<Letter>>(&path)?;
@@ -195,12 +203,12 @@ fn wait(
     }
     match letter.state {
         LetterState::Expired | LetterState::Failed => {
-            let what = format!("letter {} was not delivered", id.short());
+            let what = format!("message {} was not delivered", id.short());
             let why = match letter.why.as_str() {
                 "" => format!("it has {}", letter.state.as_str()),
                 why => why.to_owned(),
             };
-            let remedy = format!("node letters show {} tells more", id.short());
+            let remedy = format!("{KITH} messages show {} has the details", id.short());
             Err(CliError::new(Exit::Failed, what, why, &remedy))
         }
         _ => Ok(()),
@@ -235,7 +243,7 @@ pub(super) fn pull_from(
     let mut any = false;
     let mut notices = args.notify.then(Notices::begin);
     if args.follow && !args.json && std::io::stderr().is_terminal() {
-        print_note("waiting for letters; Ctrl-C ends it");
+        print_note("waiting for messages; press Ctrl-C to stop");
     }
     loop {
         let (inbox, all) = match one_document {
@@ -276,7 +284,9 @@ pub(super) fn pull_from(
 /// Tells the user how to get the files that came with letters.
 pub(super) fn tell_of_files<'a>(mut texts: impl Iterator<Item = &'a str>) {
     if texts.any(|text| !Ticket::all_in(text).is_empty()) {
-        print_note("a word that begins with kith1 stands for a file: node get TICKET downloads it");
+        print_note(&format!(
+            "a word that starts with kith1 is a file ticket; {KITH} get TICKET downloads it"
+        ));
     }
 }
 
@@ -284,8 +294,8 @@ pub(super) fn tell_of_files<'a>(mut texts: impl Iterator<Item = &'a str>) {
 fn tell_of_more(inbox: &Inbox) {
     match inbox.more {
         0 => {}
-        1 => print_note("1 more new letter: node pull shows it"),
-        n => print_note(&format!("{n} more new letters: node pull shows them")),
+        1 => print_note(&format!("1 more unread message; {KITH} pull shows it")),
+        n => print_note(&format!("{n} more unread messages; {KITH} pull shows them")),
     }
 }
 

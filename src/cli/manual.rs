@@ -94,8 +94,8 @@ const SECTIONS: [Section; 4] = [
 
 /// Commands with their explanations.
 const EXAMPLES: [(&str, &str); 5] = [
-    ("node --period 5 --port 8080", "Run a temporary node that stores no state."),
-    ("node --connect 192.0.2.7:8080", "Join its network from another machine."),
+    ("kith --period 5 --port 8080", "Run a temporary node that stores no state."),
+    ("kith --connect 192.0.2.7:8080", "Join its network from another machine."),
     (
         "kith init my-net -p alice",
         "Create a profile; kith -c my-net -p alice runs it with persistent state.",

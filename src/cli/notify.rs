@@ -104,7 +104,7 @@ impl Notices {
         self.desktop = None;
         if !std::mem::replace(&mut self.told, true) {
             print_note(&format!(
-                "no desktop shows notices ({error}); letters are printed all the same"
+                "desktop notifications are unavailable ({error}); messages are still printed"
             ));
         }
     }
@@ -119,7 +119,7 @@ impl Notices {
         let (each, others) = letters.split_at(letters.len().min(NOTICES_AT_ONCE));
         let mut notices: Vec<(String, String)> = each.iter().map(notice).collect();
         if !others.is_empty() {
-            notices.push((format!("{} more letters", others.len()), String::new()));
+            notices.push((format!("{} more messages", others.len()), String::new()));
         }
         for (title, text) in notices {
             let Some(desktop) = &mut self.desktop else { return };
@@ -136,12 +136,12 @@ fn notice(letter: &Received) -> (String, String) {
         "" => letter.from.0.short(),
         label => escape(label),
     };
-    let mut text = written(letter.text.as_deref().unwrap_or("[not a text]")).join("\n");
+    let mut text = written(letter.text.as_deref().unwrap_or("[binary data]")).join("\n");
     if let Some((end, _)) = text.char_indices().nth(TEXT_CHARS_MAX) {
         text.truncate(end);
         text.push('…');
     }
-    (format!("Letter from {from}"), text)
+    (format!("Message from {from}"), text)
 }
 
 /// Escapes the characters that begin markup.
@@ -205,7 +205,10 @@ impl Bus {
             line.push(byte[0]);
         }
         if !line.starts_with(b"OK") {
-            return Err(io::Error::new(ErrorKind::PermissionDenied, "the session bus refuses us"));
+            return Err(io::Error::new(
+                ErrorKind::PermissionDenied,
+                "the session bus rejected the connection",
+            ));
         }
         stream.write_all(b"BEGIN\r\n")?;
         let mut bus = Bus { stream, serial: 0 };
@@ -266,7 +269,7 @@ impl Bus {
         };
         let (body, fields) = (number(4), number(12));
         if body > MESSAGE_BYTES_MAX || fields > MESSAGE_BYTES_MAX {
-            return Err(io::Error::new(ErrorKind::InvalidData, "a message of the bus is too long"));
+            return Err(io::Error::new(ErrorKind::InvalidData, "a D-Bus message is too long"));
         }
         let mut rest = vec![0; (fields.next_multiple_of(8) + body) as usize];
         self.stream.read_exact(&mut rest)?;

@@ -25,7 +25,7 @@ pub fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Duration, D::Er
     let seconds = f64::deserialize(from)?;
     if !(0.0..=YEAR).contains(&seconds) {
         return Err(D::Error::custom(format!(
-            "{seconds} is not a number of seconds from 0 to a year"
+            "{seconds} is not a number of seconds between 0 and one year"
         )));
     }
     Ok(Duration::from_secs_f64(seconds))

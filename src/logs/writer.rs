@@ -68,7 +68,7 @@ fn write_all(orders: &Receiver<WriterCommand>, mut out: impl Write, lost: &Atomi
 
 fn write(out: &mut impl Write, line: &[u8], missing: u64) -> io::Result<()> {
     if missing > 0 {
-        writeln!(out, "{missing} lines of the log were lost here: nobody took them")?;
+        writeln!(out, "{missing} log lines were dropped, because the output was blocked")?;
     }
     out.write_all(line)?;
     out.flush()
@@ -138,7 +138,7 @@ mod tests {
             writer.finish();
         }
         let text = String::from_utf8(pipe.0.lock().unwrap().clone()).unwrap();
-        assert_eq!(text, "2 lines of the log were lost here: nobody took them\nthree\n");
+        assert_eq!(text, "2 log lines were dropped, because the output was blocked\nthree\n");
     }
 
     #[test]
@@ -157,7 +157,7 @@ mod tests {
         assert!(text.starts_with("line 0\n") && text.ends_with("the last\n"), "{text}");
         let lines: Vec<&str> = text.lines().collect();
         let told = lines[lines.len() - 2]
-            .strip_suffix(" lines of the log were lost here: nobody took them");
+            .strip_suffix(" log lines were dropped, because the output was blocked");
         let lost: usize = told.expect("it is told where they are missing").parse().unwrap();
         // The line that is being written is not in the queue.
         assert!((99..=100).contains(&lost), "{lost}");

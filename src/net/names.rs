@@ -33,7 +33,7 @@ impl Drop for LookupSlot {
 
 /// The addresses of `host:port` in the system's order of preference. Drop the future to stop waiting.
 pub async fn look_up(target: String) -> Result<Vec<SocketAddr>, String> {
-    let place = LookupSlot::take().ok_or("too many names are being looked up")?;
+    let place = LookupSlot::take().ok_or("too many DNS lookups are in progress")?;
     let (tell, told) = oneshot::channel();
     let look = move || {
         let _place = place;
@@ -50,7 +50,7 @@ pub async fn look_up(target: String) -> Result<Vec<SocketAddr>, String> {
         drop(tell.send(result.map_err(|error| error.to_string())));
     };
     thread::Builder::new().name("names".into()).spawn(look).map_err(|error| error.to_string())?;
-    told.await.unwrap_or_else(|_| Err("the lookup crashed".into()))
+    told.await.unwrap_or_else(|_| Err("the DNS lookup crashed".into()))
 }
 
 #[cfg(test)]

@@ -18,16 +18,16 @@ pub enum UnexpectedBlock {
     #[error("it sent a block that was not requested")]
     Request,
     /// The block is not the next part of the requested range, or exceeds the range.
-    #[error("it sent other bytes than were requested")]
+    #[error("it sent different bytes than were requested")]
     Range,
     /// The block is too short, and is not the last block of its request.
-    #[error("it gave less than {BLOCK_BYTES_MIN} bytes at once")]
+    #[error("it sent fewer than {BLOCK_BYTES_MIN} bytes in a block")]
     Crumbs,
 }
 
 /// The peer leaves too many requests unanswered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("it leaves {OPEN_MAX} requests unanswered")]
+#[error("it has left {OPEN_MAX} requests unanswered")]
 pub struct TooManyRequests;
 
 #[derive(Debug)]

@@ -57,9 +57,9 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
             Head::Block { .. } => {
                 Err(ConnectionEnd::Broken("it sent a block that was not requested".into()))
             }
-            Head::Stream { .. } => {
-                Err(ConnectionEnd::Broken("it sent bytes of a stream before the link".into()))
-            }
+            Head::Stream { .. } => Err(ConnectionEnd::Broken(
+                "it sent stream data before the handshake finished".into(),
+            )),
         }
     }
 

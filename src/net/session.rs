@@ -285,7 +285,7 @@ async fn exchange_hellos(
         None => secret.is_none(),
     };
     if theirs.version != VERSION {
-        let text = format!("it speaks version {} of the protocol, not {VERSION}", theirs.version);
+        let text = format!("it uses protocol version {}, not {VERSION}", theirs.version);
         return Err(ConnectionEnd::Broken(text));
     }
     if theirs.network != shared.network || !known {
@@ -295,7 +295,7 @@ async fn exchange_hellos(
     }
     let card = Arc::new(theirs.card).open(crypto).map_err(|e| broken(&e))?;
     if card.id() != peer || card.card().is_none_or(|c| c.key != key) {
-        return Err(ConnectionEnd::Broken("its card belongs to another node".into()));
+        return Err(ConnectionEnd::Broken("its node record belongs to another node".into()));
     }
     let rtt_us = if role == Role::Dialler { rtt_us } else { theirs.rtt_us };
     Ok(Greeted::Peer(Session { peer, card, rtt_us, local, reader, writer }))
@@ -319,7 +319,7 @@ impl Session {
             Frame::Bye(bye) => {
                 Err(read_bye(bye, crypto, self.local.map_or(0, |at| at.port().into())))
             }
-            _ => Err(ConnectionEnd::Broken("it spoke before it was ready".into())),
+            _ => Err(ConnectionEnd::Broken("it sent data before the handshake finished".into())),
         }
     }
 

@@ -154,7 +154,7 @@ impl Waiting {
 }
 
 fn link_is_gone() -> io::Error {
-    io::Error::new(io::ErrorKind::ConnectionReset, "the link is gone")
+    io::Error::new(io::ErrorKind::ConnectionReset, "the connection was lost")
 }
 
 fn reset(why: String) -> io::Error {
@@ -493,7 +493,7 @@ pub(super) mod tests {
         let mut byte = [0];
         let close = async { near.close() };
         let (read, ()) = tokio::join!(stream.read(&mut byte), close);
-        assert_eq!(read.expect_err("gone").to_string(), "the link is gone");
+        assert_eq!(read.expect_err("gone").to_string(), "the connection was lost");
         assert!(near.open(StreamTarget::Link).is_none());
     }
 }

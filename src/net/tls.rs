@@ -50,16 +50,16 @@ pub enum TlsError {
     #[error(transparent)]
     Certificate(#[from] BadCertificate),
     /// The peer did not negotiate [`ALPN`].
-    #[error("the peer did not agree to speak kith/1")]
+    #[error("the peer did not negotiate kith/1")]
     Protocol,
     /// The library could not export keying material.
-    #[error("the connection gave no exporter")]
+    #[error("the TLS session has no exporter")]
     Exporter(#[source] rustls::Error),
 }
 
 /// The node that answered is not the expected node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("expected node {expected} and found {found}")]
+#[error("expected node {expected}, but found {found}")]
 pub struct IdentityMismatch {
     /// The expected node.
     pub expected: NodeId,

@@ -28,7 +28,7 @@ pub fn sync_data(file: &File) -> io::Result<()> {
 pub fn drop_cached(file: &File) {
     for last in [false, true] {
         if let Err(error) = fadvise(file, 0, None, Advice::DontNeed) {
-            log::error!("the system keeps what it could not write to the disk: {error}");
+            log::error!("cannot drop cached data that the system failed to write: {error}");
         }
         if !last {
             // Pages that are being written cannot be dropped. This sync waits for them. Its result does not matter,
@@ -91,7 +91,7 @@ pub fn sync_dir(dir: &File) -> io::Result<()> {
         Err(Some(Errno::INVAL | Errno::BADF | Errno::NOSYS | Errno::NOTSUP | Errno::ISDIR)) => {
             TOLD.call_once(|| {
                 log::warn!(
-                    "this disk cannot sync directories: a file made just before a loss of power may be missing after it"
+                    "this file system cannot sync directories: a file created just before a power loss may be lost"
                 );
             });
             Ok(())

@@ -167,7 +167,7 @@ impl Shared {
                 }
                 Err(Errno::INTR) => continue,
                 Err(error) => {
-                    log::error!("the system reports no changed files any more: {error}");
+                    log::error!("the file watcher has stopped: {error}");
                     self.lock().notices.lost = true;
                     return self.changed.notify_one();
                 }

@@ -29,7 +29,7 @@ const TRUSTED: Table = TableDefinition::new("book.trusted.1");
 const BANNED: Table = TableDefinition::new("book.banned.1");
 const BOOK: DatabaseSpec<AddressBook> = DatabaseSpec {
     name: "the address book",
-    loss: "whom this node met, pinned and banned is forgotten",
+    loss: "known peers, pins and bans are lost",
     tables: &TABLES,
     load: load_book,
 };
@@ -66,7 +66,7 @@ impl BookDb {
         let (database, saved, aside) = match BOOK.open_or_set_aside(&path, CheckLevel::Quick) {
             Ok((database, saved, aside)) => (Some(database), saved, aside),
             Err(why) if why.takes_no_writes() => {
-                log::error!("the address book is read, and nothing can be saved: {why}");
+                log::error!("the address book is read-only: {why}");
                 (None, BOOK.open_unwritable(&path, why)?.1, None)
             }
             Err(why) => return Err(why),
@@ -100,7 +100,7 @@ impl BookDb {
                 // reached the disk.
                 let (database, saved, aside) = BOOK.open_or_set_aside(path, CheckLevel::Whole)?;
                 if let Some(message) = aside {
-                    log::warn!("{message} (what is known since the start is saved anew)");
+                    log::warn!("{message} (peers learned since startup are saved again)");
                 }
                 self.saved = saved;
                 database

@@ -21,10 +21,10 @@ const SIGNATURE_PREFIX: [u8; 10] = [0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BadCertificate {
     /// The certificate is larger than [`CERTIFICATE_BYTES_MAX`].
-    #[error("the certificate has {0} bytes, more than the {CERTIFICATE_BYTES_MAX} allowed")]
+    #[error("the certificate has {0} bytes; the limit is {CERTIFICATE_BYTES_MAX}")]
     TooLarge(usize),
     /// The certificate came with others. A kith node presents exactly one.
-    #[error("the certificate came with {0} others, a node presents exactly one")]
+    #[error("the certificate came with {0} others, but a node must present exactly one")]
     Chain(usize),
     /// The certificate is not X.509 in DER, or has trailing bytes.
     #[error("the certificate is not well-formed X.509")]

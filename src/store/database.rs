@@ -118,7 +118,7 @@ impl DbError {
 pub(super) enum Unreadable {
     #[error("{0}")]
     Database(redb::Error),
-    #[error("it has the table {0}, which another version of kith made")]
+    #[error("it has the table {0}, which another version of kith created")]
     Version(String),
     #[error("an entry in {0} is damaged")]
     Entry(String),
@@ -162,7 +162,7 @@ impl<T> DatabaseSpec<T> {
         let opened = self.open(path, check);
         let (database, content) = opened.map_err(|why| self.failed(path, why))?;
         let message = format!(
-            "{} could not be read ({why}); it was moved to {} and an empty one takes its place: {}",
+            "{} could not be read ({why}); it was moved to {} and replaced by an empty one: {}",
             self.name,
             aside.display(),
             self.loss
@@ -276,7 +276,7 @@ impl<T> DatabaseSpec<T> {
                 if session.progress() == 0.0 {
                     WHOLE_CHECKS.fetch_add(1, Ordering::Relaxed);
                     log::info!(
-                        "{name} was not closed as it should be, so all of it ({}) is checked; this can take minutes",
+                        "{name} was not closed cleanly, so all of it ({}) is being checked; this can take minutes",
                         size(bytes)
                     );
                 }
@@ -306,7 +306,7 @@ impl<T> DatabaseSpec<T> {
         };
         let opened = guarded(file).or_else(|damage| {
             log::warn!(
-                "{} cannot be read ({damage}), and its disk takes no writes: {}",
+                "{} cannot be read ({damage}), and its disk is not writable: {}",
                 self.name,
                 self.loss
             );

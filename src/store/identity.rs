@@ -79,9 +79,9 @@ impl Identity {
             // This disk reports the same mode for all files, so the owner cannot protect the key by changing its mode.
             Err(IdentityError::Exposed { mode, .. }) if !keeps_modes() => {
                 log::warn!(
-                    "{} is on a disk that keeps no permissions (all files have mode {:04o}): whoever can read that \
-                     disk can act as this node; mount it for its owner only (umask=077), or choose another state \
-                     directory",
+                    "{} is on a file system without permissions (all files have mode {:04o}): anyone who can \
+                     read it can impersonate this node; mount it for its owner only (umask=077), or choose \
+                     another state directory",
                     key.display(),
                     mode & 0o777
                 );

@@ -19,7 +19,7 @@ const FILE_BYTES_MAX: u64 = 64 * 1024;
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
     /// The file is not there.
-    #[error("{} does not exist; correct the path, or leave it out and a key is made", .0.display())]
+    #[error("{} does not exist; correct the path, or omit it to generate a key", .0.display())]
     Missing(PathBuf),
     /// The file exists but cannot be read.
     #[error("cannot read {}", path.display())]
@@ -30,7 +30,7 @@ pub enum IdentityError {
         source: io::Error,
     },
     /// Other users may read or change the key file. ssh refuses such keys too.
-    #[error("{} is open to others than its owner (mode {mode:04o}); run: chmod 600 {}", path.display(), crate::text::in_shell(path.display()))]
+    #[error("{} is accessible to other users (mode {mode:04o}); run: chmod 600 {}", path.display(), crate::text::in_shell(path.display()))]
     Exposed {
         /// The file.
         path: PathBuf,
@@ -38,7 +38,7 @@ pub enum IdentityError {
         mode: u32,
     },
     /// The file is empty.
-    #[error("{} is empty, so no PEM section {wanted} is in it; restore it from a copy, or name another file", path.display())]
+    #[error("{} is empty, so it has no PEM section {wanted}; restore it from a backup, or use another file", path.display())]
     Empty {
         /// The file.
         path: PathBuf,
@@ -55,7 +55,7 @@ pub enum IdentityError {
     },
     /// The file is DER, not PEM.
     #[error(
-        "{} is DER, and a node reads PEM; convert it with: openssl {tool} -inform DER -in {} -out {out}",
+        "{} is in DER format, but kith needs PEM; convert it with: openssl {tool} -inform DER -in {} -out {out}",
         path.display(), crate::text::in_shell(path.display())
     )]
     Der {
@@ -67,7 +67,7 @@ pub enum IdentityError {
         out: &'static str,
     },
     /// The file contains another type of key or certificate.
-    #[error("{} holds {found}, and no PEM section {wanted}; name the file that has that one", path.display())]
+    #[error("{} contains {found}, but no PEM section {wanted}; use the file that has it", path.display())]
     Instead {
         /// The file.
         path: PathBuf,
@@ -77,7 +77,7 @@ pub enum IdentityError {
         wanted: &'static str,
     },
     /// The file contains no known PEM section.
-    #[error("{} holds no PEM section {wanted}; is it another kind of file, or damaged?", path.display())]
+    #[error("{} has no PEM section {wanted}; is it another kind of file, or damaged?", path.display())]
     NotPem {
         /// The file.
         path: PathBuf,
@@ -86,15 +86,15 @@ pub enum IdentityError {
     },
     /// The key is encrypted; a daemon cannot ask for a passphrase.
     #[error(
-        "{} is encrypted; write it without passphrase: openssl pkey -in {} -out key.pem",
+        "{} is encrypted; remove the passphrase: openssl pkey -in {} -out key.pem",
         .0.display(), .0.display()
     )]
     Encrypted(PathBuf),
     /// The key is of another type.
     #[error(
-        "{} holds {kind} and a node needs an Ed25519 key in PKCS#8; make one with: \
-         openssl genpkey -algorithm ed25519 -out key.pem && \
-         openssl req -x509 -key key.pem -out cert.pem -days 3650 -subj /CN=kith",
+        "{} contains {kind}, but kith needs an Ed25519 key in PKCS#8; generate one with: openssl genpkey \
+         -algorithm ed25519 -out key.pem && openssl req -x509 -key key.pem -out cert.pem -days 3650 -subj \
+         /CN=kith",
         path.display()
     )]
     NotEd25519 {
@@ -105,15 +105,15 @@ pub enum IdentityError {
     },
     /// The key claims to be Ed25519 but cannot be parsed.
     #[error(
-        "the Ed25519 key in {} is damaged; restore it, or make a new identity with: \
-         openssl genpkey -algorithm ed25519 -out key.pem",
+        "the Ed25519 key in {} is damaged; restore it, or generate a new identity with: openssl genpkey \
+         -algorithm ed25519 -out key.pem",
         .0.display()
     )]
     Damaged(PathBuf),
     /// Peers would refuse the certificate.
     #[error(
-        "{} cannot be used: {bad}; leave it out, or make one that fits: \
-         openssl req -x509 -key key.pem -out cert.pem -days 3650 -subj /CN=kith",
+        "{} cannot be used: {bad}; omit it, or generate a matching one: openssl req -x509 -key key.pem -out \
+         cert.pem -days 3650 -subj /CN=kith",
         path.display()
     )]
     Certificate {
@@ -124,8 +124,8 @@ pub enum IdentityError {
     },
     /// The certificate belongs to another key.
     #[error(
-        "the certificate {} does not belong to the key {}; leave it out, or make one that does: \
-         openssl req -x509 -key {} -out cert.pem -days 3650 -subj /CN=kith",
+        "the certificate {} does not match the key {}; omit it, or generate a matching one: openssl req -x509 \
+         -key {} -out cert.pem -days 3650 -subj /CN=kith",
         cert.display(), key.display(), key.display()
     )]
     Foreign {
@@ -137,7 +137,7 @@ pub enum IdentityError {
     /// The state directory has a certificate but no key. Creating a new key would silently make this
     /// another node.
     #[error(
-        "{} is there and its key {} is not; restore the key, or remove the certificate to begin as a new node",
+        "{} exists, but its key {} is missing; restore the key, or remove the certificate to start as a new node",
         cert.display(), key.display()
     )]
     KeyLost {
@@ -150,7 +150,7 @@ pub enum IdentityError {
     #[error(transparent)]
     State(#[from] StateError),
     /// The crypto library failed. No file can be the cause.
-    #[error("the crypto library could not make a key or certificate")]
+    #[error("the crypto library could not generate a key or certificate")]
     Crypto,
 }
 
@@ -173,8 +173,8 @@ pub(super) fn read_key(path: &Path, guard: FileAccess) -> Result<Ed25519KeyPair,
             },
             "RSA PRIVATE KEY" => Err(not_ed25519("an RSA key")),
             "EC PRIVATE KEY" => Err(not_ed25519("an EC key")),
-            "OPENSSH PRIVATE KEY" => Err(not_ed25519("a key in the format of ssh")),
-            tag if tag.ends_with(wanted) => Err(not_ed25519("a key of an old kind")),
+            "OPENSSH PRIVATE KEY" => Err(not_ed25519("an OpenSSH key")),
+            tag if tag.ends_with(wanted) => Err(not_ed25519("a key in a legacy format")),
             // This section has EC parameters or a certificate. The key may follow.
             _ => continue,
         };
@@ -187,7 +187,7 @@ fn instead(path: &Path, sections: &[pem::Pem], wanted: &'static str) -> Identity
     let path = path.to_owned();
     let found = sections.iter().find_map(|section| match section.tag() {
         "CERTIFICATE" => Some("a certificate"),
-        "CERTIFICATE REQUEST" => Some("a request for a certificate"),
+        "CERTIFICATE REQUEST" => Some("a certificate signing request"),
         "PUBLIC KEY" => Some("a public key"),
         tag if tag.ends_with("PRIVATE KEY") => Some("a private key"),
         _ => None,

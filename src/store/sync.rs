@@ -67,7 +67,9 @@ fn make_readable(file: &File, writes: &BTreeMap<u64, u64>) {
                     BLOCK,
                 )
             {
-                return log::error!("what could not be written cannot be read: {error}");
+                return log::error!(
+                    "cannot repair an unreadable block after a failed write: {error}"
+                );
             }
         }
     }

@@ -31,16 +31,16 @@ const MARK_BYTES_MAX: usize = 1024;
 #[derive(Debug, thiserror::Error)]
 pub enum UploadError {
     /// There is no directory for uploads.
-    #[error("this daemon keeps nothing on disk; start it with a state directory")]
+    #[error("this daemon has no state directory; start it with one")]
     NoPlace,
     /// The file cannot have this name on this machine.
     #[error("its name cannot be used here: {0}")]
     Name(#[from] BadName),
     /// There are too many uploads.
-    #[error("{UPLOADS_MAX} uploads are under way, which is the most")]
+    #[error("the limit of {UPLOADS_MAX} concurrent uploads is reached")]
     TooMany,
     /// The file does not fit on the disk.
-    #[error("it has {bytes} bytes, and {free} are free in {}", dir.display())]
+    #[error("it has {bytes} bytes, but only {free} are free in {}", dir.display())]
     NoRoom {
         /// The length of the file.
         bytes: u64,
@@ -50,11 +50,11 @@ pub enum UploadError {
         dir: PathBuf,
     },
     /// The upload is unknown, perhaps because it has ended.
-    #[error("it has ended: nothing came for half an hour, or the daemon was started again")]
+    #[error("the upload has expired: it was idle for 30 minutes, or the daemon restarted")]
     Gone,
     /// A part leaves a gap after the received bytes or goes beyond the end of the file, or the upload is finished
     /// before all bytes came.
-    #[error("a part from byte {at} on does not fit, for {received} of {bytes} bytes are here")]
+    #[error("a part at offset {at} does not fit: {received} of {bytes} bytes have been received")]
     Misplaced {
         /// Where the part begins.
         at: u64,
@@ -197,12 +197,12 @@ impl Uploads {
         let marked = mark_of(&path, &file)
             .and_then(|mark| Ok(fsetxattr(&*file, MARK, mark.as_bytes(), XattrFlags::empty())?));
         if let Err(error) = marked {
-            log::debug!("{} stays when it is forgotten: {error}", path.display());
+            log::debug!("{} will not be deleted when it is forgotten: {error}", path.display());
         }
         if let Err(source) = fs::rename(&part, &path) {
             // The name was reserved with an empty file.
             if let Err(error) = fs::remove_file(&path) {
-                log::warn!("an empty file stays at {}: {error}", path.display());
+                log::warn!("cannot remove the empty file {}: {error}", path.display());
             }
             return Err(disk(&path, source));
         }
@@ -247,7 +247,7 @@ impl Uploads {
         };
         for id in idle {
             if let Err(error) = self.cancel(id) {
-                log::warn!("an upload that ended early is still there: {error}");
+                log::warn!("cannot remove an aborted upload: {error}");
             }
         }
         self.table().running.len()

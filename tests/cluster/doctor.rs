@@ -46,7 +46,7 @@ fn a_daemon_that_is_well_passes_every_check_and_nothing_is_changed() {
     let health = format!("warning  health      {}: it is of another network", seed.addr);
     assert!(done.stdout.contains(&health), "{}", done.stdout);
     assert!(
-        done.stdout.contains("ok       seeds       the seed address answers"),
+        done.stdout.contains("ok       seeds       the seed address responds"),
         "{}",
         done.stdout
     );
@@ -57,8 +57,8 @@ fn a_daemon_that_is_well_passes_every_check_and_nothing_is_changed() {
     let report: Value = serde_json::from_str(&bob.tell(&["doctor", "--json"])).expect("JSON");
     let (daemon, pid) = (found(&report, "daemon"), format!("pid {}", bob.pid()));
     assert!(daemon.0 == "ok" && daemon.1.contains(&pid), "{daemon:?}");
-    assert_eq!(found(&report, "peers").1, "1 other node, 1 linked directly");
-    assert_eq!(found(&report, "port").1, format!("the daemon listens on {}", bob.addr));
+    assert_eq!(found(&report, "peers").1, "1 other node, 1 connected directly");
+    assert_eq!(found(&report, "port").1, format!("the daemon is listening on {}", bob.addr));
     for name in ["settings", "state", "key", "version", "health", "files"] {
         assert_eq!(found(&report, name).0, "ok", "{name}: {report:#}");
     }
@@ -117,7 +117,7 @@ fn a_daemon_that_was_killed_or_hangs_is_told_apart() {
     let home = alice.kill();
     let (report, code) = look(home.path(), &[]);
     let (result, what) = found(&report, "daemon");
-    assert!(what.contains("where the last one did"), "{what}");
+    assert!(what.contains("on its last address"), "{what}");
     assert_eq!((result.as_str(), code), ("warning", Some(0)));
 }
 
@@ -160,7 +160,7 @@ fn a_bundle_holds_what_is_needed_and_nothing_that_opens_or_tells() {
         command.env("KITH_STATE", &bob.state).env("KITH__NETWORK__SECRET", SECRET);
         command.args(["doctor", "--bundle"]).arg(&file).args(more);
         let done = Done::of(command.output().expect("it starts"));
-        assert!(done.stdout.contains("no key, token, secret or letter"), "{done:?}");
+        assert!(done.stdout.contains("no keys, tokens, secrets or messages"), "{done:?}");
         assert_eq!(fs::metadata(&file).expect("written").permissions().mode() & 0o7777, 0o600);
         // An existing file is not overwritten.
         let again = Done::of(command.output().expect("it starts"));

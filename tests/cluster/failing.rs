@@ -39,7 +39,11 @@ fn a_frozen_node_is_failed_and_nobody_else_is_accused() {
         (first.sees(&second.id).as_str(), second.sees(&first.id).as_str()),
         ("alive", "alive")
     );
-    assert!(first.tell(&["why", "carol"]).contains("silent"), "{}", first.tell(&["why", "carol"]));
+    assert!(
+        first.tell(&["why", "carol"]).contains("no response for"),
+        "{}",
+        first.tell(&["why", "carol"])
+    );
     third.signal("CONT");
     wait_for_full_mesh(&[first, second, third]);
 }

@@ -102,7 +102,7 @@ fn an_interface_that_comes_later_is_used_and_a_reload_switches_it_on_and_off() {
     let late = lan.machine();
     let one = lan.on(late, "one").set("network.discovery.mdns=true").start();
     let says = |node: &Node, what: &str| node.stderr().contains(what);
-    wait_until("the warning", || says(&one, "no interface takes the announcement"));
+    wait_until("the warning", || says(&one, "no usable interface"));
     lan.plug_in(late);
 
     let there = lan.machine();
@@ -223,7 +223,11 @@ fn what_strangers_shout_on_the_local_network_harms_nobody() {
         })
         .collect();
     shout(&lan.hosts[stranger], one.home.path(), &flood);
-    wait_or_say("the end of listening", || one.stderr().contains("more is said"), || one.stderr());
+    wait_or_say(
+        "the end of listening",
+        || one.stderr().contains("too much traffic"),
+        || one.stderr(),
+    );
     let grown = one.memory_kib().saturating_sub(before);
     println!("15,000 shouted names cost {grown} KiB");
     assert!(grown < 32 * 1024, "{grown} KiB");

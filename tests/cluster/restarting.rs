@@ -127,7 +127,7 @@ fn a_reload_applies_what_it_can_and_says_what_waits_for_a_restart() {
     node.signal("HUP");
     wait_or_say(
         "the refusal",
-        || node.stderr().contains("settings not reloaded"),
+        || node.stderr().contains("configuration not reloaded"),
         || node.stderr(),
     );
     fs::write(&file, "[network]\nperiod = 8\n").expect("ours");

@@ -22,7 +22,7 @@ fn a_node_without_a_link_is_pinged_and_walked_to_over_another_one() {
 
     for (from, to) in [(&alice, "carol"), (&carol, "alice")] {
         let told = from.tell(&["ping", to]);
-        assert!(told.contains("answered in ") && told.ends_with(" over 2 hops\n"), "{told}");
+        assert!(told.contains("replied in ") && told.ends_with(" over 2 hops\n"), "{told}");
     }
     let ping: serde_json::Value =
         serde_json::from_str(&alice.tell(&["ping", "carol", "--json"])).expect("JSON");
@@ -53,5 +53,5 @@ fn a_node_without_a_link_is_pinged_and_walked_to_over_another_one() {
     wait_until("no way", || alice.ask(&["path", "carol"]).code == Some(1));
     let refused = alice.ask(&["ping", "carol"]);
     assert_eq!(refused.code, Some(1), "{refused:?}");
-    assert!(refused.stderr.contains("no chain of links leads there"), "{refused:?}");
+    assert!(refused.stderr.contains("there is no known route"), "{refused:?}");
 }

@@ -23,11 +23,11 @@ fn a_label_belongs_to_whom_it_was_first_seen_with_until_it_is_unpinned() {
     let eve = node("bob").joins(alice.addr).start();
     let shown = || {
         let text = problems(&alice);
-        text.contains("identity changed behind label") && text.contains(&eve.id[..8])
+        text.contains("identity changed for the name") && text.contains(&eve.id[..8])
     };
     wait_or_say("the refusal in `peers`", shown, || alice.tell(&["peers"]));
-    assert!(problems(&alice).contains(&format!("node unpin {}", &first[..8])));
-    assert!(alice.stderr().contains("identity changed behind label"));
+    assert!(problems(&alice).contains(&alice.suggested(&format!("unpin {}", &first[..8]))));
+    assert!(alice.stderr().contains("identity changed for the name"));
     assert!(!alice.linked(&eve.id));
     assert_ne!(alice.sees(&eve.id), "alive");
     alice.tell(&["unpin", &first]);
@@ -46,7 +46,7 @@ fn a_machine_installed_anew_is_let_in_everywhere_by_one_unpin() {
     let first = bob.id.clone();
     bob.tell(&["stop"]);
     let anew = node("bob").joins(alice.addr).start();
-    let refused = || problems(&anew).contains("label belongs to another identity there");
+    let refused = || problems(&anew).contains("name under a different key");
     wait_or_say("the reason, at the refused one", refused, || anew.tell(&["peers"]));
     alice.tell(&["unpin", &first]);
     let connected = || anew.ask(&["connect", &alice.addr.to_string()]).code == Some(0);

@@ -254,6 +254,11 @@ pub struct Node {
 }
 
 impl Node {
+    /// A command as this daemon suggests it: with the flags that select the daemon.
+    pub fn suggested(&self, command: &str) -> String {
+        format!("node -s state.dir={} {command}", self.state.display())
+    }
+
     pub fn pid(&self) -> u32 {
         self.child.id()
     }

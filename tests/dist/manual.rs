@@ -100,7 +100,7 @@ fn it_speaks_of_itself_by_the_name_it_was_called() {
     for (args, named) in [
         (&["--version"][..], "kith "),
         (&["--help"], "Usage: kith"),
-        (&["push", "--help"], "kith push --to"),
+        (&["push", "--help"], "Usage: kith push"),
         (&["man"], ".TH KITH 1 "),
         (&["completions", "bash"], "complete -F _kith"),
         (&["status"], "start it with: kith"),
@@ -116,14 +116,14 @@ fn it_speaks_of_itself_by_the_name_it_was_called() {
         let name = named.replace("kith", "node").replace("KITH", "NODE").replace("mine", "yours");
         assert!(said.contains(&name), "{args:?}: {said}");
     }
+    assert!(run(home.path(), &["push", "--help"]).stdout.contains("  kith push --to"));
     let written = fs::read_to_string(home.path().join("mine/network/home.toml")).expect("written");
     assert!(written.contains("kith config --origin"), "{written}");
 }
 
-/// Messages from a daemon contain commands. These must begin with the name under which the verb was run. The daemon may
-/// run under another name.
+/// A command that a daemon suggests selects that daemon, and is printed unchanged under either name of the program.
 #[test]
-fn the_words_of_a_daemon_name_what_is_typed_here() {
+fn a_daemon_suggests_commands_that_select_it() {
     let alice = crate::common::node("alice").start();
     let home = home();
     let ask = |name: &Path| {
@@ -139,8 +139,9 @@ fn the_words_of_a_daemon_name_what_is_typed_here() {
                 .expect("starts"),
         )
     };
-    let done = ask(Path::new(env!("CARGO_BIN_EXE_kith")));
-    assert!(done.stderr.contains("try: kith peers lists everyone known"), "{done:?}");
-    let done = ask(&program_called("node"));
-    assert!(done.stderr.contains("try: node peers lists everyone known"), "{done:?}");
+    let expected = format!("try: {} lists all known nodes", alice.suggested("peers"));
+    for name in [env!("CARGO_BIN_EXE_kith").into(), program_called("node")] {
+        let done = ask(&name);
+        assert!(done.stderr.contains(&expected), "{done:?}");
+    }
 }

@@ -77,7 +77,7 @@ fn a_stick_takes_what_it_can_and_may_be_unplugged() {
     wait(&nodes, "a change comes back", || holds(&here.join("list"), "three"));
 
     disk.unplug();
-    wait(&nodes, "it is missed", || problem("not there"));
+    wait(&nodes, "it is missed", || problem("missing"));
     fs::write(here.join("new"), "meanwhile").expect("written");
     disk.plug_in();
     wait(&nodes, "it goes on", || holds(&there.join("new"), "meanwhile"));

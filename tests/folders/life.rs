@@ -251,7 +251,7 @@ impl Life {
         let machine = &self.machines[i];
         let status = machine.status();
         let stuck = status["wanted"] == list(&status["waiting"]).len();
-        if stuck && mentions(&status["waiting"], "no connected member delivers") {
+        if stuck && mentions(&status["waiting"], "no connected member can provide") {
             machine.try_folder(&["confirm", "notes"]);
             self.say(i, &format!("confirms {}", status["waiting"]));
         }

@@ -144,7 +144,7 @@ fn a_folder_is_not_up_to_date_while_a_large_file_in_it_is_being_written() {
     film.write_all(&vec![7; 20 << 20]).expect("written");
     wait_until("the folder is being read", || {
         film.write_all(b"more").expect("written");
-        says("being read")
+        says("scanning")
     });
     drop(film);
     wait_same(&nodes);
@@ -176,7 +176,7 @@ fn who_was_away_catches_up_and_both_versions_of_a_conflict_stay() {
     let now = fs::read_to_string(notes(&nodes[1]).join("list.txt")).expect("there");
     assert_eq!(now, "two, on the desk");
     let said = nodes[0].tell(&["folders"]);
-    assert!(said.contains("lost a conflict"), "{said}");
+    assert!(said.contains("conflict cop"), "{said}");
 }
 
 #[test]
@@ -187,7 +187,7 @@ fn a_folder_that_is_not_there_counts_as_nothing_deleted() {
     wait_until("it has come", || notes(&nodes[1]).join("keep.txt").exists());
     let hidden = nodes[0].home.path().join("elsewhere");
     fs::rename(notes(&nodes[0]), &hidden).expect("moved");
-    wait_until("it is said", || nodes[0].tell(&["folders"]).contains("not there"));
+    wait_until("it is said", || nodes[0].tell(&["folders"]).contains("missing"));
     fs::write(notes(&nodes[1]).join("more.txt"), "meanwhile").expect("written");
     std::thread::sleep(Duration::from_secs(2));
     assert!(notes(&nodes[1]).join("keep.txt").exists(), "nothing was deleted");

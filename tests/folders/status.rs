@@ -211,11 +211,11 @@ fn a_stopped_folder_appears_in_status_doctor_events_and_metrics() {
     assert_eq!(metric(&desk, "folder_problems"), 0.0);
     let mut events = get(&desk, "api/v1/events").lines().map_while(Result::ok);
     desk.sh("mv notes elsewhere");
-    assert!(events.any(|line| line.contains("not there")), "no event");
+    assert!(events.any(|line| line.contains("missing")), "no event");
     assert_eq!([metric(&desk, "folder_stopped"), metric(&desk, "folder_problems")], [1.0, 1.0]);
     for command in ["status", "doctor"] {
         let said = desk.node().ask(&[command]).stdout;
-        assert!(said.contains("notes") && said.contains("not there"), "{command}: {said}");
+        assert!(said.contains("notes") && said.contains("missing"), "{command}: {said}");
     }
 
     desk.sh("mv elsewhere notes");

@@ -397,7 +397,7 @@ async fn a_giver_of_single_bytes_is_closed_upon() {
     giver.closed().await;
     wait_until("no link", || !target.node.linked(&giver.id()));
     let why = target.node.tell(&["why", &giver.id()]);
-    assert!(why.contains("it gave less than 4096 bytes at once"), "{why}");
+    assert!(why.contains("it sent fewer than 4096 bytes in a block"), "{why}");
     drop(giver);
     target.node.tell(&["forget", &file.to_string()]);
     target.assert_unharmed();

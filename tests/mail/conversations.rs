@@ -52,7 +52,7 @@ fn a_node_that_keeps_no_sent_texts_still_sends_them() {
     wait_state(&nodes[0], &id, &["delivered"]);
     assert_eq!(pull(&nodes[1]), ["burn after writing"]);
     let shown = nodes[0].tell(&["letters", "read", "bob"]);
-    assert!(shown.contains("[its text is not kept]"), "{shown}");
+    assert!(shown.contains("[text not stored]"), "{shown}");
 }
 
 #[test]
@@ -66,9 +66,9 @@ fn deleted_letters_leave_both_disks_unless_somebody_has_read_them() {
     let unread = push(alice, "bob", "this one was not", &[]);
     wait_state(alice, &unread, &["delivered"]);
     let deleted = alice.tell(&["letters", "delete", "--with", "bob", "--everywhere"]);
-    assert!(deleted.starts_with("deleted 2 letters"), "{deleted}");
-    assert!(deleted.contains("1 letter may have arrived"), "{deleted}");
-    assert!(deleted.contains("the reader keeps 1 letter"), "{deleted}");
+    assert!(deleted.starts_with("deleted 2 messages"), "{deleted}");
+    assert!(deleted.contains("1 message may have been delivered"), "{deleted}");
+    assert!(deleted.contains("the recipient keeps 1 message"), "{deleted}");
     assert_eq!(conversation(alice, "bob"), []);
     wait_until("bob has only what was read", || {
         conversation(bob, "alice") == [(false, "this one was read".to_owned())]
@@ -84,7 +84,7 @@ fn deleted_letters_leave_both_disks_unless_somebody_has_read_them() {
         &serde_json::from_str::<Value>(&bob.tell(&["letters", "read", "alice", "--json"]))
             .expect("JSON")["letters"][0]["id"],
     );
-    assert_eq!(bob.tell(&["letters", "delete", &id[..8]]), "deleted 1 letter\n");
+    assert_eq!(bob.tell(&["letters", "delete", &id[..8]]), "deleted 1 message\n");
     wait_until("nothing is left on bob's disk", || !is_on_disk(&bob.state, "this one was read"));
     assert_eq!(conversation(bob, "alice"), []);
 }
@@ -102,7 +102,7 @@ fn a_letter_at_a_mailbox_is_withdrawn_also_by_a_sender_that_is_killed() {
         id
     });
     let deleted = nodes[2].tell(&["letters", "delete", &drop]);
-    assert!(deleted.contains("may have arrived"), "{deleted}");
+    assert!(deleted.contains("may have been delivered"), "{deleted}");
     let seed = nodes[0].addr;
     let alice = nodes.pop().expect("alice").kill();
     let alice = node("alice").at(alice).joins(seed).start();

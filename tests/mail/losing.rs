@@ -88,7 +88,7 @@ fn a_letter_that_nobody_signs_for_expires_and_says_so() {
     let id = push(&nodes[0], &bob, "too late", &["--ttl", "60s"]);
     assert_eq!(letter(&nodes[0], &id)["state"], "queued");
     let said = nodes[0].tell(&["letters", "show", &id]);
-    assert!(said.contains("away"), "{said}");
+    assert!(said.contains("offline"), "{said}");
     // The shortest lifetime is a minute, so this only checks that the letter waits.
     std::thread::sleep(Duration::from_millis(500));
     assert_eq!(letter(&nodes[0], &id)["state"], "queued");

@@ -46,7 +46,7 @@ fn a_file_on_a_disk_that_was_away_is_given_again_to_those_who_wait() {
     fs::rename(&away, &disk).expect("plugged in");
     wait_transfer(&nodes[1], "the file, without a restart", |t| t["phase"] == "done");
     assert_eq!(fs::read(&out).expect("in place"), bytes);
-    wait_or_say("alice gives it", || !pieces().contains("not given"), pieces);
+    wait_or_say("alice gives it", || !pieces().contains("not served"), pieces);
     let log = nodes[0].stderr();
     assert_eq!(log.matches("as soon as it is back").count(), 1, "the log says it once: {log}");
     assert!(!log.contains("has changed"), "{log}");

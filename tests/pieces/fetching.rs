@@ -155,7 +155,7 @@ fn what_was_fetched_and_deleted_is_fetched_again_when_it_is_wanted() {
     let got = nodes[1].home.path().join("film");
     nodes[1].tell(&["get", &ticket]);
     let done = nodes[1].ask(&["get", &ticket]);
-    assert!(done.stderr.contains("here already"), "{done:?}");
+    assert!(done.stderr.contains("already present"), "{done:?}");
     fs::remove_file(&got).expect("it is bob's");
     nodes[1].tell(&["get", &ticket]);
     assert_eq!(fs::read(&got).expect("in place"), bytes);

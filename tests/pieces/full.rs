@@ -56,7 +56,7 @@ fn a_disk_that_fills_up_half_way_is_said_and_waited_for() {
     assert!(before > 0);
     fs::remove_file(&hog).expect("removed");
     wait_or_say(
-        "it goes on by itself",
+        "the download resumes automatically",
         || transfer(&nodes[1])["phase"] == "done",
         || format!("{:#}", transfer(&nodes[1])),
     );
@@ -114,7 +114,7 @@ fn a_download_that_finds_no_room_after_a_restart_goes_on_by_itself_once_there_is
     let _ = fs::write(&hog, vec![1; 256 * MIB]);
     let bob = slow(crate::common::node("bob")).at(home).joins(nodes[0].addr).start();
     let row = wait_transfer(&bob, "there is no room", |t| t["phase"] == "full");
-    assert!(row["problem"].as_str().is_some_and(|p| p.contains("no room")), "{row:#}");
+    assert!(row["problem"].as_str().is_some_and(|p| p.contains("not enough space")), "{row:#}");
     fs::remove_file(&hog).expect("removed");
     let row = wait_transfer(&bob, "the rest", |t| t["phase"] == "done");
     assert!(crate::files::number(&row, "bytes_received") < bytes.len() as u64, "{row:#}");

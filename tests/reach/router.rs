@@ -62,7 +62,9 @@ fn a_port_is_opened_by_any_protocol_announced_and_closed_at_the_end() {
         assert_eq!((open.host.1, open.lease), (port, 3600));
         wait_or_say("the card", || announces(&meeting, &inside.id, &public), || inside.stderr());
         assert!(inside.tell(&["status"]).contains(&format!("forwards {public} to this node")));
-        assert!(inside.tell(&["doctor"]).contains(&format!("nodes elsewhere can dial {public}")));
+        assert!(
+            inside.tell(&["doctor"]).contains(&format!("reachable from the internet at {public}"))
+        );
         assert!(
             inside.tell(&["invite"]).contains(&public)
                 || inside.tell(&["invite", "--json"]).contains(&public)
@@ -122,9 +124,9 @@ fn a_router_that_does_not_help_is_named_with_its_reason() {
     let seed = SocketAddr::new(outside.public.into(), meeting.addr.port());
     let mut homes = Vec::new();
     for (speaks, problem, why) in [
-        (Speaks::Nothing, "silent", "it answers neither PCP, NAT-PMP nor UPnP"),
+        (Speaks::Nothing, "silent", "it does not respond to PCP, NAT-PMP or UPnP"),
         (Speaks::Refusals, "refused", "PCP: Not authorized"),
-        (Speaks::Nonsense, "refused", "PCP: its answer is invalid"),
+        (Speaks::Nonsense, "refused", "PCP: its response is invalid"),
     ] {
         let (host, gateway) = home(&mut internet, speaks);
         let inside = host.machine.node(&format!("{speaks:?}")).joins(seed).start();
@@ -136,7 +138,7 @@ fn a_router_that_does_not_help_is_named_with_its_reason() {
     let private = Ipv4Addr::new(10, host.public.octets()[3], 0, 2);
     let gateway = Gateway::start(&host.routers[0], lan, private, Speaks::Pcp);
     let inside = host.machine.node("double").joins(seed).start();
-    homes.push((host, gateway, inside, "private", "there is another router in front of it"));
+    homes.push((host, gateway, inside, "private", "it is behind another NAT"));
 
     for (_host, gateway, inside, problem, why) in &mut homes {
         let said = wait_for_router(inside, problem, |said| !said.is_null());
@@ -145,7 +147,7 @@ fn a_router_that_does_not_help_is_named_with_its_reason() {
         assert!(said["public"].is_null(), "{said}");
         assert!(gateway.state().heard > 0 && gateway.state().ports.is_empty(), "{problem}");
         assert!(inside.tell(&["status"]).contains("forwards no port"));
-        assert!(inside.ask(&["doctor"]).stdout.contains("nodes elsewhere cannot dial this one"));
+        assert!(inside.ask(&["doctor"]).stdout.contains("not reachable from the internet"));
         inside.assert_well();
         assert!(inside.linked(&meeting.id), "{}", inside.stderr());
     }
@@ -270,7 +272,7 @@ fn invite_and_join_both_report_that_private_addresses_lead_nowhere() {
     assert_eq!(invite(&first)["private_only"], true);
     let elsewhere = internet.host(Place::Home);
     let second = elsewhere.machine.node("second").joins_by(&done.stdout).start();
-    let warned = || second.stderr().contains("no peer answers (10.");
+    let warned = || second.stderr().contains("no peer responds (10.");
     wait_or_say("a warning", warned, || second.stderr());
 }
 

@@ -58,7 +58,7 @@ impl Courier {
         self.ports.writer.run(ctx, LetterStore::erase, |courier, erased, ctx| {
             courier.erasure.running = false;
             if let Err(error) = erased {
-                log::warn!("deleted letters are still in the file, and are erased later: {error}");
+                log::warn!("deleted messages are still in the database file, and will be erased later: {error}");
                 courier.erase_later(ctx);
             }
             if std::mem::take(&mut courier.erasure.again) {

@@ -69,7 +69,7 @@ impl Courier {
                     let call = courier.with_alarm(LetterStore::settle);
                     courier.ports.writer.run(ctx, call, |_, result, _| {
                         if let Err(error) = result {
-                            log::warn!("the next start may take long: {error}");
+                            log::warn!("the next start may be slow: {error}");
                         }
                     });
                 });
@@ -101,7 +101,7 @@ impl Courier {
                 Ok(_) => alarms.clear(Topic::Mail),
                 Err(error) => {
                     let text =
-                        || format!("letters cannot be kept, so none is taken or sent: {error}");
+                        || format!("cannot store messages, so none are accepted or sent: {error}");
                     let text = error.why_nothing_is_saved().unwrap_or_else(text);
                     alarms.raise(Topic::Mail, text);
                 }
@@ -120,7 +120,7 @@ impl Courier {
         let call = move |store: &LetterStore| store.body(&letter);
         self.ports.reader.run(ctx, call, move |courier, result, ctx| {
             let body = result.unwrap_or_else(|error| {
-                log::error!("the text of letter {} cannot be read: {error}", letter.short());
+                log::error!("cannot read the text of message {}: {error}", letter.short());
                 None
             });
             courier.handle_event(Event::BodyLoaded { letter, body }, ctx);
@@ -137,7 +137,7 @@ impl Courier {
         let call = move |store: &LetterStore| kept(store, &reader, but, bytes);
         self.ports.reader.run(ctx, call, move |courier, result, ctx| {
             let (letters, more) = result.unwrap_or_else(|error| {
-                log::error!("letters kept for {} cannot be read: {error}", reader.short());
+                log::error!("cannot read the messages stored for {}: {error}", reader.short());
                 (Vec::new(), false)
             });
             courier.handle_event(Event::KeptLoaded { reader, letters, more }, ctx);
@@ -183,7 +183,7 @@ fn outcomes(
         Ok(outcomes) => notes.into_iter().zip(outcomes.into_iter().map(Ok)).collect(),
         Err(error) => {
             let why = match error.is_full() {
-                true => "there is no room on the disk of the state directory".to_owned(),
+                true => "the disk of the state directory is full".to_owned(),
                 false => error.to_string(),
             };
             notes.into_iter().map(|note| (note, Err(why.clone()))).collect()

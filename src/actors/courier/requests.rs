@@ -26,11 +26,11 @@ pub(super) fn refused(why: impl ToString) -> Refused {
 }
 
 pub(super) fn gone() -> Refused {
-    refused("the courier is starting anew; ask again")
+    refused("the message service is restarting; try again")
 }
 
 pub(super) fn unreadable(error: &DbError) -> Refused {
-    refused(format!("the letters cannot be read: {error}"))
+    refused(format!("cannot read the messages: {error}"))
 }
 
 impl Courier {
@@ -48,7 +48,9 @@ impl Courier {
                 self.ports.reader.run(ctx, call, |_, found, _| {
                     let answer = match found {
                         Ok(Some(letter)) => Ok(letter),
-                        Ok(None) => Err(refused("it was sent before and is forgotten by now")),
+                        Ok(None) => {
+                            Err(refused("it was already sent, and is no longer in the history"))
+                        }
                         Err(error) => Err(unreadable(&error)),
                     };
                     // The caller may have stopped waiting.
@@ -163,7 +165,7 @@ impl Handler<Acknowledge> for Courier {
         let asked = asked.into_actor(self);
         Box::pin(asked.map(move |marked, courier: &mut Courier, ctx| {
             let marked = marked.map_err(|_| gone())?;
-            let marked = marked.map_err(|e| refused(format!("it cannot be kept: {e}")))?;
+            let marked = marked.map_err(|e| refused(format!("cannot store it: {e}")))?;
             let count = marked.len();
             courier.handle_event(Event::Shown(marked), ctx);
             courier.count_unread(ctx);

@@ -21,8 +21,8 @@ use crate::store::unix_ms;
 const IDLE: Duration = Duration::from_secs(10);
 
 /// What people are told if a file came without its dates, permissions and links.
-const NO_ATTRIBUTES: &str = "dates, permissions and links: nobody who is there has those of this ticket; a new ticket names \
-                             the present ones";
+const NO_ATTRIBUTES: &str = "times, permissions and symlinks: no online node has the metadata of this ticket; use a new ticket for \
+     the current metadata";
 
 /// Threads that read and write files. Short and long calls have separate threads, so that short calls never wait for
 /// long ones.
@@ -60,7 +60,7 @@ impl Exchange {
     pub(super) fn recall(&mut self, ctx: &mut Context<Self>) {
         self.ports.files.sync.run(ctx, PieceStore::recall, |exchange, answer, ctx| match answer {
             Ok((whole, unfinished)) => exchange.recalled(whole, unfinished, ctx),
-            Err(error) => log::error!("what was shared and fetched cannot be read: {error}"),
+            Err(error) => log::error!("cannot read the list of shares and downloads: {error}"),
         });
     }
 
@@ -85,7 +85,7 @@ impl Exchange {
                 continue;
             }
             let transfer = self.name_transfer();
-            log::info!("going on with the download of {}", crate::text::escape(&name));
+            log::info!("resuming the download of {}", crate::text::escape(&name));
             let target = Target { path, directory: false, force };
             let get = Get::new(file, target, unix_ms());
             self.gets.insert(transfer, Get { resuming: true, ..get });
@@ -210,7 +210,7 @@ impl Exchange {
                 && *dropped > 0
             {
                 log::warn!(
-                    "{dropped} pieces that were said to be there are not; they are fetched again"
+                    "{dropped} pieces recorded as downloaded are missing; downloading them again"
                 );
             }
             exchange.prepared(transfer, answer.map(|resumed| resumed.download), ctx);
@@ -332,7 +332,7 @@ impl Exchange {
         self.ports.files.sync.run(ctx, call, move |exchange, answer, ctx| {
             let event = match answer {
                 Ok(path) => {
-                    log::info!("{} is verified and in its place", path.display());
+                    log::info!("{} is verified and complete", path.display());
                     if let Some(get) = exchange.gets.get_mut(&transfer) {
                         get.path = path;
                         get.download = None;
@@ -376,7 +376,7 @@ impl Exchange {
             let event = match answer {
                 Rehashed::Same(mut known) => {
                     exchange.update_audience(&mut known);
-                    log::info!("file {} is what it was, and is given to others", file.short());
+                    log::info!("file {} is unchanged, and is being served", file.short());
                     Event::Serve(known)
                 }
                 Rehashed::Stopped => return,
@@ -409,7 +409,7 @@ impl Exchange {
         let call = move |store: &PieceStore| store.set_aside(&file);
         self.ports.files.sync.run(ctx, call, |_, answer, _| {
             if let Err(error) = answer {
-                log::error!("a download that was stopped goes on after the next start: {error}");
+                log::error!("a stopped download will resume after the next start: {error}");
             }
         });
     }

@@ -39,7 +39,7 @@ fn read(
     // A file that is missing or cannot be opened is not logged here, because the core reports it.
     let reported = matches!(error, ReadError::Away { .. });
     if !reported && store.is_news(file, &text) {
-        log::warn!("cannot give of file {}: {text}", file.short());
+        log::warn!("cannot serve file {}: {text}", file.short());
     }
     Err(error.nope())
 }

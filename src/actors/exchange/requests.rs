@@ -62,10 +62,12 @@ impl Handler<GetFile> for Exchange {
         ticket.hints.sender = Audience::after_get(before.as_ref(), ticket.hints.sender).sender();
         let directory = out.is_none();
         let Some(path) = out.or_else(|| self.place.dir.clone()) else {
-            return Err(refused("say where to: this daemon keeps nothing on disk"));
+            return Err(refused(
+                "a destination is required, because this daemon has no state directory",
+            ));
         };
         if !path.is_absolute() {
-            return Err(refused("the path to get it to is not absolute"));
+            return Err(refused("the destination path is not absolute"));
         }
         let target = Target { path, directory, force };
         let Some(transfer) = self.core.download_of(&ticket.file) else {
@@ -77,8 +79,7 @@ impl Handler<GetFile> for Exchange {
         match self.gets.get(&transfer) {
             Some(get) if !goes_to(get, &target) => self.get_copy(ticket, target, ctx),
             Some(get) if target.force && !get.target.force => Err(refused(
-                "it is being fetched already, and what is there is not to be overwritten; stop that \
-                 transfer, then get it with --force",
+                "it is already being downloaded without --force; stop that transfer, then get it with --force",
             )),
             // The same `get` again, for example after the terminal was closed.
             _ => Ok(transfer),
@@ -173,7 +174,7 @@ impl Handler<Forget> for Exchange {
             exchange.show_files(ctx);
         });
         Box::pin(async {
-            told.await.unwrap_or_else(|_| Err(refused("the daemon is building its actors again")))
+            told.await.unwrap_or_else(|_| Err(refused("the daemon is restarting its services")))
         })
     }
 }

@@ -26,7 +26,7 @@ impl Exchange {
         ctx: &mut Context<Self>,
     ) {
         let Some(download) = self.download_of(transfer) else {
-            let why = "the download is not there any more".to_owned();
+            let why = "the download no longer exists".to_owned();
             let outcome = StoreOutcome::Failed { why, full: false };
             return self.later(Event::Stored { transfer, piece, outcome }, ctx);
         };

@@ -146,7 +146,7 @@ impl Folders {
             FolderAction::Confirm => self.decide(folder, Command::Confirm, done, caller, ctx),
             FolderAction::Revert => self.decide(folder, Command::Revert, done, caller, ctx),
             FolderAction::Move(_) if !path.is_empty() => {
-                caller.answer(Err(refused("only a whole folder is moved with this command")))
+                caller.answer(Err(refused("this command moves only a whole folder")))
             }
             FolderAction::Move(to) => self.relocate(folder, to, done, caller, ctx),
             FolderAction::Exclude | FolderAction::Include => {

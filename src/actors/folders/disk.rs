@@ -51,7 +51,7 @@ impl Batch {
             store.save(&folder, std::mem::take(&mut self.rows), self.state.take().as_deref())
             && !known
         {
-            log::error!("the index of a folder is not saved, and is tried again: {error}");
+            log::error!("cannot save a folder's index; will retry: {error}");
         }
     }
 
@@ -147,10 +147,7 @@ impl Folders {
             move |actor, tidied, ctx| {
                 let tidied = tidied
                     .inspect_err(|error| {
-                        log::warn!(
-                            "the history of {} is not tidied: {error}",
-                            actor.name_of(folder)
-                        )
+                        log::warn!("cannot prune the history of {}: {error}", actor.name_of(folder))
                     })
                     .ok();
                 let open = tidied.is_some_and(|(_, open)| open);

@@ -30,7 +30,7 @@ pub(super) fn refused(why: impl std::fmt::Display) -> Refused {
 pub(super) type Later<T> = ResponseFuture<Result<T, Refused>>;
 
 pub(super) fn later<T: 'static>(told: oneshot::Receiver<Result<T, Refused>>) -> Later<T> {
-    Box::pin(async { told.await.unwrap_or_else(|_| Err(refused("the daemon stops"))) })
+    Box::pin(async { told.await.unwrap_or_else(|_| Err(refused("the daemon is stopping"))) })
 }
 
 impl Folders {

@@ -121,7 +121,7 @@ impl Folders {
     pub(super) fn warn(&self, folder: FolderId, warning: &Warning) {
         let what = match warning {
             Warning::Stopped(Stop::RootMissing) => {
-                "it is not there; nothing in it counts as deleted".to_owned()
+                "its directory is missing; no files are treated as deleted".to_owned()
             }
             Warning::Stopped(Stop::Rules(why)) => {
                 format!("stopped, because .kithignore cannot be read: {why}")
@@ -140,7 +140,7 @@ impl Folders {
                 "{} deleted {} files and rewrote {}",
                 change.by, change.deleted, change.rewritten
             ),
-            Warning::LimitReached => "it has too many paths, and new ones are left out".to_owned(),
+            Warning::LimitReached => "it has too many paths, so new ones are skipped".to_owned(),
         };
         log::warn!("{}: {}", self.name_of(folder), escape(&what));
     }

@@ -31,7 +31,7 @@ impl Folders {
         let write = move |file: &OffersFile| file.write(&book).map_err(|error| error.to_string());
         self.ports.offers.run(ctx, write, |actor, saved, ctx| {
             if let Err(why) = &saved {
-                log::warn!("the offers of folders are not saved: {why}");
+                log::warn!("cannot save the folder offers: {why}");
             }
             actor.handle_event(Event::SharesSaved(saved), ctx);
         });
@@ -129,7 +129,7 @@ impl Handler<AcceptFolder> for Folders {
             None => caller.answer(Err(refused(ShareError::NoOffer))),
             Some(row) if !row.upgrade => self.join_offered(row.offer, to, receive_only, caller, ctx),
             Some(_) if receive_only || matches!(to, Destination::At { .. }) => caller.answer(Err(refused(
-                "this offer adds write access to a folder that is here already, so it takes no directory or options",
+                "this offer adds write access to an existing folder, so it takes no directory or options",
             ))),
             Some(row) => self.upgrade(row.offer.key, caller, ctx),
         }

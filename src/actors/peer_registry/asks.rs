@@ -24,10 +24,10 @@ impl PeerRegistry {
             let why = match saved.await {
                 Ok(Ok(())) => return Ok(()),
                 Ok(Err(why)) => why,
-                Err(_) => "the daemon is starting again or stopping".into(),
+                Err(_) => "the daemon is restarting or stopping".into(),
             };
             let until = "only until the next start, because it could not be saved";
-            Err(Refused { why: format!("{what} {until}: {why}; saving is tried again") })
+            Err(Refused { why: format!("{what} {until}: {why}; will retry") })
         })
     }
 }
@@ -99,7 +99,7 @@ impl Handler<Connect> for PeerRegistry {
     fn handle(&mut self, message: Connect, ctx: &mut Context<Self>) -> Self::Result {
         let Connect { addrs, within } = message;
         if self.tickets.len() + self.unconfirmed.len() >= TICKETS_MAX {
-            let why = "too many dials are waited for already; try again in a moment".into();
+            let why = "too many connection attempts are pending; try again in a moment".into();
             return Box::pin(async { Err(DialError { why, goes_on: false }) });
         }
         let ticket = self.next_ticket;
@@ -109,7 +109,7 @@ impl Handler<Connect> for PeerRegistry {
         let connect = Command::Connect { addrs, within, ticket };
         self.handle_event(Event::Command(connect), ctx);
         Box::pin(async move {
-            let stopped = || DialError { why: "the daemon stops".into(), goes_on: false };
+            let stopped = || DialError { why: "the daemon is stopping".into(), goes_on: false };
             rx.await.unwrap_or_else(|_| Err(stopped()))
         })
     }
@@ -147,7 +147,7 @@ impl Handler<UnpinLabel> for PeerRegistry {
         let unpinned = self.core.book().label_pins.get(&label).copied();
         self.handle_event(Event::Command(Command::UnpinLabel(label)), ctx);
         self.tell_labels(unpinned);
-        let saved = self.saved("the label is free".into());
+        let saved = self.saved("the name is released".into());
         Box::pin(async move { saved.await.map(|()| true) })
     }
 }

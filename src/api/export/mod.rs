@@ -181,8 +181,8 @@ fn mermaid_of(view: &View, ranked: &[NodeId], most: usize) -> String {
     part.nodes.retain(|node| drawn.contains(&node.id));
     part.links.retain(|link| drawn.contains(&link.from) && drawn.contains(&link.to));
     format!(
-        "{}  %% {} of {} nodes are left out, since Mermaid reads {MERMAID_CHARS_MAX} characters at most; dot, svg and \
-         json have all\n",
+        "{}  %% {} of {} nodes are omitted, because Mermaid reads {MERMAID_CHARS_MAX} characters at most; \
+         dot, svg and json are complete\n",
         mermaid_whole(&part),
         ranked.len() - drawn.len(),
         ranked.len()
@@ -201,8 +201,8 @@ fn mermaid_whole(view: &View) -> String {
     if drawn.len() < links.len() {
         let _ = writeln!(
             out,
-            "  %% {} of {} links are left out, since Mermaid draws {MERMAID_LINKS_MAX} at most; d2, dot, svg \
-             and json have all",
+            "  %% {} of {} links are omitted, because Mermaid draws {MERMAID_LINKS_MAX} at most; d2, dot, svg \
+             and json are complete",
             links.len() - drawn.len(),
             links.len()
         );

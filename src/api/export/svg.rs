@@ -56,8 +56,8 @@ fn description(view: &View) -> String {
     let there = view.alive().count();
     let gone = view.nodes.len() - there;
     format!(
-        "{there} nodes there, {gone} gone, {} links. An arrow leads from the node that dialled; its \
-         number is the round-trip time in milliseconds.",
+        "{there} nodes online, {gone} offline, {} links. Each arrow starts at the node that opened the \
+         connection; its number is the round-trip time in milliseconds.",
         view.links.len()
     )
 }

@@ -113,7 +113,7 @@ fn mermaid_is_given_no_more_links_than_it_draws() {
     assert_eq!((arrows(&small), small.contains("%%")), (496, false));
     let large = mermaid(&full(40));
     assert_eq!(arrows(&large), MERMAID_LINKS_MAX);
-    assert!(large.contains("  %% 280 of 780 links are left out"), "{large}");
+    assert!(large.contains("  %% 280 of 780 links are omitted"), "{large}");
     assert_eq!(large.matches("| n0\n").count(), 1, "nobody is left without a link");
 }
 
@@ -136,7 +136,7 @@ fn mermaid_is_given_no_more_text_than_it_reads() {
     let large = View { nodes: (0..2000).map(node).collect(), links: links.collect(), ..view() };
     let text = mermaid(&large);
     assert!((49_900..=MERMAID_CHARS_MAX).contains(&text.len()), "{}", text.len());
-    assert!(text.contains(" of 2000 nodes are left out, since Mermaid reads 50000 characters"));
+    assert!(text.contains(" of 2000 nodes are omitted, because Mermaid reads 50000 characters"));
     assert_eq!(text.matches("-->").count(), 450, "nodes with links come first");
     assert!(!text.contains(" gone\n"), "and before them those that are there");
 }

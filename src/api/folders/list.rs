@@ -137,9 +137,7 @@ fn state(row: &FolderRow) -> FolderState {
 
 fn stop_reason(stop: &Stop) -> String {
     match stop {
-        Stop::RootMissing => {
-            "its directory is not there: it was moved, emptied or unmounted".into()
-        }
+        Stop::RootMissing => "its directory is missing: it was moved, emptied or unmounted".into(),
         Stop::Rules(why) => format!("its ignore rules (.kithignore) cannot be read: {why}"),
         Stop::Disk(why) => format!("it cannot be read: {why}"),
     }

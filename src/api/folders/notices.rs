@@ -11,6 +11,7 @@ use super::shapes::{
     Folder, FolderAccess, FolderHold, FolderStop, HoldCause, MassChangeAlert, MemberPresence,
     MemberProgress, PollingReason,
 };
+use crate::text::program::KITH;
 use crate::text::{in_shell, size};
 
 /// Maximum number of paths that one notice names.
@@ -153,7 +154,7 @@ pub(super) fn notices(folder: &Folder) -> Vec<FolderNotice> {
     storage_problems(folder, &mut all);
     if folder.paused {
         let resume =
-            fix(FixAction::Resume, "resume it", format!("node folder resume {}", root(folder)));
+            fix(FixAction::Resume, "resume it", format!("{KITH} folder resume {}", root(folder)));
         all.push(FolderNotice::info(NoticeKind::Paused, "it is paused".into(), vec![resume]));
     }
     if folder.restriction == Some(FolderAccess::ReadOnly) {
@@ -186,7 +187,7 @@ fn unshared(folder: &Folder) -> Option<FolderNotice> {
 fn stopped(folder: &Folder) -> Option<FolderNotice> {
     let mut fixes = Vec::new();
     if folder.stopped? == FolderStop::RootMissing {
-        let command = format!("node folder move {} DIR", root(folder));
+        let command = format!("{KITH} folder move {} DIR", root(folder));
         fixes.push(fix(FixAction::Move, "use its new location", command));
         fixes.push(revert(folder, "download it again"));
         fixes.extend(confirm(folder, "delete its files on all members"));
@@ -235,7 +236,7 @@ fn mass_change(folder: &Folder, alert: &MassChangeAlert) -> FolderNotice {
     } else {
         fix(FixAction::Restore, "undo it", command)
     };
-    let dismiss = format!("node folder dismiss {}", root(folder));
+    let dismiss = format!("{KITH} folder dismiss {}", root(folder));
     let fixes = vec![
         FolderFix { at_ms: Some(alert.before_ms), ..undo },
         fix(FixAction::Dismiss, "accept it", dismiss),
@@ -247,7 +248,7 @@ fn storage_problems(folder: &Folder, all: &mut Vec<FolderNotice>) {
     if folder.history.fills_disk {
         let text =
             format!("its history in .kith/trash ({}) fills the disk", size(folder.history.bytes));
-        let command = format!("node folder purge {}", root(folder));
+        let command = format!("{KITH} folder purge {}", root(folder));
         let fixes = vec![fix(FixAction::Purge, "delete the old versions", command)];
         all.push(FolderNotice::problem(NoticeKind::HistoryFillsDisk, text, fixes));
     }
@@ -256,8 +257,8 @@ fn storage_problems(folder: &Folder, all: &mut Vec<FolderNotice>) {
         all.push(FolderNotice::problem(NoticeKind::Unsaved, text, Vec::new()));
     }
     if folder.limit_reached {
-        let text = "the limit of paths is reached, so new files are not synced; ignore some in \
-                    .kithignore, or split the folder";
+        let text = "the path limit is reached, so new files are not synced; ignore some in .kithignore, or split the \
+             folder";
         all.push(FolderNotice::problem(NoticeKind::LimitReached, text.into(), Vec::new()));
     }
     if let Some(first) = folder.waiting.first() {
@@ -339,19 +340,19 @@ fn root(folder: &Folder) -> String {
 }
 
 fn revert(folder: &Folder, effect: &str) -> FolderFix {
-    fix(FixAction::Revert, effect, format!("node folder revert {}", root(folder)))
+    fix(FixAction::Revert, effect, format!("{KITH} folder revert {}", root(folder)))
 }
 
 /// None for a receive-only folder, which publishes nothing.
 fn confirm(folder: &Folder, effect: &str) -> Option<FolderFix> {
-    let command = format!("node folder confirm {}", root(folder));
+    let command = format!("{KITH} folder confirm {}", root(folder));
     (!folder.receive_only).then(|| fix(FixAction::Confirm, effect, command))
 }
 
 fn includes(folder: &Folder, paths: &[String], verb: &str) -> Vec<FolderFix> {
     let fixes = paths.iter().take(PATHS_NAMED).map(|path| {
         let absolute = format!("{}/{path}", folder.path);
-        let command = format!("node folder include {}", in_shell(&absolute));
+        let command = format!("{KITH} folder include {}", in_shell(&absolute));
         let include = fix(FixAction::Include, &format!("{verb} {path}"), command);
         FolderFix { path: Some(absolute), ..include }
     });
@@ -362,7 +363,7 @@ fn includes(folder: &Folder, paths: &[String], verb: &str) -> Vec<FolderFix> {
 pub fn restore_command(path: &str, at_ms: u64) -> String {
     let time = i64::try_from(at_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
     let time = time.unwrap_or(Timestamp::MAX);
-    format!("node folder restore {} --at {time:.3}", in_shell(path))
+    format!("{KITH} folder restore {} --at {time:.3}", in_shell(path))
 }
 
 /// A number with its noun: `1 file`, `2 files`.

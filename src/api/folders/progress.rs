@@ -3,6 +3,7 @@
 use super::notices::{first_few, lag, quantity};
 use super::{Folder, FolderNotice, MemberPresence, MemberProgress, NoticeKind};
 use crate::api::shapes::HexId;
+use crate::text::program::KITH;
 
 /// Why a wait cannot succeed without the user.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -31,8 +32,10 @@ impl Obstacle {
     pub fn remedy(&self) -> String {
         match self {
             Obstacle::Notice(notice) => notice.remedy(),
-            Obstacle::NoMembers => "node folder ticket NAME prints the ticket to join it".into(),
-            Obstacle::NotMember(_) => "node folders NAME lists the members".into(),
+            Obstacle::NoMembers => {
+                format!("{KITH} folder ticket NAME prints the ticket to join it")
+            }
+            Obstacle::NotMember(_) => format!("{KITH} folders NAME lists the members"),
             Obstacle::Legacy(_) => "upgrade it, or choose other members with --for".into(),
         }
     }

@@ -19,6 +19,7 @@ use crate::folders::sharing::{Grant, ShareCommand, ShareError, SharePlan};
 use crate::members::Command;
 use crate::mesh::NodeId;
 use crate::mesh::access::FolderRole;
+use crate::text::program::KITH;
 
 routes![share_folder, unshare_folder];
 
@@ -166,7 +167,7 @@ impl Request<'_> {
     async fn nodes(&self, with: &[String]) -> Result<Vec<NodeId>, Failure> {
         if !(1..=MEMBERS_MAX).contains(&with.len()) {
             let why = format!("the request must name between 1 and {MEMBERS_MAX} nodes");
-            return Err(Failure::usage(why, "node peers lists the nodes"));
+            return Err(Failure::usage(why, &format!("{KITH} peers lists the nodes")));
         }
         let mut nodes = Vec::new();
         for who in with {
@@ -202,12 +203,15 @@ impl Request<'_> {
     fn objection(&self, who: &str, error: &ShareError) -> Failure {
         let failure = self.refusal(Some(who), Refused { why: error.to_string() });
         match error {
-            ShareError::NeedsMemberList => {
-                failure.trying("node members enable creates one; then repeat this on an admin")
+            ShareError::NeedsMemberList => failure.trying(&format!(
+                "{KITH} members enable creates one; then repeat this on an admin"
+            )),
+            ShareError::OlderVersion => failure.trying(&format!(
+                "upgrade it, or give it the ticket that {KITH} folder ticket NAME prints"
+            )),
+            ShareError::NotShared => {
+                failure.trying(&format!("{KITH} folder members NAME lists who has it"))
             }
-            ShareError::OlderVersion => failure
-                .trying("upgrade it, or give it the ticket that node folder ticket NAME prints"),
-            ShareError::NotShared => failure.trying("node folder members NAME lists who has it"),
             _ => failure,
         }
     }

@@ -19,6 +19,7 @@ use crate::api::failure::{Code, Failure, Refusal};
 use crate::api::local_path::expand_home;
 use crate::api::route_group::routes;
 use crate::api::shapes::{HexId, Shaped};
+use crate::text::program::KITH;
 
 /// Default timeout of a wait.
 const TIMEOUT_MS: u64 = 5 * 60 * 1000;
@@ -72,9 +73,9 @@ pub struct FolderWait {
 ///
 /// On a receive-only copy, it waits until this node has received everything.
 #[utoipa::path(post, path = "/api/v1/folders/wait", tag = "files", request_body = AskFolderWait, responses(
-    (status = 200, description = "everything is synced, or the time is up", body = Shaped<FolderWaited>),
+    (status = 200, description = "everything is synced, or the timeout has passed", body = Shaped<FolderWaited>),
     (status = 404, description = "there is no such folder or node", body = Refusal),
-    (status = 409, description = "the wait cannot succeed without the user", body = Refusal),
+    (status = 409, description = "syncing cannot finish without user action", body = Refusal),
 ))]
 async fn wait_for_folders(
     context: web::Data<ApiContext>,
@@ -134,7 +135,7 @@ impl Wait<'_> {
             ]);
         }
         if all.is_empty() {
-            let remedy = "node folder add DIR creates one";
+            let remedy = &format!("{KITH} folder add DIR creates one");
             let why = "there are no synced folders";
             return Err(Failure::new(
                 StatusCode::NOT_FOUND,

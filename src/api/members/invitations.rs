@@ -25,7 +25,7 @@ pub(in crate::api) async fn issue(
     context: &ApiContext,
     asked: &AskInvitation,
 ) -> Result<Issued, Failure> {
-    let what = "cannot make an invitation";
+    let what = "cannot create an invitation";
     if asked.uses == Some(0) || asked.lifetime_s == Some(0) {
         return Err(Failure::usage(
             "uses and lifetime_s must be at least 1",
@@ -33,7 +33,7 @@ pub(in crate::api) async fn issue(
         ));
     }
     if asked.unlimited && asked.uses.is_some() || asked.forever && asked.lifetime_s.is_some() {
-        return Err(Failure::usage("a limit is both given and lifted", "leave one of the two out"));
+        return Err(Failure::usage("a limit is both set and lifted", "omit one of the two"));
     }
     let terms = Terms {
         uses: (!asked.unlimited).then(|| asked.uses.unwrap_or(1)),
@@ -59,7 +59,7 @@ async fn current(context: &ApiContext) -> Answer<Invitations> {
     answer(Invitations { invitations: invitations.collect() })
 }
 
-/// Lists the invitations made on this node
+/// Lists the invitations created on this node
 #[utoipa::path(get, path = "/api/v1/invitations", tag = "see", responses(
     (status = 200, description = "the invitations, without their secrets", body = Shaped<Invitations>),
 ))]

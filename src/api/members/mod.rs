@@ -30,6 +30,7 @@ use crate::members::statement::Name;
 use crate::members::{self, Command, MemberRow, Outcome, OwnerKey, Report, Role};
 use crate::mesh::NodeId;
 use crate::store::random_secret;
+use crate::text::program::{KITH, PROGRAM};
 use crate::text::typed::{bare, folded, joined};
 
 /// How long a removal waits for online members to confirm it, and how often it checks.
@@ -109,8 +110,9 @@ async fn listed(context: &ApiContext, what: &str, who: Option<&str>) -> Result<N
     let report = report(context).await?;
     if report.list.is_none() {
         let refused = Refused { why: members::Refusal::NoList.to_string() };
-        return Err(Failure::refused(what, refused)
-            .trying("without a list, node ban WHO refuses a node on this machine only"));
+        return Err(Failure::refused(what, refused).trying(&format!(
+            "without a list, {KITH} ban WHO blocks a node on this machine only"
+        )));
     }
     let Some(who) = who else { return Ok(context.facts.id) };
     let among = |which: fn(&MemberRow) -> bool| {
@@ -131,7 +133,7 @@ async fn listed(context: &ApiContext, what: &str, who: Option<&str>) -> Result<N
         error => Err(error),
     });
     found.map_err(|error| {
-        Failure::who(who, error).trying("list names and ids with: node members --all")
+        Failure::who(who, error).trying(&format!("list names and ids with: {KITH} members --all"))
     })
 }
 
@@ -192,7 +194,10 @@ async fn accept_members(
 ) -> Answer<Members> {
     let list = joined(&body.list).parse::<members::ListId>();
     let list = list.map_err(|error| {
-        Failure::usage(error.to_string(), "copy it from the list on an admin (there: node members)")
+        Failure::usage(
+            error.to_string(),
+            &format!("copy it from the list on an admin (there: {PROGRAM} members)"),
+        )
     })?;
     let command = if body.force { Command::Return(list) } else { Command::Accept(list) };
     changed(&context, "cannot accept the member list", command).await
@@ -252,7 +257,7 @@ async fn remove_member(
             "the admins were changed elsewhere at the same time, which has undone the removal"
                 .into();
         return Err(Failure::refused(&what, Refused { why })
-            .trying("check node members, and remove it again"));
+            .trying(&format!("check {KITH} members, and remove it again")));
     }
     let others = report
         .rows

@@ -20,29 +20,20 @@ const PHASES: [Phase; 9] = [
 
 /// The counters of [`crate::pieces::exchange`].
 const COUNTED: [CounterFamily; 7] = [
+    one(bytes("pieces_received", "File bytes received, valid or not"), "bytes_received"),
+    one(bytes("pieces_given", "File bytes sent"), "bytes_given"),
+    one(plain("pieces_verified", "Pieces received, verified and stored"), "pieces_verified"),
+    one(plain("pieces_wrong", "Pieces and manifests received with a wrong hash"), "pieces_wrong"),
     one(
-        bytes("pieces_received", "Bytes of files that came over links, good or not"),
-        "bytes_received",
-    ),
-    one(bytes("pieces_given", "Bytes of files written to links"), "bytes_given"),
-    one(
-        plain("pieces_verified", "Pieces that came, had the right hash and were stored"),
-        "pieces_verified",
-    ),
-    one(
-        plain("pieces_wrong", "Pieces and lists of pieces that came with a wrong hash"),
-        "pieces_wrong",
-    ),
-    one(
-        plain("pieces_not_stored", "Pieces that came and that the disk did not take"),
+        plain("pieces_not_stored", "Pieces received that could not be written to disk"),
         "pieces_not_stored",
     ),
     one(
-        plain("pieces_asks_refused", "Asks of others that were answered with nothing"),
+        plain("pieces_asks_refused", "Requests from peers that could not be served"),
         "asks_refused",
     ),
     several(
-        plain("transfers_ended", "Downloads that are over"),
+        plain("transfers_ended", "Finished downloads"),
         "phase",
         &[("done", "gets_done"), ("stopped", "gets_stopped"), ("failed", "gets_failed")],
     ),
@@ -59,22 +50,27 @@ pub(super) fn add_to(sheet: &mut MetricSheet, seen: &Scrape) {
             (labels, count as f64)
         })
     });
-    let about = "Transfers that run, and the last 64 that ended";
+    let about = "Active transfers, and the last 64 that ended";
     sheet.gauges_of(plain("transfers", about), rows);
     let gets = transfers.iter().filter(|t| !t.row.share);
     let rate: u64 = gets.map(|t| t.row.bytes_per_second).sum();
-    let about = "Smoothed rate of all downloads together, bytes per second";
+    let about = "Smoothed total download rate, in bytes per second";
     sheet.gauge(plain("transfers_receiving_bytes_per_second", about), rate as f64);
     let count = |such: &dyn Fn(&&File) -> bool| files.iter().filter(such).count() as f64;
-    sheet.gauge(plain("files", "Files known here"), files.len() as f64);
-    let about = "Files that are given to whoever asks";
+    sheet.gauge(plain("files", "Known files"), files.len() as f64);
+    let about = "Files being served";
     sheet.gauge(plain("files_served", about), count(&|file| file.row.served));
-    let about =
-        "Files with something wrong (changed since they were shared, say); node pieces says what";
+    let about = "Files with a problem, such as a change since they were shared; see kith pieces";
     sheet.gauge(plain("files_with_problem", about), count(&|file| !file.problem.is_empty()));
     let sum = |of: fn(&rows::FileRow) -> u64| files.iter().map(|f| of(&f.row)).sum::<u64>() as f64;
-    sheet.gauge(bytes("files", "Bytes of all files known here, held or not"), sum(|row| row.bytes));
-    sheet.gauge(plain("pieces", "Pieces of all files known here"), sum(|row| row.pieces.into()));
-    sheet.gauge(plain("pieces_held", "Pieces that are here"), sum(|row| row.pieces_held.into()));
+    sheet.gauge(
+        bytes("files", "Total size of all known files, stored here or not"),
+        sum(|row| row.bytes),
+    );
+    sheet.gauge(plain("pieces", "Pieces of all known files"), sum(|row| row.pieces.into()));
+    sheet.gauge(
+        plain("pieces_held", "Pieces stored on this node"),
+        sum(|row| row.pieces_held.into()),
+    );
     sheet.counted(COUNTED, &seen.pieces.counters);
 }

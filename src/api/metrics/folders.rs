@@ -15,9 +15,7 @@ type Gauge = (FamilyInfo, fn(&Folder) -> u64);
 const GAUGES: [Gauge; 12] = [
     (plain("folder_files", "Files and links in a synced folder"), |folder| folder.files),
     (bytes("folder", "Size of the files in a synced folder"), |folder| folder.bytes),
-    (plain("folder_wanted", "Changes of other members that are not here yet"), |folder| {
-        folder.wanted
-    }),
+    (plain("folder_wanted", "Remote changes not yet synced"), |folder| folder.wanted),
     (plain("folder_failing", "Changes that cannot be applied here, at most 100"), |folder| {
         folder.waiting.len() as u64
     }),
@@ -35,7 +33,7 @@ const GAUGES: [Gauge; 12] = [
     (plain("folder_mass_changes", "Mass-change alerts that are not dismissed"), |folder| {
         folder.alerts.len() as u64
     }),
-    (plain("folder_problems", "Problems of a synced folder; node folders says which"), |folder| {
+    (plain("folder_problems", "Problems of a synced folder; see kith folders"), |folder| {
         folder.problems().count() as u64
     }),
     (bytes("folder_history", "Size of the stored versions"), |folder| folder.history.bytes),

@@ -8,11 +8,11 @@ pub(super) fn add_to(sheet: &mut MetricSheet, seen: &Scrape) {
     let figures = &report.figures;
     let listening = report.forwards.iter().filter(|forward| forward.listening).count();
     sheet.gauges(
-        plain("forwards", "Local ports that lead to other nodes"),
+        plain("forwards", "Forwarded local ports"),
         "state",
         [("listening", listening as f64), ("failed", (report.forwards.len() - listening) as f64)],
     );
-    sheet.gauge(plain("offers", "Offers of ports to other nodes"), report.offers.len() as f64);
+    sheet.gauge(plain("offers", "Ports offered to other nodes"), report.offers.len() as f64);
     sheet.gauges(
         plain("forward_connections", "Open forwarded connections"),
         "direction",
@@ -29,12 +29,12 @@ pub(super) fn add_to(sheet: &mut MetricSheet, seen: &Scrape) {
     );
     let about = "Times that a forwarded connection moved to a new stream";
     sheet.counter(plain("forward_resumes", about), figures.resumed);
-    let about = "Requests of other nodes for a port or a relay that were refused";
+    let about = "Refused port and relay requests from other nodes";
     sheet.counter(plain("streams_refused", about), figures.refused);
     sheet.counter(bytes("forward_sent", "Bytes forwarded to other nodes"), figures.sent);
     sheet.counter(bytes("forward_received", "Bytes forwarded from other nodes"), figures.received);
     let about = "Bytes kept until the other node acknowledges them";
     sheet.gauge(bytes("forward_replay_buffers", about), figures.buffered as f64);
-    let about = "Links that this node relays for others";
+    let about = "Connections that this node relays for others";
     sheet.gauge(plain("relayed_links", about), figures.relayed as f64);
 }

@@ -5,47 +5,44 @@ use super::sheet::{FamilyInfo, MetricSheet, bytes, plain, seconds};
 
 /// For each limit: the key of its setting, and its metric.
 const LIMITS: [(&str, FamilyInfo); 12] = [
-    ("network.graph.nodes_max", plain("nodes_max", "Maximum number of nodes known")),
+    ("network.graph.nodes_max", plain("nodes_max", "Maximum number of known nodes")),
     (
         "network.controller.incoming.max_conn_count",
-        plain("links_in_max", "Maximum number of links accepted from others"),
+        plain("links_in_max", "Maximum number of incoming connections"),
     ),
-    ("pieces.transfers_max", plain("transfers_max", "Maximum number of downloads at once")),
-    ("pieces.files_max", plain("files_max", "Maximum number of files shared or being got")),
+    ("pieces.transfers_max", plain("transfers_max", "Maximum number of concurrent downloads")),
+    ("pieces.files_max", plain("files_max", "Maximum number of shared and downloading files")),
     (
         "mail.outbox_letters_max",
-        plain("letters_under_way_max", "Maximum number of letters under way"),
+        plain("letters_under_way_max", "Maximum number of pending messages"),
     ),
     (
         "mail.inbox_letters_max",
-        plain("inbox_letters_max", "Maximum number of letters kept that came"),
+        plain("inbox_letters_max", "Maximum number of messages in the inbox"),
     ),
-    (
-        "mail.inbox_bytes_max",
-        bytes("inbox_max", "Maximum number of bytes of letters kept that came"),
-    ),
+    ("mail.inbox_bytes_max", bytes("inbox_max", "Maximum size of the inbox")),
     (
         "mail.history_letters_max",
-        plain("sent_letters_max", "Maximum number of sent letters remembered"),
+        plain("sent_letters_max", "Maximum number of messages in the sent history"),
     ),
     (
         "relay.kept_bytes_max",
-        bytes("kept_max", "Maximum number of bytes of letters kept for others"),
+        bytes("kept_max", "Maximum size of the messages stored for other nodes"),
     ),
     (
         "relay.packets_per_second",
         plain(
             "packets_per_second_max",
-            "Maximum number of packets taken in a second from all links together",
+            "Maximum number of packets accepted per second from all peers",
         ),
     ),
     (
         "network.controller.peers.heartbeat_period",
-        seconds("heartbeat_period", "Time between heartbeats on a link, unstretched"),
+        seconds("heartbeat_period", "Base interval between heartbeats"),
     ),
     (
         "network.controller.peers.heartbeat_timeout",
-        seconds("heartbeat_timeout", "Silence after which a peer is given up"),
+        seconds("heartbeat_timeout", "Time without heartbeats after which a peer is disconnected"),
     ),
 ];
 

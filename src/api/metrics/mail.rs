@@ -8,16 +8,13 @@ const REPLAYS: &str = "replays_remembered";
 
 /// The counters of [`crate::mail::courier`].
 const COUNTED: [CounterFamily; 10] = [
+    one(plain("letters_received", "Messages received and stored on disk"), "letters_received"),
     one(
-        plain("letters_received", "Letters that came and are safe on the disk"),
-        "letters_received",
-    ),
-    one(
-        plain("letters_duplicate", "Letters that came once more; they are signed for again"),
+        plain("letters_duplicate", "Duplicate messages received; they are acknowledged again"),
         "letters_duplicate",
     ),
     several(
-        plain("letters_ended", "Letters sent from here that are over"),
+        plain("letters_ended", "Sent messages that reached a final state"),
         "state",
         &[
             ("delivered", "letters_delivered"),
@@ -25,13 +22,10 @@ const COUNTED: [CounterFamily; 10] = [
             ("failed", "letters_failed"),
         ],
     ),
-    one(
-        plain("letters_retried", "Times that a letter was sent again, another way"),
-        "letters_retried",
-    ),
-    one(plain("receipts_sent", "Receipts sent for letters that came"), "receipts_sent"),
+    one(plain("letters_retried", "Message retries over another route"), "letters_retried"),
+    one(plain("receipts_sent", "Delivery receipts sent"), "receipts_sent"),
     several(
-        plain("letters_dropped", "Sealed letters that came and were not taken"),
+        plain("letters_dropped", "Encrypted messages received and rejected"),
         "reason",
         &[
             ("key", "letters_dropped_key"),
@@ -44,11 +38,11 @@ const COUNTED: [CounterFamily; 10] = [
             ("not_granted", "letters_dropped_not_granted"),
         ],
     ),
-    one(plain("packets_received", "Packets that came"), "packets_received"),
-    one(plain("packets_forwarded", "Packets of others that were passed on"), "packets_forwarded"),
-    one(plain("packets_sent", "Packets of this node that left"), "packets_sent"),
+    one(plain("packets_received", "Packets received"), "packets_received"),
+    one(plain("packets_forwarded", "Packets relayed for other nodes"), "packets_forwarded"),
+    one(plain("packets_sent", "Packets sent by this node"), "packets_sent"),
     several(
-        plain("packets_dropped", "Packets that were dropped"),
+        plain("packets_dropped", "Packets dropped"),
         "reason",
         &[
             ("busy", "packets_dropped_busy"),
@@ -63,35 +57,38 @@ const COUNTED: [CounterFamily; 10] = [
 ];
 
 pub(super) fn add_to(sheet: &mut MetricSheet, seen: &Scrape) {
-    let about = "Letters that came and that nobody has been shown";
+    let about = "Unread messages";
     sheet.gauge(plain("letters_unread", about), seen.mail.unread as f64);
     let Some(figures) = &seen.figures else { return };
     let under_way = figures.under_way.iter().map(|(state, n)| (*state, *n as f64));
-    let about = "Letters sent from here that are not over";
+    let about = "Sent messages that are still pending";
     sheet.gauges(plain("letters_under_way", about), "state", under_way);
     let amounts = &figures.amounts;
-    sheet.gauge(plain("inbox_letters", "Letters kept that came"), amounts.inbox_letters as f64);
-    sheet.gauge(bytes("inbox", "Bytes of letters kept that came"), amounts.inbox_bytes as f64);
-    let about = "Letters sent from here that are over and remembered";
+    sheet.gauge(plain("inbox_letters", "Messages in the inbox"), amounts.inbox_letters as f64);
+    sheet.gauge(bytes("inbox", "Size of the messages in the inbox"), amounts.inbox_bytes as f64);
+    let about = "Messages in the sent history";
     sheet.gauge(plain("sent_letters", about), amounts.sent_letters as f64);
-    let about = "Nodes that pass letters on, by whether letters of this node go through them";
+    let about = "Relays, by whether this node's messages use them";
     let relays = figures.relays.iter().map(|(state, n)| (*state, *n as f64));
     sheet.gauges(plain("relays", about), "state", relays);
-    let about = "Nodes that agreed to keep letters for this one";
+    let about = "Mailboxes that store messages for this node";
     sheet.gauge(plain("mailboxes", about), figures.mailboxes as f64);
-    let about = "Whether this node passes packets on for others";
+    let about = "Whether this node relays packets for others";
     sheet.flag(plain("relay_volunteer", about), figures.volunteer);
-    let about = "Whether this node keeps letters for others that are away";
+    let about = "Whether this node stores messages for offline nodes";
     sheet.flag(plain("mailbox_volunteer", about), figures.mailbox);
     let (readers, letters) = figures.kept;
-    sheet.gauge(plain("kept_readers", "Nodes that letters are kept for"), readers as f64);
-    sheet.gauge(plain("kept_letters", "Letters kept for others, about"), letters as f64);
-    let about = "Bytes of letters kept for others";
+    sheet.gauge(plain("kept_readers", "Nodes for which messages are stored"), readers as f64);
+    sheet.gauge(
+        plain("kept_letters", "Approximate number of messages stored for other nodes"),
+        letters as f64,
+    );
+    let about = "Size of the messages stored for other nodes";
     sheet.gauge(bytes("kept", about), amounts.kept_bytes as f64);
-    let about = "Packets that wait for a neighbor";
+    let about = "Packets queued for a neighbor";
     sheet.gauge(plain("packets_waiting", about), figures.packets_waiting as f64);
     let replays = figures.counters.iter().find(|(name, _)| *name == REPLAYS);
-    let about = "Packets remembered so that none is taken twice";
+    let about = "Entries in the replay cache";
     sheet.gauge(plain("replays_remembered", about), replays.map_or(0, |(_, n)| *n) as f64);
     sheet.counted(COUNTED, &figures.counters);
 }

@@ -28,15 +28,15 @@ const LANES: [(Lane, &str); 3] =
 
 /// The counters of [`crate::mesh::peers`].
 const COUNTED: [CounterFamily; 14] = [
-    one(plain("carried_dials", "Dials over other nodes"), "carried_dials_begun"),
+    one(plain("carried_dials", "Relayed connection attempts"), "carried_dials_begun"),
     several(
-        plain("carried_links", "Links over other nodes that came up and went down"),
+        plain("carried_links", "Relayed connections opened and closed"),
         "event",
         &[("up", "carried_links_up"), ("down", "carried_links_down")],
     ),
-    one(plain("dials", "Dials begun"), "dials_begun"),
+    one(plain("dials", "Connection attempts"), "dials_begun"),
     several(
-        plain("dials_failed", "Dials that ended before the other end said who it is"),
+        plain("dials_failed", "Connection attempts that ended before the peer authenticated"),
         "reason",
         &[
             ("refused", "dials_failed_refused"),
@@ -48,12 +48,12 @@ const COUNTED: [CounterFamily; 14] = [
         ],
     ),
     several(
-        plain("links_up", "Links that came up, by who dialled"),
+        plain("links_up", "Connections established, by direction"),
         "direction",
         &[("in", "links_up_in"), ("out", "links_up_out")],
     ),
     several(
-        plain("links_down", "Links that went down"),
+        plain("links_down", "Connections closed"),
         "reason",
         &[
             ("left", "links_down_left"),
@@ -66,46 +66,37 @@ const COUNTED: [CounterFamily; 14] = [
     one(
         plain(
             "links_broken",
-            "Links that broke and were dialled again at once, whatever came of it",
+            "Broken connections that were retried immediately, successfully or not",
         ),
         "links_broken",
     ),
     one(
-        plain(
-            "links_surplus",
-            "Links given up because there were enough, in a network that is not full",
-        ),
+        plain("links_surplus", "Connections closed as unneeded in a partial mesh"),
         "links_surplus",
     ),
     several(
-        plain("links_refused", "Peers that were known and not let in"),
+        plain("links_refused", "Identified peers that were refused"),
         "reason",
         &[("denied", "links_denied"), ("full", "links_refused_full")],
     ),
     several(
-        plain("verdicts", "Peers of which nothing was heard: by nobody, or here alone"),
+        plain("verdicts", "Heartbeat timeouts, by whether other nodes could still reach the peer"),
         "verdict",
         &[("silent", "verdicts_silent"), ("vouched", "verdicts_vouched")],
     ),
     one(
-        plain(
-            "handshakes_failed",
-            "Connections of others that ended before they said who they are",
-        ),
+        plain("handshakes_failed", "Incoming connections that ended before the peer authenticated"),
         "handshakes_failed",
     ),
     one(
-        plain(
-            "handshakes_evicted",
-            "Handshakes of others that were ended to make room for newer ones",
-        ),
+        plain("handshakes_evicted", "Incoming handshakes evicted to make room for newer ones"),
         "handshakes_evicted",
     ),
     one(
-        plain("connections_refused", "Connections from an address that has as many as it may"),
+        plain("connections_refused", "Connections over the per-address limit"),
         "connections_refused",
     ),
-    one(plain("sightings", "Nodes seen announced on the local network, each time"), "sighted"),
+    one(plain("sightings", "mDNS announcements seen"), "sighted"),
 ];
 
 pub(super) fn add_to(sheet: &mut MetricSheet, context: &ApiContext, seen: &Scrape) {
@@ -114,7 +105,7 @@ pub(super) fn add_to(sheet: &mut MetricSheet, context: &ApiContext, seen: &Scrap
         links(sheet, rows);
     }
     if let Some(status) = &seen.status {
-        let about = "Handshakes under way, of both directions";
+        let about = "Handshakes in progress, in both directions";
         sheet.gauge(plain("handshakes", about), status.handshakes as f64);
         sheet.counted(COUNTED, &status.counters);
     }
@@ -124,17 +115,17 @@ pub(super) fn add_to(sheet: &mut MetricSheet, context: &ApiContext, seen: &Scrap
 fn graph(sheet: &mut MetricSheet, view: &View) {
     let nodes = |state| view.nodes.iter().filter(|node| node.state == state).count() as f64;
     sheet.gauges(
-        plain("nodes", "Nodes known, this one included"),
+        plain("nodes", "Known nodes, including this one"),
         "state",
         STATES.map(|state| (state.as_str(), nodes(state))),
     );
     let links = |confirmed| view.links.iter().filter(|l| l.confirmed == confirmed).count() as f64;
     sheet.gauges(
-        plain("graph_links", "Links of the whole network, by whether both ends list them"),
+        plain("graph_links", "Links in the whole network, by whether both ends report them"),
         "state",
         [("confirmed", links(true)), ("half-open", links(false))],
     );
-    let about = "When who is there or linked to whom changed last, Unix time";
+    let about = "Last change of the topology, Unix time";
     sheet.gauge(seconds("graph_changed_timestamp", about), view.changed_ms as f64 / 1000.0);
 }
 
@@ -143,17 +134,17 @@ fn links(sheet: &mut MetricSheet, rows: &[PeerRow]) {
     let direct = |r: &&PeerRow| r.link == LinkPhase::Up && r.carriers.is_empty();
     let up = |dir| move |r: &&PeerRow| direct(r) && r.direction == Some(dir);
     sheet.gauges(
-        plain("links", "Own links that are up, by who dialled"),
+        plain("links", "This node's connections, by direction"),
         "direction",
         [("in", count(&up(Direction::In))), ("out", count(&up(Direction::Out)))],
     );
-    let about = "Own links that other nodes carry";
+    let about = "This node's relayed connections";
     sheet.gauge(plain("links_over_others", about), count(&|r| !r.carriers.is_empty()));
-    let about = "Peers that are being dialled or greeted";
+    let about = "Peers that are connecting or in the handshake";
     sheet.gauge(plain("peers_connecting", about), count(&|r| r.link == LinkPhase::Connecting));
-    sheet.gauge(plain("peers_pinned", "Nodes trusted by hand"), count(&|r| r.pinned));
-    sheet.gauge(plain("peers_banned", "Nodes that are banned"), count(&|r| r.banned));
-    let about = "Peers and addresses with something in the way of a link; node peers says what";
+    sheet.gauge(plain("peers_pinned", "Pinned nodes"), count(&|r| r.pinned));
+    sheet.gauge(plain("peers_banned", "Banned nodes"), count(&|r| r.banned));
+    let about = "Peers and addresses with a connection problem; see kith peers";
     sheet.gauge(plain("peers_with_problem", about), count(&|r| r.problem.is_some()));
     let measured = || {
         let up = rows.iter().filter(|row| row.link == LinkPhase::Up);
@@ -165,15 +156,18 @@ fn links(sheet: &mut MetricSheet, rows: &[PeerRow]) {
         let labels: Labels = vec![("peer", peer), ("label", escape(&row.label))];
         (labels, rtt)
     };
-    let about = "Smoothed round trip of an own link";
+    let about = "Smoothed round-trip time of a connection";
     sheet.gauges_of(seconds("link_rtt", about), measured().take(LINKS_MAX).map(one));
     let longest = measured().map(|(_, rtt)| rtt).fold(0.0, f64::max);
-    sheet.gauge(seconds("link_rtt_max", "Longest smoothed round trip of all own links"), longest);
+    sheet.gauge(
+        seconds("link_rtt_max", "Highest smoothed round-trip time of this node's connections"),
+        longest,
+    );
 }
 
 fn traffic(sheet: &mut MetricSheet, tally: &LinkCounters) {
     let direction = |word: &str| vec![("direction", word.to_owned())];
-    let about = "Bytes on connections to other nodes as the network carries them: encrypted, handshakes included";
+    let about = "Bytes on the wire to and from other nodes, including encryption and handshakes";
     let both = [(direction("in"), tally.bytes_in.now()), (direction("out"), tally.bytes_out.now())];
     sheet.counters_of(bytes("link", about), both);
     let lanes = |of: &ByLane, word: &str| {
@@ -184,17 +178,16 @@ fn traffic(sheet: &mut MetricSheet, tally: &LinkCounters) {
         };
         LANES.map(lane)
     };
-    let about = "Frames on links, by the lane that such frames wait in";
+    let about = "Frames on connections, by priority lane";
     let both = [lanes(&tally.frames_in, "in"), lanes(&tally.frames_out, "out")];
     sheet.counters_of(plain("link_frames", about), both.into_iter().flatten());
-    let about = "Frames that were not sent because their lane was full";
+    let about = "Frames dropped because their lane was full";
     let refused = |(lane, name): (Lane, &str)| {
         (vec![("lane", name.to_owned())], tally.frames_refused.of(lane).now())
     };
     sheet.counters_of(plain("link_frames_refused", about), LANES.map(refused));
-    sheet.counter(bytes("carried", "Bytes passed on for other nodes"), tally.carried_bytes.now());
-    let about =
-        "Records of other nodes not taken: conflicting, over a peer's budget, or without room";
+    sheet.counter(bytes("carried", "Bytes relayed for other nodes"), tally.carried_bytes.now());
+    let about = "Rejected node records: conflicting, over a peer's budget, or over capacity";
     sheet.counter(plain("records_dropped", about), tally.records_dropped.now());
     tree(sheet, &tally.tree);
 }
@@ -202,20 +195,20 @@ fn traffic(sheet: &mut MetricSheet, tally: &LinkCounters) {
 /// Adds the metrics of the broadcast tree, which large networks use to spread records.
 fn tree(sheet: &mut MetricSheet, tree: &PlumtreeGauges) {
     let arrival = |word: &str| vec![("arrival", word.to_owned())];
-    let about = "News that neighbors pushed, by whether it was here already";
+    let about = "Gossip messages pushed by neighbors, by whether they were duplicates";
     let both =
         [(arrival("first"), tree.firsts.now()), (arrival("duplicate"), tree.duplicates.now())];
     sheet.counters_of(plain("news_pushed", about), both);
-    let about = "Links over which news came that was not here yet, added up";
+    let about = "Total hops travelled by new gossip messages";
     sheet.counter(plain("news_hops", about), tree.hops.now());
-    let about = "The most links over which one piece of news came";
+    let about = "Most hops travelled by one gossip message";
     sheet.gauge(plain("news_hops_max", about), tree.hops_max.now() as f64);
-    let about = "Names of news told to neighbors that should have it from others";
+    let about = "Gossip ids announced to neighbors instead of the full message";
     sheet.counter(plain("news_named", about), tree.names.now());
-    let about = "News asked for because it did not come after its name";
+    let about = "Gossip messages requested because they were announced but not received";
     sheet.counter(plain("news_grafted", about), tree.grafts.now());
-    let about = "Links taken out of the tree because they brought what was here";
+    let about = "Links pruned from the broadcast tree because they delivered duplicates";
     sheet.counter(plain("news_links_pruned", about), tree.prunes.now());
-    let about = "News and names without room or share, left to the comparison of digests";
+    let about = "Gossip messages and ids dropped over capacity or quota, and left to anti-entropy";
     sheet.counter(plain("news_crowded", about), tree.crowded.now());
 }

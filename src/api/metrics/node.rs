@@ -10,11 +10,11 @@ use crate::text::escape;
 pub(super) fn add_to(sheet: &mut MetricSheet, context: &ApiContext, seen: &Scrape) {
     let (facts, tally) = (&context.facts, &context.facts.tally);
     sheet.info(
-        plain("build", "The program"),
+        plain("build", "Build information"),
         vec![("version", env!("CARGO_PKG_VERSION").to_owned())],
     );
     let who = vec![("id", facts.id.to_string()), ("label", escape(&facts.label))];
-    sheet.info(plain("node", "Who this node is"), who);
+    sheet.info(plain("node", "This node's identity"), who);
     sheet.gauge(
         seconds("uptime", "Time since the daemon started"),
         facts.started.elapsed().as_secs_f64(),
@@ -27,20 +27,19 @@ pub(super) fn add_to(sheet: &mut MetricSheet, context: &ApiContext, seen: &Scrap
         ("forwarder", seen.forwards.is_some()),
     ];
     sheet.gauges(
-        plain("service_up", "Whether this part of the daemon answered this scrape"),
+        plain("service_up", "Whether this part of the daemon responded to this scrape"),
         "service",
         answers.map(|(service, up)| (service, f64::from(u8::from(up)))),
     );
     if let Some(status) = &seen.status {
-        let about = "Whether a link is up, or nobody is configured to be joined";
+        let about = "Whether a peer is connected, or none is configured";
         sheet.flag(plain("joined", about), status.joined);
-        let about = "Things that a person should look at; node status says which";
+        let about = "Problems that need attention; see kith status";
         let of_folders = seen.folders.iter().flatten().flat_map(Folder::problems).count();
         let lost_folders = usize::from(facts.alarms.text(Topic::FoldersLost).is_some());
         let problems = status.problems.len() + of_folders + lost_folders;
         sheet.gauge(plain("problems", about), problems as f64);
-        let about =
-            "How badly this machine runs the daemon: 0 is well, 8 is worst and stretches all waits";
+        let about = "Local health score: 0 is healthy, 8 is overloaded and extends all timeouts";
         sheet.gauge(plain("slowness_level", about), f64::from(status.health));
     }
     let about = "Whether a damaged folders.redb was set aside, so that its folders are not synced";
@@ -48,15 +47,15 @@ pub(super) fn add_to(sheet: &mut MetricSheet, context: &ApiContext, seen: &Scrap
         plain("folders_database_lost", about),
         facts.alarms.text(Topic::FoldersLost).is_some(),
     );
-    let about = "How often all actors were built again after one had failed";
+    let about = "Restarts of all actors after one failed";
     sheet.counter(plain("actor_rebuilds", about), tally.rebuilds.now());
-    let about = "Messages between actors that were lost because a mailbox was full";
+    let about = "Actor messages dropped because a mailbox was full";
     sheet.counter(plain("messages_lost", about), lost());
     let about = "Turns of the actors that share the main thread";
     sheet.counter(plain("turns", about), tally.turns.now());
-    let about = "Turns that kept the other actors waiting for more than 5 ms";
+    let about = "Turns that blocked the other actors for more than 5 ms";
     sheet.counter(plain("turns_long", about), tally.turns_long.now());
-    sheet.time(seconds("turns", "Time that all turns took together"), in_seconds(&tally.turns_us));
+    sheet.time(seconds("turns", "Total time spent in actor turns"), in_seconds(&tally.turns_us));
 }
 
 fn in_seconds(us: &crate::net::counters::Count) -> f64 {

@@ -30,13 +30,13 @@ pub(super) fn add_to(sheet: &mut MetricSheet) {
     let fds = fs::read_dir("/proc/self/fd").map(|fds| fds.count().saturating_sub(1));
     process.open_fds = fds.ok().map(|count| count as f64);
     if let Some(cpu_s) = process.cpu_s {
-        sheet.time(seconds("cpu", "Processor time of all threads, user and system"), cpu_s);
+        sheet.time(seconds("cpu", "User and system CPU time of all threads"), cpu_s);
     }
-    let about = "When the process started, Unix time";
+    let about = "Process start time, Unix time";
     let gauges = [
         (seconds("start_time", about), process.started_s),
-        (bytes("resident_memory", "Memory in RAM"), process.resident_bytes),
-        (bytes("virtual_memory", "Address space"), process.virtual_bytes),
+        (bytes("resident_memory", "Resident memory"), process.resident_bytes),
+        (bytes("virtual_memory", "Virtual memory"), process.virtual_bytes),
         (plain("threads", "Threads of the process"), process.threads),
         (plain("open_fds", "Open file descriptors"), process.open_fds),
         (plain("max_fds", "Maximum number of open file descriptors"), process.max_fds),

@@ -18,42 +18,42 @@ use super::super::shapes::{
     CameEvent, DeletedEvent, FolderEvent, Gone, LogLine, Missed, OutboxEvent, Whole,
 };
 
-const ABOUT: &str = "The control API of one kith daemon, on a loopback address only. Address and token are in the \
-state directory, in `control.addr` and `control.token`. Every answer that is JSON has `\"schema\": 1`; fields may be \
-added, none is renamed. Times are Unix milliseconds, ids are hex digits. Text of other nodes (labels, names, letters, \
-reasons) is what they wrote: escape it before you show it.";
+const ABOUT: &str = "The control API of one kith daemon, served on loopback only. The address and token are in `control.addr` \
+     and `control.token` in the state directory. Every JSON response has `\"schema\": 1`; fields may be \
+     added, none is renamed. Times are Unix milliseconds, and ids are hexadecimal. Text from other nodes \
+     (labels, names, messages, reasons) is untrusted: escape it before you display it.";
 
 /// The name of the session cookie. `PORT` stands for the port of the API.
 const COOKIE: &str = "kith-PORT";
 
 /// Groups of routes in display order.
 const TAGS: [(&str, &str); 6] = [
-    ("health", "Whether it runs and whether it can be used; open to all"),
-    ("see", "What the daemon knows"),
+    ("health", "Liveness and readiness; no token needed"),
+    ("see", "Reading the daemon's state"),
     ("steer", "Controlling the daemon"),
-    ("files", "Sharing and getting files"),
-    ("letters", "Sending and reading letters"),
-    ("page", "Opening browser sessions"),
+    ("files", "Sharing and downloading files"),
+    ("letters", "Sending and reading messages"),
+    ("page", "Browser sign-in"),
 ];
 
 /// Errors that any route may return: status, name, condition.
 const REFUSALS: [(&str, &str, &str); 8] = [
     ("400", "BadRequest", "The path, the query or the body is invalid."),
-    ("401", "Unauthorized", "The request carries no token of this daemon."),
+    ("401", "Unauthorized", "The request has no valid token."),
     ("403", "Forbidden", "The request comes from a web page of another origin."),
-    ("405", "MethodNotAllowed", "The route answers another method: see the header Allow."),
-    ("413", "TooLarge", "The body is too long: the limit is 1 MiB, and a third more for a letter."),
+    ("405", "MethodNotAllowed", "Method not allowed: see the Allow header."),
+    (
+        "413",
+        "TooLarge",
+        "The body is too large: the limit is 1 MiB, and a third more for a message.",
+    ),
     ("415", "NotJson", "The content type is not application/json."),
     (
         "421",
         "Misdirected",
         "The Host header does not name this daemon's loopback address and port.",
     ),
-    (
-        "503",
-        "Unavailable",
-        "No answer in time, not ready, shutting down, or too many event streams.",
-    ),
+    ("503", "Unavailable", "Timed out, not ready, shutting down, or too many event streams."),
 ];
 
 /// Schemas that no route returns directly: errors, and the events of the stream.
@@ -126,7 +126,7 @@ fn secure(document: &mut OpenApi) {
         .description(Some("the content of control.token in the state directory"))
         .build();
     let cookie = key(COOKIE, "set by POST /api/v1/session");
-    let page = key(PAGE_HEADER, "page_key in the answer to POST /api/v1/session");
+    let page = key(PAGE_HEADER, "page_key in the response to POST /api/v1/session");
     let components = document.components.get_or_insert_default();
     components.add_security_scheme("token", SecurityScheme::Http(bearer));
     components.add_security_scheme("cookie", SecurityScheme::ApiKey(ApiKey::Cookie(cookie)));

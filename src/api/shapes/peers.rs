@@ -62,7 +62,7 @@ pub struct Peer {
 /// The schema of an optional [`Direction`].
 fn direction() -> Object {
     let types = SchemaType::from_iter([Type::String, Type::Null]);
-    let about = "Who dialled, if a link is up.";
+    let about = "The direction of the connection, if there is one.";
     let words = [Some("out"), Some("in"), None];
     let words = ObjectBuilder::new().enum_values(Some(words));
     words.schema_type(types).description(Some(about)).build()

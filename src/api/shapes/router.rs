@@ -34,7 +34,7 @@ pub struct Router {
 /// The schema of an optional [`PortProtocol`].
 fn protocol() -> Object {
     let types = SchemaType::from_iter([Type::String, Type::Null]);
-    let about = "The protocol that it understands.";
+    let about = "The port mapping protocol that it supports.";
     let words = [Some("pcp"), Some("nat-pmp"), Some("upnp"), None];
     let words = ObjectBuilder::new().enum_values(Some(words));
     words.schema_type(types).description(Some(about)).build()

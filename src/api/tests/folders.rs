@@ -62,9 +62,9 @@ async fn the_state_keeps_its_released_meaning() {
 #[actix::test]
 async fn problems_degrade_the_status_but_not_the_readiness() {
     let cases: [(Change, &str); 7] = [
-        (|shown| shown.row.stopped = Some(Stop::RootMissing), "node folder move /srv/notes DIR"),
+        (|shown| shown.row.stopped = Some(Stop::RootMissing), "kith folder move /srv/notes DIR"),
         (hold, "7 local changes held, because the file system at photos is not mounted"),
-        (alert, "node folder restore /srv/notes --at 2023-11-14T22:13:20.120Z"),
+        (alert, "kith folder restore /srv/notes --at 2023-11-14T22:13:20.120Z"),
         (|shown| shown.row.history.fills_disk = true, ".kith/trash"),
         (|shown| shown.row.limit_reached = true, "limit"),
         (|shown| shown.unsaved = Some("the disk is full".into()), "index cannot be saved"),
@@ -198,7 +198,7 @@ async fn a_wait_does_not_succeed_while_anything_is_unconfirmed() {
 async fn a_wait_that_needs_the_user_fails_with_the_reason() {
     let cases: [(Change, &str); 5] = [
         (|shown| shown.row.paused = true, "paused"),
-        (|shown| shown.row.stopped = Some(Stop::RootMissing), "not there"),
+        (|shown| shown.row.stopped = Some(Stop::RootMissing), "missing"),
         (hold, "held"),
         (|shown| shown.row.members.clear(), "no other member"),
         (

@@ -92,7 +92,7 @@ async fn what_is_no_letter_is_refused_before_anybody_is_asked() {
         assert_eq!((status.as_u16(), &body["error"]["code"]), (400, &json!("usage")), "{shown}");
     }
     let (_, body) = post(&fake, "/api/v1/letters", json!({"to": "alice", "text": "hi"})).await;
-    assert_eq!(body["error"]["why"], "it is addressed to this node itself");
+    assert_eq!(body["error"]["why"], "the recipient is this node");
     assert_eq!(asked(&fake), [""; 0]);
 }
 
@@ -135,15 +135,19 @@ async fn who_is_meant_is_never_guessed() {
     };
     assert_eq!(warnings("22222222").await, "");
     assert_eq!(warnings("bob").await, "", "pinned by hand");
-    assert!(warnings("127.0.0.1:9002").await.contains("announces that address"));
+    assert!(warnings("127.0.0.1:9002").await.contains("advertises that address"));
     let (status, body) = push("127.0.0.1").await;
-    assert_eq!((status, &body["error"]["why"]), (409, &json!("5 nodes fit")), "not alice herself");
+    assert_eq!(
+        (status, &body["error"]["why"]),
+        (409, &json!("5 nodes match")),
+        "not alice herself"
+    );
     fake.mail.pins.lock().unwrap().places = vec![id(2)];
     assert_eq!(warnings("127.0.0.1:9002").await, "", "seen there first");
     fake.mail.pins.lock().unwrap().places.clear();
     asked(&fake);
     let warned = warnings("10.9.8.7:4000").await;
-    assert!(warned.contains("node unpin 22222222"), "{warned}");
+    assert!(warned.contains("kith unpin 22222222"), "{warned}");
     assert_eq!(asked(&fake)[0], "connect 10.9.8.7:4000");
     *fake.refuse.lock().unwrap() = true;
     let (status, body) = push("10.9.8.7:4001").await;
@@ -230,9 +234,14 @@ async fn letters_are_listed_with_their_conversations() {
 async fn one_letter_is_found_by_its_id_or_the_beginning_of_it() {
     let fake = Fake::default();
     let whole = letter_id(2).to_string();
-    for text in
-        [whole.as_str(), "22222222", "222222222222", "%2022222222%E2%80%A6", "letter%2022222222"]
-    {
+    for text in [
+        whole.as_str(),
+        "22222222",
+        "222222222222",
+        "%2022222222%E2%80%A6",
+        "letter%2022222222",
+        "message%2022222222",
+    ] {
         let (status, body) = get(&fake, &format!("/api/v1/letters/{text}")).await;
         assert_eq!((status.as_u16(), &body["id"]), (200, &json!(whole)), "{text}");
     }

@@ -197,7 +197,7 @@ async fn path_and_why_find_who_is_meant() {
     assert_eq!(get(&fake, "/api/v1/why/mallory").await.1["state"], "unknown");
     let (status, body) = get(&fake, "/api/v1/why/no%20one%2F").await;
     assert_eq!(status, 404);
-    assert_eq!(body["error"]["what"], "cannot tell who \"no one/\" is");
+    assert_eq!(body["error"]["what"], "cannot identify the node \"no one/\"");
 }
 
 #[actix::test]
@@ -251,7 +251,7 @@ async fn a_ping_goes_over_the_link_if_there_is_one_and_over_others_if_not() {
     let (_, far) = ping("carol").await;
     assert_eq!((&far["rtt_us"], &far["hops"]), (&json!(45_430), &json!(2)));
     let (status, own) = ping("alice").await;
-    assert_eq!((status.as_u16(), &own["error"]["why"]), (409, &json!("that is this node itself")));
+    assert_eq!((status.as_u16(), &own["error"]["why"]), (409, &json!("that is this node")));
 }
 
 #[actix::test]
@@ -262,7 +262,7 @@ async fn what_a_node_cannot_do_to_itself_is_refused_by_name() {
         for who in ["alice", " Alice (11111111) "] {
             let (status, answer) = post(&fake, &path, json!({"who": who})).await;
             let why = &answer["error"]["why"];
-            assert_eq!((status.as_u16(), why), (409, &json!("that is this node itself")), "{verb}");
+            assert_eq!((status.as_u16(), why), (409, &json!("that is this node")), "{verb}");
         }
     }
     assert!(asked(&fake).iter().all(|what| what == "peers"), "nothing was changed");
@@ -274,10 +274,10 @@ async fn what_a_node_cannot_do_to_itself_is_refused_by_name() {
 async fn stopping_and_leaving_differ() {
     let fake = Fake::default();
     assert_eq!(post(&fake, "/api/v1/stop", json!({})).await.0, 200);
-    assert_eq!(asked(&fake), ["shutdown node stop false"]);
+    assert_eq!(asked(&fake), ["shutdown the stop command false"]);
     // `curl -X POST` sends no body, so the API must accept that.
     assert_eq!(send(&fake, request(Method::POST, "/api/v1/leave")).await.0, 200);
-    assert_eq!(asked(&fake), ["settings", "shutdown node leave true"]);
+    assert_eq!(asked(&fake), ["settings", "shutdown the leave command true"]);
 }
 
 #[actix::test]
@@ -319,5 +319,5 @@ async fn what_is_open_says_how_we_are() {
     let lonely = Fake { lonely: true, ..Fake::default() };
     let (status, body) = send(&lonely, bare("/readyz")).await;
     assert_eq!(status, 503);
-    assert!(body.contains("no link to any other node"), "{body}");
+    assert!(body.contains("no peers are connected"), "{body}");
 }

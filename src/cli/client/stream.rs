@@ -78,7 +78,7 @@ impl<R: BufRead> Iterator for Events<R> {
 }
 
 fn too_long() -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, "an event is far too long")
+    io::Error::new(io::ErrorKind::InvalidData, "an event is too long")
 }
 
 #[cfg(test)]
@@ -122,7 +122,7 @@ mod tests {
         let line = format!("data: {}\n", "x".repeat(60_000));
         let lines = line.repeat(EVENT_BYTES_MAX / 60_000 + 1).into_bytes();
         for text in [vec![b'x'; EVENT_BYTES_MAX + 9], lines] {
-            assert_eq!(read(&text)[0], Err("an event is far too long".into()));
+            assert_eq!(read(&text)[0], Err("an event is too long".into()));
         }
         assert!(read(b"data: \xff\n\n")[0].is_err());
         // Any number of comments is fine.

@@ -404,7 +404,7 @@ fn a_number_that_means_another_transfer_is_not_followed() {
         let client = api(fake.clone());
         then(&fake, change);
         let lost = files::get_one(&client, &ask, file(10), &QUIET).unwrap_err();
-        assert!(format!("{lost:?}").contains("cannot follow the get"), "{lost:?}");
+        assert!(format!("{lost:?}").contains("lost track of the download"), "{lost:?}");
         assert_eq!(lost.exit(), Exit::Failed);
     }
 }

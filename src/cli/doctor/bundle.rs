@@ -107,23 +107,23 @@ pub fn contents(
 
 /// Describes the content to readers of the file.
 fn about(with_names: bool) -> String {
-    let names = if with_names { "" } else { ", no name of a file" };
+    let names = if with_names { "" } else { ", no file names" };
     format!(
-        "made by node doctor: checks, status, peers, graph, transfers, settings with their origin, the \
-         system, the last lines of the log; no key, token, secret or letter{names}"
+        "created by kith doctor: checks, status, peers, graph, transfers, settings with their origin, system \
+         information and the last log lines; no keys, tokens, secrets or messages{names}"
     )
 }
 
 /// Describes the content to the user who creates the file.
 pub fn description(file: &Path, with_names: bool) -> String {
     let files = match with_names {
-        true => "what was asked for with --with-names: the names and paths of files",
-        false => "of files only sizes and rates; their names with --with-names",
+        true => "it includes file names and paths (--with-names)",
+        false => "for files, only sizes and rates (--with-names adds their names)",
     };
     format!(
-        "wrote {}: these checks, status, peers, graph, transfers, settings, the system, the last log lines\n  \
-         it holds the labels, ids and addresses of the nodes; {files}\n  \
-         it holds no key, token, secret or letter; read it before you send it\n",
+        "wrote {}: these checks, status, peers, graph, transfers, settings, system information and the last \
+         log lines\n  it contains the names, ids and addresses of the nodes; {files}\n  it contains no keys, \
+         tokens, secrets or messages; review it before you send it\n",
         escape_to(&file.display().to_string(), 200)
     )
 }
@@ -138,7 +138,7 @@ pub fn write(file: &Path, contents: &Value) -> Result<(), CliError> {
             Exit::Failed,
             "cannot write the bundle",
             why,
-            "name a file that is not there yet",
+            "choose a file that does not exist yet",
         )
     })
 }
@@ -237,7 +237,7 @@ fn log(client: &Client, with_names: bool) -> Value {
     let mut lines: Vec<Value> =
         client.first_events(LOG_WAIT).into_iter().filter_map(line).collect();
     if lines.is_empty() {
-        return "this daemon does not tell them; they are on its standard error".into();
+        return "this daemon does not provide its log; see its standard error".into();
     }
     lines.drain(..lines.len().saturating_sub(LOG_LINES_MAX));
     lines.into()
@@ -303,8 +303,7 @@ mod tests {
         let said = [
             event("letter", json!({"id": "x", "text": "hi"})),
             line("link up"),
-            line("a.txt is verified and in its place")
-                .replace("kith", "kith::actors::exchange::disk"),
+            line("a.txt is verified and complete").replace("kith", "kith::actors::exchange::disk"),
             line("shout from bob (9dae25dc): \"secret plans\""),
             line("ping from bob (9dae25dc): \"hello\""),
             event("whole", json!({"schema": 1})),

@@ -114,23 +114,23 @@ fn wrong(facts: &Facts) -> String {
 #[test]
 fn a_node_that_is_well() {
     insta::assert_snapshot!(shown(&checks::all(&well()), TerminalStyle::default()), @r#"
-    ok       settings    67 settings, all good (config/network/alice.toml)
+    ok       settings    67 settings, all valid (config/network/alice.toml)
     ok       state       profiles/alice (0700)
     ok       key         profiles/alice/identity.key (0600)
     ok       disk        40 GiB of 250 GiB free
-    ok       daemon      alice (11111111) answers on 127.0.0.1:4000, pid 77
+    ok       daemon      alice (11111111) is running on 127.0.0.1:4000, pid 77
     ok       version     kith 0.1.0
     ok       health      no problems
-    ok       peers       2 other nodes, 2 linked directly
-    ok       port        the daemon listens on [::]:8100
-    ok       reach       at every address of this machine that a firewall lets through
+    ok       peers       2 other nodes, 2 connected directly
+    ok       port        the daemon is listening on [::]:8100
+    ok       reach       on all of this machine's addresses, unless a firewall blocks them
     ok       trust       nodes that know the network's secret may connect
-    ok       seeds       the seed address answers
-    ok       IPv6        this machine has addresses of IPv6 and IPv4
-    ok       mDNS        off: nodes are found by their addresses (network.discovery.mdns)
+    ok       seeds       the seed address responds
+    ok       IPv6        this machine has IPv6 and IPv4 addresses
+    ok       mDNS        off: nodes are found only by address (network.discovery.mdns)
     ok       clock       synchronised with a time server
-    ok       files       1024 open files are allowed, 37 are open
-    ok       memory      16 GiB, without a limit for the daemon
+    ok       files       the limit is 1024 open files, 37 in use
+    ok       memory      16 GiB, with no limit for the daemon
 
     17 checks: 17 ok, 0 warnings, 0 failed
     "#);
@@ -139,21 +139,21 @@ fn a_node_that_is_well() {
 #[test]
 fn a_daemon_that_does_not_run() {
     insta::assert_snapshot!(shown(&checks::all(&stopped()), TerminalStyle::default()), @r#"
-    ok       settings    67 settings, all good (config/network/alice.toml)
+    ok       settings    67 settings, all valid (config/network/alice.toml)
     ok       state       profiles/alice (0700)
     ok       key         profiles/alice/identity.key (0600)
     ok       disk        40 GiB of 250 GiB free
     warning  daemon      not running: there is no control.addr in profiles/alice
                          try: start it with: node -c config -p alice
     ok       port        [::]:8100 is free
-    ok       reach       at every address of this machine that a firewall lets through
+    ok       reach       on all of this machine's addresses, unless a firewall blocks them
     ok       trust       nodes that know the network's secret may connect
-    ok       seeds       the seed address answers
-    ok       IPv6        this machine has addresses of IPv6 and IPv4
-    ok       mDNS        off: nodes are found by their addresses (network.discovery.mdns)
+    ok       seeds       the seed address responds
+    ok       IPv6        this machine has IPv6 and IPv4 addresses
+    ok       mDNS        off: nodes are found only by address (network.discovery.mdns)
     ok       clock       synchronised with a time server
-    ok       files       1024 open files are allowed, 37 are open
-    ok       memory      16 GiB, without a limit for the daemon
+    ok       files       the limit is 1024 open files, 37 in use
+    ok       memory      16 GiB, with no limit for the daemon
 
     14 checks: 13 ok, 1 warning, 0 failed
     "#);
@@ -174,7 +174,7 @@ fn programs_get_the_same_in_json() {
         "schema": 1,
         "checks": [{
             "name": "settings", "result": "ok",
-            "what": "67 settings, all good (config/network/alice.toml)", "try": "",
+            "what": "67 settings, all valid (config/network/alice.toml)", "try": "",
         }],
     });
     assert_eq!(value, expected);
@@ -193,7 +193,7 @@ fn settings_that_are_wrong() {
     failed   settings    key5 = 0: expected more
     failed   settings    key6 = 0: expected more
     failed   settings    key7 = 0: expected more
-    failed   settings    2 more problems: node check
+    failed   settings    2 more problems: kith check
                          try: config/network/default.toml explains every setting
     warning  daemon      not running: there is no control.addr in profiles/alice
                          try: start it with: node -c config -p alice
@@ -213,13 +213,13 @@ fn which_files_and_directories_are_used() {
         read.of_daemon = vec!["/etc/kith/network/default.toml".into()];
     });
     insta::assert_snapshot!(format!("{other}\n{daemons}"), @r#"
-    ok       settings    67 settings, all good (config/network/alice.toml)
-    warning  state       another node of this name, in /srv/my net/alice, is not used
+    ok       settings    67 settings, all valid (config/network/alice.toml)
+    warning  state       another node with this name, in /srv/my net/alice, is not in use
                          try: to start that one: -s state.dir='/srv/my net/alice'
 
     2 checks: 1 ok, 1 warning, 0 failed
 
-    ok       settings    67 settings, all good (the daemon has those of /etc/kith/network/default.toml)
+    ok       settings    67 settings, all valid (the daemon uses those of /etc/kith/network/default.toml)
     ok       state       profiles/alice (0700)
 
     2 checks: 2 ok, 0 warnings, 0 failed
@@ -257,21 +257,21 @@ fn a_state_directory_in_trouble() {
         told.push(wrong(&facts));
     }
     insta::assert_snapshot!(told.join("\n"), @r#"
-    warning  state       others can read profiles/alice (0755)
+    warning  state       profiles/alice is readable by other users (0755)
                          try: chmod 700 profiles/alice
-    failed   state       profiles/alice can be changed by others (0770)
+    failed   state       profiles/alice is writable by other users (0770)
                          try: chmod 700 profiles/alice
-    failed   state       profiles/alice cannot be written to
-                         try: run this as its owner, or change its owner or the disk
-    failed   state       profiles/alice cannot be written to: it belongs to another user
-                         try: run this as its owner, or change its owner or the disk
+    failed   state       profiles/alice is not writable
+                         try: run this as its owner, or change its owner, or use another disk
+    failed   state       profiles/alice is not writable: it belongs to another user
+                         try: run this as its owner, or change its owner, or use another disk
     warning  state       profiles/alice belongs to another user
                          try: run this as its owner to see everything
-    failed   state       profiles/alice is not there and cannot be made
+    failed   state       profiles/alice does not exist and cannot be created
                          try: choose another: -s state.dir=DIR
     failed   state       profiles/alice is not a directory
                          try: move that file away, or choose another: -s state.dir=DIR
-    failed   state       profiles/alice cannot be looked at: Permission denied
+    failed   state       cannot access profiles/alice: Permission denied
                          try: run this as its owner
     "#);
 }
@@ -289,14 +289,14 @@ fn a_key_and_a_token_in_trouble() {
     facts.values.key = Some("keys/alice.pem".into());
     told.push(wrong(&facts));
     insta::assert_snapshot!(told.join("\n"), @r#"
-    failed   key         profiles/alice/identity.key is open to others (0644): the daemon does not start with it
+    failed   key         profiles/alice/identity.key is accessible to other users (0644), so the daemon will not start
                          try: chmod 600 profiles/alice/identity.key
-    failed   token       profiles/alice/control.token can be read by others (0640): they can steer this node
-                         try: chmod 600 profiles/alice/control.token, then restart: a new one is made
-    failed   key         the certificate is there and its key is not: the daemon does not start
-                         try: restore profiles/alice/identity.key, or remove profiles/alice/identity.crt to begin as a new node
-    failed   key         keys/alice.pem is not there
-                         try: correct network.key, or leave it out and a key is made
+    failed   token       profiles/alice/control.token is readable by other users (0640), so they can control this node
+                         try: chmod 600 profiles/alice/control.token, then restart to generate a new one
+    failed   key         the certificate exists but its key is missing, so the daemon will not start
+                         try: restore profiles/alice/identity.key, or remove profiles/alice/identity.crt to start as a new node
+    failed   key         keys/alice.pem does not exist
+                         try: correct network.key, or unset it to generate a key
     "#);
 }
 
@@ -309,12 +309,12 @@ fn a_disk_that_keeps_no_permissions() {
     ours.key = Some(("profiles/alice/identity.key".into(), 0o755));
     (ours.token, ours.keeps_modes) = (Some(0o755), false);
     insta::assert_snapshot!(wrong(&facts), @r#"
-    warning  state       profiles/alice is on a disk that keeps no permissions (all is 0755): whoever can read that disk can act as this node
+    warning  state       profiles/alice is on a file system without permissions (everything is 0755): anyone who can read it can impersonate this node
                          try: mount it for its owner only (umask=077), or choose another directory: -s state.dir=DIR
     "#);
     // Even on such a disk, the daemon refuses a configured key that others can read.
     facts.values.key = Some("profiles/alice/identity.key".into());
-    assert!(wrong(&facts).contains("the daemon does not start with it"));
+    assert!(wrong(&facts).contains("the daemon will not start"));
 }
 
 #[test]
@@ -334,11 +334,11 @@ fn a_narrow_terminal() {
     let mut all = checks::all(&facts);
     all.retain(|check| check.name == "trust" || check.name == "settings");
     insta::assert_snapshot!(shown(&all, look), @r#"
-    ok       settings    67 settings, all good
+    ok       settings    67 settings, all valid
                          (config/network/alice.toml)
     warning  trust       any node that can reach the port and
                          knows the network's name may connect
-        try: give all nodes the same network.secret, or set network.trust = "pinned-only"
+        try: set the same network.secret on all nodes, or set network.trust = "pinned-only"
 
     2 checks: 1 ok, 1 warning, 0 failed
     "#);
@@ -354,11 +354,11 @@ fn disks_that_are_full() {
     facts.machine.downloads = Some(("/srv/films".into(), Space { free: 3 << 40, total: 9 << 40 }));
     insta::assert_snapshot!(format!("{nearly}\n{}", wrong(&facts)), @r#"
     warning  disk        200 MiB of 250 GiB free
-                         try: free some, or choose a state directory on another disk: -s state.dir=DIR
+                         try: free some space, or choose a state directory on another disk: -s state.dir=DIR
     warning  downloads   3.0 MiB free for downloads in /srv/films
-                         try: free some, or choose another place with get --out PATH or the setting pieces.dir
+                         try: free some space, or choose another location with get --out PATH or the setting pieces.dir
     failed   disk        0 B of 8.0 MiB free
-                         try: free some, or choose a state directory on another disk: -s state.dir=DIR
+                         try: free some space, or choose a state directory on another disk: -s state.dir=DIR
     "#);
 }
 
@@ -398,28 +398,28 @@ fn a_daemon_in_trouble() {
     let shown = answers(&mut facts);
     shown.status.version = "0.0.9".into();
     shown.status.problems =
-        vec!["no link to any of the configured peers yet".into(), "odd\x1b[2J".into()];
+        vec!["not connected to any configured peer yet".into(), "odd\x1b[2J".into()];
     shown.status.links = 0;
     shown.peers.peers[0].problem = Some("odd\x1b[2J".into());
     shown.peers.peers[1].problem = Some("no answer in time".into());
     told.push(wrong(&facts));
     insta::assert_snapshot!(told.join("\n"), @r#"
-    warning  daemon      not running: nothing answers on 127.0.0.1:4000, where the last one did
+    warning  daemon      not running: nothing responds on its last address, 127.0.0.1:4000
                          try: start it with: node -c config -p alice
-    failed   daemon      process 77 uses the state directory, and does not answer: 127.0.0.1:4000 did not answer within 6 seconds
-                         try: look at its log; kill 77 stops it, then start it again
+    failed   daemon      process 77 holds the state directory but is not responding: 127.0.0.1:4000 did not answer within 6 seconds
+                         try: check its log; stop it with kill 77, then start it again
     failed   daemon      the token is wrong
                          try: name the right daemon with -c and -p
     warning  daemon      2 run here: profiles/alice, profiles/bob
                          try: name one by -c and -p
     warning  version     the daemon is kith 0.0.9, this program is 0.1.0
-                         try: restart the daemon: node stop, then start it
-    warning  health      no link to any of the configured peers yet
+                         try: restart the daemon: run kith stop, then start it
+    warning  health      not connected to any configured peer yet
     warning  health      odd\u{1b}[2J
-    warning  peers       2 other nodes, and no link to any of them
-                         try: node peers says why
+    warning  peers       2 other nodes, but none is connected
+                         try: kith peers shows why
     warning  peers       carol (33333333): no answer in time
-                         try: node why 33333333
+                         try: kith why 33333333
     "#);
 }
 
@@ -453,18 +453,18 @@ fn a_port_in_trouble() {
     insta::assert_snapshot!(told.join("\n"), @r#"
     warning  daemon      not running: there is no control.addr in profiles/alice
                          try: start it with: node -c config -p alice
-    failed   port        [::]:8100 is taken by nginx (pid 12)
-                         try: stop that, or -s network.controller.listen.port=8101
+    failed   port        [::]:8100 is in use by nginx (pid 12)
+                         try: stop that program, or use -s network.controller.listen.port=8101
     warning  daemon      not running: there is no control.addr in profiles/alice
                          try: start it with: node -c config -p alice
-    failed   port        [::]:8100 is taken by a program of another user
-                         try: stop that, or -s network.controller.listen.port=8101
+    failed   port        [::]:8100 is in use by another user's process
+                         try: stop that program, or use -s network.controller.listen.port=8101
     warning  daemon      not running: there is no control.addr in profiles/alice
                          try: start it with: node -c config -p alice
-    failed   port        [::]:8100 is taken by nginx (pid 12)
-                         try: stop that, or -s network.controller.listen.port=8101
-    failed   port        the daemon says that it listens on [::]:8100, and nothing does
-                         try: look at its log; restart it
+    failed   port        [::]:8100 is in use by nginx (pid 12)
+                         try: stop that program, or use -s network.controller.listen.port=8101
+    failed   port        the daemon reports listening on [::]:8100, but nothing is listening there
+                         try: check its log, and restart it
     "#);
 }
 
@@ -485,19 +485,19 @@ fn who_can_reach_it_and_who_may() {
     told.push(wrong(&facts));
     insta::assert_snapshot!(told.join("\n"), @r#"
     warning  trust       any node that can reach the port and knows the network's name may connect
-                         try: give all nodes the same network.secret, or set network.trust = "pinned-only"
-    warning  mDNS        on, and the daemon does not listen on UDP port 5353
-                         try: its log says why; another program may block that port
-    warning  reach       127.0.0.1 is the loopback: no other machine can dial this node
+                         try: set the same network.secret on all nodes, or set network.trust = "pinned-only"
+    warning  mDNS        on, but the daemon is not listening on UDP port 5353
+                         try: check its log; another program may be blocking that port
+    warning  reach       127.0.0.1 is a loopback address, so no other machine can connect to this node
                          try: -s network.controller.listen.addr=::, unless all nodes are on this machine
-    warning  mDNS        on, but useless: this node listens on the loopback only
+    warning  mDNS        on, but has no effect: this node listens on loopback only
                          try: -s network.controller.listen.addr=::, or network.discovery.mdns = false
-    failed   reach       other nodes are told to dial [::1]:8100, which cannot reach this one
+    failed   reach       the advertised address [::1]:8100 does not reach this node
                          try: correct network.controller.listen.advertise
-    warning  mDNS        on, but useless: this node listens on the loopback only
+    warning  mDNS        on, but has no effect: this node listens on loopback only
                          try: -s network.controller.listen.addr=::, or network.discovery.mdns = false
-    failed   IPv6        this machine has no IPv6, and 2001:db8::1 is to be listened on
-                         try: -s network.controller.listen.addr=:: takes what there is
+    failed   IPv6        this machine has no IPv6, but the listen address is 2001:db8::1
+                         try: -s network.controller.listen.addr=:: uses whatever is available
     "#);
     for (open, allowed) in [(false, 0), (true, 2)] {
         let mut facts = well();
@@ -524,11 +524,11 @@ fn what_the_router_makes_of_it() {
     let addr = "192.168.1.1";
     let open = reach(json!({ "addr": addr, "public": "203.0.113.7:8100", "protocol": "upnp" }));
     assert_eq!(open.result, Outcome::Ok);
-    assert!(open.what.contains("can dial 203.0.113.7:8100"), "{open:?}");
+    assert!(open.what.contains("reachable from the internet at 203.0.113.7:8100"), "{open:?}");
     for (problem, remedy) in [
         ("silent", "forward TCP port 8100 to this machine"),
-        ("refused", "switch on PCP or UPnP"),
-        ("private", "ask the internet provider"),
+        ("refused", "enable PCP or UPnP"),
+        ("private", "ask your ISP"),
     ] {
         let closed = reach(json!({ "addr": addr, "problem": problem, "why": "because" }));
         assert_eq!(closed.result, Outcome::Warning);
@@ -538,7 +538,7 @@ fn what_the_router_makes_of_it() {
     answers(&mut facts).status.nat = crate::api::shapes::NatWord::KeepsPorts;
     let kept = checks::all(&facts).into_iter().find(|check| check.name == "reach");
     let kept = kept.expect("it is checked");
-    assert!(kept.result == Outcome::Ok && kept.what.contains("both ends can dial"), "{kept:?}");
+    assert!(kept.result == Outcome::Ok && kept.what.contains("hole punching can work"), "{kept:?}");
 }
 
 #[test]
@@ -558,10 +558,10 @@ fn seeds_in_trouble() {
     insta::assert_snapshot!(told.join("\n"), @r#"
     warning  daemon      not running: there is no control.addr in profiles/alice
                          try: start it with: node -c config -p alice
-    failed   seeds       none of 2 seed addresses answers (3 more were not tried)
-                         try: check that the other node runs, that the address is right, and that no firewall blocks it
+    failed   seeds       none of 2 seed addresses responds (3 more not tested)
+                         try: check that the other node is running, that the address is correct, and that no firewall blocks it
     warning  seeds       192.0.2.7:8100: kith isn't running there
-    warning  seeds       no\u{1b}such:1 cannot be looked up: Name or service not known
+    warning  seeds       cannot resolve no\u{1b}such:1: Name or service not known
     warning  seeds       192.0.2.7:8100: kith isn't running there
     "#);
 }
@@ -586,22 +586,22 @@ fn a_machine_in_trouble() {
     insta::assert_snapshot!(told.join("\n"), @r#"
     warning  clock       not synchronised with a time server
                          try: timedatectl set-ntp true
-    warning  files       256 open files are allowed, 37 are open; the settings allow for up to 880
-                         try: ulimit -n 880 before the start, or LimitNOFILE=880 in its unit
-    warning  memory      the system killed a process here 2 times, because memory ran out
-                         try: raise the limit (MemoryMax= of its unit), or lower pieces.buffer_bytes_max
-    warning  memory      64 MiB are allowed, and the daemon may need 88 MiB
-                         try: raise the limit (MemoryMax= of its unit), or lower pieces.buffer_bytes_max
+    warning  files       the limit is 256 open files, 37 in use; the configuration may need up to 880
+                         try: run ulimit -n 880 before starting, or set LimitNOFILE=880 in the service unit
+    warning  memory      the OOM killer ended a process here 2 times
+                         try: raise the limit (MemoryMax= in the service unit), or lower pieces.buffer_bytes_max
+    warning  memory      the limit is 64 MiB, and the daemon may need 88 MiB
+                         try: raise the limit (MemoryMax= in the service unit), or lower pieces.buffer_bytes_max
     warning  systemd     kith@alice.service was restarted 3 times after failures
                          try: journalctl -u kith@alice.service
-    failed   clock       is 3 h behind the newest file in the state directory: it was set back
-                         try: correct it; timedatectl set-ntp true keeps it synchronised
-    failed   files       64 open files are allowed: too few for more than a handful of links
-                         try: LimitNOFILE=880 in its unit, or raise the hard limit of 64 first
-    failed   clock       says a time before 2026: letters and files would be dated wrongly
-                         try: correct it; timedatectl set-ntp true keeps it synchronised
-    failed   files       64 open files are allowed: too few for more than a handful of links
-                         try: LimitNOFILE=880 in its unit, or raise the hard limit of 64 first
+    failed   clock       is 3 h behind the newest file in the state directory, so it was set back
+                         try: correct the clock; timedatectl set-ntp true keeps it synchronised
+    failed   files       the limit is 64 open files, enough for only a few connections
+                         try: set LimitNOFILE=880 in the service unit, or raise the hard limit of 64 first
+    failed   clock       is set to before 2026, so messages and files would get wrong timestamps
+                         try: correct the clock; timedatectl set-ntp true keeps it synchronised
+    failed   files       the limit is 64 open files, enough for only a few connections
+                         try: set LimitNOFILE=880 in the service unit, or raise the hard limit of 64 first
     "#);
     let mut facts = well();
     facts.machine.unit =
@@ -609,7 +609,7 @@ fn a_machine_in_trouble() {
     let all = shown(&checks::all(&facts), TerminalStyle::default());
     assert!(
         all.contains(
-            "ok       systemd     kith.service; its log: journalctl --user -u kith.service\n"
+            "ok       systemd     kith.service; view its log with journalctl --user -u kith.service\n"
         ),
         "{all}"
     );
@@ -642,6 +642,6 @@ fn a_folder_problem_is_reported_once_and_the_watch_limit_comes_with_advice() {
     let mut warnings = checks::all(&facts);
     warnings.retain(|check| check.result != Outcome::Ok);
     assert_eq!(warnings.len(), 2, "{warnings:?}");
-    assert!(warnings[0].remedy.ends_with("node folder purge /srv/notes"), "{warnings:?}");
+    assert!(warnings[0].remedy.ends_with("kith folder purge /srv/notes"), "{warnings:?}");
     assert!(warnings[1].remedy.contains("fs.inotify.max_user_watches"), "{warnings:?}");
 }

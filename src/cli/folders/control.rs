@@ -19,6 +19,7 @@ use crate::cli::error::{CliError, Exit};
 use crate::cli::queries::pretty;
 use crate::cli::table::{folder_options, sentence};
 use crate::cli::terminal_style::print;
+use crate::text::program::KITH;
 use crate::text::size;
 
 pub fn pause(client: &Client, one: &OneFolder) -> Result<(), CliError> {
@@ -72,7 +73,7 @@ pub fn relocate(client: &Client, one: &OneFolder, dir: &Path) -> Result<(), CliE
         })?;
     if is_missing(&Path::new(&done.path).join(MARKER)) && is_missing(&target.join(MARKER)) {
         let what = format!("the folder is not visible at {}", done.path);
-        let remedy = "move it back before the daemon stops: node folder move NAME DIR";
+        let remedy = &format!("move it back before the daemon stops: {KITH} folder move NAME DIR");
         return Err(CliError::new(Exit::Failed, what, SANDBOXED.into(), remedy));
     }
     Ok(())

@@ -7,9 +7,9 @@ use crate::api::folders::{AddedFolder, AskFolder, AskLeaveFolder, LeftFolder};
 use crate::cli::args::FolderMode;
 use crate::cli::client::{Client, parse};
 use crate::cli::error::{CliError, Exit};
-use crate::cli::program_name::hint;
 use crate::cli::table::sentence;
 use crate::cli::terminal_style::print;
+use crate::text::program::KITH;
 
 /// The directory that the daemon creates in every folder.
 pub const MARKER: &str = ".kith";
@@ -34,8 +34,8 @@ pub fn add(client: &Client, dir: &Path, mode: FolderMode) -> Result<(), CliError
 pub fn join(client: &Client, ticket: &str, dir: &Path, mode: FolderMode) -> Result<(), CliError> {
     let ask = AskFolder { ticket: Some(ticket.to_owned()), ..request(dir, mode)? };
     register(client, dir, &ask)?;
-    let next = hint("node folders shows it");
-    print(&format!("{} joins the folder: {next}\n", sentence(&ask.path)))
+    let next = format!("{KITH} folders shows it");
+    print(&format!("joined the folder in {}; {next}\n", sentence(&ask.path)))
 }
 
 fn request(dir: &Path, mode: FolderMode) -> Result<AskFolder, CliError> {
@@ -58,9 +58,9 @@ fn register(client: &Client, dir: &Path, ask: &AskFolder) -> Result<AddedFolder,
     let left = client.post_patiently("folders/leave", &AskLeaveFolder { folder: ask.path.clone() });
     let remedy = match left {
         Ok(_) => "choose a directory that the daemon can see",
-        Err(_) => {
-            "remove it with node folder leave NAME, and choose a directory that the daemon can see"
-        }
+        Err(_) => &format!(
+            "remove it with {KITH} folder leave NAME, and choose a directory that the daemon can see"
+        ),
     };
     Err(CliError::new(Exit::Failed, format!("cannot use {}", ask.path), SANDBOXED.into(), remedy))
 }
@@ -79,5 +79,5 @@ pub fn leave(client: &Client, folder: &str) -> Result<(), CliError> {
     })?;
     let ask = AskLeaveFolder { folder: found.key().to_owned() };
     let left: LeftFolder = parse(&client.post_patiently("folders/leave", &ask)?)?;
-    print(&format!("left it; its files stay in {}\n", sentence(&left.path)))
+    print(&format!("left the folder; its files stay in {}\n", sentence(&left.path)))
 }

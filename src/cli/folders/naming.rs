@@ -8,6 +8,7 @@ use crate::api::folders::{Folder, FolderLookupError, Folders, find};
 use crate::cli::client::Client;
 use crate::cli::error::CliError;
 use crate::pieces::names::portable_path;
+use crate::text::program::KITH;
 
 /// The reason to give when the daemon has changed a directory and this process does not see the change.
 pub const SANDBOXED: &str = "the daemon sees a different directory at this path, probably because it is \
@@ -35,8 +36,8 @@ pub fn whole(client: &Client, text: &str) -> Result<Folder, CliError> {
     if is_root {
         return Ok(folder.clone());
     }
-    let what = format!("{text} is only a part of the folder {}", folder.name);
-    let remedy = format!("name the folder or its directory, {}", folder.path);
+    let what = format!("{text} is only part of the folder {}", folder.name);
+    let remedy = format!("give the folder's name or its directory, {}", folder.path);
     Err(CliError::usage(&what, "this command affects the whole folder", &remedy))
 }
 
@@ -94,7 +95,7 @@ fn spellings(path: &Path) -> Vec<PathBuf> {
 
 fn unknown(text: &str, error: FolderLookupError) -> CliError {
     let what = format!("cannot find the folder {text}");
-    CliError::usage(&what, &error.to_string(), "node folders lists them")
+    CliError::usage(&what, &error.to_string(), &format!("{KITH} folders lists them"))
 }
 
 /// Whether a path certainly does not exist. A path that this user cannot read may exist.
@@ -106,7 +107,7 @@ pub fn is_missing(path: &Path) -> bool {
 pub fn absolute(path: &Path) -> Result<String, CliError> {
     let what = "cannot use this path";
     let whole = std::path::absolute(path)
-        .map_err(|error| CliError::usage(what, &error.to_string(), "name a directory"))?;
+        .map_err(|error| CliError::usage(what, &error.to_string(), "give a directory"))?;
     match whole.to_str() {
         Some(text) => Ok(text.to_owned()),
         None => portable_path(whole.as_os_str().as_bytes())

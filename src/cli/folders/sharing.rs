@@ -12,12 +12,11 @@ use crate::api::folders::{
 use crate::cli::args::{AcceptArgs, OneFolder, ShareArgs};
 use crate::cli::client::{Client, segment};
 use crate::cli::error::{CliError, Exit};
-use crate::cli::program_name::hint;
 use crate::cli::table::{folder_members, sentence};
 use crate::cli::terminal_style::TerminalStyle;
 use crate::store::unix_ms;
 use crate::text::escape;
-use crate::text::program::KITH;
+use crate::text::program::{KITH, PROGRAM};
 
 pub fn share(client: &Client, args: &ShareArgs, read_only: bool) -> Result<(), CliError> {
     let access = FolderAccess::of(!read_only);
@@ -72,7 +71,7 @@ fn outcomes(done: &FolderShared, access: FolderAccess) -> String {
         let who = escape(&node.label);
         text += &match node.outcome {
             ShareOutcome::Offered => {
-                let next = hint("node folder accept NAME joins it there");
+                let next = format!("to join it, run {PROGRAM} folder accept NAME there");
                 format!("offered {name} to {who}, {access}; {next}\n")
             }
             ShareOutcome::Member => format!("{who} has {access} access to {name}\n"),
@@ -118,7 +117,8 @@ pub fn accept(client: &Client, args: &AcceptArgs) -> Result<(), CliError> {
     let new = done.folders.iter().filter(|folder| !folder.offer.upgrade);
     let mut paths = new.filter_map(|folder| folder.path.as_deref());
     if let Some(path) = paths.find(|path| is_missing(&Path::new(path).join(MARKER))) {
-        let remedy = "node folder move NAME DIR moves it to a directory that both can see";
+        let remedy =
+            &format!("{KITH} folder move NAME DIR moves it to a directory that both can see");
         return Err(CliError::new(
             Exit::Failed,
             format!("cannot see {path}"),
@@ -129,7 +129,7 @@ pub fn accept(client: &Client, args: &AcceptArgs) -> Result<(), CliError> {
     let failed = done.folders.iter().filter(|folder| folder.error.is_some()).count() as u64;
     if failed > 0 {
         let why = format!("{} could not be accepted", quantity(failed, "offer"));
-        let remedy = "node folder accept NAME DIR chooses another directory";
+        let remedy = &format!("{KITH} folder accept NAME DIR chooses another directory");
         return Err(CliError::new(
             Exit::Failed,
             "cannot accept all offers".to_owned(),

@@ -9,6 +9,7 @@ use crate::cli::args::WaitArgs;
 use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::table::sentence;
+use crate::text::program::KITH;
 
 pub fn wait(client: &Client, args: &WaitArgs) -> Result<(), CliError> {
     let folder = args.folder.as_deref().map(|text| around(client, text)).transpose()?;
@@ -30,8 +31,9 @@ pub fn wait(client: &Client, args: &WaitArgs) -> Result<(), CliError> {
     if waited.synced {
         return Ok(());
     }
-    let remedy = "syncing continues; node folders shows the progress";
-    let error = CliError::new(Exit::TimedOut, "not synced in time", String::new(), remedy);
+    let remedy = &format!("syncing continues; {KITH} folders shows the progress");
+    let error =
+        CliError::new(Exit::TimedOut, "timed out before the sync finished", String::new(), remedy);
     Err(error.because(pending).in_json(args.json))
 }
 

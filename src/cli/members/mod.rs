@@ -7,7 +7,7 @@ pub use self::remove::remove;
 use super::args::{AdminArgs, Flags, MembersArgs, MembersVerb, RenameArgs};
 use super::client::{Client, parse};
 use super::error::CliError;
-use super::program_name::{called, hint};
+use super::program_name::called;
 use super::queries::pretty;
 use super::terminal_style::{TerminalStyle, print, print_for_good};
 use super::{daemon, table};
@@ -17,6 +17,7 @@ use crate::api::members::{
 use crate::api::shapes::HexId;
 use crate::store::unix_ms;
 use crate::text::escape;
+use crate::text::program::{KITH, PROGRAM};
 use crate::text::typed::joined;
 
 /// `kith members`
@@ -38,7 +39,9 @@ pub fn members(flags: &Flags, args: &MembersArgs, style: TerminalStyle) -> Resul
                 CliError::usage(
                     "cannot add the node",
                     &error.to_string(),
-                    "its full id is in its status --json",
+                    &format!(
+                        "use its full id, which {PROGRAM} status --json prints on that machine"
+                    ),
                 )
             })?;
             client.post_patiently("members/add", &AskAddMember { id, name: name.clone() })?
@@ -65,8 +68,8 @@ pub fn members(flags: &Flags, args: &MembersArgs, style: TerminalStyle) -> Resul
     }
     let members: Members = parse(&answer)?;
     let advice = match args.verb {
-        Some(MembersVerb::Enable | MembersVerb::Reset { .. }) => hint(
-            "Next, store the recovery code away from this machine: node members recovery-code\n",
+        Some(MembersVerb::Enable | MembersVerb::Reset { .. }) => format!(
+            "Next, store the recovery code away from this machine: {KITH} members recovery-code\n"
         ),
         _ => String::new(),
     };

@@ -1,11 +1,11 @@
 //! Both sides of a conversation.
 
-use super::super::program_name::hint;
 use super::ago;
 use super::letters::{node, text_lines};
 use crate::api::requests::Deleted;
 use crate::api::shapes::{Correspondence, Exchanged, LetterState};
 use crate::text::escape_to;
+use crate::text::program::KITH;
 
 /// Maximum width of a name in front of a letter, in columns.
 const NAME_COLUMNS_MAX: usize = 20;
@@ -14,9 +14,9 @@ const NAME_COLUMNS_MAX: usize = 20;
 pub fn conversation(page: &Correspondence, now_ms: u64) -> String {
     let with = node(&page.label, page.with);
     if page.letters.is_empty() {
-        return hint(&format!(
-            "no letters from or to {with}: node push --to WHO --msg TEXT sends one\n"
-        ));
+        return format!(
+            "no messages to or from {with}; send one with {KITH} push --to WHO --msg TEXT\n"
+        );
     }
     let them = match page.label.as_str() {
         "" => page.with.0.short(),
@@ -51,7 +51,7 @@ fn writer(letter: &Exchanged, them: &str) -> String {
 
 fn lines(letter: &Exchanged) -> Vec<String> {
     match (&letter.text, &letter.body_base64) {
-        (None, None) => vec!["[its text is not kept]".into()],
+        (None, None) => vec!["[text not stored]".into()],
         (text, base64) => text_lines(text.as_deref(), base64.as_deref()),
     }
 }
@@ -59,24 +59,25 @@ fn lines(letter: &Exchanged) -> Vec<String> {
 /// `node letters delete`
 pub fn deleted(done: &Deleted, everywhere: bool) -> String {
     let letters = |n: u64| match n {
-        1 => "1 letter".to_owned(),
-        n => format!("{n} letters"),
+        1 => "1 message".to_owned(),
+        n => format!("{n} messages"),
     };
     let Deleted { deleted, withdrawn, asked, there } = *done;
     let mut text = format!("deleted {}\n", letters(deleted));
     if withdrawn > 0 {
-        text += &format!("{} had not left yet: nobody gets it\n", letters(withdrawn));
+        text +=
+            &format!("{} had not been sent yet and will not be delivered\n", letters(withdrawn));
     }
     if asked > 0 {
         text += &format!(
-            "{} may have arrived: the reader's node is asked to delete what nobody has read\n",
+            "{} may have been delivered; the recipient is asked to delete what is still unread\n",
             letters(asked)
         );
     }
     if there > 0 {
         let more =
-            if everywhere { "" } else { " (--everywhere asks to delete what nobody has read)" };
-        text += &format!("the reader keeps {}{more}\n", letters(there));
+            if everywhere { "" } else { " (--everywhere asks it to delete what is still unread)" };
+        text += &format!("the recipient keeps {}{more}\n", letters(there));
     }
     text
 }
@@ -116,24 +117,24 @@ mod tests {
                                             you  forged
           33333333  65 s ago  you           hi\u{1b}[2J
           33333333  65 s ago  you (queued)  still there?
-          33333333  65 s ago  you (failed)  [its text is not kept]
-          99999999  56 s ago  bob\u{1b}[2J  [about 3 B that are not text; node pull --peek --json shows them]
+          33333333  65 s ago  you (failed)  [text not stored]
+          99999999  56 s ago  bob\u{1b}[2J  [about 3 B of binary data; kith pull --peek --json shows it]
         "#);
         let done = Deleted { deleted: 9, withdrawn: 1, asked: 2, there: 3 };
         insta::assert_snapshot!(deleted(&done, false), @r#"
-        deleted 9 letters
-        1 letter had not left yet: nobody gets it
-        2 letters may have arrived: the reader's node is asked to delete what nobody has read
-        the reader keeps 3 letters (--everywhere asks to delete what nobody has read)
+        deleted 9 messages
+        1 message had not been sent yet and will not be delivered
+        2 messages may have been delivered; the recipient is asked to delete what is still unread
+        the recipient keeps 3 messages (--everywhere asks it to delete what is still unread)
         "#);
         assert_eq!(
             deleted(&Deleted { deleted: 1, ..Deleted::default() }, true),
-            "deleted 1 letter\n"
+            "deleted 1 message\n"
         );
         page.letters.clear();
         page.label.clear();
         insta::assert_snapshot!(conversation(&page, WRITTEN_MS), @r#"
-        no letters from or to 22222222: node push --to WHO --msg TEXT sends one
+        no messages to or from 22222222; send one with kith push --to WHO --msg TEXT
         "#);
     }
 }

@@ -1,9 +1,9 @@
 //! Tables of files and transfers, and the progress line of a transfer.
 
-use super::super::program_name::hint;
 use super::super::terminal_style::TerminalStyle;
 use super::{Cell, Color, Column, Table, join, sentence};
 use crate::api::shapes::{AudienceMember, File, HexId, Kind, Phase, Receiver, Transfer};
+use crate::text::program::KITH;
 use crate::text::{UNITS, escape, escape_to, size};
 
 /// If a download still searches for holders after this many seconds, it is shown as lacking them. A successful first
@@ -29,16 +29,17 @@ const PIECES: [Column; 7] = [
     Column::new("FILE"),
     Column::new("SIZE"),
     Column::new("HELD"),
-    Column::new("GIVEN").spare(1),
-    Column::new("ALSO AT").spare(2),
+    Column::new("UPLOADED").spare(1),
+    Column::new("ALSO ON").spare(2),
     Column::new("PATH").cut_front(16).spare(0),
 ];
 
 /// `node transfers`
 pub fn transfers(transfers: &[Transfer], style: TerminalStyle) -> String {
     if transfers.is_empty() {
-        return hint(
-            "no shares or downloads yet: node share PATH shares a file and prints its ticket, node get TICKET downloads one\n",
+        return format!(
+            "no shares or downloads yet; {KITH} share PATH shares a file and prints its ticket, and {KITH} \
+             get TICKET downloads one\n"
         );
     }
     let mut table = Table::new(&TRANSFERS, style);
@@ -113,7 +114,7 @@ fn troubles(t: &Transfer) -> String {
     for source in t.sources.iter().filter(|s| s.lies > 0) {
         let (who, pieces) = (source.id.0.short(), counted(source.lies, "piece"));
         let name = named(&t.name);
-        text += &format!("  ! {} {name}: {who} gave {pieces} with a wrong hash\n", t.transfer);
+        text += &format!("  ! {} {name}: {who} sent {pieces} with a wrong hash\n", t.transfer);
     }
     text
 }
@@ -135,7 +136,7 @@ fn phase(t: &Transfer) -> Cell {
 /// `node pieces`
 pub fn pieces(files: &[File], style: TerminalStyle) -> String {
     if files.is_empty() {
-        return hint("no shared or downloaded files yet: node share PATH shares one\n");
+        return format!("no shared or downloaded files yet; {KITH} share PATH shares one\n");
     }
     let mut table = Table::new(&PIECES, style);
     for file in files {
@@ -176,11 +177,11 @@ fn audience(file: &File) -> Option<String> {
 
 fn held(file: &File) -> Cell {
     if !file.served && file.problem.is_some() {
-        return Cell::colored("not given", Color::Red);
+        return Cell::colored("not served", Color::Red);
     }
     if file.pieces_held == file.pieces {
         let (word, color) =
-            if file.served { ("all", Color::Green) } else { ("not given", Color::Red) };
+            if file.served { ("all", Color::Green) } else { ("not served", Color::Red) };
         return Cell::colored(word, color);
     }
     Cell::colored(&format!("{} of {}", file.pieces_held, file.pieces), Color::Yellow)
@@ -211,20 +212,20 @@ fn lacks_holders(t: &Transfer) -> bool {
 /// The state of a transfer.
 pub fn standing(t: &Transfer) -> String {
     match t.phase {
-        Phase::Waiting => "waiting for its turn".into(),
-        Phase::Seeking if lacks_holders(t) => "no node that has it can be reached; waiting".into(),
+        Phase::Waiting => "queued".into(),
+        Phase::Seeking if lacks_holders(t) => "no node that has it is reachable; waiting".into(),
         Phase::Seeking => "looking for nodes that have it".into(),
         Phase::Fetching if lacks_holders(t) => {
             let problem = t.problem.as_deref().map(|problem| format!("; {}", sentence(problem)));
             let problem = problem.unwrap_or_default();
-            format!("{}{problem}; no node that has the rest can be reached; waiting", amounts(t))
+            format!("{}{problem}; no node that has the rest is reachable; waiting", amounts(t))
         }
         Phase::Hashing | Phase::Fetching => amounts(t),
         Phase::Full => {
             let problem = t.problem.as_deref().map(sentence);
-            join(["waiting for free space on the disk".into()].into_iter().chain(problem), "")
+            join(["waiting for free disk space".into()].into_iter().chain(problem), "")
         }
-        Phase::Finishing => "complete; moving it to its place".into(),
+        Phase::Finishing => "complete; moving it into place".into(),
         Phase::Done | Phase::Stopped | Phase::Failed => t.phase.as_str().into(),
     }
 }
@@ -327,10 +328,10 @@ mod tests {
          3  -         seeking                  -          -      0     -  no holder in reach
          4  disc.iso  failed     62 % of 1.0 GiB          -      -     -  -
           > 1 photos: to bob at 12 MiB/s, 2.0 MiB so far
-          ! 2 disc.iso: 33333333 gave 2 pieces with a wrong hash
+          ! 2 disc.iso: 33333333 sent 2 pieces with a wrong hash
           ! 4 disc.iso: the disk failed: input/output error; try another directory
         "#);
-        insta::assert_snapshot!(transfers(&[], TerminalStyle::default()), @"no shares or downloads yet: node share PATH shares a file and prints its ticket, node get TICKET downloads one");
+        insta::assert_snapshot!(transfers(&[], TerminalStyle::default()), @"no shares or downloads yet; kith share PATH shares a file and prints its ticket, and kith get TICKET downloads one");
     }
 
     #[test]
@@ -338,14 +339,14 @@ mod tests {
         let mut files: Vec<File> = samples::pieces().files.iter().map(File::from).collect();
         files[1].holders = (2..9).map(|n| HexId(samples::id(n))).collect();
         insta::assert_snapshot!(pieces(&files, TerminalStyle::default()), @r#"
-        NAME      FILE         SIZE  HELD           GIVEN  ALSO AT                               PATH
-        disc.iso  aaaaaaaa  1.0 GiB  635 of 1024  5.0 MiB  22222222, 33333333                    files/disc.iso
-        photos    bbbbbbbb  3.0 MiB  all          5.0 MiB  22222222, 33333333, 44444444, 4 more  files/photos
-        photos    cccccccc  3.0 MiB  not given    5.0 MiB  -                                     files/photos
+        NAME      FILE         SIZE  HELD         UPLOADED  ALSO ON                               PATH
+        disc.iso  aaaaaaaa  1.0 GiB  635 of 1024   5.0 MiB  22222222, 33333333                    files/disc.iso
+        photos    bbbbbbbb  3.0 MiB  all           5.0 MiB  22222222, 33333333, 44444444, 4 more  files/photos
+        photos    cccccccc  3.0 MiB  not served    5.0 MiB  -                                     files/photos
           > bbbbbbbb photos: to bob at 12 MiB/s, 2.0 MiB so far
           ! cccccccc photos: it has changed since it was shared; share it again
         "#);
-        insta::assert_snapshot!(pieces(&[], TerminalStyle::default()), @"no shared or downloaded files yet: node share PATH shares one");
+        insta::assert_snapshot!(pieces(&[], TerminalStyle::default()), @"no shared or downloaded files yet; kith share PATH shares one");
     }
 
     #[test]
@@ -370,28 +371,28 @@ mod tests {
     fn one_line_says_how_it_goes_on() {
         for (change, line) in [
             ((|_| {}) as fn(&mut Transfer), "62 % 635/1024 MiB 480 MiB/s 2 peers ETA 0:01"),
-            (|t| t.phase = Phase::Waiting, "waiting for its turn"),
+            (|t| t.phase = Phase::Waiting, "queued"),
             (|t| t.phase = Phase::Seeking, "looking for nodes that have it"),
             (
                 |t| (t.phase, t.seconds) = (Phase::Seeking, 4.0),
-                "no node that has it can be reached; waiting (Ctrl-C returns, and the daemon keeps waiting)",
+                "no node that has it is reachable; waiting (Ctrl-C returns, and the daemon keeps waiting)",
             ),
             (
                 |t| {
                     (t.unheld, t.bytes_per_second, t.eta_s) = (true, 0, None);
                     t.sources.iter_mut().for_each(|s| s.asked = 0);
                 },
-                "62 % 635/1024 MiB 0 peers; no node that has the rest can be reached; waiting (Ctrl-C \
+                "62 % 635/1024 MiB 0 peers; no node that has the rest is reachable; waiting (Ctrl-C \
                  returns, and the daemon keeps waiting)",
             ),
             (
                 |t| (t.kind, t.phase) = (Kind::Share, Phase::Hashing),
                 "62 % 635/1024 MiB 480 MiB/s ETA 0:01",
             ),
-            (|t| t.phase = Phase::Finishing, "complete; moving it to its place"),
+            (|t| t.phase = Phase::Finishing, "complete; moving it into place"),
             (
                 |t| (t.phase, t.problem) = (Phase::Full, Some("no space left\n".into())),
-                "waiting for free space on the disk, no space left\\n",
+                "waiting for free disk space, no space left\\n",
             ),
             (|t| (t.bytes, t.bytes_done) = (5, 5), "100 % 5/5 B 480 MiB/s 2 peers ETA 0:01"),
             (

@@ -4,9 +4,9 @@ use super::{Column, Table, ago};
 use crate::api::folders::{
     FolderAccess, FolderOffer, FolderParticipants, MemberPresence, OfferState,
 };
-use crate::cli::program_name::hint;
 use crate::cli::terminal_style::TerminalStyle;
 use crate::text::escape;
+use crate::text::program::KITH;
 
 /// Number of digits of an offer's id that are shown.
 const ID_SHOWN: usize = 8;
@@ -40,13 +40,15 @@ pub(super) fn offers(offers: &[FolderOffer], style: TerminalStyle) -> String {
         ]);
     }
     table.lines()
-        + &hint("node folder accept NAME joins one; node folder decline NAME removes it\n")
+        + &format!("{KITH} folder accept NAME joins one; {KITH} folder decline NAME removes it\n")
 }
 
 /// `node folder members`
 pub fn folder_members(all: &FolderParticipants, now_ms: u64, style: TerminalStyle) -> String {
     if all.members.is_empty() {
-        return hint("no other members; node folder share NAME --with WHO offers the folder\n");
+        return format!(
+            "no other members; {KITH} folder share NAME --with WHO offers the folder\n"
+        );
     }
     let mut table = Table::new(&MEMBERS, style);
     for member in &all.members {

@@ -6,8 +6,8 @@ use crate::api::folders::{
     Folder, FolderAccess, FolderNotice, FolderState, FolderStop, Folders, MemberPresence,
     NoticeKind, quantity,
 };
-use crate::cli::program_name::hint;
 use crate::cli::terminal_style::TerminalStyle;
+use crate::text::program::KITH;
 use crate::text::{escape, size, tame};
 
 /// Maximum number of files that are listed for each folder, if all folders are shown.
@@ -15,7 +15,7 @@ const FILES_SHOWN: usize = 3;
 
 const FOLDERS: [Column; 7] = [
     Column::new("NAME").cut(8),
-    Column::new("HERE").cut(12),
+    Column::new("PATH").cut(12),
     Column::new("STATE"),
     Column::new("FILES").spare(2),
     Column::new("SIZE").spare(1),
@@ -36,7 +36,7 @@ const MEMBERS: [Column; 6] = [
 pub fn folders(all: &Folders, style: TerminalStyle) -> String {
     let here = || overview(&all.folders.iter().collect::<Vec<_>>(), FILES_SHOWN, style);
     match (all.folders.is_empty(), all.offers.is_empty()) {
-        (true, true) => hint("no folders; node folder add DIR begins one\n"),
+        (true, true) => format!("no folders; {KITH} folder add DIR creates one\n"),
         (true, false) => offers(&all.offers, style),
         (false, true) => here(),
         (false, false) => format!("{}\n{}", here(), offers(&all.offers, style)),
@@ -115,11 +115,9 @@ fn notice_lines(folder: &Folder, notice: &FolderNotice) -> String {
     text
 }
 
-/// A suggested `node folder` command, safe to print. Its arguments keep their shell quoting and are not adapted.
+/// A suggested command, safe to print. Its arguments keep their shell quoting.
 pub(super) fn command(text: &str) -> String {
-    let second_space = text.match_indices(' ').nth(1).map_or(text.len(), |(at, _)| at);
-    let (program, arguments) = text.split_at(second_space);
-    tame(&(hint(program) + arguments), SENTENCE_COLUMNS_MAX)
+    tame(text, SENTENCE_COLUMNS_MAX)
 }
 
 fn members(folder: &Folder, now_ms: u64, style: TerminalStyle) -> String {
@@ -149,11 +147,11 @@ fn files(folder: &Folder, most: usize) -> String {
     let line = |word: &str, file: &String| format!("  ! {name}: {word}: {}\n", sentence(file));
     // One of the waiting files may already be in the table, as the problem of the folder.
     let waiting = folder.waiting.iter().filter(|file| folder.problem.as_ref() != Some(*file));
-    let waiting = waiting.map(|file| line("waits", file));
+    let waiting = waiting.map(|file| line("waiting", file));
     let left_out = folder.left_out.iter().map(|file| line("not shared", file));
     let lines: Vec<String> = waiting.chain(left_out).collect();
     let more = lines.len().saturating_sub(most);
-    let more = (more > 0).then(|| hint(&format!("  ! {name}: {more} more: node folders NAME\n")));
+    let more = (more > 0).then(|| format!("  ! {name}: {more} more: {KITH} folders NAME\n"));
     lines.into_iter().take(most).chain(more).collect()
 }
 
@@ -172,7 +170,7 @@ pub fn folder(folder: &Folder) -> String {
 
 fn state(folder: &Folder) -> String {
     match folder.state {
-        FolderState::Scanning => "being read".into(),
+        FolderState::Scanning => "scanning".into(),
         FolderState::Paused => "paused".into(),
         FolderState::Held => "held".into(),
         FolderState::Missing
@@ -180,8 +178,8 @@ fn state(folder: &Folder) -> String {
         {
             "stopped".into()
         }
-        FolderState::Missing => "not there".into(),
-        FolderState::Syncing => format!("{} to come", folder.wanted),
+        FolderState::Missing => "missing".into(),
+        FolderState::Syncing => format!("{} to sync", folder.wanted),
         FolderState::UpToDate => "up to date".into(),
         FolderState::Alone if folder.restriction == Some(FolderAccess::Excluded) => {
             "unshared".into()
@@ -193,8 +191,8 @@ fn state(folder: &Folder) -> String {
 fn notes(folder: &Folder, problem: Option<&str>) -> String {
     let conflicts = match folder.conflicts {
         0 => None,
-        1 => Some("1 file lost a conflict and lies beside the other".to_owned()),
-        some => Some(format!("{some} files lost a conflict and lie beside the others")),
+        1 => Some("1 conflict copy".to_owned()),
+        some => Some(format!("{some} conflict copies")),
     };
     let problem = problem.map(sentence);
     problem.into_iter().chain(conflicts).collect::<Vec<_>>().join("; ")
@@ -232,22 +230,22 @@ mod tests {
         let all = Folders { offers: Vec::new(), folders: vec![folder("notes"), folder("photos")] };
         let style = TerminalStyle::default();
         insta::assert_snapshot!(folders(&all, style), @r#"
-        NAME    HERE         STATE      FILES  SIZE     WITH
-        notes   /srv/notes   2 to come  12     3.0 MiB        a: the disk is full
-        photos  /srv/photos  2 to come  12     3.0 MiB        a: the disk is full
-          ! notes: waits: b: the disk is full
+        NAME    PATH         STATE      FILES  SIZE     WITH
+        notes   /srv/notes   2 to sync  12     3.0 MiB        a: the disk is full
+        photos  /srv/photos  2 to sync  12     3.0 MiB        a: the disk is full
+          ! notes: waiting: b: the disk is full
           ! notes: not shared: x\n1: its name cannot be shared
           ! notes: not shared: x\n2: its name cannot be shared
-          ! notes: 2 more: node folders NAME
-          ! photos: waits: b: the disk is full
+          ! notes: 2 more: kith folders NAME
+          ! photos: waiting: b: the disk is full
           ! photos: not shared: x\n1: its name cannot be shared
           ! photos: not shared: x\n2: its name cannot be shared
-          ! photos: 2 more: node folders NAME
+          ! photos: 2 more: kith folders NAME
         "#);
         insta::assert_snapshot!(overview(&[&all.folders[1]], usize::MAX, style), @r#"
-        NAME    HERE         STATE      FILES  SIZE     WITH
-        photos  /srv/photos  2 to come  12     3.0 MiB        a: the disk is full
-          ! photos: waits: b: the disk is full
+        NAME    PATH         STATE      FILES  SIZE     WITH
+        photos  /srv/photos  2 to sync  12     3.0 MiB        a: the disk is full
+          ! photos: waiting: b: the disk is full
           ! photos: not shared: x\n1: its name cannot be shared
           ! photos: not shared: x\n2: its name cannot be shared
           ! photos: not shared: x\n3: its name cannot be shared
@@ -276,12 +274,12 @@ mod tests {
         });
         let all = Folders { offers: Vec::new(), folders: vec![missing] };
         insta::assert_snapshot!(folders(&all, TerminalStyle::default()), @r#"
-        NAME   HERE                    STATE      FILES  SIZE     WITH
-        notes  /srv/bob's node status  not there  1204   310 MiB  bob   1 file lost a conflict and lies beside the other
-          ! notes: stopped, because its directory is not there: it was moved, emptied or unmounted
-              to use its new location: node folder move '/srv/bob'\''s node status' DIR
-              to download it again: node folder revert '/srv/bob'\''s node status'
-              to delete its files on all members: node folder confirm '/srv/bob'\''s node status'
+        NAME   PATH                    STATE    FILES  SIZE     WITH
+        notes  /srv/bob's node status  missing  1204   310 MiB  bob   1 conflict copy
+          ! notes: stopped, because its directory is missing: it was moved, emptied or unmounted
+              to use its new location: kith folder move '/srv/bob'\''s node status' DIR
+              to download it again: kith folder revert '/srv/bob'\''s node status'
+              to delete its files on all members: kith folder confirm '/srv/bob'\''s node status'
         "#);
     }
 
@@ -300,16 +298,16 @@ mod tests {
         });
         let text = folder_details(&held, 1_800_000_600_000, TerminalStyle::default());
         insta::assert_snapshot!(text, @r#"
-        NAME   HERE        STATE  FILES  SIZE     WITH
-        notes  /srv/notes  held   1204   310 MiB        1 file lost a conflict and lies beside the other
+        NAME   PATH        STATE  FILES  SIZE     WITH
+        notes  /srv/notes  held   1204   310 MiB        1 conflict copy
           ! notes: 2 local changes held, because the folder was restored from a backup or snapshot
-              to fetch the files back: node folder revert /srv/notes
-              to apply the changes on all members: node folder confirm /srv/notes
+              to fetch the files back: kith folder revert /srv/notes
+              to apply the changes on all members: kith folder confirm /srv/notes
           - notes: bob (offline) lacks up to 4 changes
           - notes: changing too often to be synced now: app.log
           - notes: it is scanned about every 30 seconds, because its file system does not report all changes
           - notes: excluded on this machine: videos
-              to sync videos: node folder include /srv/notes/videos
+              to sync videos: kith folder include /srv/notes/videos
           ! notes: not shared: a\tb: its name cannot be shared
 
         MEMBER  ID        STATE    ACCESS      BACKLOG  LAST CONTACT

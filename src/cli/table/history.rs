@@ -55,7 +55,7 @@ pub fn versions(all: &FolderVersions, zone: &TimeZone, style: TerminalStyle) -> 
     }
     let mut text = if all.versions.is_empty() { "no versions\n".into() } else { table.lines() };
     if all.more {
-        text += "there are more versions; name a file or a smaller directory\n";
+        text += "there are more versions; choose a file or a smaller directory\n";
     }
     text + &unasked(&all.unasked)
 }
@@ -137,7 +137,7 @@ fn unasked(members: &[FolderMember]) -> String {
         return String::new();
     }
     let names: Vec<String> = labels(members).collect();
-    format!("could not ask {}; more versions may exist there\n", names.join(", "))
+    format!("could not query {}; more versions may exist there\n", names.join(", "))
 }
 
 fn labels(members: &[FolderMember]) -> impl Iterator<Item = String> {
@@ -207,8 +207,8 @@ mod tests {
         PATH    VERSION  MODIFIED                 SIZE  BY   STATE                             STORED
         to\ndo        0  2023-11-14 22:13:20.000   9 B  bob  current                           here, bob
         to\ndo        1  2023-11-14 22:13:20.000   9 B  bob  replaced 2027-01-15 08:00:00.120  bob
-        there are more versions; name a file or a smaller directory
-        could not ask bob; more versions may exist there
+        there are more versions; choose a file or a smaller directory
+        could not query bob; more versions may exist there
         "#);
     }
 
@@ -257,8 +257,8 @@ mod tests {
           and 2 more
           ! big: the disk is full
         no history has the exact version of 1 file; an older one is used
-        could not ask bob; more versions may exist there
-        replaced 2 existing files; to undo that: node folder restore '/srv/bob'\''s notes' --at 2027-01-15T08:00:00.120Z
+        could not query bob; more versions may exist there
+        replaced 2 existing files; to undo that: kith folder restore '/srv/bob'\''s notes' --at 2027-01-15T08:00:00.120Z
         "#);
     }
 }

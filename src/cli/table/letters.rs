@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use super::super::program_name::hint;
 use super::super::terminal_style::TerminalStyle;
 use super::{Cell, Color, Column, NODE_MIN, Table, ago, counted, join, name, sentence};
 use crate::api::shapes::{
     Conversation, Graph, HexId, Inbox, Letter, LetterState, Letters, Pushed, Received, Relays,
     Transfer,
 };
+use crate::text::program::{KITH, PROGRAM};
 use crate::text::{escape, escape_to, size, written};
 
 /// Maximum width of a letter that is printed in one line: unlimited, so the letter is never cut.
@@ -18,20 +18,20 @@ const LINE_COLUMNS_MAX: usize = usize::MAX;
 const NAME_COLUMNS_MAX: usize = 200;
 
 const LETTERS: [Column; 7] = [
-    Column::new("LETTER"),
+    Column::new("MESSAGE"),
     Column::new("TO").cut(NODE_MIN),
     Column::new("STATE"),
     Column::new("SIZE").spare(2),
     Column::new("TRIES").spare(3),
-    Column::new("WRITTEN").spare(1),
+    Column::new("CREATED").spare(1),
     Column::new("").cut(20).spare(0),
 ];
 const CONVERSATIONS: [Column; 6] = [
     Column::new("WITH").cut(NODE_MIN),
-    Column::new("CAME").spare(2),
-    Column::new("NEW"),
+    Column::new("RECEIVED").spare(2),
+    Column::new("UNREAD"),
     Column::new("SENT").spare(3),
-    Column::new("UNDER WAY").spare(1),
+    Column::new("PENDING").spare(1),
     Column::new("LAST").spare(0),
 ];
 const RELAYS: [Column; 8] = [
@@ -42,7 +42,7 @@ const RELAYS: [Column; 8] = [
     Column::new("STATE"),
     Column::new("GUARD").spare(4),
     Column::new("DELIVERED").spare(2),
-    Column::new("SILENT").spare(3),
+    Column::new("UNACKED").spare(3),
 ];
 
 /// A node in a sentence: `erin (a1b2c3d4)`. Includes the id, because labels are not unique.
@@ -60,17 +60,17 @@ fn to(letter: &Letter) -> String {
 /// The first line that `node push` prints.
 pub fn pushed(pushed: &Pushed, now_ms: u64) -> String {
     let letter = &pushed.letter;
-    let what = format!("letter {} to {}", letter.id.0.short(), to(letter));
+    let what = format!("message {} to {}", letter.id.0.short(), to(letter));
     match letter.state {
         LetterState::Queued | LetterState::Sent | LetterState::Stored => {
             let state = letter.state.as_str();
             let span = span(letter.expires_ms.saturating_sub(letter.created_ms) / 1000);
-            format!("{what}: {state}, safe here until it is delivered or {span} passed\n")
+            format!("{what}: {state}, kept here until it is delivered or {span} passed\n")
         }
         // A letter with the same `--id` was sent before.
         state => {
             let written = ago(letter.created_ms, now_ms);
-            format!("{what}: {} already; it was written {written} ago\n", state.as_str())
+            format!("{what}: already {}; it was created {written} ago\n", state.as_str())
         }
     }
 }
@@ -81,10 +81,11 @@ pub fn sent(pushed: &Pushed, files: &[Transfer]) -> String {
         .map(|file| format!("{} ({})", escape_to(&file.name, NAME_COLUMNS_MAX), size(file.bytes)))
         .collect();
     let (letter, to) = (pushed.letter.id.0.short(), to(&pushed.letter));
-    hint(&format!(
-        "{} for {to}: the tickets are in letter {letter}\nthe files are downloaded from this node with node get TICKET or on the page there\n",
+    format!(
+        "{} for {to}: the tickets are in message {letter}\nthe recipient downloads the files from this node \
+         with {PROGRAM} receive or in the web UI\n",
         names.join(", ")
-    ))
+    )
 }
 
 /// A duration in the largest unit that gives a whole number, with a verb: `7 days have`, `1 hour has`.
@@ -99,16 +100,16 @@ fn span(seconds: u64) -> String {
 /// A line about the new state of a letter, for a user who waits until it is delivered.
 pub fn turned(letter: &Letter, after: Duration) -> String {
     let what = match letter.state {
-        LetterState::Queued => "it waits here".into(),
+        LetterState::Queued => "waiting to be sent".into(),
         LetterState::Sent => match letter.hops.len() {
-            0 => "straight to its reader".into(),
-            n => format!("over {}", counted(u32::try_from(n).unwrap_or(u32::MAX), "relay")),
+            0 => "directly to the recipient".into(),
+            n => format!("via {}", counted(u32::try_from(n).unwrap_or(u32::MAX), "relay")),
         },
-        LetterState::Stored => "a mailbox keeps it until its reader is back".into(),
-        LetterState::Delivered => "its reader has it and has signed for it".into(),
-        LetterState::Read => "it was shown to a person".into(),
-        LetterState::Expired => "it was not delivered in time".into(),
-        LetterState::Failed => "it is not tried again".into(),
+        LetterState::Stored => "held in a mailbox until the recipient is online".into(),
+        LetterState::Delivered => "acknowledged by the recipient".into(),
+        LetterState::Read => "read by the recipient".into(),
+        LetterState::Expired => "not delivered in time".into(),
+        LetterState::Failed => "it will not be retried".into(),
     };
     let why = (!letter.why.is_empty()).then(|| sentence(&letter.why));
     let words = join([what].into_iter().chain(why), "");
@@ -157,9 +158,7 @@ pub(super) fn text_lines(text: Option<&str>, body_base64: Option<&str>) -> Vec<S
         (Some(text), _) => written(text),
         (None, Some(base64)) => {
             let bytes = size((base64.len() / 4 * 3) as u64);
-            vec![hint(&format!(
-                "[about {bytes} that are not text; node pull --peek --json shows them]"
-            ))]
+            vec![format!("[about {bytes} of binary data; {KITH} pull --peek --json shows it]")]
         }
         (None, None) => vec!["[nothing]".into()],
     }
@@ -168,15 +167,15 @@ pub(super) fn text_lines(text: Option<&str>, body_base64: Option<&str>) -> Vec<S
 /// The message when there are no letters.
 pub fn empty(inbox: &Inbox, peek: bool) -> String {
     match (inbox.lent, peek) {
-        (1.., false) => hint(&format!(
-            "{} printed by another node pull right now; if that fails, try again in half a minute\n",
+        (1.., false) => format!(
+            "{} printed by another {KITH} pull; if that fails, try again in 30 seconds\n",
             match inbox.lent {
-                1 => "1 new letter is being".into(),
-                n => format!("{n} new letters are being"),
+                1 => "1 new message is being".into(),
+                n => format!("{n} new messages are being"),
             }
-        )),
-        _ => hint(
-            "no new letters: node pull --follow waits for them, node pull --peek shows old ones\n",
+        ),
+        _ => format!(
+            "no new messages; {KITH} pull --follow waits for them, and {KITH} pull --peek shows old ones\n"
         ),
     }
 }
@@ -198,7 +197,7 @@ pub fn plain_inbox(letters: &[Received], source: impl Fn(HexId) -> String) -> St
 /// `node letters`
 pub fn letters(all: &Letters, now_ms: u64, style: TerminalStyle) -> String {
     if all.conversations.is_empty() && all.letters.is_empty() {
-        return hint("no letters yet: node push --to WHO --msg TEXT sends one\n");
+        return format!("no messages yet; send one with {KITH} push --to WHO --msg TEXT\n");
     }
     let open = |l: &&Letter| {
         !l.state.is_over() || matches!(l.state, LetterState::Failed | LetterState::Expired)
@@ -206,7 +205,7 @@ pub fn letters(all: &Letters, now_ms: u64, style: TerminalStyle) -> String {
     let open: Vec<&Letter> = all.letters.iter().filter(open).collect();
     let conversations = conversations(&all.conversations, now_ms, style);
     if open.is_empty() {
-        return format!("{conversations}\nno sent letter is on its way\n");
+        return format!("{conversations}\nno pending messages\n");
     }
     let mut table = Table::new(&LETTERS, style);
     for letter in open {
@@ -217,7 +216,7 @@ pub fn letters(all: &Letters, now_ms: u64, style: TerminalStyle) -> String {
             Cell::number(size(letter.bytes.into())),
             Cell::number(letter.tries.to_string()),
             format!("{} ago", ago(letter.created_ms, now_ms)).into(),
-            sentence(&hint(&letter.why)).into(),
+            sentence(&letter.why).into(),
         ]);
     }
     format!("{conversations}\n{}", table.lines())
@@ -249,14 +248,14 @@ fn state(state: LetterState) -> Cell {
 
 /// `node letters show`. `graph` provides the names of relays.
 pub fn letter(letter: &Letter, graph: &Graph, now_ms: u64, style: TerminalStyle) -> String {
-    let head = format!("letter {} to {} is {}", letter.id.0, to(letter), letter.state.as_str());
+    let head = format!("message {} to {} is {}", letter.id.0, to(letter), letter.state.as_str());
     let mut table = Table::pairs(style);
     let mut row = |key: &str, value: String| table.pair(key, value);
     row("size", size(letter.bytes.into()));
-    row("written", format!("{} ago", ago(letter.created_ms, now_ms)));
+    row("created", format!("{} ago", ago(letter.created_ms, now_ms)));
     let times = [
-        ("left", letter.sent_ms),
-        ("at a mailbox", letter.stored_ms),
+        ("sent", letter.sent_ms),
+        ("in a mailbox", letter.stored_ms),
         ("delivered", letter.delivered_ms),
         ("read", letter.read_ms),
     ];
@@ -266,7 +265,7 @@ pub fn letter(letter: &Letter, graph: &Graph, now_ms: u64, style: TerminalStyle)
         }
     }
     if !letter.state.is_over() {
-        row("given up in", super::age(letter.expires_ms.saturating_sub(now_ms)));
+        row("expires in", super::age(letter.expires_ms.saturating_sub(now_ms)));
     }
     row("tries", letter.tries.to_string());
     if let Some(shards) = &letter.shards {
@@ -279,9 +278,9 @@ pub fn letter(letter: &Letter, graph: &Graph, now_ms: u64, style: TerminalStyle)
         row(&word, format!("{} -> {}", way.join(" -> "), to(letter)));
     }
     if !letter.why.is_empty() {
-        row("why", sentence(&hint(&letter.why)));
+        row("why", sentence(&letter.why));
     }
-    row("next", hint(next(letter.state)));
+    row("next", next(letter.state));
     format!("{head}\n{}", table.lines())
 }
 
@@ -294,40 +293,47 @@ fn after(ms: u64) -> String {
 }
 
 /// What happens next, and what the user can do.
-fn next(state: LetterState) -> &'static str {
+fn next(state: LetterState) -> String {
     match state {
         LetterState::Queued => {
-            "it is sent as soon as there is a route; node relays lists the nodes that could pass it on"
+            format!(
+                "it will be sent as soon as there is a route; {KITH} relays lists the available relays"
+            )
         }
         LetterState::Sent => {
-            "it is sent over other routes until its reader confirms it; nothing to do"
+            "it is retried over other routes until the recipient acknowledges it; nothing to do"
+                .into()
         }
-        LetterState::Stored => "its reader gets it when it is online again; nothing to do",
-        LetterState::Delivered => "its reader has it; nothing to do",
-        LetterState::Read => "it was shown to a person; nothing to do",
-        LetterState::Expired => "send it again when its reader is online: node peers tells",
-        LetterState::Failed => "send it again when the reason is gone",
+        LetterState::Stored => {
+            "it will be delivered when the recipient is back online; nothing to do".into()
+        }
+        LetterState::Delivered => "the recipient has it; nothing to do".into(),
+        LetterState::Read => "the recipient has read it; nothing to do".into(),
+        LetterState::Expired => {
+            format!("send it again when the recipient is online; see {KITH} peers")
+        }
+        LetterState::Failed => "fix the cause, then send it again".into(),
     }
 }
 
 /// `node relays`
 pub fn relays(relays: &Relays, style: TerminalStyle) -> String {
-    let passes = if relays.volunteer { "passes letters on" } else { "passes no letters on" };
+    let passes = if relays.volunteer { "relays messages" } else { "does not relay messages" };
     let keeps = match (relays.mailbox, relays.kept.letters) {
-        (false, 0) => "keeps none for nodes that are offline".into(),
-        (true, 0) => "keeps those for nodes that are offline (none now)".into(),
+        (false, 0) => "stores none for offline nodes".into(),
+        (true, 0) => "stores them for offline nodes (currently none)".into(),
         (_, letters) => {
             let readers = u32::try_from(relays.kept.readers).unwrap_or(u32::MAX);
-            format!("keeps {letters} for {}", counted(readers, "offline node"))
+            format!("stores {letters} for {}", counted(readers, "offline node"))
         }
     };
     let mut text = format!("this node {passes}, and {keeps}\n");
     let boxes = relays.mailboxes.iter().map(|m| node(&m.label, m.id));
     text +=
-        &format!("while it is offline, its own letters are kept by: {}\n", join(boxes, "nobody"));
+        &format!("while it is offline, its messages are stored by: {}\n", join(boxes, "nobody"));
     if relays.nodes.is_empty() {
         return text
-            + "\nno other node to pass letters on: they go directly to their reader, or wait until it is online\n";
+            + "\nno relays available: messages go directly to the recipient, or wait until it is online\n";
     }
     let mut table = Table::new(&RELAYS, style);
     let word = |yes: bool| if yes { "yes" } else { "-" }.into();
@@ -375,16 +381,16 @@ mod tests {
     fn a_push_is_one_line() {
         let mut one = Pushed { letter: sent(LetterState::Queued), warnings: vec![] };
         insta::assert_snapshot!(pushed(&one, NOW_MS), @r#"
-        letter 33333333 to bob (22222222): queued, safe here until it is delivered or 7 days have passed
+        message 33333333 to bob (22222222): queued, kept here until it is delivered or 7 days have passed
         "#);
         one.letter.expires_ms = one.letter.created_ms + 5_400_000;
         one.letter.label.clear();
         insta::assert_snapshot!(pushed(&one, NOW_MS), @r#"
-        letter 33333333 to 22222222: queued, safe here until it is delivered or 90 minutes have passed
+        message 33333333 to 22222222: queued, kept here until it is delivered or 90 minutes have passed
         "#);
         one.letter = sent(LetterState::Delivered);
         insta::assert_snapshot!(pushed(&one, NOW_MS), @r#"
-        letter 33333333 to bob (22222222): delivered already; it was written 65 s ago
+        message 33333333 to bob (22222222): already delivered; it was created 65 s ago
         "#);
     }
 
@@ -401,17 +407,17 @@ mod tests {
         ];
         let lines = states.map(|state| turned(&sent(state), Duration::from_millis(1234)));
         insta::assert_snapshot!(lines.concat(), @r#"
-        queued after 1.23 s: it waits here
-        sent after 1.23 s: over 2 relays
-        stored after 1.23 s: a mailbox keeps it until its reader is back
-        delivered after 1.23 s: its reader has it and has signed for it
-        read after 1.23 s: it was shown to a person
-        expired after 1.23 s: it was not delivered in time
-        failed after 1.23 s: it is not tried again, no relay, and mail.direct_fallback is ask\u{1b}
+        queued after 1.23 s: waiting to be sent
+        sent after 1.23 s: via 2 relays
+        stored after 1.23 s: held in a mailbox until the recipient is online
+        delivered after 1.23 s: acknowledged by the recipient
+        read after 1.23 s: read by the recipient
+        expired after 1.23 s: not delivered in time
+        failed after 1.23 s: it will not be retried, no relay, and mail.direct_fallback is ask\u{1b}
         "#);
         let direct = Letter { hops: vec![], ..sent(LetterState::Sent) };
         insta::assert_snapshot!(turned(&direct, Duration::ZERO), @r#"
-        sent after 0.00 s: straight to its reader
+        sent after 0.00 s: directly to the recipient
         "#);
     }
 
@@ -439,7 +445,7 @@ mod tests {
         let odd = Received::of(samples::came(12, id(9), b"\xff\xfe\xfd"), String::new());
         let next = [came(11, 2, "bob", ""), odd];
         insta::assert_snapshot!(inbox(&next, &mut last, NOW_MS), @r#"
-          53 s ago  [about 3 B that are not text; node pull --peek --json shows them]
+          53 s ago  [about 3 B of binary data; kith pull --peek --json shows it]
 
         bob (22222222)
           54 s ago
@@ -452,9 +458,9 @@ mod tests {
         let none = |lent| Inbox { letters: vec![], unread: 7, more: 0, lent };
         let all = [empty(&none(0), false), empty(&none(1), false), empty(&none(2), false)];
         insta::assert_snapshot!(all.concat(), @r#"
-        no new letters: node pull --follow waits for them, node pull --peek shows old ones
-        1 new letter is being printed by another node pull right now; if that fails, try again in half a minute
-        2 new letters are being printed by another node pull right now; if that fails, try again in half a minute
+        no new messages; kith pull --follow waits for them, and kith pull --peek shows old ones
+        1 new message is being printed by another kith pull; if that fails, try again in 30 seconds
+        2 new messages are being printed by another kith pull; if that fails, try again in 30 seconds
         "#);
         assert_eq!(empty(&none(2), true), empty(&none(0), false), "a look sees those, too");
     }
@@ -486,26 +492,26 @@ mod tests {
             conversations: vec![with(2, "bob"), with(9, "")],
         };
         insta::assert_snapshot!(letters(&all, NOW_MS, TerminalStyle::default()), @r#"
-        WITH            CAME  NEW  SENT  UNDER WAY  LAST
-        bob (22222222)    12    3     7          1  65 s ago
-        99999999          12    3     7          1  65 s ago
+        WITH            RECEIVED  UNREAD  SENT  PENDING  LAST
+        bob (22222222)        12       3     7        1  65 s ago
+        99999999              12       3     7        1  65 s ago
 
-        LETTER    TO              STATE   SIZE  TRIES  WRITTEN
+        MESSAGE   TO              STATE   SIZE  TRIES  CREATED
         33333333  bob (22222222)  failed  12 B      2  65 s ago  no relay, and mail.direct_fallback is ask\u{1b}
         33333333  bob (22222222)  sent    12 B      2  65 s ago
         "#);
         all.letters.remove(2);
         all.letters.remove(0);
         insta::assert_snapshot!(letters(&all, NOW_MS, TerminalStyle::default()), @r#"
-        WITH            CAME  NEW  SENT  UNDER WAY  LAST
-        bob (22222222)    12    3     7          1  65 s ago
-        99999999          12    3     7          1  65 s ago
+        WITH            RECEIVED  UNREAD  SENT  PENDING  LAST
+        bob (22222222)        12       3     7        1  65 s ago
+        99999999              12       3     7        1  65 s ago
 
-        no sent letter is on its way
+        no pending messages
         "#);
         let none = Letters { letters: vec![], conversations: vec![] };
         insta::assert_snapshot!(letters(&none, NOW_MS, TerminalStyle::default()), @r#"
-        no letters yet: node push --to WHO --msg TEXT sends one
+        no messages yet; send one with kith push --to WHO --msg TEXT
         "#);
     }
 
@@ -513,37 +519,37 @@ mod tests {
     fn one_letter_is_shown_with_its_path() {
         let graph = Graph::from(&view());
         insta::assert_snapshot!(letter(&sent(LetterState::Read), &graph, NOW_MS, TerminalStyle::default()), @r#"
-        letter 33333333333333333333333333333333 to bob (22222222) is read
+        message 33333333333333333333333333333333 to bob (22222222) is read
         size       12 B
-        written    65 s ago
-        left       after 0.004 s
+        created    65 s ago
+        sent       after 0.004 s
         delivered  after 0.061 s
         read       after 90 s
         tries      2
         path       alice (11111111) -> carol (33333333) -> 77777777 -> bob (22222222)
-        next       it was shown to a person; nothing to do
+        next       the recipient has read it; nothing to do
         "#);
         let mut split = sent(LetterState::Failed);
         split.shards = Some("2/2".into());
         split.paths.push(vec![HexId(id(2))]);
         insta::assert_snapshot!(letter(&split, &graph, NOW_MS, TerminalStyle::default()), @r#"
-        letter 33333333333333333333333333333333 to bob (22222222) is failed
+        message 33333333333333333333333333333333 to bob (22222222) is failed
         size     12 B
-        written  65 s ago
+        created  65 s ago
         tries    2
         shards   2/2
         path 1   alice (11111111) -> carol (33333333) -> 77777777 -> bob (22222222)
         path 2   alice (11111111) -> bob (22222222) -> bob (22222222)
         why      no relay, and mail.direct_fallback is ask\u{1b}
-        next     send it again when the reason is gone
+        next     fix the cause, then send it again
         "#);
         insta::assert_snapshot!(letter(&sent(LetterState::Queued), &graph, NOW_MS, TerminalStyle::default()), @r#"
-        letter 33333333333333333333333333333333 to bob (22222222) is queued
-        size         12 B
-        written      65 s ago
-        given up in  6 d
-        tries        0
-        next         it is sent as soon as there is a route; node relays lists the nodes that could pass it on
+        message 33333333333333333333333333333333 to bob (22222222) is queued
+        size        12 B
+        created     65 s ago
+        expires in  6 d
+        tries       0
+        next        it will be sent as soon as there is a route; kith relays lists the available relays
         "#);
     }
 
@@ -555,12 +561,12 @@ mod tests {
         };
         let mut shape = Relays::of(samples::relays(), label);
         insta::assert_snapshot!(relays(&shape, TerminalStyle::default()), @r#"
-        this node passes letters on, and keeps 30 for 2 offline nodes
-        while it is offline, its own letters are kept by: bob (22222222)
+        this node relays messages, and stores 30 for 2 offline nodes
+        while it is offline, its messages are stored by: bob (22222222)
 
-        LABEL           ID        RELAY  MAILBOX  STATE        GUARD  DELIVERED  SILENT
-        bob             22222222  yes    yes      ready        yes           41       1
-        carol\u{1b}[2J  33333333  yes    -        quarantined  -              0       6
+        LABEL           ID        RELAY  MAILBOX  STATE        GUARD  DELIVERED  UNACKED
+        bob             22222222  yes    yes      ready        yes           41        1
+        carol\u{1b}[2J  33333333  yes    -        quarantined  -              0        6
 
         packets_dropped_replay    3
         packets_forwarded       420
@@ -569,10 +575,10 @@ mod tests {
         shape.mailboxes.clear();
         (shape.volunteer, shape.mailbox, shape.kept.letters) = (false, false, 0);
         insta::assert_snapshot!(relays(&shape, TerminalStyle::default()), @r#"
-        this node passes no letters on, and keeps none for nodes that are offline
-        while it is offline, its own letters are kept by: nobody
+        this node does not relay messages, and stores none for offline nodes
+        while it is offline, its messages are stored by: nobody
 
-        no other node to pass letters on: they go directly to their reader, or wait until it is online
+        no relays available: messages go directly to the recipient, or wait until it is online
         "#);
     }
 

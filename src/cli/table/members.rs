@@ -5,9 +5,10 @@ use crate::api::members::{
     InvitationState, Invitations, IssuedInvitation, ListState, Member, MemberRole, Members,
     RemovedMember,
 };
-use crate::cli::program_name::{called, hint};
+use crate::cli::program_name::called;
 use crate::cli::terminal_style::TerminalStyle;
 use crate::text::escape;
+use crate::text::program::KITH;
 
 /// Maximum number of names in one line.
 const NAMES_MAX: usize = 20;
@@ -52,9 +53,8 @@ pub fn members(all: &Members, with_removed: bool, now_ms: u64, style: TerminalSt
     let kith = called();
     let mut lines = Vec::new();
     match &all.list {
-        None if all.offered.is_empty() => lines.push(hint(
-            "This node has no member list: whoever knows the network's secret can join. Create one: node members enable",
-        )),
+        None if all.offered.is_empty() => lines.push(format!("This node has no member list: whoever knows the network's secret can join. Create one: {KITH} \
+             members enable")),
         None => lines.push("This node has no member list.".into()),
         Some(list) => {
             lines.push(member_table(all, with_removed, now_ms, style).trim_end().to_owned());
@@ -74,10 +74,10 @@ pub fn members(all: &Members, with_removed: bool, now_ms: u64, style: TerminalSt
             "! {} uses the list {}. If an admin's own machine shows that id, run: {}",
             escape(&offered.used_by),
             offered.list,
-            hint(&format!("node members accept {}", offered.list))
+            format!("{KITH} members accept {}", offered.list)
         ));
     }
-    lines.extend(all.problems.iter().map(|problem| format!("! {}", sentence(&hint(problem)))));
+    lines.extend(all.problems.iter().map(|problem| format!("! {}", sentence(&problem))));
     lines.join("\n") + "\n"
 }
 
@@ -147,9 +147,10 @@ fn consequences(removed: &RemovedMember) -> Vec<String> {
         ));
     }
     if removed.has_owner_key {
-        lines.push(hint(&format!(
-            "! The owner key is on the disk of {name}, and whoever reads it can undo this. Afterwards, run: node members reset"
-        )));
+        lines.push(format!(
+            "! The owner key is on the disk of {name}, and whoever reads it can undo this. Afterwards, run: \
+             {KITH} members reset"
+        ));
     }
     lines
 }
@@ -173,7 +174,7 @@ pub fn removal(removed: &RemovedMember) -> String {
     let mut lines = vec![format!("removed {} ({})", escape(&removed.name), id.short())];
     for (state, label, advice) in [
         (ListState::Confirmed, "confirmed", String::new()),
-        (ListState::Pending, "not confirmed yet", hint("\n  check again with: node members")),
+        (ListState::Pending, "not confirmed yet", format!("\n  check again with: {KITH} members")),
         (
             ListState::Offline,
             "offline",

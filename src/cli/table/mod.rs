@@ -157,8 +157,7 @@ fn notes(peer: &Peer) -> String {
     let banned = peer.banned.then(|| "banned".to_owned());
     let problem =
         peer.problem.as_deref().map(|problem| sentence(&problem)).filter(|p| p != "banned");
-    let indirect =
-        peer.indirect.as_deref().map(|why| format!("no direct connection: {}", sentence(why)));
+    let indirect = peer.indirect.as_deref().map(|why| format!("not direct: {}", sentence(why)));
     join([pinned, banned, problem, indirect].into_iter().flatten(), "")
 }
 

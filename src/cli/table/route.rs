@@ -19,7 +19,7 @@ pub fn path(path: &Path, graph: &Graph, style: TerminalStyle) -> String {
         None => "not measured yet".into(),
     };
     if path.hops.is_empty() {
-        return format!("{}\nthat is this node itself\n", name(graph, graph.me));
+        return format!("{}\nthat is this node\n", name(graph, graph.me));
     }
     let Some(walk) = &path.walk else {
         return format!("{}\n{}, {expected}\n", chain(graph, &path.hops), hops(path.hops.len()));
@@ -29,20 +29,19 @@ pub fn path(path: &Path, graph: &Graph, style: TerminalStyle) -> String {
         (Some(us), None) => {
             let took = format!("{} ms measured", milliseconds(us));
             let (way, hops) = (chain(graph, &walked), hops(walked.len()));
-            let same = format!("{way}\n{hops}, {took}, {expected} by the graph\n");
+            let same = format!("{way}\n{hops}, {took}, {expected} estimated\n");
             let other = || {
                 let best = chain(graph, &path.hops);
-                format!("{way}\n{hops}, {took}\nby the graph: {best}, {expected}\n")
+                format!("{way}\n{hops}, {took}\nbest known route: {best}, {expected}\n")
             };
             let head = if walked == path.hops { same } else { other() };
             (walk.hops.clone(), head)
         }
         (_, problem) => {
-            let why = escape_to(problem.as_deref().unwrap_or("nobody answered"), REASON_MAX);
+            let why = escape_to(problem.as_deref().unwrap_or("no reply"), REASON_MAX);
             let (way, hops) = (chain(graph, &path.hops), hops(path.hops.len()));
-            let head = format!(
-                "{way}\n{hops}, {expected} by the graph; no message got there and back: {why}\n"
-            );
+            let head =
+                format!("{way}\n{hops}, {expected} estimated; the probe did not return: {why}\n");
             (path.hops.iter().map(|id| Step { id: *id, rtt_us: 0 }).collect(), head)
         }
     };
@@ -67,7 +66,7 @@ pub fn ping(who: &str, ping: &Ping) -> String {
         0 | 1 => String::new(),
         n => format!(" over {}", hops(n)),
     };
-    format!("{} ({}) answered in {took} ms{over}\n", escape(name_part(who)), ping.id.0.short())
+    format!("{} ({}) replied in {took} ms{over}\n", escape(name_part(who)), ping.id.0.short())
 }
 
 /// The nodes on a route, starting with this one.

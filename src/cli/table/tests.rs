@@ -49,8 +49,8 @@ fn status_begins_with_ourselves() {
     insta::assert_snapshot!(status(&us(), &[], TerminalStyle::default()), @r#"
     alice (11111111) is ok
     version         0.1.0
-    up              5 min
-    listens         127.0.0.1:9001
+    uptime          5 min
+    listening       127.0.0.1:9001
     state           profiles/alice
     network         6 nodes alive, 1 link
     frames_dropped  3
@@ -64,11 +64,11 @@ fn status_begins_with_ourselves() {
     insta::assert_snapshot!(status(&sick, &[], TerminalStyle::default()), @r#"
     alice (11111111) is degraded
       ! no link\nyet
-    version  0.1.0
-    up       5 min
-    listens  nowhere
-    state    in memory only
-    network  6 nodes alive, 1 link
+    version    0.1.0
+    uptime     5 min
+    listening  nowhere
+    state      in memory only
+    network    6 nodes alive, 1 link
     "#);
 }
 
@@ -92,7 +92,7 @@ fn peers_are_one_a_line() {
     alice (11111111) is ok
     6 nodes alive, 1 link, up 5 min
 
-    no other node yet: node invite prints a line that lets another machine join
+    no peers yet; run kith invite to add a device
     "#);
 }
 
@@ -131,7 +131,7 @@ fn a_path_shows_what_was_measured_beside_what_the_graph_says() {
     way.walk = Some(Ok(samples::walk()).into());
     insta::assert_snapshot!(shown(&way), @r#"
     alice (11111111) -> bob (22222222) -> carol (33333333)
-    2 hops, 45.43 ms measured, 45.32 ms by the graph
+    2 hops, 45.43 ms measured, 45.32 ms estimated
 
     TO                RTT ms  GRAPH ms
     bob (22222222)      0.33      0.32
@@ -141,7 +141,7 @@ fn a_path_shows_what_was_measured_beside_what_the_graph_says() {
     way.walk = Some(Err(silent).into());
     insta::assert_snapshot!(shown(&way), @r#"
     alice (11111111) -> bob (22222222) -> carol (33333333)
-    2 hops, 45.32 ms by the graph; no message got there and back: nobody answered in time
+    2 hops, 45.32 ms estimated; the probe did not return: nobody answered in time
 
     TO                RTT ms  GRAPH ms
     bob (22222222)         -      0.32
@@ -154,7 +154,7 @@ fn a_path_shows_what_was_measured_beside_what_the_graph_says() {
     insta::assert_snapshot!(shown(&way), @r#"
     alice (11111111) -> bob (22222222) -> carol (33333333)
     2 hops, 45.43 ms measured
-    by the graph: alice (11111111) -> carol (33333333), 0.09 ms
+    best known route: alice (11111111) -> carol (33333333), 0.09 ms
 
     TO                RTT ms  GRAPH ms
     bob (22222222)      0.33      0.32
@@ -162,7 +162,7 @@ fn a_path_shows_what_was_measured_beside_what_the_graph_says() {
     "#);
     insta::assert_snapshot!(shown(&cheapest(&view, id(1)).unwrap()), @r#"
     alice (11111111)
-    that is this node itself
+    that is this node
     "#);
 }
 
@@ -184,16 +184,16 @@ fn why_shows_its_evidence() {
     dave.evidence.clear();
     insta::assert_snapshot!(why(&dave, NOW_MS, TerminalStyle::default()), @r#"
     dave (44444444) is failed
-    this node has noted nothing about it yet
+    no events recorded for it yet
     "#);
 }
 
 #[test]
 fn a_ping_is_one_line() {
     let mut answer = Ping { id: HexId(id(2)), rtt_us: 1_239, hops: 1 };
-    assert_eq!(ping("bob", &answer), "bob (22222222) answered in 1.23 ms\n");
+    assert_eq!(ping("bob", &answer), "bob (22222222) replied in 1.23 ms\n");
     answer.hops = 3;
-    assert_eq!(ping("bob", &answer), "bob (22222222) answered in 1.23 ms over 3 hops\n");
+    assert_eq!(ping("bob", &answer), "bob (22222222) replied in 1.23 ms over 3 hops\n");
 }
 
 #[test]

@@ -129,7 +129,7 @@ fn hear_all<T>(
             Err(error) => return Ok(error.to_string()),
         }
     }
-    Ok("the daemon told that it ends, or was ended".into())
+    Ok("the daemon has stopped".into())
 }
 
 /// Schedules the next request.

@@ -28,6 +28,7 @@ use super::error::{CliError, Exit};
 use super::terminal_style::TerminalStyle;
 use crate::api::shapes::{Shaped, Status};
 use crate::store::unix_ms;
+use crate::text::program::KITH;
 use model::Model;
 use news::News;
 use screen::Screen;
@@ -59,9 +60,9 @@ enum Input {
 pub fn run(flags: &Flags, style: TerminalStyle) -> Result<(), CliError> {
     if !style.terminal {
         return Err(CliError::usage(
-            "cannot draw the screen",
-            "standard output is no terminal, or one that cannot be drawn on (TERM=dumb)",
-            "node status --watch and node peers --watch print what changes, line by line",
+            "cannot start the terminal UI",
+            "standard output is not a terminal, or TERM is dumb",
+            &format!("{KITH} status --watch and {KITH} peers --watch print changes line by line"),
         ));
     }
     // Without a daemon, the error is printed as usual, not on a full screen.
@@ -85,14 +86,14 @@ pub fn run(flags: &Flags, style: TerminalStyle) -> Result<(), CliError> {
     drop(to);
     let restored = ratatui::try_restore().map_err(|error| {
         let why = error.to_string();
-        CliError::new(Exit::Failed, "cannot give the terminal back", why, "type: reset")
+        CliError::new(Exit::Failed, "cannot restore the terminal", why, "run reset")
     });
     shown.and(restored)
 }
 
 fn broken(why: &str) -> CliError {
-    let remedy = "node status --watch shows the same without drawing";
-    CliError::new(Exit::Failed, "cannot draw the screen", why.into(), remedy)
+    let remedy = &format!("{KITH} status --watch works without the terminal UI");
+    CliError::new(Exit::Failed, "cannot start the terminal UI", why.into(), remedy)
 }
 
 /// The main loop.
@@ -146,7 +147,7 @@ fn wait(
     match inputs.recv_timeout(period.saturating_sub(drawn.elapsed())) {
         Ok(input) => Ok(Some(input)),
         Err(RecvTimeoutError::Timeout) => Ok(None),
-        Err(RecvTimeoutError::Disconnected) => Err(broken("all that it listens to has ended")),
+        Err(RecvTimeoutError::Disconnected) => Err(broken("all event sources have closed")),
     }
 }
 
@@ -158,7 +159,7 @@ impl Drop for Alarm {
     fn drop(&mut self) {
         if thread::panicking() {
             // If the receiver is gone, the program is about to exit.
-            let _ = self.0.send(Input::Broken("a part of this program has crashed".into()));
+            let _ = self.0.send(Input::Broken("a background thread crashed".into()));
         }
     }
 }
@@ -175,7 +176,7 @@ fn helper(
         work();
     };
     let started = thread::Builder::new().name(name.into()).spawn(work);
-    started.map(drop).map_err(|error| broken(&format!("no thread to {name}: {error}")))
+    started.map(drop).map_err(|error| broken(&format!("cannot start a thread to {name}: {error}")))
 }
 
 /// Runs `work` and reports its error.

@@ -79,7 +79,7 @@ impl Model {
                 // The stream starts with all current transfers; older ones may be gone.
                 self.transfers.clear();
                 self.lost = None;
-                self.note(Level::Info, format!("asking the daemon at {addr}"), now_ms);
+                self.note(Level::Info, format!("connecting to the daemon at {addr}"), now_ms);
             }
             News::Lost(why) => self.lose(why, now_ms),
             News::Status(status) => self.stand(*status, now_ms),
@@ -107,7 +107,7 @@ impl Model {
         match &mut self.lost {
             Some((_, told)) => *told = why,
             None => {
-                self.note(Level::Warn, format!("lost the daemon: {why}"), now_ms);
+                self.note(Level::Warn, format!("lost the connection to the daemon: {why}"), now_ms);
                 self.lost = Some((now_ms, why));
             }
         }
@@ -119,7 +119,7 @@ impl Model {
             // The previous data belongs to another node.
             (self.met, self.peers, self.letters, self.unread) = Default::default();
             self.folders.clear();
-            self.note(Level::Warn, "this is another node than before".into(), now_ms);
+            self.note(Level::Warn, "this is a different node than before".into(), now_ms);
         }
         self.status = Some(status);
     }
@@ -268,10 +268,20 @@ mod tests {
         assert!(model.transfers.is_empty(), "those of the run before");
         assert_eq!(bob(&model).rtts.len(), 2, "the peers are the same");
         let texts: Vec<&str> = model.log.iter().map(|line| line.text.as_str()).collect();
-        let asking = "asking the daemon at 127.0.0.1:4000";
+        let asking = "connecting to the daemon at 127.0.0.1:4000";
         assert_eq!(
             texts,
-            [asking, "x", "x", "x", "lost the daemon: it ended", asking, "x", "x", "x"]
+            [
+                asking,
+                "x",
+                "x",
+                "x",
+                "lost the connection to the daemon: it ended",
+                asking,
+                "x",
+                "x",
+                "x"
+            ]
         );
 
         // Only the stream was interrupted, so the last lines are repeated.

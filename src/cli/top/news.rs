@@ -69,7 +69,7 @@ pub fn interpret(event: &Event) -> EventMeaning {
 fn shape<T: DeserializeOwned>(event: &Event) -> Result<T, String> {
     let read = serde_json::from_str::<Shaped<T>>(&event.data);
     read.map(|shaped| shaped.body).map_err(|error| {
-        format!("an event of kind {} cannot be read: {error}; is the daemon newer?", event.name)
+        format!("cannot parse an event of kind {}: {error}; is the daemon newer?", event.name)
     })
 }
 

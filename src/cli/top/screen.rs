@@ -31,7 +31,7 @@ impl Panel {
         match self {
             Panel::Peers => "Peers",
             Panel::Transfers => "Transfers",
-            Panel::Letters => "Letters",
+            Panel::Letters => "Messages",
             Panel::Log => "Log",
         }
     }

@@ -45,7 +45,7 @@ pub enum BadRules {
     #[error("it is larger than 1 MiB")]
     TooLarge,
     /// The file is binary, damaged UTF-16, or UTF-16 without a byte order mark.
-    #[error("it is not text; save it as UTF-8")]
+    #[error("it is not valid text; save it as UTF-8")]
     NotText,
 }
 

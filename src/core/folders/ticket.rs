@@ -15,6 +15,7 @@ use sha2::{Digest, Sha256};
 use super::key::FolderKey;
 use crate::mesh::NodeId;
 use crate::pieces::names::{NAME_BYTES_MAX, check_name};
+use crate::text::program::PROGRAM;
 use crate::text::typed::joined;
 use crate::wire::bounded::{List, Text};
 
@@ -45,16 +46,16 @@ pub struct FolderTicket {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BadFolderTicket {
     /// The text does not begin like the ticket of a folder.
-    #[error("the ticket of a folder begins with {KIND}{VERSION}; node folder add DIR prints one")]
+    #[error("a folder ticket starts with {KIND}{VERSION}; {PROGRAM} folder add DIR prints one")]
     Other,
     /// A later version of the program made the ticket.
-    #[error("a newer version made this ticket, and this one cannot read it")]
+    #[error("this ticket was created by a newer version of kith; upgrade to use it")]
     Newer,
     /// The text is far longer than any ticket.
-    #[error("this is too long for a ticket: {CHARS_MAX} characters are the most")]
+    #[error("the ticket is too long: the limit is {CHARS_MAX} characters")]
     TooLong,
     /// A character is wrong, or missing.
-    #[error("a character of the ticket is wrong or missing: the checksum does not fit")]
+    #[error("checksum mismatch: a character of the ticket is wrong or missing")]
     Checksum,
 }
 

@@ -14,6 +14,7 @@ use crate::mesh::NodeId;
 use crate::mesh::access::Access;
 use crate::mesh::trust::DenialReason;
 use crate::mesh::view::View;
+use crate::text::program::KITH;
 
 /// Id of a job of the crypto workers; never reused.
 pub type JobId = u64;
@@ -264,17 +265,17 @@ pub enum Effect {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PushError {
     /// The reader is this node.
-    #[error("that is this node itself: a letter needs another reader")]
+    #[error("the recipient is this node")]
     Self_,
     /// The recipient has no access.
     #[error("{0}")]
     Denied(DenialReason),
     /// The letter has no text.
-    #[error("a letter without text says nothing")]
+    #[error("the message is empty")]
     Empty,
     /// The text is over the limit.
     #[error(
-        "the text has {bytes} bytes and mail.body_bytes_max is {max}; node share PATH shares larger things"
+        "the message has {bytes} bytes, and mail.body_bytes_max is {max}; use {KITH} share PATH for larger content"
     )]
     TooLong {
         /// Bytes of the text.
@@ -284,7 +285,7 @@ pub enum PushError {
     },
     /// Too many letters are under way.
     #[error(
-        "{0} letters are under way, and that is the most (mail.outbox_letters_max); wait until some have arrived"
+        "the outbox is full with {0} pending messages (mail.outbox_letters_max); wait until some are delivered"
     )]
     OutboxFull(usize),
     /// The wanted number of fragments is impossible.
@@ -293,14 +294,15 @@ pub enum PushError {
     /// There is no relay, and the settings ([`Fallback::Ask`]) leave it to the person whether the letter goes straight
     /// to the reader.
     #[error(
-        "there is no relay to send it through; straight to the reader (who looks at the network sees who writes to whom): --hops 0"
+        "no relay is available; to send it directly, which lets network observers see who writes to whom, use \
+         --hops 0"
     )]
     NoRelay,
     /// The disk could not save the letter.
-    #[error("it could not be kept ({0}), so it is not acknowledged")]
+    #[error("it could not be stored ({0}), so it was not accepted")]
     Disk(String),
     /// A letter with the same [`Draft::key`] was sent before; the disk knows its state.
-    #[error("it was sent before")]
+    #[error("it was already sent")]
     Before(LetterId),
 }
 

@@ -17,7 +17,7 @@ pub struct LetterId(pub [u8; 16]);
 
 /// Why a text is not a [`LetterId`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a letter id is 32 hex digits, this has {0} characters or one that is not a hex digit")]
+#[error("a message id is 32 hex digits; this has {0} characters or contains a non-hex character")]
 pub struct ParseLetterIdError(usize);
 
 impl LetterId {

@@ -91,7 +91,7 @@ pub enum BadKeys {
     #[error("it publishes no keys")]
     None,
     /// The version of the format is unknown.
-    #[error("version {0} of the keys is not known")]
+    #[error("unknown key version {0}")]
     Version(u8),
     /// The keys cannot be decoded, or bytes are left over.
     #[error("the keys are malformed")]

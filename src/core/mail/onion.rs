@@ -126,10 +126,10 @@ pub struct OnionHop {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WrapError {
     /// The route has no hop, or more than [`HOPS_MAX`].
-    #[error("a route has 1 to {HOPS_MAX} hops, this has {0}")]
+    #[error("a route must have 1 to {HOPS_MAX} hops, not {0}")]
     Hops(usize),
     /// The text is too long for the packet.
-    #[error("{len} bytes do not fit the {room} of the packet")]
+    #[error("{len} bytes exceed the packet's capacity of {room}")]
     TooLong {
         /// Bytes of the text.
         len: usize,
@@ -140,7 +140,7 @@ pub enum WrapError {
     #[error("the mark of a reply block must not be zero")]
     ZeroMark,
     /// The bytes are not a reply block.
-    #[error("this is no reply block")]
+    #[error("invalid reply block")]
     Block,
     /// The library could not build the packet, although it passed all checks here.
     #[error("the packet could not be built")]
@@ -151,10 +151,10 @@ pub enum WrapError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PeelError {
     /// The packet's length is not one of the two sizes.
-    #[error("no packet is {0} bytes long")]
+    #[error("invalid packet length: {0} bytes")]
     Size(usize),
     /// The packet was not made for any of our keys, or its header was changed.
-    #[error("the MAC fits none of our keys")]
+    #[error("the MAC matches none of this node's keys")]
     Mac,
     /// The packet was made wrongly, or its payload was changed on the way.
     #[error("the packet is malformed")]
@@ -163,7 +163,7 @@ pub enum PeelError {
 
 /// Why a reply could not be opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the reply was changed, or belongs to another reply block")]
+#[error("the reply was modified, or belongs to another reply block")]
 pub struct ReplyError;
 
 /// A packet without its outer layer.

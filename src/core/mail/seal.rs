@@ -118,13 +118,13 @@ pub struct OpenedLetter {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SealError {
     /// The body is longer than [`BODY_BYTES_MAX`].
-    #[error("a body of {0} bytes does not fit a packet; it must go in fragments")]
+    #[error("a body of {0} bytes exceeds one packet and must be fragmented")]
     TooLong(usize),
     /// The letter's lifetime is longer than [`TTL_S_MAX`].
-    #[error("a letter may be under way for {TTL_S_MAX} s, not {0}")]
+    #[error("a message's lifetime is at most {TTL_S_MAX} s, not {0}")]
     Ttl(u32),
     /// The reader's public key is one of the few weak ones, with which everybody gets the same secret.
-    #[error("the reader's key is no good")]
+    #[error("the recipient's key is invalid")]
     Key,
 }
 
@@ -133,22 +133,22 @@ pub enum SealError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
     /// The letter is sealed for a key that is unknown here or was deleted.
-    #[error("it is sealed for key {0:08x}, which is not there")]
+    #[error("it is encrypted for the unknown key {0:08x}")]
     UnknownKey(u32),
     /// The letter was changed, or sealed for another reader.
-    #[error("it was changed or is for somebody else")]
+    #[error("it was modified, or is for another recipient")]
     Sealed,
     /// The version of the letter's format is unknown.
-    #[error("version {0} of the format is not known")]
+    #[error("unknown format version {0}")]
     Version(u8),
     /// The letter cannot be decoded, or bytes are left over.
     #[error("it is malformed")]
     Malformed,
     /// The signature does not fit the sender, the reader or the letter.
-    #[error("the signature is wrong")]
+    #[error("invalid signature")]
     Signature,
     /// The signature is valid, but the kind is unknown.
-    #[error("kind {0} is not known")]
+    #[error("unknown kind {0}")]
     Kind(u8),
 }
 

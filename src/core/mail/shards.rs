@@ -57,7 +57,9 @@ pub struct Fragment {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SplitError {
     /// The numbers are not as required: 1 <= k <= n <= [`FRAGMENTS_MAX`].
-    #[error("{k} of {n} cannot be: at least 1, at most all, at most {FRAGMENTS_MAX}")]
+    #[error(
+        "invalid shards: {k} of {n}; at least 1 and at most all are needed, of at most {FRAGMENTS_MAX}"
+    )]
     Numbers {
         /// Number of fragments needed.
         k: u8,
@@ -65,7 +67,7 @@ pub enum SplitError {
         n: u8,
     },
     /// The body is longer than [`BODY_BYTES_MAX`].
-    #[error("a letter has at most {BODY_BYTES_MAX} bytes, not {0}")]
+    #[error("a message has at most {BODY_BYTES_MAX} bytes, not {0}")]
     TooLong(usize),
     /// `k` is too small: the pieces would be longer than [`PIECE_BYTES_MAX`].
     #[error("a body of this length needs {0} fragments or more")]
@@ -74,7 +76,7 @@ pub enum SplitError {
 
 /// Bytes that are not a fragment, or a fragment whose numbers contradict one another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("this is no fragment")]
+#[error("invalid fragment")]
 pub struct BadFragment;
 
 /// Why fragments could not be joined.
@@ -92,7 +94,7 @@ pub enum JoinError {
     #[error("the fragments do not belong together")]
     Mixed,
     /// A fragment was changed, or belongs to another body or letter.
-    #[error("the fragments were changed or belong to another letter")]
+    #[error("the fragments were modified, or belong to another message")]
     Altered,
 }
 

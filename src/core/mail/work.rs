@@ -375,9 +375,9 @@ fn wrap_part(
         }
     };
     let text = postcard::to_stdvec(&parcel).map_err(in_words)?;
-    let size = PacketSize::for_text(text.len()).ok_or("it does not fit a packet")?;
+    let size = PacketSize::for_text(text.len()).ok_or("it does not fit in a packet")?;
     let packet = onion::wrap(&text, size, &part.route, &seed()).map_err(in_words)?;
-    let first = part.route.first().map(|hop| hop.id).ok_or("there is no way")?;
+    let first = part.route.first().map(|hop| hop.id).ok_or("there is no route")?;
     Ok(SealedPacket { first, packet, reply })
 }
 

@@ -10,6 +10,7 @@ use super::statement::{ADMINS_MAX, ListId, Name, Signed};
 use crate::mesh::NodeId;
 use crate::mesh::access::{Access, FolderRole, Hold, Roster};
 use crate::mesh::view::View;
+use crate::text::program::{KITH, PROGRAM};
 use crate::wire::bounded::Text;
 
 /// What the core is told.
@@ -218,17 +219,18 @@ pub struct Removal {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     /// There is no list.
-    #[error("this node has no member list (node members enable creates one)")]
+    #[error("this node has no member list ({KITH} members enable creates one)")]
     NoList,
     /// The list is empty so far.
-    #[error("the member list has not arrived yet; wait for a link to a member")]
+    #[error("the member list has not arrived yet; wait for a connection to a member")]
     NotArrived,
     /// There is a list already.
     #[error("this node already has a member list")]
     Enabled,
     /// Other nodes have a list.
     #[error(
-        "this network already has a member list; to use it here, compare its id on an admin and on this node (node members), and accept it"
+        "this network already has a member list; to use it here, compare its id on an admin and on this node \
+         ({KITH} members), and accept it"
     )]
     Offered,
     /// A list could not be kept.
@@ -238,7 +240,8 @@ pub enum Refusal {
     #[error("only an admin can do this; run it on {}", .0.join(" or "))]
     NotAdmin(Vec<String>),
     /// The owner key is needed.
-    #[error("this needs the owner key: {}add --recovery-code; if the code is lost too, node members reset starts a new list", .0.as_ref().map_or_else(String::new, |name| format!("run it on {name}, or ")))]
+    #[error("this needs the owner key: {}add --recovery-code; if the code is lost too, {KITH} members reset \
+         starts a new list", .0.as_ref().map_or_else(String::new, |name| format!("run it on {name}, or ")))]
     NoOwnerKey(Option<String>),
     /// The owner key is elsewhere.
     #[error("the owner key is not on this machine")]
@@ -247,19 +250,19 @@ pub enum Refusal {
     #[error("this recovery code belongs to another member list")]
     WrongKey,
     /// No admin would be left.
-    #[error("it is the last admin; promote another member first (node members promote WHO)")]
+    #[error("it is the last admin; promote another member first ({KITH} members promote WHO)")]
     LastAdmin,
     /// There are too many admins.
-    #[error("a list can have {ADMINS_MAX} admins")]
+    #[error("a list can have at most {ADMINS_MAX} admins")]
     TooManyAdmins,
     /// The charter cannot be superseded.
-    #[error("the owner key has been misused; start a new list with node members reset")]
+    #[error("the owner key has been misused; start a new list with {KITH} members reset")]
     GenerationExhausted,
     /// The node is not a member.
     #[error("it is not a member")]
     NotMember,
     /// The node is a member already.
-    #[error("it is a member already")]
+    #[error("it is already a member")]
     AlreadyMember,
     /// The node was removed.
     #[error("it was removed, and its key cannot return")]
@@ -273,7 +276,7 @@ pub enum Refusal {
     )]
     Retired,
     /// The node has a successor.
-    #[error("it has been replaced already")]
+    #[error("it has already been replaced")]
     AlreadyReplaced,
     /// A name or a place can go to only one machine.
     #[error("an invitation that sets a name or replaces a machine can be used only once")]
@@ -283,18 +286,19 @@ pub enum Refusal {
     NameTaken(String),
     /// The list has no room.
     #[error(
-        "the member list is full; removals still work, and node members reset drops the history"
+        "the member list is full; removals still work, and {KITH} members reset drops the history"
     )]
     Full,
     /// There are too many open invitations.
-    #[error("{0} invitations are open; revoke some (node invite --list)")]
+    #[error("{0} invitations are open; revoke some ({KITH} invite --list)")]
     TooManyInvitations(usize),
     /// There is no such invitation.
-    #[error("no invitation made on this machine has that id (node invite --list)")]
+    #[error("no invitation created on this machine has that id ({KITH} invite --list)")]
     UnknownInvitation,
     /// No peer has sent the list.
     #[error(
-        "no linked node has that list; check the id, and that an admin is online and lists this node (there: node members add ID NAME)"
+        "no connected peer has that list; check the id, and that an admin is online and lists this node \
+         (there: {PROGRAM} members add ID NAME)"
     )]
     NotFound,
     /// This node is not on the list.

@@ -233,7 +233,7 @@ impl Members {
 
     /// Replaces the list by another one.
     fn adopt(&mut self, list: MemberList, out: &mut Vec<Effect>) {
-        out.push(Effect::Notice(format!("the member list {} is in force", list.id())));
+        out.push(Effect::Notice(format!("the member list {} is now enforced", list.id())));
         self.roster = Some(Arc::new(list.roster()));
         self.retired.retain(|retired| *retired != list.id());
         self.retired.extend(self.list.replace(list).map(|old| old.id()));
@@ -265,7 +265,7 @@ impl Members {
         for id in ids {
             let short = id.short();
             out.push(Effect::Notice(match (before.members.get(id), after.members.get(id)) {
-                (None, Some(name)) => format!("{name} ({short}) is a member now"),
+                (None, Some(name)) => format!("{name} ({short}) is now a member"),
                 (Some(name), None) => format!("{name} ({short}) was removed from the network"),
                 (Some(old), Some(new)) if old != new => {
                     format!("{old} ({short}) is now called {new}")

@@ -23,7 +23,7 @@ pub struct OwnerKey([u8; 32]);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BadRecoveryCode {
     /// The text is something else.
-    #[error("a recovery code begins with {PREFIX}")]
+    #[error("a recovery code starts with {PREFIX}")]
     Other,
     /// The text is damaged.
     #[error("a character of the recovery code is wrong or missing")]

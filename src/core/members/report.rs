@@ -10,6 +10,7 @@ use super::{ListId, Members};
 use crate::mesh::NodeId;
 use crate::mesh::access::Access;
 use crate::text::escape;
+use crate::text::program::KITH;
 use crate::text::typed::folded;
 use crate::wire::bounded::Text;
 
@@ -145,8 +146,9 @@ impl Members {
         let offered = self.offered().into_values().next().map(|node| {
             let name = escape(&self.graph.name(&node));
             match self.list {
-                None => format!("{name} uses a member list, and removals do not apply here until it is accepted (node members)"),
-                Some(_) => format!("{name} uses another member list than this node (node members)"),
+                None => format!("{name} uses a member list, and removals do not apply here until it is accepted ({KITH} \
+                     members)"),
+                Some(_) => format!("{name} uses a different member list than this node ({KITH} members)"),
             }
         });
         offered.into_iter().chain(self.list_problems()).collect()
@@ -169,17 +171,18 @@ impl Members {
         if let Some(holder) = charter.key_holder.filter(|id| self.is_removed(id)) {
             let name = escape(&self.name(&holder));
             problems.push(format!(
-                "{name} was removed, but has the owner key on its disk and can undo that; run node members reset"
+                "{name} was removed, but has the owner key on its disk and can undo that; run {KITH} members reset"
             ));
         }
         if self.tie == Some(charter.generation) {
-            problems.push("the owner key has changed the admins twice at the same time, and only one change counts; check node members".into());
+            problems.push(format!("the owner key has changed the admins twice at the same time, and only one change counts; \
+                 check {KITH} members"));
         }
         if let Some((_, name)) =
             roster.members.iter().find(|(id, name)| roster.names.get(&folded(name)) != Some(id))
         {
             problems.push(format!(
-                "several members are called {}; rename one (node rename ID NAME)",
+                "several members are called {}; rename one ({KITH} rename ID NAME)",
                 escape(name)
             ));
         }

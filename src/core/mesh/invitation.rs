@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::ip_scope::is_public;
+use crate::text::program::KITH;
 use crate::text::typed::joined;
 use crate::wire::bounded::{Blob, List, Text};
 
@@ -94,28 +95,28 @@ enum Packed {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BadInvitation {
     /// The text is empty.
-    #[error("nothing was given")]
+    #[error("it is empty")]
     Empty,
     /// The text is the ticket of a file.
-    #[error("this is the ticket of a file: node get TICKET takes it")]
+    #[error("this is a file ticket; use it with {KITH} get TICKET")]
     Ticket,
     /// The text is the ticket of a synced folder.
-    #[error("this is a folder ticket: node folder join TICKET DIR takes it")]
+    #[error("this is a folder ticket; use it with {KITH} folder join TICKET DIR")]
     Folder,
     /// The text is neither an invitation nor a ticket.
-    #[error("an invitation begins with {KIND}")]
+    #[error("an invitation starts with {KIND}")]
     Other,
     /// A later version of the program made the invitation.
-    #[error("a newer version made it, and this one cannot read it")]
+    #[error("it was created by a newer version of kith; upgrade to use it")]
     Newer,
     /// The text is longer than any invitation.
-    #[error("it has {chars} characters, and {CHARS_MAX} are the most")]
+    #[error("it has {chars} characters; the limit is {CHARS_MAX}")]
     TooLong {
         /// The number of characters in the text.
         chars: usize,
     },
     /// The text has a character that is not allowed in an invitation.
-    #[error("character {at} is {found:?}: only letters and the digits 2 to 7 can be there")]
+    #[error("character {at} is {found:?}; only a to z and 2 to 7 are valid")]
     Character {
         /// The position of the character, counted from 1.
         at: usize,
@@ -123,7 +124,7 @@ pub enum BadInvitation {
         found: char,
     },
     /// The checksum does not match: a character is wrong or missing.
-    #[error("a character is wrong or missing: the checksum does not fit")]
+    #[error("checksum mismatch: a character is wrong or missing")]
     Checksum,
 }
 

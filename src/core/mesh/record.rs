@@ -274,19 +274,19 @@ struct VerifiedRecord {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BadRecord {
     /// The signature does not fit the key and the body.
-    #[error("the signature is wrong")]
+    #[error("invalid signature")]
     Signature,
     /// The body cannot be read.
-    #[error("the body cannot be read")]
+    #[error("the body is malformed")]
     Body,
     /// The signer is not the node that the body is about.
-    #[error("it speaks for another node than its signer")]
+    #[error("it describes a node other than its signer")]
     Author,
     /// The epoch is beyond [`EPOCH_MAX`].
-    #[error("its epoch is absurdly far in the future")]
+    #[error("its epoch is too far in the future")]
     Epoch,
     /// The links are out of order, one peer is listed twice, or a link leads to the author itself.
-    #[error("its links are out of order, doubled or lead to itself")]
+    #[error("its links are unsorted, duplicated or point to itself")]
     Links,
 }
 

@@ -31,7 +31,7 @@ pub enum DenialReason {
     #[error("it is banned here")]
     Banned,
     /// The node is not on the allow list, or not pinned while `network.trust` is `pinned-only`.
-    #[error("only nodes named by this node's owner may link")]
+    #[error("this node accepts only pinned or allowed nodes")]
     NotNamed,
     /// The node was removed from the member list.
     #[error("it was removed from the network")]
@@ -40,7 +40,7 @@ pub enum DenialReason {
     #[error("it is not on the member list")]
     NotMember,
     /// The node's label is pinned to another id.
-    #[error("its label belongs to {0:?}, which was seen first")]
+    #[error("its name belongs to {0:?}, which was seen first")]
     LabelTaken(NodeId),
 }
 

@@ -119,7 +119,7 @@ impl View {
         match (alike.next(), alike.next()) {
             (Some(node), None) => Ok(node.id),
             (Some(_), Some(_)) => Err(format!("several nodes are called {name:?}: use the id")),
-            (None, _) => Err(format!("no node called {name:?} is known")),
+            (None, _) => Err(format!("no node is called {name:?}")),
         }
     }
 

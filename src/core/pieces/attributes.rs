@@ -75,10 +75,10 @@ pub struct Attributes {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BadAttributes {
     /// The attributes are damaged, or another program made them.
-    #[error("the list of dates, permissions and links cannot be read")]
+    #[error("the file metadata (times, permissions and symlinks) is malformed")]
     Unreadable,
     /// The attributes belong to other files.
-    #[error("the list of dates, permissions and links does not fit the list of files")]
+    #[error("the file metadata (times, permissions and symlinks) does not match the file list")]
     OtherFiles,
     /// A name that is not allowed.
     #[error("the name '{name}' cannot be used: {why}")]
@@ -89,7 +89,7 @@ pub enum BadAttributes {
         why: BadName,
     },
     /// A symbolic link and another path exclude each other. For example, an entry lies below the link.
-    #[error("'{0}' is said to be a symbolic link, and something else as well")]
+    #[error("'{0}' is listed both as a symbolic link and as something else")]
     LinkInTheWay(String),
 }
 

@@ -44,7 +44,7 @@ use super::names::{self, BadName};
 use super::{ENTRIES_MAX, MANIFEST_BYTES_MAX, PIECE_BYTES_MAX, PIECE_BYTES_MIN, PIECES_MAX};
 
 /// The directory whose empty subdirectories name what was left out of a share.
-pub const LEFT_OUT: &str = "left out when this was shared";
+pub const LEFT_OUT: &str = "skipped when this was shared";
 /// Maximum number of left-out things that people are shown.
 const LEFT_OUT_MAX: usize = 16;
 
@@ -137,7 +137,7 @@ pub struct Extent {
 pub enum BadManifest {
     /// The manifest is too long.
     #[error(
-        "the list of files would have {bytes} bytes, and {MANIFEST_BYTES_MAX} are the most: share parts of it"
+        "the file list would take {bytes} bytes, over the limit of {MANIFEST_BYTES_MAX}; share it in parts"
     )]
     TooLong {
         /// The length of the manifest.
@@ -145,30 +145,31 @@ pub enum BadManifest {
     },
     /// The manifest has an unknown or wrong version.
     #[error(
-        "the list of files is of version {found}, and only versions up to {LARGE} are known here: it is damaged, or a newer program made it"
+        "the file list has version {found}, but only versions up to {LARGE} are supported: it is corrupt, or \
+         from a newer kith"
     )]
     Version {
         /// The version that it has.
         found: u8,
     },
     /// Bytes are missing at the end of the manifest.
-    #[error("the list of files is cut short")]
+    #[error("the file list is truncated")]
     CutShort,
     /// Bytes follow after the end of the manifest.
-    #[error("the list of files is followed by {bytes} bytes that do not belong to it")]
+    #[error("the file list has {bytes} trailing bytes")]
     LeftOver {
         /// How many bytes follow.
         bytes: usize,
     },
     /// A flag that has no meaning.
-    #[error("the list of files has a mark in it ({0:#04x}) that means nothing")]
+    #[error("the file list has an unknown flag ({0:#04x})")]
     Flags(u8),
     /// A name is not UTF-8.
-    #[error("a name in the list of files is not text (UTF-8)")]
+    #[error("a name in the file list is not valid UTF-8")]
     NotText,
     /// Too many entries.
     #[error(
-        "there are {count} files and empty directories in it, and {ENTRIES_MAX} are the most: share parts of it"
+        "it has {count} files and empty directories, over the limit of {ENTRIES_MAX}; share it in parts"
     )]
     ManyEntries {
         /// The number of entries.
@@ -183,7 +184,7 @@ pub enum BadManifest {
         why: BadName,
     },
     /// Two entries are out of order.
-    #[error("'{path}' stands behind '{before}' in the list of files, and belongs before it")]
+    #[error("the file list is not sorted: '{path}' comes after '{before}'")]
     Order {
         /// The path of the later entry; hostile until escaped.
         path: String,
@@ -191,13 +192,13 @@ pub enum BadManifest {
         before: String,
     },
     /// Two entries have the same path.
-    #[error("'{path}' is there twice")]
+    #[error("'{path}' is listed twice")]
     Twice {
         /// The path; hostile until escaped.
         path: String,
     },
     /// An entry lies below a file, or below a directory that is listed as empty.
-    #[error("'{path}' is said to be in '{above}', which is a file or an empty directory")]
+    #[error("'{path}' is listed inside '{above}', which is a file or an empty directory")]
     Below {
         /// The path of the entry; hostile until escaped.
         path: String,
@@ -205,25 +206,25 @@ pub enum BadManifest {
         above: String,
     },
     /// A single file must have exactly one entry: a file with the name of the manifest.
-    #[error("'{name}' is said to be a single file, and is not listed as exactly that")]
+    #[error("'{name}' is marked as a single file, but the file list differs")]
     NotOneFile {
         /// The name of the manifest; hostile until escaped.
         name: String,
     },
     /// A directory entry that has content or is executable.
-    #[error("'{path}' is said to be an empty directory, and yet to have bytes, or to be a program")]
+    #[error("'{path}' is listed as an empty directory, but has a size or the executable bit")]
     DirectoryWithContent {
         /// The path of the entry; hostile until escaped.
         path: String,
     },
     /// All sizes together exceed the limit.
-    #[error("up to '{path}' it has more bytes than the {} that can be shared at once", total_max())]
+    #[error("at '{path}', the total size exceeds the limit of {} bytes per share", total_max())]
     TooLarge {
         /// The path of the entry that crosses the limit; hostile until escaped.
         path: String,
     },
     /// The length of pieces does not fit the content.
-    #[error("its pieces are said to have {found} bytes, and with its size must have {expected}")]
+    #[error("its piece size is {found} bytes, but must be {expected} for its size")]
     PieceBytes {
         /// The length that the manifest claims.
         found: u32,
@@ -231,7 +232,7 @@ pub enum BadManifest {
         expected: u32,
     },
     /// The number of hashes is not the number of pieces.
-    #[error("it has {found} hashes, and with its size must have {expected}")]
+    #[error("it has {found} hashes, but must have {expected} for its size")]
     Hashes {
         /// How many hashes the manifest has.
         found: usize,

@@ -36,46 +36,48 @@ pub const UNFINISHED: &str = ".part";
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BadName {
     /// It is empty, or there is nothing between two `/`.
-    #[error("it, or a part of it, is empty")]
+    #[error("it is empty, or has an empty component")]
     Empty,
     /// It begins with `/`.
-    #[error("it begins with '/', and so leaves the folder")]
+    #[error("it is an absolute path")]
     Absolute,
     /// `.` or `..`.
-    #[error("'.' and '..' are not names, but ways to other folders")]
+    #[error("'.' and '..' are not allowed")]
     Dots,
     /// `/` in a name that must be a single part.
-    #[error("it has a '/' in it, and must be a single name")]
+    #[error("it contains '/', but must be a single name")]
     Slash,
     /// `\`.
-    #[error("it has a '\\' in it, which parts folders on some systems")]
+    #[error("it contains '\\', which is a path separator on some systems")]
     Backslash,
     /// NUL.
-    #[error("it has a NUL in it, where some programs take it to end")]
+    #[error("it contains a NUL character")]
     Nul,
     /// Another control character.
-    #[error("it has a control character in it (U+{:04X})", u32::from(*.0))]
+    #[error("it contains a control character (U+{:04X})", u32::from(*.0))]
     Control(char),
     /// A character that reorders the text around it.
-    #[error("it has a character in it that turns the order of others round (U+{:04X})", u32::from(*.0))]
+    #[error("it contains a bidirectional control character (U+{:04X})", u32::from(*.0))]
     Reordering(char),
     /// An invisible character, or a joiner without a character before it.
-    #[error("it has a character in it that cannot be seen (U+{:04X})", u32::from(*.0))]
+    #[error("it contains an invisible character (U+{:04X})", u32::from(*.0))]
     Invisible(char),
     /// A part is too long.
-    #[error("a part of it has {0} bytes, and {NAME_BYTES_MAX} are the most")]
+    #[error("a component has {0} bytes; the limit is {NAME_BYTES_MAX}")]
     LongPart(usize),
     /// The path is too long.
-    #[error("it has {0} bytes, and {PATH_BYTES_MAX} are the most")]
+    #[error("it has {0} bytes; the limit is {PATH_BYTES_MAX}")]
     LongPath(usize),
     /// Too many parts.
-    #[error("it is {0} folders deep, and {DEPTH_MAX} are the most")]
+    #[error("it is {0} directories deep; the limit is {DEPTH_MAX}")]
     TooDeep(usize),
     /// The name of a Windows device, with or without an extension.
-    #[error("it is the name of a device on Windows (as CON, NUL or COM1 are, with any ending)")]
+    #[error(
+        "it is a reserved device name on Windows (such as CON, NUL or COM1, with any extension)"
+    )]
     Device,
     /// A dot or space at the end.
-    #[error("it, or a part of it, ends with a dot or a space, which Windows leaves away")]
+    #[error("a component ends with a dot or a space, which Windows strips")]
     End,
 }
 

@@ -18,6 +18,7 @@ use super::attributes::AttributesId;
 use super::{ATTRIBUTES_BYTES_MAX, FileId};
 use crate::mesh::NodeId;
 use crate::mesh::invitation::is_invitation;
+use crate::text::program::{KITH, PROGRAM};
 use crate::wire::bounded::List;
 
 /// Maximum number of holders named in a ticket.
@@ -115,29 +116,29 @@ fn attributes_bytes(addr: &SocketAddr) -> Option<u32> {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BadTicket {
     /// Nothing was given.
-    #[error("there is no ticket: nothing was given")]
+    #[error("the ticket is empty")]
     Empty,
     /// The text is no ticket.
     #[error(
-        "this is no ticket, or its beginning is missing: one begins with '{PREFIX}', or is a file id of 64 hex digits"
+        "invalid ticket, or its start is missing: a ticket starts with '{PREFIX}', or is a file id of 64 hex digits"
     )]
     NotATicket,
     /// The text is an invitation to a network.
-    #[error("this is an invitation to a network, and no ticket of a file: node join takes it")]
+    #[error("this is an invitation to a network, not a file ticket; use it with {PROGRAM} join")]
     Invitation,
     /// The text is the ticket of a synced folder.
-    #[error("this is a folder ticket, not a file ticket: node folder join TICKET DIR takes it")]
+    #[error(
+        "this is a folder ticket, not a file ticket; use it with {KITH} folder join TICKET DIR"
+    )]
     Folder,
     /// The text is far longer than any ticket.
-    #[error("this is too long for a ticket: {chars} characters, and {CHARS_MAX} are the most")]
+    #[error("the ticket is too long: it has {chars} characters, and the limit is {CHARS_MAX}")]
     TooLong {
         /// The length of the text, characters.
         chars: usize,
     },
     /// The text has a character that no ticket has.
-    #[error(
-        "character {at} of the ticket is {found:?}: only letters and the digits 2 to 7 can be there"
-    )]
+    #[error("character {at} of the ticket is {found:?}; only a to z and 2 to 7 are valid")]
     Character {
         /// The position of the character, from 1.
         at: usize,
@@ -145,22 +146,22 @@ pub enum BadTicket {
         found: char,
     },
     /// Characters are missing at the end.
-    #[error("the ticket is cut off: its end is missing")]
+    #[error("the ticket is truncated")]
     CutShort,
     /// Other characters follow the ticket.
-    #[error("something follows the ticket that does not belong to it")]
+    #[error("there is extra text after the ticket")]
     LeftOver,
     /// The checksum is wrong.
-    #[error("a character of the ticket is wrong, or missing: the checksum does not fit")]
+    #[error("checksum mismatch: a character of the ticket is wrong or missing")]
     Checksum,
     /// The text has several different tickets.
-    #[error("there are {count} different tickets: give one at a time")]
+    #[error("found {count} different tickets; give one at a time")]
     Several {
         /// How many different tickets there are.
         count: usize,
     },
     /// The checksum is right, but the content cannot be read.
-    #[error("the ticket is whole, but this version does not understand what it says")]
+    #[error("the ticket is intact, but this version of kith does not support its format")]
     Content,
 }
 
@@ -497,7 +498,7 @@ mod tests {
             assert_eq!(read_text(text), Err(why), "{text}");
         }
         let shown = read_text(&text.replacen("dqob", "dqoa", 1)).expect_err("changed").to_string();
-        assert!(shown.contains("checksum does not fit"), "{shown}");
+        assert!(shown.contains("checksum mismatch"), "{shown}");
     }
 
     #[test]

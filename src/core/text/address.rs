@@ -100,30 +100,28 @@ pub fn zoned(text: &str) -> Option<(ZonedIp, u16)> {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AddressError {
     /// There are only blanks and quotes.
-    #[error("there is no address; write IP:port or host:port")]
+    #[error("the address is empty; use IP:port or host:port")]
     Missing,
     /// The text is longer than any address.
-    #[error("it is too long for an address; write IP:port or host:port")]
+    #[error("the address is too long; use IP:port or host:port")]
     TooLong,
     /// There is a port and nothing before it.
-    #[error("a port without an address; on this machine it is 127.0.0.1:{0}")]
+    #[error("the host is missing; for this machine, use 127.0.0.1:{0}")]
     NoHost(u16),
     /// The text after the last colon is not a port.
-    #[error("\"{0}\" is no port; a port is a number from 1 to 65535")]
+    #[error("invalid port \"{0}\"; expected a number from 1 to 65535")]
     NotAPort(String),
     /// An IPv6 address whose last group may be a port.
-    #[error("an IPv6 address with a port stands in brackets: [{0}]:{1}")]
+    #[error("an IPv6 address with a port needs brackets: [{0}]:{1}")]
     NoBrackets(ZonedIp, u16),
     /// The address of a page on a server.
-    #[error(
-        "this is the address of a page; write only the part with the port: IP:port or host:port"
-    )]
+    #[error("this is a URL; use only IP:port or host:port")]
     Page,
     /// A character that is not allowed in an address.
-    #[error("{0:?} cannot stand in an address; write IP:port or host:port")]
+    #[error("{0:?} is not allowed in an address; use IP:port or host:port")]
     Character(char),
     /// Neither an IP address nor a host name.
-    #[error("\"{0}\" is neither an IP address nor the name of a machine")]
+    #[error("\"{0}\" is neither an IP address nor a host name")]
     NotAHost(String),
 }
 
@@ -269,27 +267,27 @@ mod tests {
     #[test]
     fn what_is_no_address_says_what_to_write() {
         for (text, why) in [
-            ("", "there is no address"),
-            ("\" \"", "there is no address"),
-            ("::1:8100", "an IPv6 address with a port stands in brackets: [::1]:8100"),
-            ("fe80::1%eth0:80", "stands in brackets: [fe80::1%eth0]:80"),
-            ("8100", "on this machine it is 127.0.0.1:8100"),
-            (":80", "on this machine it is 127.0.0.1:80"),
+            ("", "the address is empty"),
+            ("\" \"", "the address is empty"),
+            ("::1:8100", "an IPv6 address with a port needs brackets: [::1]:8100"),
+            ("fe80::1%eth0:80", "needs brackets: [fe80::1%eth0]:80"),
+            ("8100", "for this machine, use 127.0.0.1:8100"),
+            (":80", "for this machine, use 127.0.0.1:80"),
             ("localhost:0", "\"0\" is no port"),
             ("[::1]:0", "\"0\" is no port"),
             ("a:65536", "\"65536\" is no port"),
             ("a:+1", "\"+1\" is no port"),
             ("a:", "\"\" is no port"),
-            ("a b:80", "' ' cannot stand in an address"),
-            ("bob@host:80", "'@' cannot stand in an address"),
-            ("zoë.example", "'ë' cannot stand in an address"),
-            ("256.1.1.1:80", "\"256.1.1.1\" is neither an IP address nor the name of a machine"),
+            ("a b:80", "' ' is not allowed in an address"),
+            ("bob@host:80", "'@' is not allowed in an address"),
+            ("zoë.example", "'ë' is not allowed in an address"),
+            ("256.1.1.1:80", "\"256.1.1.1\" is neither an IP address nor a host name"),
             ("a..b:80", "\"a..b\" is neither"),
             ("-a:80", "\"-a\" is neither"),
             ("a:80:90", "\"a:80\" is neither"),
             ("[::1", "\"[::1\" is neither"),
             ("[::1]80", "\"[::1]80\" is neither"),
-            ("http://127.0.0.1:4000/#key", "this is the address of a page"),
+            ("http://127.0.0.1:4000/#key", "this is a URL"),
         ] {
             let error = dialable(text).expect_err(text).to_string();
             assert!(error.contains(why), "{text}: {error}");

@@ -6,16 +6,16 @@ use super::typed::{is_blank, word};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AmountError {
     /// The text does not begin with a number, or the number has more than one point.
-    #[error("it is no number")]
+    #[error("it is not a number")]
     NoNumber,
     /// A comma is ambiguous: it may be a decimal point or separate thousands.
-    #[error("a number is written without a comma: 5.0, 1000")]
+    #[error("numbers cannot contain a comma; write 5.0 or 1000")]
     Comma,
     /// A number without a unit.
-    #[error("it has no unit; units are {0}")]
+    #[error("the unit is missing; valid units are {0}")]
     NoUnit(&'static str),
     /// An unknown unit.
-    #[error("\"{0}\" is no unit; units are {1}")]
+    #[error("unknown unit \"{0}\"; valid units are {1}")]
     NotAUnit(String, &'static str),
 }
 
@@ -135,19 +135,19 @@ mod tests {
     #[test]
     fn what_is_no_amount_says_why() {
         for (text, why) in [
-            ("", "it is no number"),
-            ("s", "it is no number"),
-            ("-1s", "it is no number"),
-            ("1.2.3s", "it is no number"),
-            ("5", "it has no unit; units are ms, s, m, h, d, w"),
-            ("5,0", "a number is written without a comma: 5.0, 1000"),
-            ("1h 30", "it has no unit; units are ms, s, m, h, d, w"),
-            ("5y", "\"y\" is no unit; units are ms, s, m, h, d, w"),
+            ("", "it is not a number"),
+            ("s", "it is not a number"),
+            ("-1s", "it is not a number"),
+            ("1.2.3s", "it is not a number"),
+            ("5", "the unit is missing; valid units are ms, s, m, h, d, w"),
+            ("5,0", "numbers cannot contain a comma; write 5.0 or 1000"),
+            ("1h 30", "the unit is missing; valid units are ms, s, m, h, d, w"),
+            ("5y", "unknown unit \"y\"; valid units are ms, s, m, h, d, w"),
         ] {
             assert_eq!(seconds(text).expect_err(text).to_string(), why, "{text}");
         }
         let bits = bytes("100Mb").expect_err("bits").to_string();
-        assert!(bits.starts_with("\"Mb\" is no unit; units are B, KiB"), "{bits}");
+        assert!(bits.starts_with("unknown unit \"Mb\"; valid units are B, KiB"), "{bits}");
     }
 
     proptest! {

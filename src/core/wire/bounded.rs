@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// A value is larger than its limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{len} is more than the {max} that fit")]
+#[error("{len} exceeds the limit of {max}")]
 pub struct TooLarge {
     /// The size of the value.
     pub len: usize,

@@ -204,10 +204,10 @@ pub struct LaneLimits {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
     /// The length is zero, so the frame has no kind.
-    #[error("a frame of length 0")]
+    #[error("an empty frame")]
     Empty,
     /// The length is over its limit.
-    #[error("a frame of {len} bytes, {max} are the most")]
+    #[error("a frame of {len} bytes, over the limit of {max}")]
     TooLong {
         /// The announced length.
         len: usize,
@@ -215,10 +215,10 @@ pub enum FrameError {
         max: usize,
     },
     /// No frame has this kind.
-    #[error("an unknown kind of frame: {0}")]
+    #[error("a frame of unknown kind {0}")]
     UnknownKind(u8),
     /// The payload cannot be read.
-    #[error("a frame of kind {0} that cannot be read")]
+    #[error("a malformed frame of kind {0}")]
     Malformed(u8),
 }
 

@@ -66,7 +66,7 @@ pub enum AnnouncedAddrs {
 /// The node cannot be reached from other machines, so there is nothing to announce.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "mDNS is of no use: the mesh listens on {0} only, where no other machine can dial it; set \
+    "mDNS has no effect: this node listens only on {0}, which other machines cannot reach; set \
      network.controller.listen.addr = \"::\", or network.discovery.mdns = false"
 )]
 pub struct LoopbackOnly(pub IpAddr);
@@ -76,7 +76,7 @@ pub struct LoopbackOnly(pub IpAddr);
 pub enum DiscoveryError {
     /// Another program holds the port exclusively.
     #[error(
-        "another program keeps UDP port {PORT} for itself ({0}); stop it, or have it share the port"
+        "another program has exclusive use of UDP port {PORT} ({0}); stop it, or have it share the port"
     )]
     Taken(std::io::Error),
     /// The operating system refuses.

@@ -108,6 +108,6 @@ fn options(wanted: NonZeroU16) -> PortMappingOptions {
 fn refusal(protocol: PortProtocol, error: &dyn std::fmt::Display) -> PortError {
     let error = error.to_string();
     let code = error.strip_prefix("Server responded with code: ");
-    let error = code.unwrap_or("its answer is invalid");
+    let error = code.unwrap_or("its response is invalid");
     PortError::Refused(format!("{}: {error}", protocol.as_str()))
 }

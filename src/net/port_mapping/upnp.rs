@@ -268,7 +268,7 @@ fn request_error(error: RequestError) -> PortError {
         RequestError::IoError(_)
         | RequestError::HyperError(_)
         | RequestError::HyperClientError(_) => PortError::Silent,
-        _ => refusal("its answer is invalid"),
+        _ => refusal("its response is invalid"),
     }
 }
 

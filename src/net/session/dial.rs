@@ -75,7 +75,7 @@ async fn dial_directly(
         let tcp = connect_small(addr).await.map_err(|e| dial_error(&e))?;
         let done = encrypt(shared, tcp, expect).await?;
         log::info!(
-            "{addr} is reached with small packets only: a router on the way drops large ones"
+            "{addr} is reachable only with small packets: a router on the path drops large ones (MTU black hole)"
         );
         Ok(done)
     };
@@ -195,8 +195,8 @@ async fn full_or_small<T>(
     };
     let done = tokio::time::timeout(SMALL_SIZE_FOR, either).await;
     done.unwrap_or_else(|_| {
-        let text = "it takes connections and does not go on, neither with packets of full size nor with small ones: \
-                    is it a kith node, and does a firewall on the way let it answer?";
+        let text = "it accepts connections, but the handshake stalls with both full-size and small packets; check \
+             that it is a kith node, and that no firewall blocks its replies";
         Err(ConnectionEnd::Broken(text.into()))
     })
 }

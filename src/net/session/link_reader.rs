@@ -206,7 +206,9 @@ impl LinkReader {
                 Ok(Incoming::Heartbeat { at, rtt_us: rtt, differs: root != ours })
             }
             Frame::Bye(bye) => Err(read_bye(bye, crypto, at.0)),
-            Frame::Hello(_) | Frame::Ready => Err(ConnectionEnd::Broken("it greeted twice".into())),
+            Frame::Hello(_) | Frame::Ready => {
+                Err(ConnectionEnd::Broken("it sent a second hello".into()))
+            }
             Frame::Pieces(PieceFrame::Nope { request, .. })
             | Frame::Folders(FolderFrame::Nope { request, .. }) => {
                 link.requests.remove(request);

@@ -202,7 +202,7 @@ fn a_loss_is_told_until_the_file_that_was_set_aside_is_gone() {
     for _ in 0..2 {
         drop(BookDb::open(&dir).unwrap());
         let told = loss(tmp.path()).unwrap();
-        assert!(told.contains("banned") && told.contains("kith.redb.set-aside-"), "{told}");
+        assert!(told.contains("bans are lost") && told.contains("kith.redb.set-aside-"), "{told}");
     }
     let aside = fs::read_dir(tmp.path()).unwrap().map(|file| file.unwrap().path());
     let aside = aside.filter(|path| path.to_string_lossy().contains("set-aside"));

@@ -34,10 +34,10 @@ pub enum AddError {
         source: io::Error,
     },
     /// The directory does not exist.
-    #[error("the daemon finds no directory {}", .0.display())]
+    #[error("the daemon cannot find the directory {}", .0.display())]
     Missing(PathBuf),
     /// The directory is in a folder, or has a folder in it.
-    #[error("{} is in a folder, or has one in it: {}", path.display(), other.display())]
+    #[error("{} is inside a synced folder, or contains one: {}", path.display(), other.display())]
     Nested {
         /// The directory.
         path: PathBuf,
@@ -60,16 +60,16 @@ pub enum AddError {
     )]
     NotEmpty(PathBuf),
     /// This node has the folder already.
-    #[error("this folder is here already, at {}", .0.display())]
+    #[error("this folder is already synced here, at {}", .0.display())]
     Here(PathBuf),
     /// There are too many folders.
-    #[error("there are {FOLDERS_MAX} folders, and more are not possible")]
+    #[error("the limit of {FOLDERS_MAX} folders is reached")]
     Full,
     /// No folder has this name or path.
     #[error("there is no folder {0}")]
     Unknown(String),
     /// Several folders have this name.
-    #[error("several folders have this name: say its path")]
+    #[error("several folders have this name; use its path")]
     Ambiguous,
     /// The path cannot be in a folder.
     #[error("this path is never synced")]
@@ -93,7 +93,7 @@ pub enum AddError {
     #[error("{0} is excluded as a whole; include that first")]
     ExcludedAbove(String),
     /// Too many paths are excluded.
-    #[error("{EXCLUDED_MAX} paths are excluded, and more are not possible")]
+    #[error("the limit of {EXCLUDED_MAX} excluded paths is reached")]
     TooManyExcluded,
     /// The list of folders cannot be written.
     #[error(transparent)]
@@ -210,7 +210,7 @@ impl FolderStore {
         if site.open_marked().is_ok()
             && let Err(error) = site.open_own("", false).and_then(|own| own.remove_file(MARKER))
         {
-            log::warn!("the marker of a folder that was left is still there: {error}");
+            log::warn!("cannot remove the marker of a folder that was left: {error}");
         }
         Ok(())
     }
@@ -353,7 +353,7 @@ impl FolderStore {
         let site = self.existing(id)?;
         // The user may be excluding the path because the disk is full.
         if let Err(error) = site.count_exclusion() {
-            log::warn!("the exclusion is not noted in {}: {error}", site.root.display());
+            log::warn!("cannot record the exclusion in {}: {error}", site.root.display());
         }
         self.set_options(id, |options| options.excluded.extend([path.to_owned()]))?;
         Ok(site.change_filter(|_| {})?)

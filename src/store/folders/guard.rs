@@ -204,8 +204,9 @@ fn read_rules(
     let (file, target) = match unless_gone(root.stat(name))? {
         None => return Ok((None, None)),
         Some(meta) if meta.kind == FileType::Link => {
-            let target = link_to_rules(&root.read_link(name)?)
-                .ok_or_else(|| io::Error::other("it is a symbolic link that leaves the folder"))?;
+            let target = link_to_rules(&root.read_link(name)?).ok_or_else(|| {
+                io::Error::other("it is a symbolic link that points outside the folder")
+            })?;
             let (above, name) = split(&target);
             (
                 descend(reopen()?, above, None).and_then(|dir| dir.open_file(&real(name))),
@@ -293,7 +294,7 @@ impl Site {
         let generation = self.observe_root(&mut guard, &root)?.saturating_add(1).max(unix_ms());
         self.publish(&mut guard, false);
         if guard.dirty {
-            return Err(io::Error::other("what is known about the root is not saved"));
+            return Err(io::Error::other("the state of the folder's root is not saved"));
         }
         write_number(&root, GENERATION, generation)?;
         guard.generation = generation;
@@ -422,7 +423,9 @@ impl Site {
         });
         retained.map_err(io::Error::other)?;
         if full {
-            Err(io::Error::other("the rules have changed too often since the last complete scan"))
+            Err(io::Error::other(
+                "the ignore rules have changed too often since the last complete scan",
+            ))
         } else {
             Ok(())
         }

@@ -68,7 +68,7 @@ impl FolderStore {
     pub fn leftovers(&self, id: &FolderId) -> io::Result<Leftovers> {
         let site = self.site_or_error(id)?;
         site.open_marked()
-            .map_err(|_| io::Error::other(format!("{} is not there", site.root.display())))?;
+            .map_err(|_| io::Error::other(format!("{} is missing", site.root.display())))?;
         let mut conflicts = conflicts(&site)?;
         let mut trash = trash(&site)?;
         let more = conflicts.len().max(trash.len()) > LISTED_MAX;

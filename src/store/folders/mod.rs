@@ -113,7 +113,7 @@ impl FolderStore {
     pub fn close(&self) {
         for site in self.sites() {
             if let Err(error) = site.tables().put_item(&site.id, Item::Age, &site.age_ms()) {
-                log::debug!("versions are kept a little longer: {error}");
+                log::debug!("old versions will be pruned later: {error}");
             }
         }
         self.0.shared.tables.close();
@@ -339,7 +339,7 @@ impl FolderStore {
     ) -> Result<(), Reject> {
         let site = self.site(&file.folder).ok_or(Reject::Absent)?;
         sources::read(&site, file, part, offset, buffer).map_err(|error| {
-            log::debug!("cannot give {}: {error}", site.path(&file.path).display());
+            log::debug!("cannot serve {}: {error}", site.path(&file.path).display());
             if is_gone(&error) || error.kind() == io::ErrorKind::UnexpectedEof {
                 Reject::Changed
             } else {

@@ -108,7 +108,7 @@ pub(super) fn holds_state(dir: &Dir) -> io::Result<bool> {
 }
 
 pub(super) const CASE_CLASH: &str =
-    "this disk does not tell its name from another one with other capital letters";
+    "its name differs only in case from another, and this file system is case-insensitive";
 
 impl<'a> Root<'a> {
     pub fn open(site: &'a Site) -> Result<Root<'a>, Stop> {

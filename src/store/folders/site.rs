@@ -151,7 +151,7 @@ impl Site {
                 Ok(generation) => items.push((Item::Generation, encode(&generation))),
                 // A backup of this moment is then not recognised by its generation, but nothing else is lost.
                 Err(error) => {
-                    log::debug!("the generation of {} stays: {error}", self.root.display())
+                    log::debug!("cannot advance the generation of {}: {error}", self.root.display())
                 }
             }
         }

@@ -69,7 +69,7 @@ pub(super) fn make_list(site: &Site, file: &File, content: Content) -> io::Resul
         return Err(changed());
     }
     if let Err(error) = site.tables().put_list(&site.id, &content.hash, &list) {
-        log::debug!("a piece list is made again when it is needed: {error}");
+        log::debug!("a piece list will be rebuilt when needed: {error}");
     }
     Ok(list)
 }

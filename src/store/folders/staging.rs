@@ -246,7 +246,7 @@ impl Staging<'_> {
     /// Prepares to fetch new content, and returns the parts that are not on this disk.
     pub fn prepare(&self, path: &FolderPath, content: Content) -> io::Result<Vec<Part>> {
         let site = self.0;
-        site.open_marked().map_err(|_| io::Error::other("the folder is not there"))?;
+        site.open_marked().map_err(|_| io::Error::other("the folder is missing"))?;
         let sources = site.tables().sources(&site.id, &content.hash).map_err(io::Error::other)?;
         let partial = site.partials.begin(path, content, History(site).claims(&sources, content));
         if partial.claim.is_some() {
@@ -330,7 +330,7 @@ impl Staging<'_> {
         let stored = match part {
             Part::List if hash == content.hash => {
                 if let Err(error) = site.tables().put_list(&site.id, &hash, bytes) {
-                    log::debug!("a piece list is made again when it is needed: {error}");
+                    log::debug!("a piece list will be rebuilt when needed: {error}");
                 }
                 self.begin(path, &partial, bytes, &[]).map(Stored::Missing)
             }

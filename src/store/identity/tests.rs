@@ -97,8 +97,8 @@ fn keys_of_other_kinds_are_named_with_the_command_that_makes_a_right_one() {
                 + &section("EC PRIVATE KEY", b"as openssl ecparam"),
             "an EC key",
         ),
-        (section("OPENSSH PRIVATE KEY", b"as ssh-keygen"), "the format of ssh"),
-        (section("DSA PRIVATE KEY", b"old"), "an old kind"),
+        (section("OPENSSH PRIVATE KEY", b"as ssh-keygen"), "an OpenSSH key"),
+        (section("DSA PRIVATE KEY", b"old"), "a legacy format"),
     ] {
         let path = write(&tmp, "key.pem", &text);
         let text = message(Identity::from_pem(&path, None));
@@ -125,8 +125,8 @@ fn every_other_way_a_key_file_can_be_wrong_has_its_line() {
         ("-----BEGIN PRIVATE KEY-----\n!!!!\n-----END PRIVATE KEY-----\n", "no PEM section"),
         ("-----BEGIN PRIVATE KEY-----\nAAAA\n", "no PEM section"),
         (section("CERTIFICATE", good.certificate()).as_str(), "no PEM section PRIVATE KEY"),
-        (section("ENCRYPTED PRIVATE KEY", b"x").as_str(), "without passphrase"),
-        (legacy, "without passphrase"),
+        (section("ENCRYPTED PRIVATE KEY", b"x").as_str(), "remove the passphrase"),
+        (legacy, "remove the passphrase"),
         (truncated.as_str(), "damaged"),
         (section("PRIVATE KEY", b"").as_str(), "damaged"),
     ] {
@@ -156,7 +156,7 @@ fn a_certificate_must_be_one_that_peers_accept_for_this_key() {
     assert_eq!(kept.certificate(), ours.certificate());
 
     let text = message(with(&section("CERTIFICATE", other.certificate())));
-    assert!(text.contains("does not belong to the key"), "{text}");
+    assert!(text.contains("does not match the key"), "{text}");
     assert!(message(with(&section("CERTIFICATE", b"x"))).contains("not well-formed"));
     assert!(message(with("hello")).contains("no PEM section CERTIFICATE"));
     assert!(message(Identity::from_pem(&key, Some(&tmp.path().join("no")))).contains("not exist"));
@@ -224,12 +224,12 @@ fn what_is_no_key_is_called_what_it_is() {
     for (bytes, says) in [
         (
             der.as_ref(),
-            &["is DER", "openssl pkey -inform DER -in '", "a key.pem' -out key.pem"][..],
+            &["is in DER format", "openssl pkey -inform DER -in '", "a key.pem' -out key.pem"][..],
         ),
         (b"", &["is empty"]),
-        (certificate.as_bytes(), &["holds a certificate, and no PEM section PRIVATE KEY"]),
+        (certificate.as_bytes(), &["contains a certificate, but no PEM section PRIVATE KEY"]),
         (&utf16(&pem)[..99], &["line 2, character 21 is not UTF-16; save it as UTF-8"]),
-        (b"hello", &["holds no PEM section PRIVATE KEY"]),
+        (b"hello", &["has no PEM section PRIVATE KEY"]),
     ] {
         let text = message(read(bytes));
         assert!(says.iter().all(|says| text.contains(says)), "{text}");

@@ -38,9 +38,9 @@ use crate::mesh::NodeId;
 /// Name of the database file in the state directory.
 pub const LETTERS_FILE: &str = "letters.redb";
 const LETTERS: DatabaseSpec<MailTotals> = DatabaseSpec {
-    name: "the mail",
-    loss: "letters that came, letters that had not arrived and letters kept for others are not here any \
-           more; new keys are made, and a letter that came before may come once more",
+    name: "the message store",
+    loss: "received messages, pending messages and messages stored for other nodes are lost; new keys are \
+         generated, and an earlier message may be delivered again",
     tables: &TABLES,
     load: MailTotals::load,
 };
@@ -327,7 +327,7 @@ fn open_file(path: &Path, check: CheckLevel) -> Result<Found, DbError> {
 fn open_to_read(path: &Path, check: CheckLevel) -> Result<(Found, bool), DbError> {
     match open_file(path, check) {
         Err(why) if why.takes_no_writes() => {
-            log::error!("letters can be read, and none can be kept: {why}");
+            log::error!("the message store is read-only: {why}");
             let (database, totals) = LETTERS.open_unwritable(path, why)?;
             with_tables(&database, path)?;
             Ok(((database, totals, None), true))

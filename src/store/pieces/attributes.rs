@@ -90,7 +90,7 @@ fn ignore_unsupported(done: io::Result<()>) -> io::Result<()> {
                 ErrorKind::PermissionDenied | ErrorKind::Unsupported | ErrorKind::InvalidInput
             ) =>
         {
-            log::debug!("a date or permission is not kept by this disk: {error}");
+            log::debug!("this file system did not keep a timestamp or permission: {error}");
             Ok(())
         }
         done => done,
@@ -166,13 +166,13 @@ impl Place {
                 }
                 Err(Some(Errno::EXIST)) if self.has_link(link) => continue,
                 Err(Some(Errno::EXIST | Errno::NOTDIR | Errno::LOOP)) => {
-                    "something else has the name of this symbolic link"
+                    "another file has the name of this symbolic link"
                 }
                 Err(Some(Errno::PERM | Errno::NOSYS | Errno::NOTSUP)) => {
-                    "this disk cannot keep symbolic links"
+                    "this file system does not support symbolic links"
                 }
                 Err(Some(Errno::INVAL | Errno::ILSEQ | Errno::NAMETOOLONG)) => {
-                    "the disk refuses the name of this symbolic link"
+                    "the file system rejects the name of this symbolic link"
                 }
                 Err(Some(errno)) => return Err(errno.into()),
                 Err(None) => return Err(ErrorKind::Other.into()),

@@ -37,8 +37,7 @@ const PARTS: Table = TableDefinition::new("pieces.parts.1");
 const STOPPED: Table = TableDefinition::new("pieces.stopped.1");
 const CATALOG: DatabaseSpec<BTreeMap<FileId, Row>> = DatabaseSpec {
     name: "the list of shared files and downloads",
-    loss: "what was shared must be shared again, and what was being fetched must be fetched again (what \
-           there is of it stays on disk as .part)",
+    loss: "files must be shared again, and unfinished downloads restarted (their partial data stays on disk as .part)",
     tables: &[FILES, MANIFESTS, BITMAPS, STAMPS, PARTS, STOPPED],
     load: load_rows,
 };
@@ -194,7 +193,7 @@ impl Catalog {
         let (database, rows, aside) = match &path {
             Some(path) => match CATALOG.open_or_set_aside(path, CheckLevel::Quick) {
                 Err(why) if why.takes_no_writes() => {
-                    log::error!("what is shared is read, and no change can be saved: {why}");
+                    log::error!("the list of shared files is read-only: {why}");
                     unwritable = true;
                     let (database, rows) = CATALOG.open_unwritable(path, why)?;
                     (database, rows, None)

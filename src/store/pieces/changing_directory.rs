@@ -53,8 +53,8 @@ pub(super) fn read(
                 stamps.push(stamp);
                 continue;
             }
-            Err(Missed::Gone) => "it went away while the directory was read".into(),
-            Err(Missed::Changed) => "it changes while it is read".into(),
+            Err(Missed::Gone) => "it disappeared while the directory was being read".into(),
+            Err(Missed::Changed) => "it changed while it was being read".into(),
             Err(Missed::Unreadable(error)) => cannot_read(&error),
         };
         left_out.add(entry.path, &why);

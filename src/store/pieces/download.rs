@@ -42,8 +42,8 @@ const LEFT_OUT_MAX: usize = 16;
 pub enum CommitError {
     /// A sync failed.
     #[error(
-        "{} could not be synced ({source}): {lost} pieces written since the last good sync are not counted as \
-         there, because they may never reach the disk; they are fetched again",
+        "{} could not be synced ({source}): {lost} pieces written since the last successful sync may never \
+         reach the disk, and will be downloaded again",
         path.display()
     )]
     Sync {
@@ -58,7 +58,7 @@ pub enum CommitError {
     #[error(transparent)]
     Database(#[from] DbError),
     /// The pieces are safe, but the disk has no room for more.
-    #[error("no room for more of it in {}: {} are free, and {} stay free", path.display(), size(*free), size(*reserve))]
+    #[error("not enough space in {}: {} free, and {} reserved", path.display(), size(*free), size(*reserve))]
     LowRoom {
         /// The directory.
         path: PathBuf,
@@ -83,11 +83,9 @@ impl CommitError {
             CommitError::Ended => false,
         };
         let remedy = match self {
-            _ if full => "free some room; it goes on by itself",
-            CommitError::Sync { .. } => {
-                "look at the disk (the kernel's log says more), then get it again"
-            }
-            CommitError::Database(_) => "look at the state directory, then get it again",
+            _ if full => "free some space; the download resumes automatically",
+            CommitError::Sync { .. } => "check the disk and the kernel log, then get it again",
+            CommitError::Database(_) => "check the state directory, then get it again",
             CommitError::LowRoom { .. } | CommitError::Ended => "get it again",
         };
         DownloadError { why: self.to_string(), remedy: remedy.into(), full }
@@ -266,7 +264,8 @@ impl Download {
         }
         let mut state = locked(&self.state);
         if state.failures != failures {
-            let why = "a sync failed while it was being written; it is fetched again".into();
+            let why =
+                "a sync failed while it was being written; it will be downloaded again".into();
             return StoreOutcome::Failed { why, full: false };
         }
         state.fresh.insert(piece);

@@ -35,7 +35,7 @@ pub enum FinishError {
     Name(#[from] PrepareError),
     /// The download is at its final path, but some of its files are missing: the disk refuses them, or something else
     /// has their name.
-    #[error("{files} of its files cannot be put there ({}); all else is in {}", named.join("; "), path.display())]
+    #[error("{files} of its files cannot be created there ({}); the rest is in {}", named.join("; "), path.display())]
     Without {
         /// The directory.
         path: PathBuf,
@@ -45,13 +45,13 @@ pub enum FinishError {
         named: Vec<String>,
     },
     /// Another program has removed the unfinished download.
-    #[error("{} was removed by somebody else while it was being fetched", .0.display())]
+    #[error("{} was removed by another program during the download", .0.display())]
     Gone(PathBuf),
     /// Another program has changed the unfinished download.
-    #[error("{} was changed by somebody else while it was being fetched", .0.display())]
+    #[error("{} was changed by another program during the download", .0.display())]
     Tampered(PathBuf),
     /// The disk failed.
-    #[error("cannot put {} into its place: {source}", path.display())]
+    #[error("cannot move {} into place: {source}", path.display())]
     Disk {
         /// The file.
         path: PathBuf,
@@ -70,24 +70,24 @@ impl FinishError {
     /// The error for the exchange and for people.
     pub fn trouble(&self) -> DownloadError {
         let (remedy, full) = match self {
-            FinishError::Incomplete(_) => ("get it again: they are fetched then", false),
+            FinishError::Incomplete(_) => ("get it again to download them", false),
             FinishError::Commit(error) => return error.trouble(),
             FinishError::Name(error) => return error.trouble(),
             FinishError::Without { .. } => {
-                ("get it to another disk or directory to have these, too", false)
+                ("get it to another disk or directory to have these files too", false)
             }
-            FinishError::Gone(_) => ("get it again: it begins anew", false),
-            FinishError::Tampered(_) => ("get it again: what is there is verified anew", false),
+            FinishError::Gone(_) => ("get it again to restart the download", false),
+            FinishError::Tampered(_) => ("get it again; the existing data will be verified", false),
             FinishError::Disk { source, .. } if is_full(source) => {
-                ("free some room; it goes on by itself", true)
+                ("free some space; the download resumes automatically", true)
             }
             FinishError::Disk { .. } => {
-                ("look at the disk and the permissions, then get it again", false)
+                ("check the disk and the permissions, then get it again", false)
             }
             FinishError::Database(error) if error.is_full() => {
-                ("free some room there; it goes on by itself", true)
+                ("free some space there; the download resumes automatically", true)
             }
-            FinishError::Database(_) => ("look at the state directory, then get it again", false),
+            FinishError::Database(_) => ("check the state directory, then get it again", false),
         };
         DownloadError { why: self.to_string(), remedy: remedy.into(), full }
     }
@@ -272,7 +272,7 @@ impl Download {
         }
         self.sync_directories(target, &dirs)?;
         if let Err(error) = remove_empty(&part.root) {
-            log::warn!("{} stays, because something is left in it: {error}", part.root.display());
+            log::warn!("{} was not removed, because it is not empty: {error}", part.root.display());
         }
         Ok(())
     }
@@ -307,7 +307,7 @@ fn make_executable(file: &File) -> io::Result<()> {
     match file.set_permissions(Permissions::from_mode(mode | (mode & 0o444) >> 2)) {
         // This user owns the file, so the error means that the disk stores no permission bits.
         Err(e) if matches!(e.kind(), ErrorKind::PermissionDenied | ErrorKind::Unsupported) => {
-            log::info!("this disk does not keep which files may be run: {e}");
+            log::info!("this file system does not keep the executable bit: {e}");
             Ok(())
         }
         set => set.and_then(|()| file.sync_all()),
@@ -318,7 +318,7 @@ fn put(part: &Path, target: &Path, force: bool, directory: bool) -> Result<(), F
     let disk = |source| FinishError::Disk { path: target.to_owned(), source };
     if force {
         if let Err(error) = keep_readers(part, target) {
-            log::info!("who may read {} was not kept: {error}", target.display());
+            log::info!("cannot preserve the permissions of {}: {error}", target.display());
         }
         // This never overwrites a directory, because the system refuses such a rename.
         return fs::rename(part, target).map_err(disk);

@@ -14,10 +14,10 @@ use crate::store::database::DbError;
 #[derive(Debug, thiserror::Error)]
 pub enum ForgetError {
     /// The file is not in the list.
-    #[error("this file is not known here")]
+    #[error("this file is unknown")]
     Unknown,
     /// The `.part` of the download could not be removed. The download has stopped and stays in the list.
-    #[error("cannot remove {}: {source}; remove it by hand and forget the file again", path.display())]
+    #[error("cannot remove {}: {source}; remove it manually and forget the file again", path.display())]
     Remove {
         /// The `.part`.
         path: PathBuf,
@@ -50,7 +50,7 @@ impl PieceStore {
                 Ok(there) => match self.our_part(file, &part, &there) {
                     Ok(Some(_)) => remove(&part),
                     Ok(None) => {
-                        log::warn!("{} is not ours and stays", part.root.display());
+                        log::warn!("{} was not created by kith, and is kept", part.root.display());
                         Ok(())
                     }
                     Err(error) => {

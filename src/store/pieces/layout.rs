@@ -29,11 +29,11 @@ pub(super) enum OutsidePart {
 
 /// The target has another file with this name, which only `--force` overwrites.
 pub(super) const DIFFERS: &str =
-    "another file of this name is there and is not overwritten; --force does that";
-const IN_THE_WAY: &str = "something else has this name, or that of a directory above it";
-const REFUSED: &str = "the disk refuses this name";
-const ONE_NAME: &str = "the disk takes this name for that of another file";
-const TOO_LARGE: &str = "the disk takes no file as large as this";
+    "a different file with this name exists; use --force to overwrite it";
+const IN_THE_WAY: &str = "something else has this name, or the name of a parent directory";
+const REFUSED: &str = "the file system rejects this name";
+const ONE_NAME: &str = "the file system treats this name as that of another file";
+const TOO_LARGE: &str = "the file is too large for the file system";
 
 /// The places of the files of a download.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

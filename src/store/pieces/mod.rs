@@ -404,7 +404,7 @@ impl PieceStore {
         let root = item.row.root();
         self.set_problem(
             file,
-            format!("{} is gone or has changed since it was shared", root.display()),
+            format!("{} is missing or has changed since it was shared", root.display()),
         );
         self.close_files(file);
         Ok(None)

@@ -181,7 +181,7 @@ impl Place {
             return Err(io::Error::new(ErrorKind::InvalidInput, "it is not a regular file"));
         }
         if how != Use::Read && meta.nlink() > 1 {
-            let why = "it has another name (a hard link), which would be written to as well";
+            let why = "it has another hard link, which would be overwritten too";
             return Err(io::Error::new(ErrorKind::InvalidInput, why));
         }
         Ok(file)

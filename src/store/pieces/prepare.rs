@@ -85,19 +85,19 @@ impl Received {
 #[derive(Debug, thiserror::Error)]
 pub enum PrepareError {
     /// The manifest does not belong to the file id.
-    #[error("this is not the manifest of the file that was asked for")]
+    #[error("this is not the manifest of the requested file")]
     Forged,
     /// The attributes behind the manifest are not those of the ticket.
-    #[error("the dates, permissions and links are not those of the ticket")]
+    #[error("the times, permissions and symlinks do not match the ticket")]
     OtherAttributes,
     /// The attributes break a rule.
-    #[error("the file cannot be fetched: {0}")]
+    #[error("the file cannot be downloaded: {0}")]
     Attributes(#[from] BadAttributes),
     /// The manifest breaks a rule.
-    #[error("the file cannot be fetched: {0}")]
+    #[error("the file cannot be downloaded: {0}")]
     Manifest(#[from] BadManifest),
     /// The path is not absolute, or has no file name.
-    #[error("{} cannot be the name of a file", .0.display())]
+    #[error("{} is not a valid file name", .0.display())]
     Target(PathBuf),
     /// The directory of the target cannot be used.
     #[error("the directory {} cannot be used: {source}", path.display())]
@@ -108,17 +108,17 @@ pub enum PrepareError {
         source: io::Error,
     },
     /// Something else exists at the final path.
-    #[error("{} is there already", .0.display())]
+    #[error("{} already exists", .0.display())]
     Exists(PathBuf),
     /// The final name is taken, and the existing file or the download is a directory. Directories are never
     /// overwritten.
-    #[error("{} is there already, and a directory and a file never take each other's place", .0.display())]
+    #[error("{} already exists, and a file and a directory cannot replace each other", .0.display())]
     ExistsDirectory(PathBuf),
     /// Something else exists at the path of the `.part`.
-    #[error("{} is there already, and is not of this download", .0.display())]
+    #[error("{} already exists, and is not of this download", .0.display())]
     PartExists(PathBuf),
     /// The disk does not take the name.
-    #[error("the disk refuses the name {}: {source}", path.display())]
+    #[error("the file system rejects the name {}: {source}", path.display())]
     Name {
         /// The refused path.
         path: PathBuf,
@@ -126,7 +126,7 @@ pub enum PrepareError {
         source: io::Error,
     },
     /// Another download has the same target.
-    #[error("another download ({file}) goes to {}", path.display())]
+    #[error("another download ({file}) is writing to {}", path.display())]
     Taken {
         /// The target.
         path: PathBuf,
@@ -134,21 +134,20 @@ pub enum PrepareError {
         file: FileId,
     },
     /// A download of the file is running.
-    #[error("it is being fetched already, to {}", .0.display())]
+    #[error("it is already being downloaded to {}", .0.display())]
     Running(PathBuf),
     /// Some pieces may be on the disk already. [`PieceStore::resume`] checks them and continues.
-    #[error("it is half fetched already, to {}, and goes on from there", .0.display())]
+    #[error("it is already partly downloaded to {}, and resumes there", .0.display())]
     Unfinished(PathBuf),
     /// An unfinished download of the file has a target on another disk.
-    #[error("it is half fetched already, to {}", .0.display())]
+    #[error("it is already partly downloaded to {}", .0.display())]
     Elsewhere(PathBuf),
     /// The file is here already.
-    #[error("it is here already, verified: {}", .0.display())]
+    #[error("it is already downloaded and verified: {}", .0.display())]
     Here(PathBuf),
     /// The disk is too full.
     #[error(
-        "no room for it in {}: {} are missing of it, {} are free, and of those {} stay free and {} are for other \
-         downloads",
+        "not enough space in {}: {} needed and {} free, of which {} reserved and {} set aside for other downloads",
         path.display(), size(*need), size(*free), size(*reserve), size(*promised)
     )]
     NoRoom {
@@ -165,7 +164,7 @@ pub enum PrepareError {
     },
     /// All downloads together would exceed the quota.
     #[error(
-        "all downloads together may take {} (pieces.quota_bytes), {} are taken, and it has {}",
+        "the download quota is {} (pieces.quota_bytes), {} is used, and this needs {}",
         size(*quota), size(*taken), size(*bytes)
     )]
     Quota {
@@ -177,10 +176,10 @@ pub enum PrepareError {
         bytes: u64,
     },
     /// The list of files is full.
-    #[error("{0} files are known and more may not be (pieces.files_max)")]
+    #[error("the limit of {0} files is reached (pieces.files_max)")]
     Full(usize),
     /// There is no such unfinished download, or its entry in the list is damaged.
-    #[error("no unfinished download of this file is known")]
+    #[error("there is no unfinished download of this file")]
     Unknown,
     /// The disk failed.
     #[error("cannot write {}: {source}", path.display())]
@@ -191,7 +190,7 @@ pub enum PrepareError {
         source: io::Error,
     },
     /// The progress callback stopped the preparation.
-    #[error("stopped while what is there was verified")]
+    #[error("stopped while verifying the existing data")]
     Stopped,
     /// The list of files could not be read or written.
     #[error(transparent)]
@@ -207,36 +206,38 @@ impl PrepareError {
     /// The error for the exchange and for people.
     pub fn trouble(&self) -> DownloadError {
         let remedy = match self {
-            PrepareError::Forged | PrepareError::OtherAttributes => "it is asked of another holder",
-            PrepareError::Manifest(_) | PrepareError::Attributes(_) => {
-                "whoever shared it must share it anew under other names"
+            PrepareError::Forged | PrepareError::OtherAttributes => {
+                "it will be requested from another node"
             }
-            PrepareError::Target(_) => "name a file or an existing directory",
-            PrepareError::Folder { .. } => "make it, or choose another",
+            PrepareError::Manifest(_) | PrepareError::Attributes(_) => {
+                "the sender must share it again under other names"
+            }
+            PrepareError::Target(_) => "give a file name or an existing directory",
+            PrepareError::Folder { .. } => "create it, or choose another",
             PrepareError::Exists(_) => "choose another name, or overwrite it with --force",
             PrepareError::ExistsDirectory(_) => "choose another name, or move it away",
-            PrepareError::PartExists(_) => "choose another name, or remove it if it is of no use",
+            PrepareError::PartExists(_) => "choose another name, or remove it if it is not needed",
             PrepareError::Name { .. } => "give it another name: --out NAME",
             PrepareError::Taken { .. } => "choose another name, or forget that one",
             PrepareError::Running(_) => "wait for it",
-            PrepareError::Unfinished(_) => "get it again to go on",
-            PrepareError::Elsewhere(_) => "go on with it there, or forget it first",
+            PrepareError::Unfinished(_) => "get it again to resume",
+            PrepareError::Elsewhere(_) => "resume it there, or forget it first",
             PrepareError::Here(_) => "copy it from there",
-            PrepareError::NoRoom { .. } => "free some; it goes on by itself",
+            PrepareError::NoRoom { .. } => "free some space; the download resumes automatically",
             PrepareError::Quota { .. } => {
                 "forget downloads that are not needed, or raise the quota"
             }
-            PrepareError::Full(_) => "forget some, or raise it",
+            PrepareError::Full(_) => "forget some files, or raise the limit",
             PrepareError::Unknown => "get it again",
             PrepareError::Disk { source, .. } if is_full(source) => {
-                "free some room; it goes on by itself"
+                "free some space; the download resumes automatically"
             }
             PrepareError::Database(error) if error.is_full() => {
-                "free some room there; it goes on by itself"
+                "free some space there; the download resumes automatically"
             }
-            PrepareError::Disk { .. } => "look at the disk and the permissions, then get it again",
-            PrepareError::Stopped => "get it again to go on",
-            PrepareError::Database(_) => "look at the state directory, then get it again",
+            PrepareError::Disk { .. } => "check the disk and the permissions, then get it again",
+            PrepareError::Stopped => "get it again to resume",
+            PrepareError::Database(_) => "check the state directory, then get it again",
         };
         let full = match self {
             PrepareError::NoRoom { .. } => true,
@@ -478,7 +479,7 @@ pub(super) fn make_root(part: &Place) -> Result<FileIdentity, PrepareError> {
 /// Removes a `.part` that was just created.
 pub(super) fn clear(part: &Place) {
     if let Err(e) = remove(part) {
-        log::warn!("{} was begun and cannot be removed: {e}", part.root.display());
+        log::warn!("cannot remove the partial download {}: {e}", part.root.display());
     }
 }
 

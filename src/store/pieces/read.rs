@@ -21,13 +21,13 @@ use crate::store::database::DbError;
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
     /// The file is not in the list, or this piece is not held.
-    #[error("this is not held here")]
+    #[error("this node does not have it")]
     Absent,
     /// The file has no such part, or the requested bytes go beyond the end of the part.
-    #[error("the file has no such part")]
+    #[error("the requested range is outside the file")]
     OutOfRange,
     /// The file has changed since it was hashed. It is not served until it was hashed again.
-    #[error("{} has changed since it was shared; it is hashed again before it is served", .0.display())]
+    #[error("{} has changed since it was shared; it will be hashed again before it is served", .0.display())]
     Changed(PathBuf),
     /// The file is missing or cannot be opened, perhaps because its disk is not connected. It is checked again later.
     #[error("{}", away(path, source))]
@@ -170,7 +170,8 @@ fn is_away(error: &io::Error) -> bool {
 /// The text that tells people that a shared file cannot be reached, and is therefore not served.
 pub(super) fn away(path: &Path, error: &io::Error) -> String {
     format!(
-        "{} cannot be read: {error}; it is given again as soon as it is back; if it was moved, share it from there",
+        "{} cannot be read: {error}; it will be served again as soon as it is back; if it was moved, share it \
+         from its new location",
         path.display()
     )
 }

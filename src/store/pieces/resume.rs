@@ -46,7 +46,7 @@ impl PieceStore {
             return Err(PrepareError::Running(item.row.root()));
         }
         if let Err(error) = self.0.catalog.goes_on(file) {
-            log::warn!("{} will not go on by itself: {error}", item.row.root().display());
+            log::warn!("{} will not resume automatically: {error}", item.row.root().display());
         }
         let progress = self.until_halted(progress);
         // The operation also stops if the download was forgotten. A new download of the same file may run by then.
@@ -87,7 +87,7 @@ impl PieceStore {
             return;
         }
         if let Err(e) = remove(part) {
-            log::warn!("{} was forgotten and cannot be removed: {e}", part.root.display());
+            log::warn!("{} was forgotten, but cannot be removed: {e}", part.root.display());
         }
     }
 

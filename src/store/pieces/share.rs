@@ -40,7 +40,7 @@ pub enum ShareError {
     #[error("{} is not an absolute path", .0.display())]
     Relative(PathBuf),
     /// The path itself is a link.
-    #[error("{} is a symbolic link; share what it points to (a directory: with a / behind the link's name)", .0.display())]
+    #[error("{} is a symbolic link; share its target (for a directory, add a trailing /)", .0.display())]
     Link(PathBuf),
     /// A device, pipe or socket.
     #[error("{} is neither a file nor a directory", .0.display())]
@@ -63,12 +63,12 @@ pub enum ShareError {
     },
     /// The directory has too many files.
     #[error(
-        "{} has more than {ENTRIES_MAX} files and empty directories; share parts of it, or an archive",
+        "{} has more than {ENTRIES_MAX} files and empty directories; share it in parts, or as an archive",
         .0.display()
     )]
     TooMany(PathBuf),
     /// The content has more bytes than a manifest can describe.
-    #[error("{} has {bytes} bytes and 1 TiB is the most; share parts of it", path.display())]
+    #[error("{} has {bytes} bytes, over the limit of 1 TiB; share it in parts", path.display())]
     TooLarge {
         /// The file or directory.
         path: PathBuf,
@@ -84,22 +84,24 @@ pub enum ShareError {
         bad: BadManifest,
     },
     /// The file changed during each read.
-    #[error("{} changed while it was being read; share it again when nobody writes to it", .0.display())]
+    #[error("{} changed while it was being read; share it again when nothing is writing to it", .0.display())]
     Changed(PathBuf),
     /// The size of the directory changes too much.
-    #[error("the size of {} changes too much while it is read; share a copy of it (cp -a)", .0.display())]
+    #[error("the size of {} keeps changing while it is being read; share a copy of it (cp -a)", .0.display())]
     Restless(PathBuf),
     /// An unfinished download has the same content.
-    #[error("{} has the same content as a download that is not finished; let it finish, or forget it first", .0.display())]
+    #[error("{} has the same content as an unfinished download; let it finish, or forget it first", .0.display())]
     Downloading(PathBuf),
     /// The list of files is full.
-    #[error("{0} files are known and more may not be (pieces.files_max); forget some or raise it")]
+    #[error(
+        "the limit of {0} files is reached (pieces.files_max); forget some files, or raise the limit"
+    )]
     Full(usize),
     /// The file cannot have another recipient.
     #[error(transparent)]
     Recipients(#[from] TooManyRecipients),
     /// The progress callback stopped the hashing.
-    #[error("stopped before all was read")]
+    #[error("stopped before everything was read")]
     Stopped,
     /// The list of files could not be read or written.
     #[error(transparent)]
@@ -167,7 +169,7 @@ impl PieceStore {
                         let times = changes.entry(entry.clone()).or_default();
                         *times += 1;
                         if *times >= FILE_ROUNDS {
-                            failed.insert(entry, "it changes while it is read".into());
+                            failed.insert(entry, "it changed while it was being read".into());
                         }
                     }
                     Missed::Unreadable(source) if !place.directory => {
@@ -288,7 +290,7 @@ impl PieceStore {
         };
         let loaded = match self.loaded(file) {
             Ok(Some(loaded)) => loaded,
-            Ok(None) => return Rehashed::Gone("its manifest is gone; share it again".into()),
+            Ok(None) => return Rehashed::Gone("its manifest is missing; share it again".into()),
             Err(error) => return Rehashed::Gone(error.to_string()),
         };
         let (place, manifest) = (item.row.place(), &loaded.manifest);
@@ -310,7 +312,7 @@ impl PieceStore {
         let different = |path: &str| {
             let path = place.path(path);
             Rehashed::Different(format!(
-                "{} has changed since it was shared; share it again to give out what it is now",
+                "{} has changed since it was shared; share it again to serve the current version",
                 path.display()
             ))
         };

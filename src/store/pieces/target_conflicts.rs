@@ -105,7 +105,7 @@ impl PieceStore {
             self.move_part(other, &part, newer)?;
         }
         self.drop_row(other)?;
-        log::info!("a newer download takes the place of file {}", other.short());
+        log::info!("a newer download replaces file {}", other.short());
         Ok(usable)
     }
 
@@ -118,7 +118,7 @@ impl PieceStore {
         self.0.catalog.put_stopped(file)?;
         self.0.catalog.put_row(file, &row)?;
         log::info!(
-            "{} is of another file than the one that is got now, and is kept as {}",
+            "{} belongs to a different download, and is kept as {}",
             part.root.display(),
             row.part(file).root.display()
         );
@@ -162,7 +162,7 @@ impl PieceStore {
             ErrorKind::CrossesDevices => PrepareError::Elsewhere(from.root.clone()),
             _ => PrepareError::Disk { path: to.root.clone(), source },
         })?;
-        log::debug!("file {} goes on as {}", file.short(), to.root.display());
+        log::debug!("file {} resumes as {}", file.short(), to.root.display());
         Ok(())
     }
 }

@@ -51,7 +51,7 @@ pub(super) fn walk(path: &Path, without: &Without) -> Result<Walked, ShareError>
         return Err(ShareError::Link(path.to_owned()));
     }
     let bad_name = |why: String| ShareError::Name { path: path.to_owned(), why };
-    let name = path.file_name().ok_or_else(|| bad_name("it has no name of its own".into()))?;
+    let name = path.file_name().ok_or_else(|| bad_name("it has no file name".into()))?;
     let name = names::portable(name.as_bytes()).map_err(|why| bad_name(why.to_string()))?;
     let place = Place { root: path.to_owned(), directory: meta.is_dir() };
     let mut walk = Walk {
@@ -211,7 +211,9 @@ impl Walk<'_> {
         } else if kind.is_symlink() {
             match read_link(at, below, meta) {
                 Ok(Some(link)) => self.links.push(link),
-                Ok(None) => self.leave_out(at, "it is a symbolic link to a name that is not text"),
+                Ok(None) => {
+                    self.leave_out(at, "it is a symbolic link whose target is not valid UTF-8")
+                }
                 Err(error) if vanished(&error) => {}
                 Err(error) => self.leave_out(at, &cannot_read(&error)),
             }

@@ -6,6 +6,7 @@ use super::super::facts::{DaemonAnswer, DaemonFacts, Facts, PathState};
 use super::{failed, few, ok, warning};
 use crate::api::folders::Folder;
 use crate::api::shapes::Peer;
+use crate::text::program::KITH;
 
 pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
     match &facts.daemon {
@@ -16,7 +17,7 @@ pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
             let label = if status.label.is_empty() { "it" } else { &status.label };
             out.push(ok(
                 "daemon",
-                format!("{label} ({}) answers on {}{pid}", status.id.0.short(), answers.addr),
+                format!("{label} ({}) is running on {}{pid}", status.id.0.short(), answers.addr),
             ));
             version(&facts.program, &status.version, out);
             health(answers, out);
@@ -28,11 +29,11 @@ pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
 fn silent(facts: &Facts, exit: Exit, why: &str, remedy: &str, out: &mut Vec<Check>) {
     let state = facts.state.as_ref();
     if let Some(pid) = state.and_then(|state| state.held_by) {
-        let what = format!("process {pid} uses the state directory, and does not answer: {why}");
+        let what = format!("process {pid} holds the state directory but is not responding: {why}");
         out.push(failed(
             "daemon",
             what,
-            format!("look at its log; kill {pid} stops it, then start it again"),
+            format!("check its log; stop it with kill {pid}, then start it again"),
         ));
         return;
     }
@@ -43,7 +44,7 @@ fn silent(facts: &Facts, exit: Exit, why: &str, remedy: &str, out: &mut Vec<Chec
     out.push(match (exit, state.and_then(|state| state.addr.as_ref())) {
         (Exit::NoDaemon, Some(addr)) => warning(
             "daemon",
-            format!("not running: nothing answers on {addr}, where the last one did"),
+            format!("not running: nothing responds on its last address, {addr}"),
             remedy,
         ),
         (Exit::NoDaemon, None) if unseen => warning("daemon", why, remedy),
@@ -59,7 +60,7 @@ fn version(program: &str, daemon: &str, out: &mut Vec<Check>) {
         false => warning(
             "version",
             format!("the daemon is kith {daemon}, this program is {program}"),
-            "restart the daemon: node stop, then start it",
+            &format!("restart the daemon: run {KITH} stop, then start it"),
         ),
     });
 }
@@ -79,7 +80,13 @@ fn health(answers: &DaemonFacts, out: &mut Vec<Check>) {
     few(
         problems,
         |problem| warning("health", *problem, ""),
-        |more| warning("health", format!("{more} more problems"), "node status lists all"),
+        |more| {
+            warning(
+                "health",
+                format!("{more} more problems"),
+                &format!("{KITH} status lists them all"),
+            )
+        },
         out,
     );
 }
@@ -99,12 +106,14 @@ fn peers(answers: &DaemonFacts, out: &mut Vec<Check>) {
         others => Some(format!("{others} other nodes")),
     };
     out.push(match (there, status.links) {
-        (None, 0) => ok("peers", "no other node yet; node peers says how one joins"),
-        (Some(there), 0) => {
-            warning("peers", format!("{there}, and no link to any of them"), "node peers says why")
-        }
+        (None, 0) => ok("peers", &format!("no peers yet; {KITH} invite adds a device")),
+        (Some(there), 0) => warning(
+            "peers",
+            format!("{there}, but none is connected"),
+            &format!("{KITH} peers shows why"),
+        ),
         (there, links) => {
-            ok("peers", format!("{}, {links} linked directly", there.unwrap_or_default()))
+            ok("peers", format!("{}, {links} connected directly", there.unwrap_or_default()))
         }
     });
     let indirect: Vec<&Peer> =
@@ -120,7 +129,7 @@ fn peers(answers: &DaemonFacts, out: &mut Vec<Check>) {
             more => format!(" and {more} more"),
         };
         let what =
-            format!("{}{more} cannot be dialled: others carry what goes there", names.join(", "));
+            format!("{}{more} cannot be reached directly, so traffic is relayed", names.join(", "));
         out.push(ok("peers", what));
     }
     few(
@@ -132,10 +141,16 @@ fn peers(answers: &DaemonFacts, out: &mut Vec<Check>) {
                 None => peer.addr.map_or("one".into(), |addr| addr.to_string()),
             };
             let problem = peer.problem.as_deref().unwrap_or_default();
-            let remedy = peer.id.map_or(String::new(), |id| format!("node why {}", id.0.short()));
+            let remedy = peer.id.map_or(String::new(), |id| format!("{KITH} why {}", id.0.short()));
             warning("peers", format!("{who}: {problem}"), remedy)
         },
-        |more| warning("peers", format!("{more} more with problems"), "node peers lists all"),
+        |more| {
+            warning(
+                "peers",
+                format!("{more} more with problems"),
+                &format!("{KITH} peers lists them all"),
+            )
+        },
         out,
     );
 }

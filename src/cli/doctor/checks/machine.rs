@@ -28,19 +28,19 @@ pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
 fn clock(facts: &Facts, out: &mut Vec<Check>) {
     let newest = facts.state.as_ref().and_then(|state| state.newest_ms).unwrap_or(0);
     let behind = newest.saturating_sub(facts.now_ms);
-    let remedy = "correct it; timedatectl set-ntp true keeps it synchronised";
+    let remedy = "correct the clock; timedatectl set-ntp true keeps it synchronised";
     let told = match &facts.daemon {
         DaemonAnswer::Answers(answers) => answers.status.clock.as_ref(),
         DaemonAnswer::Silent { .. } => None,
     };
     out.push(if facts.now_ms < EARLIEST_MS {
-        let what = "says a time before 2026: letters and files would be dated wrongly";
+        let what = "is set to before 2026, so messages and files would get wrong timestamps";
         failed("clock", what, remedy)
     } else if let Some(told) = told {
         failed("clock", told, "")
     } else if behind > AHEAD_MS {
         let what = format!(
-            "is {} behind the newest file in the state directory: it was set back",
+            "is {} behind the newest file in the state directory, so it was set back",
             long(behind)
         );
         failed("clock", what, remedy)
@@ -50,7 +50,7 @@ fn clock(facts: &Facts, out: &mut Vec<Check>) {
             Some(false) => {
                 warning("clock", "not synchronised with a time server", "timedatectl set-ntp true")
             }
-            None => ok("clock", "no error found; whether a time server corrects it is unknown"),
+            None => ok("clock", "no error found; time synchronisation status is unknown"),
         }
     });
 }
@@ -69,42 +69,47 @@ fn files(facts: &Facts, out: &mut Vec<Check>) {
     // `links_max` only limits accepted links. In a full mesh, a node also dials about as many.
     let links = values.links_max.saturating_mul(2);
     let need = links + values.handshakes_max + values.transfers_max * 4 + FILES_OTHER;
-    let open = facts.machine.files_open.map_or(String::new(), |open| format!(", {open} are open"));
+    let open = facts.machine.files_open.map_or(String::new(), |open| format!(", {open} in use"));
     let remedy = match hard >= need {
-        true => format!("ulimit -n {need} before the start, or LimitNOFILE={need} in its unit"),
-        false => format!("LimitNOFILE={need} in its unit, or raise the hard limit of {hard} first"),
+        true => format!(
+            "run ulimit -n {need} before starting, or set LimitNOFILE={need} in the service unit"
+        ),
+        false => format!(
+            "set LimitNOFILE={need} in the service unit, or raise the hard limit of {hard} first"
+        ),
     };
     out.push(if soft < FILES_MIN {
-        let what =
-            format!("{soft} open files are allowed: too few for more than a handful of links");
+        let what = format!("the limit is {soft} open files, enough for only a few connections");
         failed("files", what, remedy)
     } else if soft < need {
-        let what =
-            format!("{soft} open files are allowed{open}; the settings allow for up to {need}");
+        let what = format!(
+            "the limit is {soft} open files{open}; the configuration may need up to {need}"
+        );
         warning("files", what, remedy)
     } else {
-        ok("files", format!("{soft} open files are allowed{open}"))
+        ok("files", format!("the limit is {soft} open files{open}"))
     });
 }
 
 fn memory(facts: &Facts, out: &mut Vec<Check>) {
     let machine = &facts.machine;
     let need = MEMORY_OTHER + facts.values.buffer_bytes;
-    let remedy = "raise the limit (MemoryMax= of its unit), or lower pieces.buffer_bytes_max";
+    let remedy =
+        "raise the limit (MemoryMax= in the service unit), or lower pieces.buffer_bytes_max";
     if let Some(kills @ 1..) = machine.memory_kills {
         let times = if kills == 1 { "once".into() } else { format!("{kills} times") };
-        let what = format!("the system killed a process here {times}, because memory ran out");
+        let what = format!("the OOM killer ended a process here {times}");
         out.push(warning("memory", what, remedy));
     }
     match (machine.memory_limit, machine.memory) {
         (Some(limit), _) if limit < need => {
             let what =
-                format!("{} are allowed, and the daemon may need {}", size(limit), size(need));
+                format!("the limit is {}, and the daemon may need {}", size(limit), size(need));
             out.push(warning("memory", what, remedy));
         }
-        (Some(limit), _) => out.push(ok("memory", format!("{} are allowed", size(limit)))),
+        (Some(limit), _) => out.push(ok("memory", format!("the limit is {}", size(limit)))),
         (None, Some(all)) => {
-            out.push(ok("memory", format!("{}, without a limit for the daemon", size(all))))
+            out.push(ok("memory", format!("{}, with no limit for the daemon", size(all))))
         }
         (None, None) => {}
     }
@@ -118,6 +123,6 @@ fn systemd(unit: &SystemdUnit, out: &mut Vec<Check>) {
             let times = if times == 1 { "once".into() } else { format!("{times} times") };
             warning("systemd", format!("{name} was restarted {times} after failures"), log)
         }
-        _ => ok("systemd", format!("{name}; its log: {log}")),
+        _ => ok("systemd", format!("{name}; view its log with {log}")),
     });
 }

@@ -11,6 +11,7 @@ mod state;
 use super::facts::{DaemonAnswer, Facts};
 use super::{Check, Outcome};
 use crate::text::in_shell;
+use crate::text::program::KITH;
 
 /// All checks, in the order in which they are printed.
 pub fn all(facts: &Facts) -> Vec<Check> {
@@ -62,25 +63,26 @@ fn settings(facts: &Facts, out: &mut Vec<Check>) {
                     "the built-in defaults and this command line".into()
                 }
                 (DaemonAnswer::Answers(_), true) if !read.of_daemon.is_empty() => {
-                    format!("the daemon has those of {}", read.of_daemon.join(", "))
+                    format!("the daemon uses those of {}", read.of_daemon.join(", "))
                 }
                 (DaemonAnswer::Answers(_), true) => {
-                    "of this command line; node config --running prints those of the daemon".into()
+                    format!("from this command line; {KITH} config --running prints the daemon's")
                 }
             };
-            out.push(ok("settings", format!("{} settings, all good ({from})", read.count)));
+            out.push(ok("settings", format!("{} settings, all valid ({from})", read.count)));
             if let Some(other) = &read.state_unused {
                 out.push(warning(
                     "state",
-                    format!("another node of this name, in {}, is not used", other.display()),
+                    format!("another node with this name, in {}, is not in use", other.display()),
                     format!("to start that one: -s state.dir={}", in_shell(other.display())),
                 ));
             }
-            let more = |more| warning("settings", format!("{more} more warnings: node check"), "");
+            let more =
+                |more| warning("settings", format!("{more} more warnings: {KITH} check"), "");
             few(&read.warnings, |text| warning("settings", text, ""), more, out);
         }
         Err(problems) => {
-            let more = |more| failed("settings", format!("{more} more problems: node check"), "");
+            let more = |more| failed("settings", format!("{more} more problems: {KITH} check"), "");
             few(problems, |problem| failed("settings", problem, ""), more, out);
             if let Some(last) = out.last_mut() {
                 last.remedy.clone_from(&facts.explained);

@@ -35,17 +35,17 @@ fn port(facts: &Facts, out: &mut Vec<Check>) {
         let places: Vec<String> = listens.iter().map(ToString::to_string).collect();
         let places = places.join(", ");
         out.push(match listens.iter().all(there) && !listens.is_empty() {
-            true => ok("port", format!("the daemon listens on {places}")),
+            true => ok("port", format!("the daemon is listening on {places}")),
             false => failed(
                 "port",
-                format!("the daemon says that it listens on {places}, and nothing does"),
-                "look at its log; restart it",
+                format!("the daemon reports listening on {places}, but nothing is listening there"),
+                "check its log, and restart it",
             ),
         });
         return;
     }
     if wanted.port() == 0 {
-        out.push(ok("port", "any free port is used at the start"));
+        out.push(ok("port", "a free port is chosen at startup"));
         return;
     }
     let Some(listeners) = &facts.listeners else { return };
@@ -54,14 +54,14 @@ fn port(facts: &Facts, out: &mut Vec<Check>) {
     out.push(match taken {
         None => ok("port", format!("{wanted} is free")),
         Some(ListeningSocket { holder: Some(holder), .. }) if Some(holder.pid) == held_by => {
-            ok("port", format!("process {} listens on {wanted}", holder.pid))
+            ok("port", format!("process {} is listening on {wanted}", holder.pid))
         }
         Some(listener) => {
             let other = wanted.port().checked_add(1).unwrap_or(1024);
             failed(
                 "port",
-                format!("{wanted} is taken by {}", called(listener.holder.as_ref())),
-                format!("stop that, or -s network.controller.listen.port={other}"),
+                format!("{wanted} is in use by {}", called(listener.holder.as_ref())),
+                format!("stop that program, or use -s network.controller.listen.port={other}"),
             )
         }
     });
@@ -70,7 +70,7 @@ fn port(facts: &Facts, out: &mut Vec<Check>) {
 fn called(holder: Option<&SocketOwner>) -> String {
     match holder {
         Some(SocketOwner { pid, name }) => format!("{name} (pid {pid})"),
-        None => "a program of another user".into(),
+        None => "another user's process".into(),
     }
 }
 
@@ -88,14 +88,17 @@ fn reach(facts: &Facts, out: &mut Vec<Check>) {
     if only_here(facts) && values.advertise.is_empty() {
         out.push(warning(
             "reach",
-            format!("{} is the loopback: no other machine can dial this node", values.listen.ip()),
+            format!(
+                "{} is a loopback address, so no other machine can connect to this node",
+                values.listen.ip()
+            ),
             "-s network.controller.listen.addr=::, unless all nodes are on this machine",
         ));
         return;
     }
     let useless = |addr: &&SocketAddr| addr.ip().is_loopback() || addr.ip().is_unspecified();
     if let Some(addr) = values.advertise.iter().find(useless) {
-        let what = format!("other nodes are told to dial {addr}, which cannot reach this one");
+        let what = format!("the advertised address {addr} does not reach this node");
         out.push(failed("reach", what, "correct network.controller.listen.advertise"));
         return;
     }
@@ -108,12 +111,12 @@ fn reach(facts: &Facts, out: &mut Vec<Check>) {
     }
     out.push(match values.advertise.as_slice() {
         [] if values.listen.ip().is_unspecified() => {
-            ok("reach", "at every address of this machine that a firewall lets through")
+            ok("reach", "on all of this machine's addresses, unless a firewall blocks them")
         }
-        [] => ok("reach", format!("at {} only", values.listen.ip())),
+        [] => ok("reach", format!("on {} only", values.listen.ip())),
         told => {
             let told: Vec<String> = told.iter().map(ToString::to_string).collect();
-            ok("reach", format!("other nodes are told to dial {}", told.join(", ")))
+            ok("reach", format!("the advertised address is {}", told.join(", ")))
         }
     });
 }
@@ -123,7 +126,8 @@ fn nat(facts: &Facts, out: &mut Vec<Check>) {
     if let DaemonAnswer::Answers(answers) = &facts.daemon
         && answers.status.nat == NatWord::ChangesPorts
     {
-        let what = "the router gives each connection another port: a third node carries what goes to other homes";
+        let what =
+            "the router uses symmetric NAT, so traffic to nodes behind other NATs is relayed";
         out.push(ok("reach", what));
     }
 }
@@ -132,21 +136,22 @@ fn nat(facts: &Facts, out: &mut Vec<Check>) {
 fn router_port(router: &Router, nat: NatWord, port: u16) -> Check {
     let addr = router.addr;
     if let Some(public) = router.public {
-        let what = format!("nodes elsewhere can dial {public}, which the router {addr} forwards");
+        let what =
+            format!("reachable from the internet at {public}, which the router {addr} forwards");
         return ok("reach", what);
     }
-    let why = router.why.as_deref().unwrap_or("it does not say why");
+    let why = router.why.as_deref().unwrap_or("no reason given");
     let what =
-        format!("nodes elsewhere cannot dial this one: the router {addr} forwards no port ({why})");
+        format!("not reachable from the internet: the router {addr} forwards no port ({why})");
     if nat == NatWord::KeepsPorts {
-        return ok("reach", format!("{what}, but both ends can dial at one moment"));
+        return ok("reach", format!("{what}, but hole punching can work"));
     }
     let remedy = match router.problem {
         Some(PortProblem::Private) => {
-            "ask the internet provider for a public address, or run a node that others can dial: it connects all".into()
+            "ask your ISP for a public address, or run a publicly reachable node as a relay".into()
         }
         _ => format!(
-            "switch on PCP or UPnP in the router, or have it forward TCP port {port} to this machine and set \
+            "enable PCP or UPnP on the router, or have it forward TCP port {port} to this machine and set \
              network.controller.listen.advertise"
         ),
     };
@@ -158,7 +163,7 @@ fn trust(facts: &Facts, out: &mut Vec<Check>) {
     out.push(match (values.secret, values.open, values.allowed) {
         (_, false, _) => ok("trust", "only pinned nodes may connect"),
         (_, true, allowed @ 1..) => {
-            ok("trust", format!("only the {allowed} nodes of network.allow may connect"))
+            ok("trust", format!("only the {allowed} nodes in network.allow may connect"))
         }
         _ if matches!(&facts.daemon, DaemonAnswer::Answers(answers) if answers.has_member_list) => {
             ok("trust", "only nodes on the member list may connect")
@@ -168,7 +173,7 @@ fn trust(facts: &Facts, out: &mut Vec<Check>) {
         _ => warning(
             "trust",
             "any node that can reach the port and knows the network's name may connect",
-            "give all nodes the same network.secret, or set network.trust = \"pinned-only\"",
+            "set the same network.secret on all nodes, or set network.trust = \"pinned-only\"",
         ),
     });
 }
@@ -186,12 +191,14 @@ fn proxy(facts: &Facts, out: &mut Vec<Check>) {
                 format!("{proxy} cannot be reached: {why}"),
                 "start the proxy, or correct network.proxy",
             ),
-            _ => ok("proxy", format!("links to public addresses go through {proxy}")),
+            _ => ok("proxy", format!("connections to public addresses go through {proxy}")),
         });
     } else if let Some(variable) = facts.proxy_variables.first() {
         let check = warning(
             "proxy",
-            format!("{variable} is set, but kith does not use proxy variables and dials directly"),
+            format!(
+                "{variable} is set, but kith does not use proxy variables and connects directly"
+            ),
             format!(
                 "if this network requires the proxy, set network.proxy to its URL, or start with \
                  KITH__NETWORK__PROXY=\"${variable}\""
@@ -207,7 +214,8 @@ fn seeds(facts: &Facts, out: &mut Vec<Check>) {
         |seed: &&SeedResult| !matches!(seed.end, DialResult::Myself | DialResult::Proxied);
     let tried: Vec<&SeedResult> = facts.seeds.iter().filter(was_dialled).collect();
     if proxied > 0 {
-        let what = format!("{proxied} not tried, because only the daemon dials through the proxy");
+        let what =
+            format!("{proxied} not tested, because only the daemon connects through the proxy");
         out.push(ok("seeds", what));
         if tried.is_empty() {
             return;
@@ -217,31 +225,30 @@ fn seeds(facts: &Facts, out: &mut Vec<Check>) {
         let waits = if facts.values.mdns { ", and searches the local network" } else { "" };
         out.push(ok(
             "seeds",
-            format!("no seed addresses: this node waits until others connect{waits}"),
+            format!("no seed addresses: this node waits for incoming connections{waits}"),
         ));
         return;
     }
     let answered = tried.iter().filter(|seed| seed.end == DialResult::Answered).count();
     let untried = match facts.seeds_untried {
         0 => String::new(),
-        n => format!(" ({n} more were not tried)"),
+        n => format!(" ({n} more not tested)"),
     };
-    let remedy =
-        "check that the other node runs, that the address is right, and that no firewall blocks it";
+    let remedy = "check that the other node is running, that the address is correct, and that no firewall blocks it";
     let (all, one) = (tried.len(), tried.len() == 1);
     if answered == 0 && proxied == 0 && !is_linked(facts) {
         let what = match one {
-            true => "the seed address does not answer".into(),
-            false => format!("none of {all} seed addresses answers{untried}"),
+            true => "the seed address does not respond".into(),
+            false => format!("none of {all} seed addresses responds{untried}"),
         };
         out.push(failed("seeds", what, remedy));
     } else if one && answered == 1 {
-        out.push(ok("seeds", "the seed address answers"));
+        out.push(ok("seeds", "the seed address responds"));
     } else {
-        out.push(ok("seeds", format!("{answered} of {all} seed addresses answer{untried}")));
+        out.push(ok("seeds", format!("{answered} of {all} seed addresses respond{untried}")));
     }
     let silent = tried.iter().filter_map(|seed| match &seed.end {
-        DialResult::Unknown(why) => Some(format!("{} cannot be looked up: {why}", seed.target)),
+        DialResult::Unknown(why) => Some(format!("cannot resolve {}: {why}", seed.target)),
         DialResult::Failed(why) => Some(format!("{}: {why}", seed.target)),
         DialResult::Answered | DialResult::Myself | DialResult::Proxied => None,
     });
@@ -252,43 +259,43 @@ fn ipv6(facts: &Facts, out: &mut Vec<Check>) {
     let ip = facts.values.listen.ip();
     let needs = ip.is_ipv6() && !ip.is_unspecified() && !ip.is_loopback();
     out.push(match facts.machine.ipv6 {
-        Some(true) => ok("IPv6", "this machine has addresses of IPv6 and IPv4"),
+        Some(true) => ok("IPv6", "this machine has IPv6 and IPv4 addresses"),
         Some(false) if needs => failed(
             "IPv6",
-            format!("this machine has no IPv6, and {ip} is to be listened on"),
-            "-s network.controller.listen.addr=:: takes what there is",
+            format!("this machine has no IPv6, but the listen address is {ip}"),
+            "-s network.controller.listen.addr=:: uses whatever is available",
         ),
-        Some(false) => ok("IPv6", "this machine has none: nodes with IPv6 only are out of reach"),
+        Some(false) => ok("IPv6", "not available, so IPv6-only nodes cannot be reached"),
         None => return,
     });
 }
 
 fn mdns(facts: &Facts, out: &mut Vec<Check>) {
     if !facts.values.mdns {
-        out.push(ok("mDNS", "off: nodes are found by their addresses (network.discovery.mdns)"));
+        out.push(ok("mDNS", "off: nodes are found only by address (network.discovery.mdns)"));
         return;
     }
     if only_here(facts) {
         out.push(warning(
             "mDNS",
-            "on, but useless: this node listens on the loopback only",
+            "on, but has no effect: this node listens on loopback only",
             "-s network.controller.listen.addr=::, or network.discovery.mdns = false",
         ));
         return;
     }
     let DaemonAnswer::Answers(answers) = &facts.daemon else {
-        out.push(ok("mDNS", "on from the next start"));
+        out.push(ok("mDNS", "on after the next start"));
         return;
     };
     let known: Vec<u32> = facts.mdns.iter().flatten().map(|holder| holder.pid).collect();
     let unknown = facts.mdns.iter().any(Option::is_none) || answers.pid.is_none();
     out.push(match answers.pid.is_some_and(|pid| known.contains(&pid)) {
-        true => ok("mDNS", "on: nodes on the local network are found"),
-        false if unknown => ok("mDNS", "on; who uses UDP port 5353 cannot be seen from here"),
+        true => ok("mDNS", "on: nodes on the local network are discovered"),
+        false if unknown => ok("mDNS", "on; cannot determine which process uses UDP port 5353"),
         false => warning(
             "mDNS",
-            "on, and the daemon does not listen on UDP port 5353",
-            "its log says why; another program may block that port",
+            "on, but the daemon is not listening on UDP port 5353",
+            "check its log; another program may be blocking that port",
         ),
     });
 }

@@ -13,19 +13,20 @@ const DOWNLOADS_WARNING: u64 = 1 << 30;
 
 pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
     let Some(state) = &facts.state else {
-        out.push(ok("state", "kept in memory only: after a restart, this is a new node"));
+        out.push(ok("state", "in memory only: after a restart, this is a new node"));
         return;
     };
     directory(state, out);
     key(facts, state, out);
     let token = state.token.filter(|mode| state.keeps_modes && mode & 0o077 != 0);
     if let Some(mode) = token {
-        let (token, what) = (state.dir.join("control.token"), "can be read by others");
-        let what = format!("{} {what} ({mode:04o}): they can steer this node", token.display());
+        let (token, what) = (state.dir.join("control.token"), "is readable by other users");
+        let what =
+            format!("{} {what} ({mode:04o}), so they can control this node", token.display());
         out.push(failed(
             "token",
             what,
-            format!("chmod 600 {}, then restart: a new one is made", in_shell(token.display())),
+            format!("chmod 600 {}, then restart to generate a new one", in_shell(token.display())),
         ));
     }
     if let Some(space) = state.space {
@@ -41,26 +42,26 @@ fn directory(state: &StateFacts, out: &mut Vec<Check>) {
             let whose = if *ours { "" } else { ": it belongs to another user" };
             failed(
                 "state",
-                format!("{dir} cannot be written to{whose}"),
-                "run this as its owner, or change its owner or the disk",
+                format!("{dir} is not writable{whose}"),
+                "run this as its owner, or change its owner, or use another disk",
             )
         }
         PathState::Directory { mode, .. } if !state.keeps_modes => warning(
             "state",
             format!(
-                "{dir} is on a disk that keeps no permissions (all is {mode:04o}): whoever can read that disk can \
-                 act as this node"
+                "{dir} is on a file system without permissions (everything is {mode:04o}): anyone who can \
+                 read it can impersonate this node"
             ),
             "mount it for its owner only (umask=077), or choose another directory: -s state.dir=DIR",
         ),
         PathState::Directory { mode, .. } if mode & 0o022 != 0 => failed(
             "state",
-            format!("{dir} can be changed by others ({mode:04o})"),
+            format!("{dir} is writable by other users ({mode:04o})"),
             format!("chmod 700 {}", in_shell(dir)),
         ),
         PathState::Directory { mode, .. } if mode & 0o055 != 0 => warning(
             "state",
-            format!("others can read {dir} ({mode:04o})"),
+            format!("{dir} is readable by other users ({mode:04o})"),
             format!("chmod 700 {}", in_shell(dir)),
         ),
         PathState::Directory { ours: false, .. } => warning(
@@ -70,11 +71,11 @@ fn directory(state: &StateFacts, out: &mut Vec<Check>) {
         ),
         PathState::Directory { mode, .. } => ok("state", format!("{dir} ({mode:04o})")),
         PathState::Nothing { can_be_made: true } => {
-            ok("state", format!("{dir} is made at the first start"))
+            ok("state", format!("{dir} will be created at the first start"))
         }
         PathState::Nothing { can_be_made: false } => failed(
             "state",
-            format!("{dir} is not there and cannot be made"),
+            format!("{dir} does not exist and cannot be created"),
             "choose another: -s state.dir=DIR",
         ),
         PathState::Else => failed(
@@ -83,7 +84,7 @@ fn directory(state: &StateFacts, out: &mut Vec<Check>) {
             "move that file away, or choose another: -s state.dir=DIR",
         ),
         PathState::Unseen(why) => {
-            failed("state", format!("{dir} cannot be looked at: {why}"), "run this as its owner")
+            failed("state", format!("cannot access {dir}: {why}"), "run this as its owner")
         }
     });
 }
@@ -95,7 +96,7 @@ fn key(facts: &Facts, state: &StateFacts, out: &mut Vec<Check>) {
         Some((path, mode)) if mode & 0o077 != 0 && !excused => out.push(failed(
             "key",
             format!(
-                "{} is open to others ({mode:04o}): the daemon does not start with it",
+                "{} is accessible to other users ({mode:04o}), so the daemon will not start",
                 path.display()
             ),
             format!("chmod 600 {}", in_shell(path.display())),
@@ -104,14 +105,14 @@ fn key(facts: &Facts, state: &StateFacts, out: &mut Vec<Check>) {
         None => match &facts.values.key {
             Some(path) => out.push(failed(
                 "key",
-                format!("{} is not there", path.display()),
-                "correct network.key, or leave it out and a key is made",
+                format!("{} does not exist", path.display()),
+                "correct network.key, or unset it to generate a key",
             )),
             None if state.certificate => out.push(failed(
                 "key",
-                "the certificate is there and its key is not: the daemon does not start",
+                "the certificate exists but its key is missing, so the daemon will not start",
                 format!(
-                    "restore {}, or remove {} to begin as a new node",
+                    "restore {}, or remove {} to start as a new node",
                     in_shell(state.dir.join("identity.key").display()),
                     in_shell(state.dir.join("identity.crt").display())
                 ),
@@ -123,7 +124,7 @@ fn key(facts: &Facts, state: &StateFacts, out: &mut Vec<Check>) {
 
 fn room(space: Space, out: &mut Vec<Check>) {
     let what = format!("{} of {} free", size(space.free), size(space.total));
-    let remedy = "free some, or choose a state directory on another disk: -s state.dir=DIR";
+    let remedy = "free some space, or choose a state directory on another disk: -s state.dir=DIR";
     out.push(match space.free {
         free if free < ROOM_FAILED => failed("disk", what, remedy),
         free if free < ROOM_WARNING => warning("disk", what, remedy),
@@ -137,8 +138,7 @@ fn downloads(facts: &Facts, state: &StateFacts, out: &mut Vec<Check>) {
     let same = state.space.is_some_and(|state| state.total == space.total);
     let what = format!("{} free for downloads in {}", size(space.free), path.display());
     if space.free < DOWNLOADS_WARNING {
-        let remedy =
-            "free some, or choose another place with get --out PATH or the setting pieces.dir";
+        let remedy = "free some space, or choose another location with get --out PATH or the setting pieces.dir";
         out.push(warning("downloads", what, remedy));
     } else if !same {
         out.push(ok("downloads", what));

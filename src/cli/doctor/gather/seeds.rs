@@ -27,7 +27,7 @@ pub fn dial_proxy(proxy: &Proxy) -> DialResult {
         Ok(addrs) => connect(addrs, ToString::to_string),
         Err(error) => DialResult::Unknown(error.to_string()),
     };
-    within(ALL, dial).unwrap_or_else(|| DialResult::Failed("no answer in time".into()))
+    within(ALL, dial).unwrap_or_else(|| DialResult::Failed("timed out".into()))
 }
 
 /// Dials the targets, but at most `TRIED_MAX` of them. Returns the results in the order of the targets, and the number
@@ -46,7 +46,7 @@ pub fn dial(
             let proxy = proxy.cloned();
             let dial = std::thread::Builder::new().spawn(move || {
                 within(ALL, move || one(&name, &listens, proxy.as_ref()))
-                    .unwrap_or_else(|| DialResult::Failed("no answer in time".into()))
+                    .unwrap_or_else(|| DialResult::Failed("timed out".into()))
             });
             (target, dial)
         })
@@ -54,7 +54,7 @@ pub fn dial(
     let end =
         |dial: std::io::Result<std::thread::JoinHandle<DialResult>>| match dial.map(|d| d.join()) {
             Ok(Ok(end)) => end,
-            _ => DialResult::Failed("it could not be tried".into()),
+            _ => DialResult::Failed("it could not be tested".into()),
         };
     (
         dials.into_iter().map(|(target, dial)| SeedResult { target, end: end(dial) }).collect(),
@@ -84,7 +84,7 @@ fn one(target: &str, listens: &[SocketAddr], proxy: Option<&Proxy>) -> DialResul
 
 /// Tries the addresses in turn. `explain` words the error of the last one.
 fn connect(addrs: Vec<SocketAddr>, explain: fn(&std::io::Error) -> String) -> DialResult {
-    let mut why = "the name leads to no address".to_owned();
+    let mut why = "the name has no address".to_owned();
     for addr in addrs {
         match TcpStream::connect_timeout(&addr, DIAL) {
             Ok(_) => return DialResult::Answered,
@@ -97,7 +97,7 @@ fn connect(addrs: Vec<SocketAddr>, explain: fn(&std::io::Error) -> String) -> Di
 fn in_words(error: &std::io::Error) -> String {
     match error.kind() {
         std::io::ErrorKind::ConnectionRefused => "kith isn't running there".into(),
-        std::io::ErrorKind::TimedOut => "no answer within 2 s".into(),
+        std::io::ErrorKind::TimedOut => "no response within 2 s".into(),
         _ => error.to_string(),
     }
 }

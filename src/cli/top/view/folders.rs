@@ -2,11 +2,11 @@
 
 use ratatui::text::Line;
 
-use super::super::super::program_name::hint;
 use super::Theme;
 use super::words::fit;
 use crate::api::folders::{Folder, FolderState};
 use crate::cli::table::folder;
+use crate::text::program::KITH;
 
 /// One line for each folder, but at most `room` lines. Folders with a problem come first, then those that are not up to
 /// date yet.
@@ -20,8 +20,8 @@ pub fn lines(folders: &[Folder], room: usize, columns: usize, theme: Theme) -> V
     };
     let mut lines: Vec<Line> = all[..shown].iter().map(line).collect();
     if shown < all.len() && room > 0 {
-        let more = format!("{} more folders: node folders", all.len() - shown);
-        lines.push(Line::styled(fit(&hint(&more), columns), theme.quiet()));
+        let more = format!("{} more folders: {KITH} folders", all.len() - shown);
+        lines.push(Line::styled(fit(&more, columns), theme.quiet()));
     }
     lines
 }

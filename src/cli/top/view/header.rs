@@ -3,11 +3,11 @@
 use ratatui::text::{Line, Span};
 use unicode_width::UnicodeWidthStr;
 
-use super::super::super::program_name::hint;
 use super::words::{fit, foreign, or_dash};
 use super::{Model, Screen, Theme};
 use crate::api::shapes::{Health, Status};
 use crate::cli::table::{age, reach};
+use crate::text::program::KITH;
 
 /// Maximum width of the daemon's label, in columns.
 const LABEL_COLUMNS_MAX: usize = 24;
@@ -22,16 +22,16 @@ pub fn lines(
 ) -> Vec<Line<'static>> {
     let mut first = Vec::new();
     if screen.paused {
-        first.extend([Span::styled(" paused, p goes on ", theme.focus()), Span::raw(" ")]);
+        first.extend([Span::styled(" paused, p resumes ", theme.focus()), Span::raw(" ")]);
     }
     match &model.status {
         Some(status) => first.extend(ourselves(status, theme)),
-        None => first.push(Span::raw("asking the daemon how it is")),
+        None => first.push(Span::raw("waiting for the daemon's status")),
     }
     let mut lines = vec![Line::from(first)];
     if let Some((since_ms, why)) = &model.lost {
         let begin =
-            format!("NOT CONNECTED for {}, trying again: ", age(now_ms.saturating_sub(*since_ms)));
+            format!("NOT CONNECTED for {}, retrying: ", age(now_ms.saturating_sub(*since_ms)));
         let why = foreign(why, columns.saturating_sub(begin.width()));
         lines.push(Line::styled(begin + &why, theme.bad()));
     } else if let Some(problem) = model.status.as_ref().and_then(|status| problems(status, columns))
@@ -58,8 +58,7 @@ fn ourselves(status: &Status, theme: Theme) -> Vec<Span<'static>> {
 
 fn problems(status: &Status, columns: usize) -> Option<String> {
     let (first, more) = (status.problems.first()?, status.problems.len() - 1);
-    let more =
-        if more > 0 { hint(&format!(" (and {more} more: node status)")) } else { String::new() };
+    let more = if more > 0 { format!(" (and {more} more: {KITH} status)") } else { String::new() };
     let room = columns.saturating_sub(more.width() + 2);
     Some(fit(&format!("! {}{more}", foreign(first, room)), columns))
 }

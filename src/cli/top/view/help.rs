@@ -12,22 +12,22 @@ use super::{Screen, Theme};
 
 const KEYS: [(&str, &str); 12] = [
     ("q  Esc  Ctrl-C", "quit"),
-    ("/", "show only what has this in it: names, ids, states, the log"),
-    ("Esc", "show all again"),
-    ("1 2 3 4  Tab", "choose a panel"),
-    ("Enter  z", "only this panel, or all again"),
-    ("arrows  j k", "scroll the chosen panel"),
-    ("PgUp PgDn", "scroll it by a page"),
-    ("Home End  g G", "to its beginning, to its end"),
+    ("/", "filter by name, id, state or log text"),
+    ("Esc", "clear the filter"),
+    ("1 2 3 4  Tab", "select a panel"),
+    ("Enter  z", "maximize or restore the panel"),
+    ("arrows  j k", "scroll the selected panel"),
+    ("PgUp PgDn", "scroll by a page"),
+    ("Home End  g G", "go to the top or bottom"),
     ("s", "sort peers: label, state, round trip, last change"),
-    ("p  Space", "pause what is shown; the daemon goes on"),
+    ("p  Space", "pause the display; the daemon keeps running"),
     ("?", "this help"),
     ("", ""),
 ];
 const NOTES: [&str; 3] = [
-    "LAST ROUND TRIPS: one a second, at most 60, newest right;",
-    "the highest bar of a peer is its slowest.",
-    "The log follows its end until it is scrolled up.",
+    "RTT HISTORY: one bar per second, up to 60, newest on the right;",
+    "a peer's highest bar is its slowest round trip.",
+    "The log follows new lines until you scroll up.",
 ];
 /// Width of the key names.
 const NAMES: usize = 15;
@@ -35,18 +35,18 @@ const NAMES: usize = 15;
 /// The line at the bottom.
 pub fn footer(screen: &Screen, columns: usize, theme: Theme) -> Paragraph<'static> {
     if screen.typing {
-        let keys = "   Enter keeps it, Esc shows all";
+        let keys = "   Enter applies, Esc clears";
         let filter = end_of(&screen.filter, columns.saturating_sub(keys.width() + 2));
         let typed = Span::styled(format!("/{filter}█"), theme.head());
         return Paragraph::new(Line::from(vec![typed, Span::styled(keys, theme.quiet())]));
     }
     if !screen.filter.is_empty() {
-        let keys = "   Esc shows all, / changes it, ? help";
+        let keys = "   Esc clears, / edits, ? help";
         let filter = end_of(&screen.filter, columns.saturating_sub(keys.width() + 12));
-        let shown = Span::styled(format!("only with \"{filter}\""), theme.head());
+        let shown = Span::styled(format!("filter: \"{filter}\""), theme.head());
         return Paragraph::new(Line::from(vec![shown, Span::styled(keys, theme.quiet())]));
     }
-    let keys = "? help  / filter  Tab 1-4 panel  Enter alone  s sort peers  p pause  q quit";
+    let keys = "? help  / filter  Tab 1-4 panel  Enter zoom  s sort peers  p pause  q quit";
     Paragraph::new(fit(keys, columns)).style(theme.quiet())
 }
 

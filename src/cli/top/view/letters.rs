@@ -3,11 +3,11 @@
 use ratatui::text::Line;
 use ratatui::widgets::Row;
 
-use super::super::super::program_name::hint;
 use super::words::{foreign, or_dash, right};
 use super::{Model, PanelFrame, Theme, rest};
 use crate::api::shapes::{Letter, LetterState};
 use crate::cli::table::ago;
+use crate::text::program::KITH;
 
 /// Column widths. Those of reader and reason depend on the screen.
 const LETTER: usize = 8;
@@ -26,10 +26,10 @@ pub fn draw(place: &mut PanelFrame, model: &Model, now_ms: u64) {
     let open = model.letters.iter().filter(|letter| !letter.state.is_over()).count();
     let mut note = Vec::new();
     if model.unread > 0 {
-        note.push(format!("{} unread: {}", model.unread, hint("node pull")));
+        note.push(format!("{} unread: {}", model.unread, format!("{KITH} pull")));
     }
     if open > 0 {
-        note.push(format!("{open} under way"));
+        note.push(format!("{open} pending"));
     }
     let inner = place.titled(&note.join(", "), &seen, fit.len(), model.letters.len());
     let columns = Columns::of(place.columns());
@@ -40,7 +40,7 @@ pub fn draw(place: &mut PanelFrame, model: &Model, now_ms: u64) {
         inner,
         &columns.names(),
         rows,
-        "none was sent; node push --to WHO --msg TEXT sends one",
+        &format!("none sent; send one with {KITH} push --to WHO --msg TEXT"),
     );
 }
 
@@ -59,11 +59,11 @@ impl Columns {
 
     fn names(&self) -> Vec<(&'static str, usize)> {
         vec![
-            ("LETTER", LETTER),
+            ("MESSAGE", LETTER),
             ("TO", self.to),
             ("STATE", STATE),
             ("TRIES", TRIES),
-            ("WRITTEN", WRITTEN),
+            ("CREATED", WRITTEN),
             ("WHY", self.why),
         ]
     }

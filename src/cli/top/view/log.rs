@@ -35,14 +35,11 @@ pub fn draw(place: &mut PanelFrame, model: &Model) {
     let seen = place.screen.log_window(all.len(), page, model.logged, newer);
     let rows: Vec<Line> =
         all.get(seen.clone()).unwrap_or_default().iter().map(|(_, row)| row.clone()).collect();
-    let note = if all.len() > fit.len() {
-        "times are UTC; long lines go on below"
-    } else {
-        "times are UTC"
-    };
+    let note =
+        if all.len() > fit.len() { "times are UTC; long lines wrap" } else { "times are UTC" };
     let inner = place.titled(note, &seen, fit.len(), model.log.len());
     if rows.is_empty() {
-        return place.say(inner, "nothing was logged yet");
+        return place.say(inner, "the log is empty");
     }
     place.frame.render_widget(Paragraph::new(rows), inner);
 }

@@ -19,7 +19,6 @@ use ratatui::style::{Modifier, Style};
 use ratatui::text::{Line, Span};
 use ratatui::widgets::{Block, Borders, Paragraph, Row, Table};
 
-use super::super::program_name::hint;
 use super::model::Model;
 use super::screen::{Panel, Screen};
 pub use words::Theme;
@@ -69,7 +68,7 @@ pub fn draw(frame: &mut Frame, model: &Model, screen: &mut Screen, theme: Theme,
 
 fn too_small(frame: &mut Frame, area: Rect) {
     let text = format!(
-        "{} x {} is too small:\n{COLUMNS_MIN} x {ROWS_MIN} at least\n(q quits)",
+        "{} x {} is too small:\nneeds {COLUMNS_MIN} x {ROWS_MIN}\n(q quits)",
         area.width, area.height
     );
     frame.render_widget(Paragraph::new(text).alignment(Alignment::Center), area);
@@ -162,12 +161,12 @@ impl PanelFrame<'_, '_> {
             title.push(Span::styled(format!(" {note} "), clear));
         }
         let mut count = match (fit, all) {
-            (fit, all) if fit < all => format!(" {fit} of {all} fit the filter "),
+            (fit, all) if fit < all => format!(" {fit} of {all} match "),
             (_, 0) => String::new(),
             (_, all) => format!(" {all} "),
         };
         if seen.len() < fit {
-            count += &format!(" {}-{} seen ", seen.start + 1, seen.end);
+            count += &format!(" {}-{} shown ", seen.start + 1, seen.end);
         }
         let block = Block::new()
             .borders(Borders::TOP)
@@ -182,7 +181,7 @@ impl PanelFrame<'_, '_> {
     /// Draws a table, or the text `empty` if it has no rows.
     fn table(&mut self, inner: Rect, columns: &[(&str, usize)], rows: Vec<Row>, empty: &str) {
         if rows.is_empty() {
-            return self.say(inner, &hint(empty));
+            return self.say(inner, empty);
         }
         let names = columns.iter().map(|(name, columns)| words::fit(name, *columns));
         let header = Row::new(names).style(self.theme.head());
@@ -194,9 +193,9 @@ impl PanelFrame<'_, '_> {
     /// Draws a text in place of rows.
     fn say(&mut self, inner: Rect, empty: &str) {
         let text = match () {
-            () if !self.met => "not known yet",
+            () if !self.met => "loading",
             () if self.screen.filter.is_empty() => empty,
-            () => "nothing here fits the filter",
+            () => "nothing matches the filter",
         };
         let text = words::fit(text, inner.width.into());
         self.frame.render_widget(Paragraph::new(text).style(self.theme.quiet()), inner);

@@ -13,6 +13,7 @@ use super::{Model, PanelFrame, Theme, rest};
 use crate::api::shapes::{LinkWord, NodeState, Peer};
 use crate::cli::table::{ago, link_word, over, rtt};
 use crate::mesh::record::Direction;
+use crate::text::program::KITH;
 
 /// Column widths. Those of label, trend and notes depend on the screen.
 const ID: usize = 8;
@@ -43,7 +44,7 @@ pub fn draw(place: &mut PanelFrame, model: &Model, now_ms: u64) {
         inner,
         &columns.names(),
         rows,
-        "no other node yet: node connect IP:PORT connects to one",
+        &format!("no peers yet; run {KITH} invite to add a device"),
     );
 }
 
@@ -91,7 +92,7 @@ fn notes(peer: &Peer) -> String {
     let pinned = peer.pinned.then_some("pinned");
     let banned = peer.banned.then_some("banned");
     let problem = peer.problem.as_deref().filter(|problem| *problem != "banned");
-    let indirect = peer.indirect.as_deref().map(|why| format!("not directly: {why}"));
+    let indirect = peer.indirect.as_deref().map(|why| format!("not direct: {why}"));
     let notes = [pinned, banned, problem].into_iter().flatten().map(str::to_owned);
     notes.chain(indirect).collect::<Vec<_>>().join(", ")
 }
@@ -124,7 +125,7 @@ impl Columns {
             ("DIR", DIR),
             ("  RTT ms", RTT),
             ("  SINCE", SINCE),
-            ("LAST ROUND TRIPS", self.trend),
+            ("RTT HISTORY", self.trend),
         ];
         if let Some(notes) = self.behind {
             names.extend([("ADDRESS", ADDRESS), ("", notes)]);

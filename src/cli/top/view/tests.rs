@@ -80,7 +80,7 @@ fn a_link_over_others_names_them_and_says_why_it_is_not_direct() {
     let seen = text((200, 50), &model, &mut Screen::default());
     let row = seen.lines().find(|line| line.contains("bob   22222222")).unwrap();
     assert!(row.contains(" over carol "), "{row}");
-    assert!(row.contains("not directly: it refuses the connection"), "{row}");
+    assert!(row.contains("not direct: it refuses the connection"), "{row}");
     let mut found = screen(|s| s.filter = "over carol".into());
     assert!(text((80, 24), &model, &mut found).contains("bob   22222222 alive       over carol"));
 }
@@ -113,12 +113,12 @@ fn folders_have_a_line_each_and_those_in_trouble_come_first() {
     let seen = text((80, 60), &model, &mut Screen::default());
     let lines: Vec<&str> = seen.lines().filter(|line| line.contains("\"folder ")).collect();
     assert_eq!(lines.len(), 3, "{seen}");
-    assert!(lines[0].contains("folder photos not there, with desk: its disk \\u{1b}"), "{seen}");
-    assert!(lines[1].contains("folder notes 2 to come, with desk"), "{seen}");
+    assert!(lines[0].contains("folder photos missing, with desk: its disk \\u{1b}"), "{seen}");
+    assert!(lines[1].contains("folder notes 2 to sync, with desk"), "{seen}");
     assert!(lines[2].contains("folder music up to date, with desk"), "{seen}");
     let seen = text((80, 24), &model, &mut Screen::default());
     assert!(
-        seen.contains("folder photos") && seen.contains("2 more folders: node folders"),
+        seen.contains("folder photos") && seen.contains("2 more folders: kith folders"),
         "{seen}"
     );
     text((60, 16), &model, &mut Screen::default());
@@ -141,19 +141,17 @@ fn a_filter_and_one_being_typed() {
 fn trouble_and_a_daemon_that_went_away() {
     let mut sick = status();
     sick.health = Health::Degraded;
-    sick.problems = vec!["no link to any of the configured peers yet".into(), "another".into()];
+    sick.problems = vec!["not connected to any configured peer yet".into(), "another".into()];
     let mut model = busy();
     model.apply(News::Status(Box::new(sick)), NOW_MS);
     let seen = text((80, 24), &model, &mut Screen::default());
     assert!(seen.contains("is degraded, "), "{seen}");
-    assert!(
-        seen.contains("! no link to any of the configured peers yet (and 1 more: node status)")
-    );
+    assert!(seen.contains("! not connected to any configured peer yet (and 1 more: kith status)"));
     model.apply(News::Lost("no daemon to ask: it \x1b was ended".into()), NOW_MS - 7000);
     let mut screen = screen(|s| s.paused = true);
     let seen = text((80, 24), &model, &mut screen);
-    assert!(seen.contains("NOT CONNECTED for 7 s, trying again: no daemon to ask: it \\u{1b} was"));
-    assert!(seen.contains("paused, p goes on"), "{seen}");
+    assert!(seen.contains("NOT CONNECTED for 7 s, retrying: no daemon to ask: it \\u{1b} was"));
+    assert!(seen.contains("paused, p resumes"), "{seen}");
     let backend = drawn((80, 24), &model, &mut Screen::default(), PLAIN);
     let below = &backend.buffer().content()[2 * 80..23 * 80];
     assert!(below.iter().all(|cell| cell.modifier.contains(Modifier::DIM)), "it is out of date");
@@ -232,7 +230,7 @@ fn hostile_labels_stay_in_their_cells() {
 #[test]
 fn a_tiny_terminal_says_what_it_needs() {
     let seen = text((40, 10), &busy(), &mut Screen::default());
-    assert!(seen.contains("40 x 10 is too small") && seen.contains("60 x 16 at least"), "{seen}");
+    assert!(seen.contains("40 x 10 is too small") && seen.contains("needs 60 x 16"), "{seen}");
     let seen = text((60, 16), &busy(), &mut Screen::default());
     for panel in Panel::ALL {
         assert!(seen.contains(panel.title()), "{seen}");
@@ -243,21 +241,21 @@ fn a_tiny_terminal_says_what_it_needs() {
 fn one_panel_may_have_it_all() {
     let mut screen = screen(|s| (s.focus, s.alone) = (Panel::Letters, true));
     let seen = text((80, 24), &busy(), &mut screen);
-    assert!(seen.contains("3 Letters") && seen.contains("3 unread: node pull, 1 under way"));
+    assert!(seen.contains("3 Messages") && seen.contains("3 unread: kith pull, 1 pending"));
     assert!(!seen.contains("1 Peers") && !seen.contains("4 Log"));
 }
 
 #[test]
 fn nothing_of_the_log_is_left_out_when_it_has_the_screen() {
     let mut model = busy();
-    let text = "word ".repeat(40) + "end";
+    let text = "word ".repeat(40) + "tail";
     model.apply(News::Log(line(90, Level::Warn, &text)), NOW_MS);
     let mut screen = screen(|s| s.focus = Panel::Log);
     let seen = super::tests::text((80, 24), &model, &mut screen);
-    assert!(seen.contains("word…") && !seen.contains("end"), "{seen}");
+    assert!(seen.contains("word…") && !seen.contains("tail"), "{seen}");
     screen.alone = true;
     let seen = super::tests::text((80, 24), &model, &mut screen);
-    assert!(!seen.contains('…') && seen.contains("end"), "{seen}");
+    assert!(!seen.contains('…') && seen.contains("tail"), "{seen}");
     assert!(seen.contains("net: word word"), "the part that says it, in short: {seen}");
 }
 
@@ -281,16 +279,16 @@ fn a_long_list_is_scrolled() {
     let model = many(300);
     let mut screen = Screen::default();
     let seen = text((80, 24), &model, &mut screen);
-    assert!(seen.contains(" 300  1-5 seen "), "{seen}");
+    assert!(seen.contains(" 300  1-5 shown "), "{seen}");
     assert!(seen.contains("node-0000") && !seen.contains("node-0005"));
     press(&mut screen, KeyCode::PageDown);
     let seen = text((80, 24), &model, &mut screen);
-    assert!(seen.contains(" 6-10 seen ") && seen.contains("node-0005"), "{seen}");
+    assert!(seen.contains(" 6-10 shown ") && seen.contains("node-0005"), "{seen}");
     press(&mut screen, KeyCode::End);
-    assert!(text((80, 24), &model, &mut screen).contains(" 296-300 seen "));
+    assert!(text((80, 24), &model, &mut screen).contains(" 296-300 shown "));
     screen.filter = "node-00".into();
     let seen = text((80, 24), &model, &mut screen);
-    assert!(seen.contains(" 100 of 300 fit the filter  96-100 seen "), "{seen}");
+    assert!(seen.contains(" 100 of 300 match  96-100 shown "), "{seen}");
 }
 
 #[test]

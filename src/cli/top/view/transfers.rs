@@ -7,6 +7,7 @@ use super::words::{bar, foreign, or_dash, right};
 use super::{Model, PanelFrame, Theme, rest};
 use crate::api::shapes::{Kind, Phase, Transfer};
 use crate::cli::table::{eta, getting_names, moving_rate, percent, rate};
+use crate::text::program::KITH;
 use crate::text::size;
 
 /// Column widths. Those of name and reason depend on the screen.
@@ -28,12 +29,12 @@ pub fn draw(place: &mut PanelFrame, model: &Model) {
     let fit: Vec<&Transfer> = all.filter(|t| shows(place, t)).collect();
     let seen = place.window(fit.len());
     let running = model.transfers.values().filter(|t| !t.phase.is_over()).count();
-    let note = if running > 0 { format!("{running} under way") } else { String::new() };
+    let note = if running > 0 { format!("{running} active") } else { String::new() };
     let inner = place.titled(&note, &seen, fit.len(), model.transfers.len());
     let columns = Columns::of(place.columns());
     let theme = place.theme;
     let rows = fit.get(seen).unwrap_or_default().iter().map(|t| columns.row(t, theme)).collect();
-    let empty = "no shares or downloads yet: node share PATH shares a file";
+    let empty = &format!("no shares or downloads yet; {KITH} share PATH shares a file");
     place.table(inner, &columns.names(), rows, empty);
 }
 

@@ -72,11 +72,16 @@ impl Folder {
         {
             let path = &last.insert(next).1;
             if self.wants.get(path).is_some_and(|want| want.sources().is_empty()) {
-                self.fail(path, "no connected member delivers this version", true, turn);
+                self.fail(path, "no connected member can provide this version", true, turn);
             } else if self.request_parts(path, turn) {
                 self.wants.reindex(path);
             } else if self.is_starved(path, turn) {
-                self.fail(path, "the members that have this version do not answer", true, turn);
+                self.fail(
+                    path,
+                    "the members that have this version are not responding",
+                    true,
+                    turn,
+                );
             } else {
                 busy += 1;
             }

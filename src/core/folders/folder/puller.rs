@@ -228,19 +228,24 @@ impl Folder {
                 return self.wants.wait(path, "the local file is being hashed", true, turn.now);
             }
             if remote && self.is_being_superseded(path, &want.entry) {
-                return self.wants.wait(path, "its local deletion is settling", true, turn.now);
+                return self.wants.wait(path, "its local deletion is pending", true, turn.now);
             }
             if kind.is_live()
                 && let Some(file) = self.index.file_above(path)
             {
-                self.fail(path, "a file or link is where its directory must be", true, turn);
+                self.fail(
+                    path,
+                    "a file or symlink is in the place of its parent directory",
+                    true,
+                    turn,
+                );
                 if (remote || reverts) && self.wants.get(&file).is_none() {
                     self.move_aside(&file, turn);
                 }
                 return;
             }
             if kind.has_content() && self.index.has_below(path) {
-                return self.fail(path, "there is a directory with files in its place", true, turn);
+                return self.fail(path, "a non-empty directory is in its place", true, turn);
             }
         }
         let here = self.index.get(path).and_then(|row| row.kind().content()).filter(|_| !export);

@@ -100,13 +100,13 @@ pub enum Refusal {
     )]
     NoVersionInReach,
     /// The file has fewer versions.
-    #[error("there is no version {0}")]
+    #[error("version {0} does not exist")]
     NoSuchNumber(u32),
     /// Version numbers belong to single files.
     #[error("a version number applies to a file, and this is a directory")]
     NumberOfDirectory,
     /// The path did not exist at the requested time.
-    #[error("no history has anything at this path at that time")]
+    #[error("no history has a version of this path at that time")]
     NothingAtThatTime,
     /// The path is ignored or excluded on this machine.
     #[error("this path is ignored or excluded on this machine")]
@@ -115,7 +115,7 @@ pub enum Refusal {
     #[error("the folder is receive-only, so it publishes no changes")]
     ReceiveOnly,
     /// Too many requests are under way, or the history is too large for one request.
-    #[error("too many requests or versions; try again, or name a smaller directory")]
+    #[error("too many requests or versions; try again, or choose a smaller directory")]
     TooMany,
     /// The disk failed, for this reason.
     #[error("{0}")]

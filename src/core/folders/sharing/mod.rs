@@ -74,7 +74,7 @@ pub enum ShareError {
     #[error("too many offers are waiting; withdraw some, or try again later")]
     TooMany,
     /// The user has named this node.
-    #[error("that is this machine itself")]
+    #[error("that is this machine")]
     Itself,
     /// The node is removed, banned or not a member.
     #[error("that node is removed, banned or not a member of this network")]
@@ -83,7 +83,7 @@ pub enum ShareError {
     #[error("that node runs an older version that cannot receive offers")]
     OlderVersion,
     /// This node cannot pass on what it lacks.
-    #[error("this machine may only read the folder, so it can share it only with --read-only")]
+    #[error("this machine has read-only access, so it can share the folder only with --read-only")]
     ReadOnlyHere,
     /// This node is excluded.
     #[error("this machine is excluded from the folder")]

@@ -235,12 +235,13 @@ impl Inbox {
             // Copies in mailboxes stay there and are fetched again later.
             Ok(ChangeOutcome::Full) => {
                 cx.counters.dropped_full += 1;
-                let text = "the inbox is full (mail.inbox_letters_max, mail.inbox_bytes_max): letters that \
-                            come are not taken, their senders try again";
+                let text = "the inbox is full (mail.inbox_letters_max, mail.inbox_bytes_max): incoming messages are \
+                     rejected, and their senders will retry";
                 return cx.out.push(Effect::Notice(text.into()));
             }
             Err(why) => {
-                let text = format!("a letter could not be kept, its sender tries again: {why}");
+                let text =
+                    format!("cannot store an incoming message; its sender will retry: {why}");
                 return cx.out.push(Effect::Notice(text));
             }
         }

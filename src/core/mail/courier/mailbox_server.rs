@@ -152,7 +152,7 @@ impl MailboxServer {
             Ok(ChangeOutcome::Done) => *self.counts.entry(reader).or_default() += 1,
             Ok(_) => {}
             Err(why) => {
-                let text = format!("a letter for {} cannot be kept: {why}", reader.short());
+                let text = format!("cannot store a message for {}: {why}", reader.short());
                 cx.out.push(Effect::Notice(text));
             }
         }

@@ -181,15 +181,15 @@ impl MailMembers {
     /// A text that tells people why nothing can be sent to a reader.
     pub fn explain_absence(&self, reader: &NodeId, linked: bool) -> String {
         if linked || self.is_alive(reader) {
-            return "the reader is there and has not shown the keys to seal for yet".into();
+            return "the recipient is online but has not published its encryption keys yet".into();
         }
         if self.get(reader).is_none() {
-            return "the reader is away, and nothing is known of it here".into();
+            return "the recipient is offline, and its keys are unknown".into();
         }
-        let away = "the reader is away and has no mailbox that is there";
+        let away = "the recipient is offline, and none of its mailboxes is online";
         match self.namesake(reader) {
             Some(other) => {
-                format!("{away}; another node with its name is there: {}", other.short())
+                format!("{away}; another node with the same name is online: {}", other.short())
             }
             None => away.into(),
         }
@@ -199,11 +199,11 @@ impl MailMembers {
     pub fn explain_silence(&self, reader: &NodeId) -> String {
         let ahead_ms = self.clock_ahead_ms(reader);
         match ahead_ms.filter(|ms| ms.unsigned_abs() > CLOCK_TOLERANCE_MS) {
-            None => "no word comes back; tried again later".into(),
+            None => "no acknowledgement yet; will retry".into(),
             Some(ms) => {
                 let way = if ms > 0 { "ahead of" } else { "behind" };
                 let by = in_words(ms);
-                format!("no word comes back; its clock is {by} {way} ours; tried again later")
+                format!("no acknowledgement yet; its clock is {by} {way} this node's; will retry")
             }
         }
     }

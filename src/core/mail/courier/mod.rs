@@ -384,7 +384,7 @@ impl Courier {
         self.keys.replace_onion(&mut self.cx);
         self.relay.retain_keys(&self.keys.onion_keys(self.cx.now_ms()));
         self.publish();
-        let text = "more packets came than replays are remembered of: a new onion key";
+        let text = "the replay cache is full; rotating the onion key";
         self.cx.out.push(Effect::Notice(text.into()));
     }
 

@@ -103,16 +103,17 @@ fn verdict(mut ahead: Vec<(i64, NodeId)>) -> Option<String> {
     if middle.unsigned_abs() <= CLOCK_TOLERANCE_MS || 2 * count <= all {
         return None;
     }
-    let (by, remedy) = (in_words(middle), "timedatectl set-ntp true keeps a clock right");
+    let (by, remedy) =
+        (in_words(middle), "enable time synchronization with timedatectl set-ntp true");
     Some(match all {
         1 => format!(
-            "the clocks of this node and of {} are {by} apart, so one of them is wrong; {remedy}",
+            "the clocks of this node and {} are {by} apart, so one of them is wrong; {remedy}",
             peer.short()
         ),
         _ => {
             let way = if middle > 0 { "behind" } else { "ahead of" };
             format!(
-                "the clock of this node is {by} {way} those of {count} of the {all} nodes it is linked with; {remedy}"
+                "this node's clock is {by} {way} those of {count} of its {all} connected peers; {remedy}"
             )
         }
     })

@@ -67,7 +67,7 @@ impl Withdrawals {
         everywhere: bool,
     ) {
         if !cx.pending.has_room_for_write() {
-            let result = Err("the disk is far behind".to_owned());
+            let result = Err("the disk is overloaded".to_owned());
             return cx.out.push(Effect::Deleted { ask, result });
         }
         let expires_ms = cx.now_ms().saturating_add(TOLD_FOR_MS);

@@ -231,7 +231,7 @@ impl FailureDetector {
         if link.unanswered.is_some_and(|sent| at >= sent) {
             link.unanswered = None;
             if link.suspicion.take().is_some() {
-                out.push(Effect::Evidence { peer, text: "heard again".into() });
+                out.push(Effect::Evidence { peer, text: "responding again".into() });
             }
         }
         for asker in std::mem::take(&mut link.askers) {
@@ -300,7 +300,7 @@ impl FailureDetector {
         else {
             return;
         };
-        let text = format!("it may be silent; asking {} of its neighbors", witnesses.len());
+        let text = format!("not responding; asking {} of its neighbors", witnesses.len());
         out.push(Effect::Evidence { peer, text });
         for witness in &witnesses {
             out.push(Effect::Send { peer: *witness, beat: HeartbeatMessage::Ask { target: peer } });

@@ -324,7 +324,7 @@ impl Peers {
             out.push(Effect::Remember { urgent: true });
         }
         self.conns.counts.add("carried_links_up");
-        self.known.note(now, id, format!("link over {} up", over.join(", ")));
+        self.known.note(now, id, format!("connected through the relay {}", over.join(", ")));
         out.push(Effect::CarriedUp { peer: id, conn, dir, card: record });
         self.plan_meeting(now, id);
     }
@@ -387,11 +387,11 @@ impl Peers {
                 let relays: Vec<String> =
                     ended.carriers.iter().map(|id| self.known.name(id)).collect();
                 let why = format!("the relay {} failed: {text}", relays.join(", "));
-                self.known.note(now, id, format!("cannot be reached over others: {why}"));
+                self.known.note(now, id, format!("not reachable through a relay: {why}"));
                 out.push(Effect::RelayFailed { peer: id, why });
             }
             Phase::Up { .. } => {
-                self.known.note(now, id, format!("link over others closed: {text}"));
+                self.known.note(now, id, format!("relayed connection closed: {text}"));
                 self.carried_down(id, out);
                 // A link that was closed as idle has served its request.
                 if matches!(how, ConnectionEnd::Ours | ConnectionEnd::Said(CloseReason::Surplus, _))

@@ -192,7 +192,8 @@ impl Peers {
         peer.addrs.learn(&card.addrs);
         peer.demand.answer(now);
         peer.dials.next = Some(now);
-        let text = "it cannot dial us and asked, through a neighbor, to be dialled";
+        let text =
+            "it cannot connect to this node, and requested a reverse connection through a neighbor";
         self.known.note(now, id, text);
     }
 
@@ -309,7 +310,9 @@ impl Peers {
     ) {
         let text = match how {
             ConnectionEnd::WrongIdentity { found } if found == self.home.me => {
-                format!("its address {addr} is this node's own here, so it has to dial this node")
+                format!(
+                    "its address {addr} is also this node's own, so it has to connect to this node"
+                )
             }
             _ => self.explain(&how, addr),
         };
@@ -338,7 +341,7 @@ impl Peers {
             peer.dials.next = Some(now + DYING);
             return;
         } else if peer.dials.backoff.fails() == 1 {
-            self.known.note(now, id, format!("dial failed: {text}"));
+            self.known.note(now, id, format!("connection failed: {text}"));
         }
         let shortest = self.policy.peers.delay;
         self.retry_later(now, id, if how.is_on_purpose() { shortest * 100 } else { shortest });
@@ -349,7 +352,7 @@ impl Peers {
         if let Some(peer) = self.known.get_mut(&id) {
             peer.link = LinkState::Down;
         }
-        self.known.note(now, id, format!("dialled again at once: {text}"));
+        self.known.note(now, id, format!("reconnecting immediately: {text}"));
         self.down(id, LinkDownReason::Gone, out);
     }
 
@@ -532,7 +535,7 @@ impl Peers {
                 continue;
             }
             peer.demand.ask_for_dial_back(now);
-            let text = "cannot be dialled; a neighbor is asked to have it dial us";
+            let text = "not reachable; requesting a reverse connection through a neighbor";
             self.known.note(now, id, text);
             out.push(Effect::RequestDialBack(id));
         }

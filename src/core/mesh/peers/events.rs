@@ -83,19 +83,19 @@ pub enum ConnectionEnd {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LinkDownReason {
     /// The peer said goodbye.
-    #[error("it said goodbye")]
+    #[error("it shut down")]
     Left,
     /// The link broke, and nobody listens at the peer's address any more.
-    #[error("it broke, and kith isn't running there any more")]
+    #[error("connection lost, and kith isn't running there any more")]
     Gone,
     /// The link broke and could not be made again at once.
-    #[error("it broke, and could not be made again at once")]
+    #[error("connection lost, and reconnecting failed")]
     Lost,
     /// The peer was silent for too long.
-    #[error("nothing was heard of it")]
+    #[error("it stopped responding")]
     Silent,
     /// One end closed the link on purpose.
-    #[error("closed on purpose")]
+    #[error("closed deliberately")]
     Closed,
 }
 

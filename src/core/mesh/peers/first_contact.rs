@@ -24,13 +24,13 @@ impl Peers {
             return;
         }
         let pending = self.seeds.unsolved().filter(|(.., problem)| problem.is_none());
-        let pending = pending.map(|(addr, ..)| format!("{addr}: no answer yet"));
+        let pending = pending.map(|(addr, ..)| format!("{addr}: no response yet"));
         let reasons: Vec<String> = self.seeds.problems().chain(pending).take(LISTED_MAX).collect();
         let reasons =
             if reasons.is_empty() { String::new() } else { format!(" ({})", reasons.join("; ")) };
         out.push(Effect::Notice(format!(
-            "no peer answers{reasons}; still trying. Check that kith runs on the other machine and that its port is \
-             open; a private address only works inside its own network"
+            "no peer responds{reasons}; still trying. Check that kith runs on the other machine and that its \
+             port is open; a private address only works inside its own network"
         )));
     }
 }

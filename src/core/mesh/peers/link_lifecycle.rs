@@ -197,7 +197,8 @@ impl Peers {
             CloseReason::Myself => self.seeds.found_myself_at(addr),
             CloseReason::LabelTaken => self.refuse_label(now, id, &card.label, out),
             CloseReason::Superseded => {
-                let text = "an older boot of it wants to link: two daemons with one key?";
+                let text =
+                    "an older instance of it tried to connect: are two daemons using one key?";
                 let last = self.known.get(&id).and_then(|peer| peer.evidence().next_back());
                 if last.is_none_or(|seen| seen.text != text) {
                     self.known.note(now, id, text);
@@ -257,7 +258,7 @@ impl Peers {
         self.book.trim(self.policy.peers.book_max, |id| self.known.is_linked(id));
         self.refusals.remove(&id);
         out.push(Effect::Remember { urgent: pinned || !known });
-        let how = if dir == Direction::Out { "dialled" } else { "accepted from" };
+        let how = if dir == Direction::Out { "connected to" } else { "accepted from" };
         self.conns.counts.link_up(dir);
         self.known.note(now, id, format!("link up, {how} {addr}"));
         let speaks = card.speaks(STREAMS);
@@ -281,8 +282,8 @@ impl Peers {
             && prefix(&addr).is_some()
         {
             out.push(Effect::Notice(format!(
-                "{} answers at {addr}, where {} was first, and was never met before: linked as any newcomer is \
-                 (network.secret or network.trust = \"pinned-only\" keeps strangers out)",
+                "the unknown node {} now answers at {addr}, which {} used before; it was accepted like any \
+                 new node (network.secret or network.trust = \"pinned-only\" keeps strangers out)",
                 id.short(),
                 first.short()
             )));
@@ -304,7 +305,7 @@ impl Peers {
         }
         let how = match (&c.proxy, how) {
             (Some(proxy), ConnectionEnd::TimedOut) if !c.greeted => {
-                ConnectionEnd::Broken(format!("no answer in time through the proxy {proxy}"))
+                ConnectionEnd::Broken(format!("timed out through the proxy {proxy}"))
             }
             (_, how) => how,
         };
@@ -354,7 +355,7 @@ impl Peers {
 
     fn link_lost(&mut self, now: Time, id: NodeId, how: ConnectionEnd, out: &mut Vec<Effect>) {
         let text = self.explain(&how, self.home.listen);
-        self.known.note(now, id, format!("link closed: {text}"));
+        self.known.note(now, id, format!("connection closed: {text}"));
         match &how {
             ConnectionEnd::Said(bye, _) => self.turned_away(id, *bye, &text, out),
             _ => {
@@ -485,9 +486,12 @@ impl Peers {
         vouched: bool,
         out: &mut Vec<Effect>,
     ) {
-        let whose =
-            if vouched { "others hear it: only our link is bad" } else { "nobody hears it" };
-        self.known.note(now, id, format!("silent for {:.1} s; {whose}", silent.as_secs_f64()));
+        let whose = if vouched {
+            "other nodes can reach it, so only this connection is affected"
+        } else {
+            "no other node can reach it either"
+        };
+        self.known.note(now, id, format!("no response for {:.1} s; {whose}", silent.as_secs_f64()));
         let Some(peer) = self.known.get_mut(&id) else { return };
         let Some(up) = peer.take_link() else {
             return self.carried_silent(now, id, out);
@@ -512,7 +516,7 @@ impl Peers {
                 Ok(()) | Err(trust::DenialReason::Banned) => {
                     "one of the two nodes has banned or disconnected the other".into()
                 }
-                Err(reason) => format!("{} has no access any more: {reason}", self.known.name(&id)),
+                Err(reason) => format!("{} no longer has access: {reason}", self.known.name(&id)),
             };
             out.push(Effect::LinkDenied { peer: id, why });
         }

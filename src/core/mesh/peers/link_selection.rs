@@ -135,7 +135,7 @@ impl Peers {
             if closed < most && free && !self.carries_streams(id) {
                 closed += 1;
                 self.conns.counts.add("links_surplus");
-                self.known.note(now, *id, "link given up: there are links enough");
+                self.known.note(now, *id, "connection closed: no longer needed");
                 self.close_link(now, *id, CloseReason::Surplus, out);
             }
         }

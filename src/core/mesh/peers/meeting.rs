@@ -31,10 +31,10 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 /// The first and the last port that a node may dial from to meet a peer. Programs do not usually listen on these ports.
 const PORTS: (u64, u64) = (49_152, 65_535);
 /// What `node why` says if two nodes cannot meet.
-const IMPOSSIBLE: &str = "no direct link is possible: a router gives each connection another port, one end has IPv4 \
-                          only and the other IPv6 only, or the peer uses a proxy";
+const IMPOSSIBLE: &str = "no direct connection is possible: a router uses symmetric NAT, one end has only IPv4 and the other only \
+     IPv6, or the peer uses a proxy";
 /// What `node why` says if this node uses a proxy. Hole punching would bypass it.
-const PROXIED: &str = "no hole punching, because outgoing links use a proxy";
+const PROXIED: &str = "no hole punching, because outgoing connections use a proxy";
 
 /// Messages with which two nodes find a direct way to each other.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -258,7 +258,7 @@ impl Peers {
         let Some(meeting) = self.meetings.0.get_mut(&id) else { return };
         meeting.attempts += 1;
         if meeting.attempts >= ATTEMPTS_MAX {
-            self.give_up_meeting(now, id, "no direct link came about, although both ends tried");
+            self.give_up_meeting(now, id, "hole punching failed");
         } else if asks {
             meeting.phase = Phase::Planned(now + AGAIN_AFTER * (1 << (meeting.attempts - 1)));
         } else {

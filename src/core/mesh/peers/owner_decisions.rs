@@ -9,20 +9,19 @@ use crate::mesh::access::{Access, Hold, Roster};
 use crate::mesh::record::Card;
 use crate::mesh::trust;
 use crate::mesh::{NodeId, Time};
+use crate::text::program::KITH;
 
 impl Peers {
     /// Why a command cannot be carried out; none if it can. Callers check this before each command.
     pub fn refusal(&self, command: &Command) -> Option<String> {
-        let unknown =
-            |id: &NodeId| (!self.knows(id)).then(|| format!("{} is not known here", id.short()));
+        let unknown = |id: &NodeId| (!self.knows(id)).then(|| format!("{} is unknown", id.short()));
         match command {
             Command::Disconnect(id) | Command::Unpin(id) | Command::Unban(id) => unknown(id),
             Command::Ban(id) => {
                 let banned = &self.book.banned;
                 let full = banned.len() >= self.policy.peers.banned_max && !banned.contains_key(id);
                 full.then(|| {
-                    "as many ids are banned as may be (network.controller.peers.max_banned_count)"
-                        .into()
+                    "the ban list is full (network.controller.peers.max_banned_count)".into()
                 })
             }
             Command::Connect { .. } | Command::Pin(_) | Command::UnpinLabel(_) => None,
@@ -40,7 +39,7 @@ impl Peers {
                 if let Some(peer) = self.known.get_or_add(now, id, &self.policy, partial) {
                     peer.held = true;
                 }
-                return self.known.note(now, id, "disconnected by its owner's hand");
+                return self.known.note(now, id, "disconnected by the user");
             }
             Command::Pin(id) => {
                 self.book.trusted.insert(id);
@@ -62,7 +61,7 @@ impl Peers {
             Command::Ban(id) => {
                 self.book.banned.insert(id, self.known.calendar.unix_ms(now));
                 self.close_link(now, id, CloseReason::Banned, out);
-                self.known.note(now, id, "banned by hand");
+                self.known.note(now, id, "banned by the user");
             }
             Command::Unban(id) => {
                 self.book.banned.remove(&id);
@@ -132,8 +131,8 @@ impl Peers {
         let id = card.id();
         if self.access.check(&id) == Err(trust::DenialReason::NotMember) {
             let text = format!(
-                "{} calls itself {:?} and was refused, because it is not on the member list (a machine of yours \
-                 needs an invitation: node invite)",
+                "{} calls itself {:?} and was refused, because it is not on the member list (if it is yours, \
+                 invite it: {KITH} invite)",
                 id.short(),
                 &*card.label
             );
@@ -165,8 +164,8 @@ impl Peers {
     ) {
         let first = self.book.label_pins.get(label).map_or_else(String::new, NodeId::short);
         let text = format!(
-            "identity changed behind label {label:?}: {} says it is {label:?}, but that was {first} \
-             first; refused (if this is right: node unpin {first})",
+            "identity changed for the name {label:?}: {} claims to be {label:?}, which belongs to {first}; \
+             refused (if this is expected, run: {KITH} unpin {first})",
             id.short()
         );
         self.refusals.add(now, id, text, out);
@@ -200,7 +199,7 @@ impl Peers {
             }
             out.push(Effect::Remember { urgent: true });
             out.push(Effect::Notice(format!(
-                "{} has taken the place of {}: the owner of {} let it in",
+                "{} has replaced {}: the owner of {} approved it",
                 new.short(),
                 old.short(),
                 by.short()

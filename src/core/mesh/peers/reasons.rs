@@ -6,6 +6,7 @@ use super::{CloseReason, ConnectionEnd};
 use crate::mesh::NodeId;
 use crate::mesh::access::Access;
 use crate::mesh::trust::DenialReason;
+use crate::text::program::{KITH, PROGRAM};
 
 /// Released versions know no reasons about the member list, so the closest one that they know is sent.
 impl From<DenialReason> for CloseReason {
@@ -47,31 +48,37 @@ impl ConnectionEnd {
 pub(super) fn in_words(how: &ConnectionEnd, addr: SocketAddr) -> String {
     match how {
         ConnectionEnd::Refused => format!("kith isn't running at {addr}"),
-        ConnectionEnd::TimedOut => "no answer in time".into(),
-        ConnectionEnd::Lost => "it broke without a goodbye".into(),
+        ConnectionEnd::TimedOut => "timed out".into(),
+        ConnectionEnd::Lost => "connection lost".into(),
         ConnectionEnd::Said(bye, _) => match bye {
-            CloseReason::Leaving => "it said goodbye".into(),
-            CloseReason::Duplicate => "another link to the same node stays".into(),
-            CloseReason::Superseded => "a newer boot of this node is linked there".into(),
-            CloseReason::Full => "it has no free slot".into(),
-            CloseReason::Surplus => "there are links enough without this one".into(),
+            CloseReason::Leaving => "it shut down".into(),
+            CloseReason::Duplicate => "duplicate connection".into(),
+            CloseReason::Superseded => "a newer instance of this node is connected to it".into(),
+            CloseReason::Full => "it has reached its connection limit".into(),
+            CloseReason::Surplus => "the connection is no longer needed".into(),
             CloseReason::Banned => "this node is banned there".into(),
-            CloseReason::NotNamed => "it lets only named nodes in, and this one is not".into(),
-            CloseReason::LabelTaken => "this node's label belongs to another identity there".into(),
-            CloseReason::WrongNetwork => "it is of another network, or the secret differs".into(),
-            CloseReason::Disconnected => "its owner closed the link".into(),
-            CloseReason::Silent => "it heard nothing of this node".into(),
-            CloseReason::Myself => "that is this node itself".into(),
-            CloseReason::Protocol => "it did not understand what was said".into(),
+            CloseReason::NotNamed => {
+                "it accepts only pinned or allowed nodes, and this node is neither".into()
+            }
+            CloseReason::LabelTaken => "it knows this node's name under a different key".into(),
+            CloseReason::WrongNetwork => {
+                "it belongs to another network, or the secret differs".into()
+            }
+            CloseReason::Disconnected => "its user closed the connection".into(),
+            CloseReason::Silent => "it received no heartbeats from this node".into(),
+            CloseReason::Myself => "that is this node".into(),
+            CloseReason::Protocol => "it reported a protocol error".into(),
             CloseReason::Stalled => "it could not send fast enough".into(),
         },
         ConnectionEnd::WrongIdentity { found } => {
             format!("{} answers at {addr} instead", found.short())
         }
-        ConnectionEnd::WrongNetwork => "it is of another network, or the secret differs".into(),
+        ConnectionEnd::WrongNetwork => {
+            "it belongs to another network, or the secret differs".into()
+        }
         ConnectionEnd::Broken(why) => why.clone(),
-        ConnectionEnd::Stalled => "its outgoing lanes stayed full".into(),
-        ConnectionEnd::Ours => "closed here".into(),
+        ConnectionEnd::Stalled => "its send queues stayed full".into(),
+        ConnectionEnd::Ours => "closed by this node".into(),
     }
 }
 
@@ -89,13 +96,18 @@ pub(super) fn explain(
         ConnectionEnd::Said(CloseReason::NotNamed, _) if access.roster.is_some() => {
             return "this node is not on its member list, or is not pinned there".into();
         }
-        ConnectionEnd::Said(CloseReason::Banned, _) => format!("there: node unban {}", me.short()),
+        ConnectionEnd::Said(CloseReason::Banned, _) => {
+            format!("on that machine, run: {PROGRAM} unban {}", me.short())
+        }
         ConnectionEnd::Said(CloseReason::NotNamed, _) => {
-            format!("there: node pin {me}; with a member list, ask an admin for an invitation")
+            format!(
+                "on that machine, run: {PROGRAM} pin {me}; with a member list, ask an admin for an invitation"
+            )
         }
         ConnectionEnd::Said(CloseReason::LabelTaken, _) => {
-            "was this node installed anew? There, node peers names the command that lets it in"
-                .into()
+            format!(
+                "if this node was reinstalled, {PROGRAM} peers on that machine shows the command that admits it"
+            )
         }
         _ => return in_words(how, addr),
     };
@@ -105,25 +117,27 @@ pub(super) fn explain(
 /// Why this node refuses a node that it dialled.
 pub(super) fn refused_here(id: &NodeId, bye: CloseReason, access: &Access) -> String {
     if let Err(reason @ (DenialReason::Removed | DenialReason::NotMember)) = access.check(id) {
-        return format!("{} answered, and was refused: {reason}", id.short());
+        return format!("{} answered, but was refused: {reason}", id.short());
     }
     let id = id.short();
     match bye {
-        CloseReason::Myself => "that is this node itself".into(),
-        CloseReason::Banned => format!("{id} answered, and is banned here (node unban {id})"),
+        CloseReason::Myself => "that is this node".into(),
+        CloseReason::Banned => format!("{id} answered, but is banned here ({KITH} unban {id})"),
         CloseReason::NotNamed => {
             format!(
-                "{id} answered, and only nodes named by the owner may link here (node pin {id})"
+                "{id} answered, but this node accepts only pinned or allowed nodes ({KITH} pin {id})"
             )
         }
         CloseReason::LabelTaken => format!(
-            "{id} answered, and its label belongs to another identity here (node peers says more)"
+            "{id} answered, but its name belongs to a different key here (see {KITH} peers)"
         ),
-        CloseReason::Full => format!("{id} answered, and this node has no free slot"),
+        CloseReason::Full => {
+            format!("{id} answered, but this node has reached its connection limit")
+        }
         CloseReason::Superseded => {
-            format!("{id} answered, and a newer boot of it is linked already")
+            format!("{id} answered, but a newer instance of it is already connected")
         }
         CloseReason::Leaving => "this node is stopping".into(),
-        _ => format!("{id} answered, and was refused"),
+        _ => format!("{id} answered, but was refused"),
     }
 }

@@ -49,7 +49,7 @@ impl RequestedDials {
         let Some(request) = self.0.get_mut(&ticket) else { return };
         if request.race.is_over() {
             let why = match request.failed.is_empty() {
-                true => "there is no address to dial".into(),
+                true => "it has no known address".into(),
                 false => request.failed.join("; "),
             };
             self.0.remove(&ticket);
@@ -78,7 +78,7 @@ impl RequestedDials {
             // The dials continue and may still become links.
             let silent = request.race.stop();
             let silent = silent.iter().filter_map(|conn| conns.get(*conn));
-            request.failed.extend(silent.map(|c| format!("no answer from {} yet", c.addr)));
+            request.failed.extend(silent.map(|c| format!("no response from {} yet", c.addr)));
             let result = Err(DialError { why: request.failed.join("; "), goes_on: true });
             out.push(Effect::Connected { ticket, result });
         }

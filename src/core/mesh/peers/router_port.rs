@@ -57,13 +57,13 @@ impl PortProtocol {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PortError {
     /// The router supports none of the protocols, or they are switched off.
-    #[error("it answers neither PCP, NAT-PMP nor UPnP")]
+    #[error("it does not respond to PCP, NAT-PMP or UPnP")]
     Silent,
     /// The router declined, or its answer was invalid. The text may come from the router.
     #[error("{0}")]
     Refused(String),
     /// The router's own address is not public, so its port is of no use to others.
-    #[error("its own address {0} is private, so there is another router in front of it")]
+    #[error("its external address {0} is private, so it is behind another NAT")]
     Private(IpAddr),
 }
 

@@ -147,7 +147,9 @@ impl Peers {
             since_ms: self.known.calendar.unix_ms(carried.map_or(peer.since, |link| link.since)),
             pinned: self.book.trusted.contains(&id),
             banned: self.book.banned.contains_key(&id),
-            problem: refused.or(dial).or_else(|| peer.held.then(|| "disconnected by hand".into())),
+            problem: refused
+                .or(dial)
+                .or_else(|| peer.held.then(|| "disconnected by the user".into())),
             carriers: carried.map(|link| link.carriers.clone()).unwrap_or_default(),
             indirect,
         }
@@ -162,7 +164,7 @@ impl Peers {
         problems.extend(self.known.refusing());
         if self.status.health > 0 {
             problems.push(format!(
-                "this machine is slow to run the daemon (health {} of 8, 0 is well): waits are stretched",
+                "this machine is overloaded (local health {} of 8, where 0 is best), so timeouts are extended",
                 self.status.health
             ));
         }

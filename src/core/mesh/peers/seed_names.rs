@@ -109,8 +109,7 @@ impl SeedNames {
                 seed.problem = None;
             }
             Err(why) => {
-                let text =
-                    format!("{name} cannot be looked up: {why}; it is tried again by itself");
+                let text = format!("cannot resolve {name}: {why}; will retry");
                 if seed.problem.as_ref() != Some(&text) {
                     out.push(Effect::Notice(text.clone()));
                 }

@@ -257,7 +257,7 @@ impl Seeds {
             };
         let text = in_words(how, addr);
         if how.is_on_purpose() && seed.problem.as_ref() != Some(&text) {
-            out.push(Effect::Notice(format!("no link to {addr}: {text}")));
+            out.push(Effect::Notice(format!("cannot connect to {addr}: {text}")));
         }
         seed.problem = Some(text);
         self.count_refusal(now, how, |seed| seed.addr == addr, rng);

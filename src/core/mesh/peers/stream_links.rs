@@ -77,7 +77,7 @@ impl Peers {
             let Some(peer) = self.known.get_mut(&id) else { continue };
             let Some(link) = peer.take_link() else { continue };
             peer.since = now;
-            self.known.note(now, id, "link closed: this machine has changed its address");
+            self.known.note(now, id, "connection closed: this machine's address changed");
             self.conns.close(link.conn, CloseReason::Silent, out);
             self.retry_later(now, id, self.policy.peers.delay);
             self.down(id, LinkDownReason::Closed, out);

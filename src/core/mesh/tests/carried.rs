@@ -477,6 +477,6 @@ fn an_end_whose_router_changes_ports_declines() {
         assert_eq!(met, [], "{keeps_port:?}");
         let asks = usize::from(id(2) < id(1));
         let why = ends[asks].evidence(&id([2, 1][asks]));
-        assert!(why.iter().any(|e| e.text.contains("another port")), "{why:?}");
+        assert!(why.iter().any(|e| e.text.contains("symmetric NAT")), "{why:?}");
     }
 }

@@ -85,7 +85,7 @@ fn who_connects_to_a_silent_address_is_answered_in_time_and_the_dial_goes_on() {
     let out = tell(&mut peers, begun, Event::Command(connect(&[addr(1)])));
     let [(conn, _)] = dialled(&out)[..] else { panic!("{out:?}") };
     let (now, out) = next_effects(&mut peers, begun);
-    let why = "no answer from 10.0.0.1:8100 yet".into();
+    let why = "no response from 10.0.0.1:8100 yet".into();
     assert_eq!(answer(&out), Some(Err(DialError { why, goes_on: true })));
     assert_eq!(now, begun + Duration::from_secs(4));
     tell(&mut peers, now, up(conn, card(1, 1)));

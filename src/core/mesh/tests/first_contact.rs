@@ -60,7 +60,7 @@ fn a_node_warns_once_if_no_seed_answers() {
     let mut peers = registry(0, &[1], AddressBook::default());
     let told = notices(run(&mut peers, 600_000, &ConnectionEnd::TimedOut));
     let [warning] = &told[..] else { panic!("{told:?}") };
-    assert!(warning.starts_with("no peer answers (10.0.0.1:8100: no answer in time)"), "{warning}");
+    assert!(warning.starts_with("no peer responds (10.0.0.1:8100: timed out)"), "{warning}");
 }
 
 #[test]
@@ -73,7 +73,7 @@ fn there_is_no_such_warning_without_seeds_with_a_link_or_after_a_refusal() {
         (registry(0, &[1], AddressBook::default()), ConnectionEnd::WrongNetwork),
     ] {
         let told = notices(run(&mut peers, 60_000, &how));
-        assert!(!told.iter().any(|text| text.contains("no peer answers")), "{told:?}");
+        assert!(!told.iter().any(|text| text.contains("no peer responds")), "{told:?}");
     }
 }
 
@@ -163,7 +163,7 @@ fn the_address_of_a_proxy_is_never_announced_as_ours() {
 #[test]
 fn a_timeout_names_the_proxy_if_the_dial_used_it() {
     for (to, expected) in [
-        ("192.0.2.1:8100", "no answer in time through the proxy socks5://127.0.0.1:1080"),
+        ("192.0.2.1:8100", "timed out through the proxy socks5://127.0.0.1:1080"),
         ("10.0.0.1:8100", "no answer in time"),
     ] {
         let mut peers = behind_proxy(0);

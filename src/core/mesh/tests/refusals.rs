@@ -26,16 +26,16 @@ fn links(peers: &mut Peers, now: Time) -> ConnId {
 fn a_refused_node_says_why_in_its_peers_and_its_status() {
     let me = id(0).short();
     for (bye, why) in [
-        (CloseReason::Banned, format!("banned there (there: node unban {me})")),
+        (CloseReason::Banned, format!("banned there (on that machine, run: kith unban {me})")),
         (
             CloseReason::NotNamed,
             format!(
-                "only named nodes in, and this one is not (there: node pin {}; with a member list, ask an admin for an invitation)",
+                "only pinned or allowed nodes, and this node is neither (on that machine, run: kith pin {}; with a member list, ask an admin for an invitation)",
                 id(0)
             ),
         ),
-        (CloseReason::LabelTaken, "label belongs to another identity there".into()),
-        (CloseReason::Full, "it has no free slot".into()),
+        (CloseReason::LabelTaken, "name under a different key".into()),
+        (CloseReason::Full, "it has reached its connection limit".into()),
         (CloseReason::WrongNetwork, "another network, or the secret differs".into()),
     ] {
         let mut peers = registry(0, &[], AddressBook::default());

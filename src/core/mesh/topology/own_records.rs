@@ -137,8 +137,8 @@ impl OwnRecords {
         if self.copies > 1 {
             out.push(Effect::DuplicateKey);
             out.push(Effect::Notice(format!(
-                "another daemon runs with this node's key ({} times seen): stop one of them, or give it \
-                 a state directory of its own",
+                "another daemon is using this node's key (seen {} times): stop one of them, or give it its \
+                 own state directory",
                 self.copies
             )));
         }

@@ -187,7 +187,7 @@ impl Topology {
                 self.dropped_records += 1;
                 let name = self.graph.name(&id);
                 out.push(Effect::Notice(format!(
-                    "{name:?} ({}) signed two different records of one version; the first is kept",
+                    "{name:?} ({}) signed two different records with the same version; keeping the first",
                     id.short()
                 )));
             }

@@ -66,7 +66,7 @@ impl Exchange {
                 (CLOSING, failures)
             }
             Hindrance::Database if failures + 1 < FAILURES_MAX => {
-                out.push(Effect::Notice(format!("{}; it is tried again", trouble.why)));
+                out.push(Effect::Notice(format!("{}; will retry", trouble.why)));
                 (WAIT, failures + 1)
             }
             Hindrance::PathTaken { .. } | Hindrance::Database => {
@@ -94,8 +94,8 @@ impl Exchange {
             return false;
         }
         let trouble = DownloadError {
-            why: format!("another file is got to {path} since"),
-            remedy: "to have both, get this one again to another place".into(),
+            why: format!("another download now uses {path}"),
+            remedy: "to keep both, download this one again to another path".into(),
             full: false,
         };
         self.refused(now, older, trouble, out);

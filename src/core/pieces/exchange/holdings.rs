@@ -84,7 +84,7 @@ impl Exchange {
         }
         if self.files.len() >= self.files_max && !self.files.contains(&id) {
             out.push(Effect::Notice(format!(
-                "file {} is not served: {} files are known already, and pieces.files_max allows no more",
+                "file {} is not served: the limit of {} files is reached (pieces.files_max)",
                 id.short(),
                 self.files.len()
             )));
@@ -145,7 +145,7 @@ impl Exchange {
             return;
         }
         if self.missing.insert(now, file) {
-            out.push(Effect::Notice(format!("a shared file is not given to others: {why}")));
+            out.push(Effect::Notice(format!("a shared file is not being served: {why}")));
         }
         self.remove_file(now, &file, out);
     }

@@ -9,6 +9,7 @@ use crate::pieces::FileId;
 use crate::pieces::event::{Effect, KnownFile, SharedFile, TransferId};
 use crate::pieces::rows::{Bottleneck, TransferPhase, TransferRow};
 use crate::pieces::ticket::Hints;
+use crate::text::program::KITH;
 
 /// Maximum number of local transfers that run or wait.
 const RUNNING_MAX: usize = 64;
@@ -158,7 +159,7 @@ impl Exchange {
         let running = self.local.0.values().filter(|local| local.ended.is_none()).count();
         (running >= RUNNING_MAX).then(|| {
             format!(
-                "{RUNNING_MAX} files are being hashed or copied, or wait for it; wait for some to end"
+                "{RUNNING_MAX} files are already being hashed or copied, or are queued; wait for some to finish"
             )
         })
     }
@@ -175,9 +176,9 @@ impl Exchange {
             self.rows().iter().find(|row| row.transfer == transfer).map(|row| row.phase)
         });
         match phase {
-            None => Some(format!("there is no transfer {transfer} (node transfers lists them)")),
+            None => Some(format!("there is no transfer {transfer} ({KITH} transfers lists them)")),
             Some(TransferPhase::Finishing) => {
-                Some("all is here already and is being put into its place".into())
+                Some("the download is complete and is being moved into place".into())
             }
             Some(phase) if phase.is_over() => Some(format!("transfer {transfer} has ended")),
             Some(_) => None,

@@ -112,13 +112,14 @@ impl Exchange {
     ) {
         let Some(id) = self.downloads.file_of(transfer) else { return };
         if file.file != id || !is_possible(&file) {
-            self.fail(now, transfer, "the manifest does not fit the file".into(), out);
+            self.fail(now, transfer, "the manifest does not match the file".into(), out);
             return;
         }
         if self.files.len() >= self.files_max && !self.files.contains(&id) {
             let known = self.files.len();
-            let why =
-                format!("{known} files are known already; forget some, or raise pieces.files_max");
+            let why = format!(
+                "the limit of {known} files is reached; forget some, or raise pieces.files_max"
+            );
             self.fail(now, transfer, why, out);
             return;
         }

@@ -211,12 +211,12 @@ fn nothing_at_all_is_a_manifest_too() {
 fn what_breaks_a_law_is_refused_with_its_name() {
     let path = |p: &str| p.to_owned();
     for (entries, text) in [
-        (vec![file("a", 1), file("a", 1)], "'a' is there twice"),
-        (vec![file("b", 1), file("a", 1)], "'a' stands behind 'b'"),
-        (vec![file("a", 1), file("a-b", 1), file("a/b", 1)], "'a/b' is said to be in 'a'"),
-        (vec![empty_directory("a"), file("a/b/c", 1)], "'a/b/c' is said to be in 'a'"),
+        (vec![file("a", 1), file("a", 1)], "'a' is listed twice"),
+        (vec![file("b", 1), file("a", 1)], "'a' comes after 'b'"),
+        (vec![file("a", 1), file("a-b", 1), file("a/b", 1)], "'a/b' is listed inside 'a'"),
+        (vec![empty_directory("a"), file("a/b/c", 1)], "'a/b/c' is listed inside 'a'"),
         (vec![file("../x", 1)], "the name '../x' cannot be used: '.' and '..'"),
-        (vec![file("/etc/x", 1)], "leaves the folder"),
+        (vec![file("/etc/x", 1)], "an absolute path"),
         (vec![file("CON", 1)], "device"),
         (vec![file("a\0", 1)], "NUL"),
         (vec![Entry { bytes: 1, ..empty_directory("a") }], "'a' is said to be an empty directory"),
@@ -252,11 +252,11 @@ fn what_breaks_a_law_is_refused_with_its_name() {
 fn what_was_left_out_is_told_and_every_node_can_read_it() {
     let lines = [
         "bin/python: it is a symbolic link",
-        "a\x1b[2J: it has a control character in it",
+        "a\x1b[2J: it contains a control character",
         "and 7 more",
     ];
     let notes = (0..).zip(lines).map(|(n, line)| Entry::note(n, line));
-    let files = [file("a", 5), file("left out when this was shared/00a", 1), file("z", 0)];
+    let files = [file("a", 5), file("skipped when this was shared/00a", 1), file("z", 0)];
     let mut entries: Vec<Entry> = notes.chain(files.clone()).collect();
     entries.sort_by(|a, b| a.path.cmp(&b.path));
     // Released versions do not know these notes, but check the same rules for names and order.
@@ -265,7 +265,7 @@ fn what_was_left_out_is_told_and_every_node_can_read_it() {
     assert_eq!(made.entries, files, "nobody makes these directories on a disk");
     let told = [
         "bin/python: it is a symbolic link",
-        "a\u{fffd}[2J: it has a control character in it",
+        "a\u{fffd}[2J: it contains a control character",
         "and 7 more",
     ];
     assert_eq!(made.left_out(), told);

@@ -49,9 +49,7 @@ impl Applier<'_> {
             (Some(meta), Kind::Deleted) if meta.is_dir() => Ok(Done::default()),
             (Some(meta), _) if meta.is_dir() => {
                 if !remove_empty_tree(&place.dir, &name, DEPTH_MAX)? {
-                    return Err(Failure::Refused(
-                        "there is a directory with other files in its place",
-                    ));
+                    return Err(Failure::Refused("a directory with other files is in its place"));
                 }
                 self.place(planned, &place, &name, None)
             }
@@ -74,7 +72,7 @@ impl Applier<'_> {
             return Err(Failure::Refused("it is ignored here"));
         }
         if locked(&self.site.unfinished).concerns(&change.path) {
-            return Err(Failure::Refused("an earlier change of it could not be finished yet"));
+            return Err(Failure::Refused("an earlier change to it is not finished yet"));
         }
         // Rules that cannot be read would stop the folder.
         let readable = match kind {
@@ -110,7 +108,7 @@ impl Applier<'_> {
         });
         match made {
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                Err(Failure::Refused("a directory above it cannot be made on this disk"))
+                Err(Failure::Refused("its parent directory cannot be created on this file system"))
             }
             Err(error) if is_gone(&error) => Err(Failure::Changed),
             made => Ok(Some(made?)),
@@ -154,7 +152,7 @@ impl Applier<'_> {
             && self.staging.space()?.shortfall(old.allocated) > 0
         {
             return Err(Failure::Refused(
-                "the disk with .kith/trash has no room for its old version",
+                "the disk with .kith/trash has no space for its old version",
             ));
         }
         let mut done = Done::default();
@@ -187,7 +185,7 @@ impl Applier<'_> {
                 ErrorKind::NotFound if old.is_some() => Failure::Changed,
                 // FAT refuses names with colons, for example.
                 ErrorKind::NotFound | ErrorKind::InvalidInput | ErrorKind::InvalidFilename => {
-                    Failure::Refused("this disk cannot keep such a name")
+                    Failure::Refused("this file system does not support its name")
                 }
                 _ => Failure::Disk(error),
             });
@@ -203,7 +201,7 @@ impl Applier<'_> {
             });
             if let Err(error) = retired {
                 log::warn!(
-                    "the old version of {} is put away later: {error}",
+                    "the old version of {} will be archived later: {error}",
                     self.site.path(&change.path).display()
                 );
                 locked(&self.site.unfinished).add(planned.clone(), false);

@@ -51,7 +51,7 @@ impl Applier<'_> {
         };
         match written {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {
-                Err(Failure::Refused("the target directory has a file of this name"))
+                Err(Failure::Refused("the target directory has a file with this name"))
             }
             written => Ok(written.and_then(|()| dir.sync())?),
         }

@@ -176,7 +176,7 @@ impl Applier<'_> {
                 Ok(done) => rows.extend(done.iter().flat_map(|done| applier.rows(change, done))),
                 Err(error) => {
                     log::warn!(
-                        "a change of {} cannot be finished yet: {error}",
+                        "cannot finish a change to {} yet: {error}",
                         site.path(&change.path).display()
                     );
                     locked(&site.unfinished).add(planned, true);
@@ -250,7 +250,10 @@ impl Applier<'_> {
             Ok(done) if done.stored.is_some() => self.site.history.reconcile_soon(),
             Ok(_) => {}
             Err(error) => {
-                log::debug!("the temporary files of {} stay for now: {error}", planned.change.path);
+                log::debug!(
+                    "cannot remove the temporary files of {} yet: {error}",
+                    planned.change.path
+                );
                 locked(&self.site.unfinished).add(planned.clone(), displaced);
             }
         }

@@ -76,7 +76,7 @@ pub(super) struct Applier<'a> {
 impl<'a> Applier<'a> {
     fn new(site: &'a Site, at_ms: u64) -> Result<Applier<'a>, Failure> {
         let root = Root::open(site).map_err(|stop| match stop {
-            Stop::RootMissing => Failure::Refused("the folder is not there"),
+            Stop::RootMissing => Failure::Refused("the folder is missing"),
             Stop::Rules(why) | Stop::Disk(why) => Failure::Disk(io::Error::other(why)),
         })?;
         let staging = root
@@ -123,7 +123,7 @@ impl<'a> Applier<'a> {
     fn apply_all(&mut self, planned: &[Planned]) -> Vec<Result<Done, Obstacle>> {
         if let Err(error) = self.write_journal(planned) {
             // The changes are made even without the journal. On a full disk, for example, files can still be deleted.
-            log::debug!("changes are made without a journal: {error}");
+            log::debug!("applying changes without a journal: {error}");
         }
         let synced = self.sync_staged(planned);
         let mut results: Vec<Result<Done, Obstacle>> = Vec::with_capacity(planned.len());
@@ -152,7 +152,7 @@ impl<'a> Applier<'a> {
         // Until the rows are saved, the journal shows which files came from other members.
         locked(&self.site.unfinished).keep_unsaved(saved.is_err().then_some(planned));
         if let Err(error) = self.write_journal(&[]) {
-            log::debug!("an outdated journal stays, which does no harm: {error}");
+            log::debug!("cannot remove an outdated journal, which is harmless: {error}");
         }
         results
     }
@@ -237,7 +237,10 @@ impl<'a> Applier<'a> {
             let (above, name) = split(path);
             match root.place(above).and_then(|place| place.dir.remove_dir(&real(name))) {
                 Err(error) if !is_gone(&error) => {
-                    log::warn!("the empty directory {} stays: {error}", site.path(path).display())
+                    log::warn!(
+                        "cannot remove the empty directory {}: {error}",
+                        site.path(path).display()
+                    )
                 }
                 _ => {}
             }

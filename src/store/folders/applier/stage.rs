@@ -69,7 +69,7 @@ impl Applier<'_> {
                     target.as_bytes(),
                 ) {
                     Err(error) if is_refused(&error) && !place.abilities.modes => {
-                        Err(Failure::Refused("this disk cannot keep symbolic links"))
+                        Err(Failure::Refused("this file system does not support symbolic links"))
                     }
                     made => made.map(|()| place.submounted).map_err(Failure::Disk),
                 }

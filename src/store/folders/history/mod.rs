@@ -159,7 +159,7 @@ impl History<'_> {
                 moved => return moved.map(|meta| StoredFile::new(batch, &meta)),
             }
         }
-        Err(io::Error::other("the history has no place for it"))
+        Err(io::Error::other("it cannot be stored in the history"))
     }
 
     /// Returns a file to the first of these sources that has lost its own. Returns whether there is one.

@@ -33,7 +33,7 @@ impl History<'_> {
     /// The caller holds the lock `working`.
     pub(super) fn reconcile(self) -> io::Result<()> {
         let site = self.0;
-        site.open_marked().map_err(|_| io::Error::other("the folder is not there"))?;
+        site.open_marked().map_err(|_| io::Error::other("the folder is missing"))?;
         // No file enters or leaves the history while both sides are read.
         let applying = locked(&site.applying);
         if let Some(error) = site.tables().save_error() {
@@ -166,7 +166,7 @@ fn collect(
     if files.len() == before
         && let Err(error) = above.remove_dir(name)
     {
-        log::debug!("an empty directory stays in the history: {error}");
+        log::debug!("cannot remove an empty directory from the history: {error}");
     }
     Ok(())
 }

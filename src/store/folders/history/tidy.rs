@@ -101,7 +101,7 @@ impl History<'_> {
     pub fn tidy(self, tidy: &Tidy) -> io::Result<(HistoryUsage, bool)> {
         let site = self.0;
         let _working = locked(&site.history.working);
-        let root = site.open_marked().map_err(|_| io::Error::other("the folder is not there"))?;
+        let root = site.open_marked().map_err(|_| io::Error::other("the folder is missing"))?;
         let space = root.space()?;
         let max_bytes = self.cap(&root)?;
         let mut ledger = locked(&site.history.ledger);
@@ -285,7 +285,7 @@ impl History<'_> {
                         edits.push((version, verdict));
                     }
                     Err(error) => log::warn!(
-                        "a version of {} stays in the history: {error}",
+                        "cannot remove a version of {} from the history: {error}",
                         site.path(&version.path).display()
                     ),
                 }
@@ -343,7 +343,7 @@ impl History<'_> {
             dir.remove_file(&name)?;
         }
         if let Err(error) = self.remove_empty_above(stored.batch, &version.path) {
-            log::debug!("an empty directory stays in the history: {error}");
+            log::debug!("cannot remove an empty directory from the history: {error}");
         }
         Ok(true)
     }

@@ -179,7 +179,7 @@ impl Inspector<'_> {
             Some(kind) if self.is_unchanged(&state)? => self.found(state, kind)?,
             Some(_) => Outcome::Moving,
             None if meta.kind == FileType::Link => {
-                self.skip(path, "its target is too long, or is no text")
+                self.skip(path, "its target is too long, or is not valid UTF-8")
             }
             None => self.skip(path, "it is a socket, a pipe or a device"),
         };
@@ -253,7 +253,7 @@ impl Inspector<'_> {
             && matches!(outcome, Outcome::Found { .. })
             && let Err(error) = site.tables().put_list(&site.id, &content.hash, &list)
         {
-            log::debug!("a piece list is made again when it is needed: {error}");
+            log::debug!("a piece list will be rebuilt when needed: {error}");
         }
         Ok(outcome)
     }

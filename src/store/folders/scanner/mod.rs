@@ -137,7 +137,7 @@ impl<'a> Scanner<'a> {
             if self.root.conditions.filter.ignores(&mount, true) {
                 self.site().change_anchors(|anchors, _| anchors.forget_mount(&mount));
             } else if let Err(error) = self.root.place(&mount) {
-                log::debug!("{mount} cannot be entered: {error}");
+                log::debug!("cannot enter {mount}: {error}");
             }
         }
         self.add_mapped();

@@ -153,8 +153,8 @@ fn a_damaged_file_is_set_aside_and_said_to_be() {
         fs::write(&file, &damaged).unwrap();
         let (store, aside) = LetterStore::open(Some(tmp.path()), LIMITS).unwrap();
         let aside = aside.unwrap();
-        assert!(aside.starts_with("the mail could not be read"), "{aside}");
-        assert!(aside.contains("letters.redb.set-aside-") && aside.contains("not here any more"));
+        assert!(aside.starts_with("the message store could not be read"), "{aside}");
+        assert!(aside.contains("letters.redb.set-aside-") && aside.contains("are lost"));
         assert_eq!(all_came(&store), []);
         assert_eq!(store.commit(&[receive(1, 1)]).unwrap(), [Done]);
         drop(store);

@@ -23,7 +23,7 @@ fn after_a_failed_sync_nothing_since_the_last_good_one_is_believed() {
     break_sync(&download);
     let error = download.commit().unwrap_err();
     assert!(matches!(error, CommitError::Sync { lost: 3, .. }), "{error}");
-    assert!(error.to_string().contains("fetched again") && !error.trouble().full);
+    assert!(error.to_string().contains("downloaded again") && !error.trouble().full);
     assert_eq!(download.known().held.iter().collect::<Vec<_>>(), [0, 1]);
     assert_eq!(other.0.catalog.held(&file.file, 6).unwrap().count(), 2);
     let absent = other.read(&file.file, FilePart::Piece(3), 0, &mut [0; 10]).unwrap_err();

@@ -224,7 +224,7 @@ fn a_name_that_the_disk_does_not_take_costs_no_other_file() {
     assert_eq!(complete(&play.store, &file, &download), 4, "nothing of b is fetched");
     let error = download.finish().unwrap_err();
     let text = error.trouble().why;
-    assert!(text.contains("b: the disk takes this name for that of another file"), "{text}");
+    assert!(text.contains("b: the file system treats this name as that of another file"), "{text}");
     assert_eq!(fs::read(play.path("y/c")).unwrap(), noise(3, 2 * MIB));
     assert!(!play.path("y/b").exists() && other.rows().is_empty());
 }

@@ -84,11 +84,11 @@ fn what_cannot_be_shared_is_left_out_and_said() {
 
     symlink(play.path("d/good"), play.path("pointer")).unwrap();
     let share = |path: &Path| play.store.share(path, &always).unwrap_err().to_string();
-    assert!(share(&play.path("pointer")).contains("share what it points to"));
+    assert!(share(&play.path("pointer")).contains("share its target"));
     assert!(share(Path::new("relative")).contains("absolute"));
     assert!(share(&play.path("missing")).contains("missing"));
     assert!(share(Path::new("/dev/null")).contains("neither a file nor a directory"));
-    assert!(share(Path::new("/")).contains("no name"));
+    assert!(share(Path::new("/")).contains("no file name"));
     let stopped = play.store.share(&play.path("d"), &|_, _| false).unwrap_err();
     assert!(matches!(stopped, ShareError::Stopped));
 }
@@ -173,7 +173,7 @@ fn a_file_that_is_written_to_all_the_time_is_left_out_and_the_others_are_shared(
         true
     };
     let shared = play.store.share(&play.path("d"), &growing).unwrap();
-    assert_eq!(shared.left_out, ["log: it changes while it is read"]);
+    assert_eq!(shared.left_out, ["log: it changed while it was being read"]);
     assert_eq!(shared.known.bytes, 1000);
 }
 
@@ -211,7 +211,11 @@ fn a_directory_that_never_rests_is_shared_without_what_went_away() {
     };
     let shared = play.store.share(&play.path("mail"), &rename).unwrap();
     let named = shared.left_out.iter().filter(|line| !line.starts_with("and "));
-    assert!(named.clone().all(|line| line.ends_with("it went away while the directory was read")));
+    assert!(
+        named
+            .clone()
+            .all(|line| line.ends_with("it disappeared while the directory was being read"))
+    );
     assert!(named.count() > 0 && shared.known.bytes > 1000, "{shared:?}");
 }
 
@@ -265,7 +269,10 @@ fn what_was_away_is_given_again_and_what_changed_is_hashed_once() {
     fs::rename(play.path("disk"), play.path("away")).unwrap();
     assert!(piece(&play.store, &file, 0).is_err());
     let Rehashed::Gone(why) = play.store.rehash(&file.file, &always) else { panic!("it is gone") };
-    assert!(why.contains("as soon as it is back") && why.contains("share it from there"), "{why}");
+    assert!(
+        why.contains("as soon as it is back") && why.contains("share it from its new location"),
+        "{why}"
+    );
     fs::rename(play.path("away"), play.path("disk")).unwrap();
     let unread = |done, _| {
         assert_eq!(done, 0, "it need not be read");
@@ -378,7 +385,7 @@ fn a_changed_file_is_never_served_under_its_old_id() {
             change(&path);
             // A missing file may be on a disk that is not connected.
             let (said, nope) = match what {
-                "removed" => ("it is given again as soon as it is back", Reject::Absent),
+                "removed" => ("it will be served again as soon as it is back", Reject::Absent),
                 _ => ("has changed since it was shared", Reject::Changed),
             };
             for number in 0..3 {

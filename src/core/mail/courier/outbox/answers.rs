@@ -167,7 +167,7 @@ impl Outbox {
         if !kept {
             // Another mailbox may have room.
             let long = pause_after(entry.attempt).unwrap_or(SOON);
-            let why = "a mailbox of the reader cannot keep it: no room, or its disk fails";
+            let why = "the recipient's mailbox cannot store it: it is full, or has a disk error";
             return self.pause(cx, id, long, why);
         }
         entry.mailbox = Some(awaited.mailbox);
@@ -258,7 +258,7 @@ impl Outbox {
                 self.try_letter(cx, network, keys, id);
             }
             None => {
-                let why = "its text is not on the disk any more";
+                let why = "its text is no longer on disk";
                 self.finish(cx, id, LetterState::Failed, why);
             }
         }

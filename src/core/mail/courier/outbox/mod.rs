@@ -120,7 +120,7 @@ impl Outbox {
                 // for the disk.
                 return self.letters.set_stage(&id, DeliveryStage::Waiting(cx.now + SOON));
             }
-            let why = "the reader did not sign for it in time";
+            let why = "the recipient did not acknowledge it in time";
             return self.finish(cx, id, LetterState::Expired, why);
         }
         if let Some(reason) = final_denial(cx, entry) {
@@ -129,7 +129,7 @@ impl Outbox {
         match cx.access.check(&entry.letter.reader) {
             Err(reason) => return self.pause(cx, id, PAUSE, &format!("not sent: {reason}")),
             Ok(()) if cx.access.is_held(&entry.letter.reader) => {
-                return self.pause(cx, id, SOON, "waits until the member list is confirmed");
+                return self.pause(cx, id, SOON, "waiting until the member list is confirmed");
             }
             Ok(()) => {}
         }
@@ -157,12 +157,13 @@ impl Outbox {
             return self.pause(cx, id, PAUSE_MAX, &why);
         };
         let Some(to) = network.members.prekey(&reader, cx.now, mailbox.is_some()) else {
-            let why = "the reader is away for so long that its keys are too old to seal for";
+            let why =
+                "the recipient has been offline so long that its encryption keys have expired";
             return self.pause(cx, id, PAUSE_MAX, why);
         };
         let reply_to = mailbox.map(|_| keys.own_hop(cx));
         let Some(packets) = network.plan_letter(cx, entry, last, reply_to) else {
-            return self.pause(cx, id, SOON, "waits for a relay (mail.direct_fallback)");
+            return self.pause(cx, id, SOON, "waiting for a relay (mail.direct_fallback)");
         };
         let (created_ms, ttl_s) = entry.announced_times(now_ms);
         let what = Payload::Letter {

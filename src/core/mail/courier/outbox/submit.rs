@@ -49,7 +49,7 @@ impl Outbox {
             return Err(PushError::OutboxFull(self.letters.len()));
         }
         if !cx.pending.has_room_for_write() || self.letters.is_crowded() {
-            return Err(PushError::Disk("the disk is far behind".into()));
+            return Err(PushError::Disk("the disk is overloaded".into()));
         }
         let shards = choose_shards(bytes, shards)?;
         let relays = relays_wanted(hops.unwrap_or(cx.policy.letters.hops));
@@ -122,7 +122,7 @@ impl Outbox {
                 if let Some(entry) = self.letters.get(&id).filter(|_| !keyed) {
                     cx.pending.add_unsaved(OutLetter {
                         state: LetterState::Failed,
-                        why: "it was refused when it was written".into(),
+                        why: "it was rejected when it was first submitted".into(),
                         ..entry.letter.clone()
                     });
                 }
@@ -158,11 +158,14 @@ fn choose_shards(bytes: usize, wanted: Option<Shards>) -> Result<Option<Shards>,
         return Ok(Some(Shards { k: fewest, n }));
     };
     if k == 0 || k > n || n > FRAGMENTS_MAX {
-        let why = format!("{k}/{n} shards cannot be: at least 1 of them, at most {FRAGMENTS_MAX}");
+        let why = format!(
+            "invalid shards {k}/{n}: both numbers must be from 1 to {FRAGMENTS_MAX}, and the first cannot \
+             exceed the second"
+        );
         return Err(PushError::Shards(why));
     }
     if k < fewest {
-        let why = format!("{bytes} bytes need at least {fewest} shards, {k}/{n} are too few");
+        let why = format!("{bytes} bytes need at least {fewest} shards; {k}/{n} is too few");
         return Err(PushError::Shards(why));
     }
     Ok(Some(Shards { k, n }))

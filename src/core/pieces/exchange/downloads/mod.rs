@@ -348,9 +348,9 @@ impl Downloads {
             return false;
         }
         let refusal = match self.id_of(&download.file) {
-            Some(other) => Some(format!("transfer {other} gets this file already")),
+            Some(other) => Some(format!("transfer {other} is already downloading this file")),
             None => (self.running.len() >= DOWNLOADS_MAX)
-                .then(|| format!("{DOWNLOADS_MAX} downloads run or wait already")),
+                .then(|| format!("{DOWNLOADS_MAX} downloads are already running or queued")),
         };
         out.push(Effect::Changed);
         if let Some(refusal) = refusal {

@@ -279,7 +279,7 @@ impl Downloads {
             (_, Reject::Changed) => {
                 let peer = peer.short();
                 download.problem = format!(
-                    "{peer} has changed the file since it was shared, and gives nothing of it any more"
+                    "{peer} has changed the file since it was shared, and no longer serves it"
                 );
                 true
             }

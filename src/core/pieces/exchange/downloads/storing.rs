@@ -207,8 +207,8 @@ impl Downloads {
             stats.lies += 1;
         }
         let refused = download.refuses(&peer);
-        let end = if refused { "; it is asked for this file no more" } else { "" };
-        out.push(Effect::Notice(format!("{peer} gave wrong bytes for {what}{end}")));
+        let end = if refused { "; it is no longer used for this file" } else { "" };
+        out.push(Effect::Notice(format!("{peer} sent corrupt data for {what}{end}")));
         if refused {
             self.take_back_all(transfer, Some(peer), out);
             self.source_gone(now, transfer, &peer);

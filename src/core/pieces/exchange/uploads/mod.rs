@@ -210,7 +210,7 @@ impl Uploads {
         // its second request could be answered with a chunk of the first.
         if let Some(before) = queue.last_number.filter(|before| number <= *before) {
             let why = format!(
-                "it asked under the number {number} after {before}, and numbers of asks must grow"
+                "it sent request number {number} after {before}, but request numbers must increase"
             );
             out.push(Effect::Close { peer, why });
             return;

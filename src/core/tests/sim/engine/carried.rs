@@ -67,7 +67,7 @@ impl World {
         let rest = List::first_of(carriers[1..].iter().copied().chain([peer]));
         if !self.open_stream(stream, host, &carriers[0], StreamTarget::Carry(rest)) {
             self.forget_end(stream, 0);
-            let how = ConnectionEnd::Broken("the link to the carrier is gone".into());
+            let how = ConnectionEnd::Broken("the connection to the relay was lost".into());
             todo.push_back(Signal::Peers(Event::Closed { conn, how }));
         }
     }

@@ -77,7 +77,7 @@ impl World {
                     todo.push_back(Signal::Peers(peers::Event::LookedUp { name, found }));
                 }
                 Effect::Double(true) => {
-                    self.notice(host, "another daemon runs with this node's key".into());
+                    self.notice(host, "another daemon is using this node's key".into());
                 }
                 Effect::Notice(text) => self.notice(host, text),
                 effect => todo.extend(wiring::peers(effect)),
