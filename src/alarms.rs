@@ -36,6 +36,8 @@ pub enum Topic {
     Offers,
     /// The member list cannot be saved, or needs a decision.
     Members,
+    /// A hook has failed, has dropped events or is disabled.
+    Hooks,
 }
 
 /// The alarms of one daemon. Clones share one list.

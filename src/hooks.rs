@@ -1,1 +1,20 @@
 //! Hooks: local commands that run on events.
+//!
+//! The actors pass each [`Event`] to the [`Dispatcher`]. It forwards the event to its subscribers, and queues it for
+//! every hook that matches. [`presence`] and [`folders`] are pure: they decide which changes are worth an event.
+
+mod dispatcher;
+mod event;
+mod filter;
+pub mod folders;
+pub mod presence;
+mod process;
+mod sample;
+#[cfg(test)]
+mod tests;
+mod worker;
+
+pub use crate::settings::EventKind;
+pub use dispatcher::{Dispatcher, HookStatus, TestRun};
+pub use event::{Event, FolderRef, MessageText, NodeRef};
+pub use process::{Outcome, Run};

@@ -1,5 +1,6 @@
 //! The Courier: the actor around [`crate::mail::courier`]. Its worker threads do the cryptography and keep the letters.
 
+mod arrivals;
 mod deleting;
 mod disk;
 mod news;
@@ -14,6 +15,7 @@ use std::time::Duration;
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
 use tokio::sync::{oneshot, watch};
 
+use self::arrivals::Arrivals;
 use self::deleting::{Erasure, SentDeletion};
 use self::disk::Commits;
 use self::news::UnreadQuery;
@@ -28,6 +30,7 @@ use super::notices::Notices;
 use super::policy;
 use super::worker::Workers;
 use crate::alarms::{Alarms, Topic};
+use crate::hooks::Dispatcher;
 use crate::mail::courier::Courier as CourierCore;
 use crate::mail::event::{AskId, Effect, Event};
 use crate::mail::rows::OutLetter;
@@ -61,6 +64,8 @@ pub struct Ports {
     pub view: watch::Sender<Arc<MailView>>,
     /// The alarms that `node status` shows.
     pub alarms: Alarms,
+    /// Receives the events that hooks run on.
+    pub hooks: Dispatcher,
 }
 
 /// Answers the caller of a `push` once the letter is on the disk or refused.
@@ -77,6 +82,7 @@ pub struct CourierDriver {
     volunteer: bool,
     mailbox: bool,
     commits: Commits,
+    arrivals: Arrivals,
     askers: BTreeMap<AskId, Asker>,
     deleting: BTreeMap<AskId, SentDeletion>,
     erasure: Erasure,
@@ -96,6 +102,7 @@ impl CourierDriver {
             volunteer: settings.relay.packets.volunteer,
             mailbox: settings.relay.packets.mailbox,
             commits: Commits::default(),
+            arrivals: Arrivals::default(),
             askers: BTreeMap::new(),
             deleting: BTreeMap::new(),
             erasure: Erasure::default(),
@@ -168,6 +175,12 @@ impl Driver for CourierDriver {
         actor.handle_event(Event::Configure(policy::mail(settings)), ctx);
     }
 
+    fn observe(actor: &mut Courier, event: &Event, _: &mut Context<Courier>) {
+        if let Event::Persisted(results) = event {
+            actor.report_arrivals(results);
+        }
+    }
+
     fn perform(actor: &mut Courier, effect: Effect, ctx: &mut Context<Courier>) {
         match effect {
             Effect::SendPacket { peer, number, packet, relayed } => {
@@ -178,7 +191,10 @@ impl Driver for CourierDriver {
             }
             Effect::Seal { job, seal } => actor.seal(job, seal, ctx),
             Effect::Peel { job, peel } => actor.peel(job, peel, ctx),
-            Effect::Persist { write, change } => actor.keep(write, change, ctx),
+            Effect::Persist { write, change } => {
+                actor.expect_arrival(write, &change);
+                actor.keep(write, change, ctx);
+            }
             Effect::LoadBody(letter) => actor.load_body(letter, ctx),
             Effect::LoadKept { reader, but, bytes } => actor.load_kept(reader, but, bytes, ctx),
             Effect::Pushed { ask, result } => actor.pushed(ask, result, ctx),

@@ -26,6 +26,7 @@ use super::messages::PiecesView;
 use super::notices::Notices;
 use super::policy;
 use crate::folders::event::{self as folders, Limits};
+use crate::hooks::{self, Dispatcher};
 use crate::mesh::NodeId;
 use crate::mesh::peers::{self, CloseReason};
 use crate::mesh::view::View;
@@ -56,6 +57,8 @@ pub struct Ports {
     pub cores: Cores,
     /// Publishes files and transfers.
     pub view: watch::Sender<Arc<PiecesView>>,
+    /// Receives the events that hooks run on.
+    pub hooks: Dispatcher,
 }
 
 /// The store of files, and what the Exchange needs to know about this node. Calls that read the disk go through
@@ -200,6 +203,16 @@ impl Exchange {
         }
     }
 
+    /// Emits the event for a download that is verified and in its place.
+    fn report_received(&self, transfer: TransferId) {
+        let row = self.core.rows().into_iter().find(|row| row.transfer == transfer);
+        if let Some((get, row)) = self.gets.get(&transfer).zip(row) {
+            let hooks = &self.ports.hooks;
+            let sender = get.sender.map(|sender| hooks.node(sender));
+            hooks.emit(hooks::Event::file_received(sender.as_ref(), &get.path, row.bytes));
+        }
+    }
+
     /// Tells the core the time of day. The core's own time stands still while the machine sleeps.
     fn tell_time(&mut self, ctx: &mut Context<Self>) {
         self.handle_event(Event::WallClock(unix_ms()), ctx);
@@ -248,6 +261,12 @@ impl Driver for ExchangeDriver {
         actor.place.store.set_limits(policy::files(settings));
         actor.limited = Limits::of(&settings.pieces.exchange).any();
         actor.handle_event(Event::Configure(settings.pieces.exchange), ctx);
+    }
+
+    fn observe(actor: &mut Exchange, event: &Event, _: &mut Context<Exchange>) {
+        if let Event::Finished { transfer } = event {
+            actor.report_received(*transfer);
+        }
     }
 
     fn receive(actor: &mut Exchange, event: Event, ctx: &mut Context<Exchange>) {

@@ -2,6 +2,7 @@
 
 mod commands;
 mod disk;
+pub(super) mod events;
 mod requests;
 mod scans;
 mod sharing;
@@ -14,6 +15,7 @@ use tokio::sync::watch;
 
 use self::commands::{Caller, Reply};
 use self::disk::{Batch, ReceivedPart};
+use self::events::Events;
 use super::blocks::{Blocks, MovesBlocks};
 use super::core_actor::{CoreActor, Driver};
 use super::cores::Cores;
@@ -23,6 +25,7 @@ use crate::folders::event::{Effect, Event, FileState, Limits};
 use crate::folders::frame::FolderFrame;
 use crate::folders::layout::Part;
 use crate::folders::{FolderId, Folders as FoldersCore};
+use crate::hooks::Dispatcher;
 use crate::mesh::NodeId;
 use crate::mesh::peers::CloseReason;
 use crate::mesh::view::View;
@@ -51,6 +54,8 @@ pub struct Ports {
     pub cores: Cores,
     /// The graph: which members are reachable, and their addresses for tickets.
     pub graph: watch::Receiver<Arc<View>>,
+    /// Receives the events that hooks run on.
+    pub hooks: Dispatcher,
 }
 
 /// The actor.
@@ -78,6 +83,7 @@ pub struct FoldersDriver {
     /// Who waits for each change of the offers.
     sharers: BTreeMap<u64, Caller<()>>,
     last_job: u64,
+    events: Events,
 }
 
 impl FoldersDriver {
@@ -97,6 +103,7 @@ impl FoldersDriver {
             replies: BTreeMap::new(),
             sharers: BTreeMap::new(),
             last_job: 0,
+            events: Events::default(),
         }
     }
 }
@@ -190,6 +197,10 @@ impl Driver for FoldersDriver {
         actor.handle_event(Event::Configure(limits), ctx);
     }
 
+    fn observe(actor: &mut Folders, event: &Event, ctx: &mut Context<Folders>) {
+        actor.observe(event, ctx);
+    }
+
     fn receive(actor: &mut Folders, event: Event, ctx: &mut Context<Folders>) {
         if let Event::LinkUp { peer, .. } | Event::LinkDown { peer } = &event {
             actor.blocks.reading.forget(*peer);
@@ -240,6 +251,7 @@ impl Driver for FoldersDriver {
                 actor.enqueue(folder, ctx, |batch| batch.state = Some(state))
             }
             Effect::Apply(change) => {
+                actor.expect_change(&change);
                 actor.enqueue(change.folder, ctx, |batch| batch.changes.push(*change))
             }
             Effect::Prune { folder, directories } => {
@@ -253,7 +265,10 @@ impl Driver for FoldersDriver {
             }
             Effect::Release { folder, path } => actor.store.release(&folder, &path),
             Effect::Answer { job, answer } => actor.answer(job, answer),
-            Effect::Warn { folder, warning } => actor.warn(folder, &warning),
+            Effect::Warn { folder, warning } => {
+                actor.warn(folder, &warning);
+                actor.report_warning(folder, &warning, ctx);
+            }
             Effect::Prepare { folder, path, content } => {
                 actor.prepare(folder, path, content, ctx);
             }

@@ -29,6 +29,7 @@ use super::worker::Workers;
 use crate::alarms::Alarms;
 use crate::folders as shared_folders;
 use crate::folders::event::Limits;
+use crate::hooks::Dispatcher;
 use crate::mail::courier as mail;
 use crate::mail::rows::Recalled;
 use crate::mail::work::RealSealer;
@@ -125,6 +126,8 @@ pub struct SupervisorPorts {
     pub settings: actix::Recipient<SettingsWanted>,
     /// Changes a setting.
     pub change_setting: actix::Recipient<ChangeSetting>,
+    /// Receives the events that hooks run on.
+    pub hooks: Dispatcher,
     /// Stops the daemon.
     pub shutdown: actix::Recipient<Shutdown>,
 }
@@ -225,7 +228,12 @@ impl Generation {
         let core =
             pieces::Exchange::new(home, settings.pieces.exchange, config.seed ^ 2, crypto.clone());
         let shown = config.pieces.subscribe();
-        let ports = exchange::Ports { files, cores: mesh.cores.clone(), view: config.pieces };
+        let ports = exchange::Ports {
+            files,
+            cores: mesh.cores.clone(),
+            view: config.pieces,
+            hooks: supervisor.hooks.clone(),
+        };
         let place = exchange::Place { store: config.store.clone(), dir: config.downloads, me };
         let limits = Limits::of(&settings.pieces.exchange);
         let driver = ExchangeDriver::new(ports, place, &limits);
@@ -251,6 +259,7 @@ impl Generation {
                 pieces: shown,
             },
             view: config.mail,
+            hooks: supervisor.hooks.clone(),
             alarms: config.alarms.clone(),
         };
         let driver = CourierDriver::new(ports, config.letters, settings);
@@ -283,6 +292,7 @@ impl Generation {
             offers: Workers::new(1, OffersFile(config.state.clone()), lifelines(Child::Shelf)),
             cores: mesh.cores.clone(),
             graph,
+            hooks: supervisor.hooks.clone(),
         };
         // The standard library seeds each `RandomState` from the system's random numbers.
         let seed = std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), start_ms);
@@ -374,6 +384,7 @@ impl Generation {
             settings: supervisor.settings.clone(),
             change_setting: supervisor.change_setting.clone(),
             refresh_router_port: supervisor.refresh_router_port.clone(),
+            hooks: supervisor.hooks.clone(),
             shutdown: supervisor.shutdown.clone(),
         }
     }

@@ -24,6 +24,7 @@ mod notices;
 mod peer_registry;
 pub mod policy;
 mod port_mapper;
+mod presence;
 mod send;
 pub mod services;
 mod signals;
@@ -32,6 +33,8 @@ pub mod supervisor;
 mod topology;
 mod worker;
 
+#[cfg(test)]
+pub(crate) use folders::events::problems as folder_problems;
 pub use lifeline::Lifeline;
 pub use send::{lost, send_unbounded, to, try_send};
 pub use stdout_printer::StdoutPrinter;

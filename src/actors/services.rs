@@ -12,6 +12,7 @@ use super::messages::{
     SettingsWanted, Share, Shout, Shutdown, StatusWanted, StopOffer, StopTransfer, Trace,
     UnpinLabel, VersionsWanted, WebUiAccess, WhyWanted,
 };
+use crate::hooks::Dispatcher;
 
 /// The recipients. Each field is named after its request.
 pub struct Services {
@@ -119,6 +120,8 @@ pub struct Services {
     pub change_setting: Recipient<ChangeSetting>,
     /// Supervisor: asks the router to forward our port.
     pub refresh_router_port: Recipient<RefreshRouterPort>,
+    /// The hooks, and the events that they run on.
+    pub hooks: Dispatcher,
     /// Supervisor: stops the daemon.
     pub shutdown: Recipient<Shutdown>,
 }

@@ -27,8 +27,10 @@ use super::lifeline::Lifeline;
 use super::listener::Listener;
 use super::messages::{Child, Close, Closed, Exited, Hangup, Open, Shutdown, Stop};
 use super::port_mapper::PortMapper;
+use super::presence;
 use super::send::{send_unbounded, to};
 use super::signals::signals;
+use crate::hooks::Dispatcher;
 use crate::mesh::ConnId;
 use crate::mesh::peers::{CloseReason, ConnectionEnd};
 use crate::mesh::record::EPOCH_MAX;
@@ -79,6 +81,8 @@ impl Threads {
 pub struct Supervisor {
     boot: Boot,
     threads: Threads,
+    /// Outlives the generations, so that a failure of other actors loses no queued event.
+    hooks: Dispatcher,
     generation: u64,
     actors: Option<Generation>,
     listener: Option<Addr<Listener>>,
@@ -115,6 +119,7 @@ pub fn run(boot: Boot) -> std::io::Result<i32> {
 /// If the Supervisor panics, nothing can restart actors any more, so its `Drop` ends the process.
 impl Drop for Supervisor {
     fn drop(&mut self) {
+        self.hooks.kill();
         if let Some(system) = System::try_current() {
             // This has no effect if the system is already stopping.
             system.stop_with_code(EXIT_INTERNAL);
@@ -125,7 +130,9 @@ impl Drop for Supervisor {
 impl Supervisor {
     /// Makes a Supervisor. The other actors are built when it starts.
     pub fn new(boot: Boot) -> Supervisor {
+        let state_dir = boot.loaded.state_dir.clone();
         Supervisor {
+            hooks: Dispatcher::new(boot.view.subscribe(), boot.alarms.clone(), state_dir),
             boot,
             threads: Threads::start(),
             generation: 0,
@@ -145,7 +152,7 @@ impl Supervisor {
         }
     }
 
-    fn ports(ctx: &Context<Self>) -> SupervisorPorts {
+    fn ports(&self, ctx: &Context<Self>) -> SupervisorPorts {
         let me = ctx.address();
         SupervisorPorts {
             exited: to(&me),
@@ -158,13 +165,14 @@ impl Supervisor {
             change_setting: to(&me),
             pending_restart: to(&me),
             reload: to(&me),
+            hooks: self.hooks.clone(),
             shutdown: to(&me),
         }
     }
 
     /// Builds all actors, at the start and after a failure.
     fn build(&mut self, ctx: &mut Context<Self>) {
-        let ports = Self::ports(ctx);
+        let ports = self.ports(ctx);
         let boot = &mut self.boot;
         let config = GenerationConfig {
             generation: self.generation,
@@ -218,7 +226,7 @@ impl Supervisor {
         let Some(actors) = &self.actors else { return };
         let exited = to(&ctx.address());
         let parts = ControlParts {
-            services: actors.services(&Self::ports(ctx)),
+            services: actors.services(&self.ports(ctx)),
             view: self.boot.view.subscribe(),
             pieces: self.boot.pieces.subscribe(),
             mail: self.boot.mail.subscribe(),
@@ -319,6 +327,7 @@ impl Supervisor {
         }
         log::info!("stopping: {why}");
         self.tell_stopping(why);
+        self.hooks.stop();
         self.boot.store.halt();
         ctx.run_later(STOP, |_, _| {
             log::warn!("stopping took too long; ending now");
@@ -357,8 +366,12 @@ impl Actor for Supervisor {
     type Context = Context<Self>;
 
     fn started(&mut self, ctx: &mut Context<Self>) {
+        self.hooks.configure(self.boot.loaded.hooks.clone());
         self.build(ctx);
         self.tell_life(ctx);
+        let view = self.boot.view.subscribe();
+        let nodes = presence::follow(view, self.boot.shared.clock, self.hooks.clone());
+        ctx.spawn(nodes.into_actor(self));
         let me = ctx.address();
         let interrupted = || exit(EXIT_INTERRUPTED);
         ctx.spawn(signals(to(&me), to(&me), interrupted).into_actor(self));

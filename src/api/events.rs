@@ -11,6 +11,7 @@
 mod files;
 mod folders;
 mod graph;
+mod hooks;
 mod news;
 mod pace;
 pub(super) mod slots;
@@ -38,6 +39,7 @@ use crate::actors::messages::{MailView, PiecesView};
 use crate::logs::{self, Lines};
 use crate::mesh::view::View;
 use folders::write_folder_events;
+pub(super) use hooks::hook_events;
 use news::{write_letter_events, write_log_lines};
 use pace::Pace;
 use slots::STREAMS_MAX;
@@ -74,18 +76,27 @@ async fn events(
     context: web::Data<ApiContext>,
     request: HttpRequest,
 ) -> Result<HttpResponse, Failure> {
-    let place = context.places.0.clone().try_acquire_owned().map_err(|_| {
+    let place = take_slot(&context)?;
+    let session = session_of(&request);
+    let told = stream(context, logs::lines(), session, place);
+    Ok(HttpResponse::Ok().content_type("text/event-stream").streaming(told))
+}
+
+fn take_slot(context: &ApiContext) -> Result<OwnedSemaphorePermit, Failure> {
+    context.places.0.clone().try_acquire_owned().map_err(|_| {
         Failure::new(
             StatusCode::SERVICE_UNAVAILABLE,
             Code::Unavailable,
-            "cannot tell you what happens",
-            format!("{STREAMS_MAX} others are told already, and that is the most"),
-            "close a dashboard, or ask again and again instead: GET transfers",
+            "cannot open an event stream",
+            format!("the limit of {STREAMS_MAX} streams is reached"),
+            "close a dashboard, or poll instead: GET transfers",
         )
-    })?;
-    let session = request.extensions().get::<Credentials>().and_then(|shown| shown.session.clone());
-    let told = stream(context, logs::lines(), session, place);
-    Ok(HttpResponse::Ok().content_type("text/event-stream").streaming(told))
+    })
+}
+
+/// The cookie of the request's browser session, if it has one.
+fn session_of(request: &HttpRequest) -> Option<String> {
+    request.extensions().get::<Credentials>().and_then(|shown| shown.session.clone())
 }
 
 /// Makes the stream of events for one reader. `session` is the reader's session cookie, if there is one. The stream

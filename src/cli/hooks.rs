@@ -1,14 +1,174 @@
 //! The commands `events` and `hooks`.
 
+use std::io::Write;
+
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+use serde::Deserialize;
+
 use super::args::{EventsArgs, Flags, HooksArgs};
-use super::error::CliError;
+use super::client::{Client, parse};
+use super::daemon;
+use super::error::{CliError, Exit};
+use super::queries::pretty;
+use super::table::{Cell, Color, Column, Table, ago};
+use super::terminal_style::{TerminalStyle, print};
+use crate::api::hooks::{AskHookTest, ConfiguredHook, HookTests, Hooks};
+use crate::api::shapes::Missed;
+use crate::store::unix_ms;
+use crate::text::program::KITH;
+use crate::text::{escape, tame, written};
+
+/// Maximum width of a summary or a problem.
+const TEXT_COLUMNS_MAX: usize = 1000;
+const COLUMNS: [Column; 4] = [
+    Column::new("HOOK"),
+    Column::new("EVENTS").cut(20),
+    Column::new("RUNS"),
+    Column::new("LAST RESULT").folded(),
+];
+
+/// The fields that every event has, including types that only a newer daemon knows.
+#[derive(Deserialize)]
+struct EventLine {
+    event: String,
+    at_ms: i64,
+    summary: String,
+}
 
 /// Runs `events`.
-pub fn events(_flags: &Flags, _args: &EventsArgs) -> Result<(), CliError> {
-    Err(CliError::usage("events is not available yet", "", ""))
+pub fn events(flags: &Flags, args: &EventsArgs) -> Result<(), CliError> {
+    follow(flags, args).map_err(|error| error.in_json(args.json))
+}
+
+fn follow(flags: &Flags, args: &EventsArgs) -> Result<(), CliError> {
+    let client = Client::to(daemon::find(flags)?);
+    let zone = TimeZone::system();
+    let mut printed = 0;
+    for event in client.stream("hooks/events")? {
+        let event = event.map_err(|error| stream_ended(error.to_string()))?;
+        if event.name == "missed" {
+            let Missed { count } = parse(&event.data)?;
+            writeln!(std::io::stderr(), "warning: missed {count} events; read the output faster")
+                .map_err(|error| CliError::output(&error))?;
+            continue;
+        }
+        if !args.events.is_empty() && !args.events.iter().any(|kind| kind.as_str() == event.name) {
+            continue;
+        }
+        let line = if args.json { event.data } else { event_line(&parse(&event.data)?, &zone) };
+        print(&format!("{line}\n"))?;
+        printed += 1;
+        if args.count == Some(printed) {
+            return Ok(());
+        }
+    }
+    Err(stream_ended("kith has stopped".into()))
+}
+
+fn stream_ended(why: String) -> CliError {
+    CliError::new(Exit::NoDaemon, "the event stream ended", why, &format!("run {KITH} status"))
+}
+
+fn event_line(event: &EventLine, zone: &TimeZone) -> String {
+    let time = Timestamp::from_millisecond(event.at_ms).unwrap_or_default();
+    let time = zone.to_datetime(time).strftime("%Y-%m-%d %H:%M:%S");
+    format!("{time}  {:<16}  {}", escape(&event.event), tame(&event.summary, TEXT_COLUMNS_MAX))
 }
 
 /// Runs `hooks`.
-pub fn hooks(_flags: &Flags, _args: &HooksArgs) -> Result<(), CliError> {
-    Err(CliError::usage("hooks is not available yet", "", ""))
+pub fn hooks(flags: &Flags, args: &HooksArgs) -> Result<(), CliError> {
+    let done = daemon::find(flags).map(Client::to).and_then(|client| match args.test() {
+        Some((event, name)) => test(&client, &AskHookTest { event, name }, args.json),
+        None => list(&client, args.json),
+    });
+    done.map_err(|error| error.in_json(args.json))
+}
+
+fn list(client: &Client, json: bool) -> Result<(), CliError> {
+    let answer = client.text("hooks")?;
+    if json {
+        return print(&pretty(&parse(&answer)?));
+    }
+    let Hooks { hooks } = parse(&answer)?;
+    if hooks.is_empty() {
+        return print(&format!("no hooks; {}\n", how_to_add()));
+    }
+    let mut table = Table::new(&COLUMNS, TerminalStyle::of_stdout());
+    let mut problems = String::new();
+    for hook in &hooks {
+        table.row([
+            escape(&hook.name).into(),
+            triggers(hook).into(),
+            Cell::number(hook.runs.to_string()),
+            last_result(hook),
+        ]);
+        if let Some(problem) = &hook.problem {
+            let line = format!("{} ({}) {problem}", hook.name, hook.origin);
+            problems += &format!("\n{}\n", tame(&line, TEXT_COLUMNS_MAX));
+            let failed = hook.last.as_ref().filter(|run| !run.ok);
+            problems.extend(failed.map(|run| indented(&run.output)));
+        }
+    }
+    print(&(table.lines() + &problems))
+}
+
+fn how_to_add() -> String {
+    format!("add [[hooks]] to the configuration file, then run {KITH} reload")
+}
+
+/// The events of a hook, with its filters.
+fn triggers(hook: &ConfiguredHook) -> String {
+    let events: Vec<&str> = hook.events.iter().map(|kind| kind.as_str()).collect();
+    let filters = [hook.nodes.as_slice(), hook.folders.as_slice()].concat();
+    if filters.is_empty() {
+        events.join(", ")
+    } else {
+        format!("{} ({})", events.join(", "), escape(&filters.join(", ")))
+    }
+}
+
+fn last_result(hook: &ConfiguredHook) -> Cell {
+    match &hook.last {
+        _ if hook.running => {
+            Cell::colored(&format!("running, {} queued", hook.queued), Color::Yellow)
+        }
+        Some(run) => {
+            let result = if run.ok { "ok".to_owned() } else { escape(&run.result) };
+            let text = format!("{result}, {}", ago(run.at_ms, unix_ms()));
+            Cell::colored(&text, if run.ok { Color::Green } else { Color::Red })
+        }
+        None if hook.problem.is_some() => Cell::colored("disabled", Color::Red),
+        None => Cell::colored("never run", Color::Grey),
+    }
+}
+
+fn test(client: &Client, ask: &AskHookTest, json: bool) -> Result<(), CliError> {
+    let answer = client.post_patiently("hooks/test", ask)?;
+    let HookTests { tests } = parse(&answer)?;
+    if tests.is_empty() {
+        let event = ask.event.map(|event| format!(" for {event}")).unwrap_or_default();
+        let name = ask.name.as_ref().map(|name| format!(" named {name}")).unwrap_or_default();
+        let why = format!("no hook{name}{event} is loaded");
+        return Err(CliError::new(Exit::Failed, "nothing to test", why, &how_to_add()));
+    }
+    if json {
+        print(&pretty(&parse(&answer)?))?;
+    } else {
+        for test in &tests {
+            let run = &test.run;
+            let result = tame(&run.result, TEXT_COLUMNS_MAX);
+            let head = format!("{} on {}: {result}", escape(&test.name), run.event);
+            print(&format!("{head} ({} ms)\n{}", run.duration_ms, indented(&run.output)))?;
+        }
+    }
+    if tests.iter().all(|test| test.run.ok) { Ok(()) } else { Err(CliError::silent(Exit::Failed)) }
+}
+
+/// The output of a hook, safe to print.
+fn indented(output: &str) -> String {
+    if output.is_empty() {
+        return String::new();
+    }
+    written(output).iter().map(|line| format!("  {line}\n")).collect()
 }

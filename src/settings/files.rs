@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io::{ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
+use super::hooks::is_hook_key;
 use super::layer::{RawSetting, duplicates, from_toml};
 use super::problem::{SettingProblem, shown_text};
 use super::table::nearest_of;
@@ -21,6 +22,8 @@ pub(super) struct Directory {
     pub entries: Vec<RawSetting>,
     pub problems: Vec<SettingProblem>,
     pub files: Vec<PathBuf>,
+    /// The files that define hooks, each with its text.
+    pub with_hooks: Vec<(PathBuf, String)>,
 }
 
 /// Reads the default and profile files of a configuration directory.
@@ -69,7 +72,10 @@ impl Directory {
             }
         };
         match from_toml(&text, &path) {
-            Ok(entries) => {
+            Ok(mut entries) => {
+                if entries.extract_if(.., |entry| is_hook_key(&entry.key)).count() > 0 {
+                    self.with_hooks.push((path.clone(), text));
+                }
                 self.problems.extend(duplicates(&entries));
                 self.entries.extend(entries);
             }

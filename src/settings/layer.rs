@@ -87,14 +87,14 @@ fn flatten(prefix: &str, table: DeTable<'_>, text: &str, found: &mut Vec<(usize,
 
 /// The value without its position. An integer that exceeds 64 bits becomes a float, which no integer
 /// setting accepts.
-fn plain_value(value: Spanned<DeValue<'_>>, text: &str) -> Value {
+pub(super) fn plain_value(value: Spanned<DeValue<'_>>, text: &str) -> Value {
     let written = text.get(value.span()).unwrap_or_default();
     Value::deserialize(ValueDeserializer::from(value))
         .unwrap_or_else(|_| Value::Float(written.parse().unwrap_or(f64::NAN)))
 }
 
 /// Line and column (in characters, from 1) of a byte offset.
-fn position(text: &str, offset: usize) -> (usize, usize) {
+pub(super) fn position(text: &str, offset: usize) -> (usize, usize) {
     let before = text.get(..offset).unwrap_or(text);
     let line_start = before.rfind('\n').map_or(0, |at| at + 1);
     (before.matches('\n').count() + 1, before[line_start..].chars().count() + 1)

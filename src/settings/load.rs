@@ -12,6 +12,7 @@ use super::chosen::{self, CHOSEN_FILE};
 use super::environment::from_environment;
 use super::files::{Directory, is_profile_name, read_directory, read_own};
 use super::home::expand;
+use super::hooks::{Hook, HookReader};
 use super::layer::{RawSetting, duplicates, embedded, from_set, from_toml};
 use super::locations::{config_home, make_absolute, state_dir, unused_state};
 use super::merge::{Effective, check, check_together, name_after_profile, redacted, typed};
@@ -52,6 +53,8 @@ pub struct Loaded {
     pub settings: Settings,
     /// Addresses to dial first, without duplicates: the addresses in the file `target.path`, then `target.connect`.
     pub targets: Vec<String>,
+    /// The hooks of the configuration files, in order.
+    pub hooks: Vec<Hook>,
     /// The files that were read, in order.
     pub files: Vec<PathBuf>,
     /// The state directory; `None` keeps state in memory only ([`state_dir`]).
@@ -166,6 +169,12 @@ fn load_with(sources: &Sources, chosen: Option<(PathBuf, String)>) -> Result<Loa
     make_absolute(&mut directory.entries, sources);
     entries.extend(directory.entries);
     problems.extend(directory.problems);
+    let mut hooks = HookReader::default();
+    for (path, text) in &directory.with_hooks {
+        hooks.read(path, text, &sources.env);
+    }
+    problems.extend(hooks.problems);
+    warnings.extend(hooks.warnings);
     let mut files = directory.files;
     if let Some((path, text)) = &chosen {
         match from_toml(text, path) {
@@ -218,6 +227,7 @@ fn load_with(sources: &Sources, chosen: Option<(PathBuf, String)>) -> Result<Loa
     Ok(Loaded {
         settings,
         targets,
+        hooks: hooks.hooks,
         files,
         state_dir,
         state_unused,

@@ -8,6 +8,7 @@ use toml::Value;
 use super::check::ValueType;
 use super::environment::variable;
 use super::home::expand;
+use super::hooks::is_hook_key;
 use super::layer::{RawSetting, embedded};
 use super::problem::{SettingProblem, shown, shown_text};
 use super::sections::Settings;
@@ -122,6 +123,10 @@ fn invisible_difference(text: &str) -> Option<&'static str> {
 }
 
 fn unknown(key: &str, value: &Value, layer: String) -> SettingProblem {
+    if is_hook_key(key) {
+        let message = "hooks can only be defined in a profile or in default.toml".to_owned();
+        return SettingProblem::Hook { key: shown_text(key), layer, message };
+    }
     let names: Vec<String> = section(key).into_iter().map(String::from).collect();
     if !names.is_empty() {
         return SettingProblem::Section { key: shown_text(key), layer, names };

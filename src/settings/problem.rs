@@ -142,6 +142,16 @@ pub enum SettingProblem {
         /// What is wrong.
         message: String,
     },
+    /// A hook is invalid, or is defined outside the configuration files.
+    #[error("{key} (from {layer}): {message}")]
+    Hook {
+        /// `hooks`, or a field such as `hooks.event`.
+        key: String,
+        /// Where it was written.
+        layer: String,
+        /// What is wrong.
+        message: String,
+    },
     /// The checked values do not fit the typed settings. This is a bug in kith.
     #[error("internal mistake in the table of settings: {message}")]
     Internal {
@@ -230,6 +240,7 @@ impl SettingProblem {
                     layer,
                 )
             }
+            SettingProblem::Hook { key, layer, message: _ } => of(key, None, None, layer),
             SettingProblem::Internal { message: _ } => ProblemParts::default(),
         }
     }

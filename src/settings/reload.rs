@@ -3,6 +3,7 @@
 use serde::Serialize;
 use toml::Value;
 
+use super::hooks;
 use super::load::Loaded;
 use super::merge::{redacted, typed};
 use super::problem::Problems;
@@ -52,7 +53,18 @@ pub fn diff(old: &Loaded, new: &Loaded) -> SettingsDiff {
             OnReload::Restart => reloaded.needs_restart.push(change),
         }
     }
+    if old.hooks != new.hooks {
+        reloaded.applied.push(SettingChange {
+            key: hooks::KEY,
+            old: hook_names(old),
+            new: hook_names(new),
+        });
+    }
     reloaded
+}
+
+fn hook_names(loaded: &Loaded) -> Value {
+    Value::from(loaded.hooks.iter().map(|hook| hook.name.as_str()).collect::<Vec<_>>())
 }
 
 /// The settings after a reload: new values where a running daemon can apply them, old values where it must be

@@ -28,6 +28,7 @@ impl Supervisor {
         if let Some(actors) = &mut self.actors {
             actors.configure(&Arc::new(self.boot.loaded.settings.clone()));
         }
+        self.hooks.configure(self.boot.loaded.hooks.clone());
         self.settle_discovery(ctx);
         self.settle_port_mapper(ctx);
         Ok(())

@@ -6,6 +6,7 @@ mod documented;
 mod events;
 mod files;
 mod folders;
+mod hooks;
 mod letters;
 mod letters_came;
 mod local_files;
@@ -40,6 +41,7 @@ use crate::folders::FolderId;
 use crate::folders::restore::{RestoreOptions, RestoreReport, Versions};
 use crate::folders::sharing::SharePlan;
 use crate::folders::status::{Action, LogEntry};
+use crate::hooks::Dispatcher;
 use crate::mesh::view::View;
 
 pub use courier::{Mail, bob_says};
@@ -379,6 +381,7 @@ pub fn services(fake: &Fake) -> Services {
         settings: addr.clone().recipient(),
         change_setting: addr.clone().recipient(),
         refresh_router_port: addr.clone().recipient(),
+        hooks: Dispatcher::new(fake.view.subscribe(), Alarms::default(), None),
         shutdown: addr.recipient(),
     }
 }

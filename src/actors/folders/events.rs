@@ -1,0 +1,185 @@
+//! Emits the events of folders for hooks. The folders are checked only after something has happened in the core.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use actix::{ActorFutureExt, AsyncContext, Context, fut};
+
+use super::Folders;
+use crate::folders::event::{Apply, Event as CoreEvent, Warning};
+use crate::folders::index::FolderPath;
+use crate::folders::sharing::OfferRow;
+use crate::folders::status::{HoldReason, Stop};
+use crate::folders::{FolderId, FolderRow, is_conflict, winner_of};
+use crate::hooks::folders::{FolderTracker, Problem, QUIET};
+use crate::hooks::{Event, FolderRef};
+use crate::mesh::access::FolderRole;
+
+/// What is needed to tell which events are new.
+#[derive(Default)]
+pub(super) struct Events {
+    trackers: BTreeMap<FolderId, FolderTracker>,
+    /// The unfinished changes that are more, or less, than a change of one path.
+    special: BTreeMap<(FolderId, FolderPath), Special>,
+    /// The waiting offers that are not new, each with its number.
+    offers: BTreeSet<(FolderId, u64)>,
+    check_planned: bool,
+}
+
+enum Special {
+    /// A file is written outside the folder.
+    Export,
+    /// The local file loses a conflict, and is kept at this path.
+    Loses(FolderPath),
+    /// The conflict copy of another member arrives.
+    NewCopy,
+}
+
+impl Folders {
+    /// Notes a change that is about to be made on the disk.
+    pub(super) fn expect_change(&mut self, change: &Apply) {
+        let is_new_file = change.row.kind().has_content() && !change.old.has_content();
+        let special = match &change.keep {
+            _ if change.export.is_some() => Special::Export,
+            Some((copy, _)) => Special::Loses(copy.clone()),
+            None if is_new_file && is_conflict(&change.path) => Special::NewCopy,
+            None => return,
+        };
+        self.events.special.insert((change.folder, change.path.clone()), special);
+    }
+
+    /// Sees an event before the core does.
+    pub(super) fn observe(&mut self, event: &CoreEvent, ctx: &mut Context<Self>) {
+        match event {
+            // These come regularly, and change nothing that is reported.
+            CoreEvent::Graph(_) | CoreEvent::Elsewhere { .. } => return,
+            CoreEvent::Applied { folder, path, kept, .. } => {
+                self.applied(*folder, path, kept.is_some());
+            }
+            CoreEvent::NotApplied { folder, path, .. } => {
+                self.events.special.remove(&(*folder, path.clone()));
+            }
+            CoreEvent::SharesLoaded(_) => {
+                ctx.spawn(fut::ready(()).map(|(), actor: &mut Self, _| {
+                    actor.events.offers = actor.core.offers().iter().map(offer_key).collect();
+                }));
+            }
+            _ => {}
+        }
+        self.plan_check(ctx);
+    }
+
+    /// Reports mass changes. They stay on record across restarts, so only the warning says that one is new.
+    pub(super) fn report_warning(
+        &mut self,
+        id: FolderId,
+        warning: &Warning,
+        ctx: &mut Context<Self>,
+    ) {
+        if let Warning::MassChange(change) = warning
+            && let Some(folder) = self.folder_ref(id)
+        {
+            let text = format!(
+                "mass change: {} deleted {} files and rewrote {}",
+                change.by, change.deleted, change.rewritten
+            );
+            self.ports.hooks.emit(Event::folder_problem(&folder, "mass_change", &text));
+        }
+        self.plan_check(ctx);
+    }
+
+    fn applied(&mut self, id: FolderId, path: &FolderPath, kept: bool) {
+        let conflict = match self.events.special.remove(&(id, path.clone())) {
+            Some(Special::Export) => return,
+            Some(Special::Loses(copy)) if kept => Some((path.to_string(), copy)),
+            Some(Special::NewCopy) => winner_of(path).map(|file| (file, path.clone())),
+            Some(Special::Loses(_)) | None => None,
+        };
+        if let Some((file, copy)) = conflict
+            && let Some(folder) = self.folder_ref(id)
+        {
+            self.ports.hooks.emit(Event::folder_conflict(&folder, &file, &copy));
+        }
+        let now = self.now();
+        self.events.trackers.entry(id).or_default().changed(now, path);
+    }
+
+    fn folder_ref(&self, id: FolderId) -> Option<FolderRef> {
+        let folder = self.store.folders().into_iter().find(|folder| folder.key.id() == id)?;
+        Some(FolderRef { path: folder.root(), name: folder.name })
+    }
+
+    pub(super) fn plan_check(&mut self, ctx: &mut Context<Self>) {
+        if !std::mem::replace(&mut self.events.check_planned, true) {
+            ctx.run_later(QUIET, Folders::check);
+        }
+    }
+
+    fn check(&mut self, ctx: &mut Context<Self>) {
+        self.events.check_planned = false;
+        let now = self.now();
+        let hooks = self.ports.hooks.clone();
+        let rows = self.core.rows(now);
+        let mut old = std::mem::take(&mut self.events.trackers);
+        for stored in self.store.folders() {
+            let id = stored.key.id();
+            let row = rows.iter().find(|row| row.folder == id).cloned();
+            let mut row = row.unwrap_or_else(|| FolderRow::unread(id, stored.receive_only));
+            row.stopped = self.unreadable.get(&id).cloned().map(Stop::Disk).or(row.stopped);
+            let folder = FolderRef { path: stored.root(), name: stored.name };
+            let mut tracker = old.remove(&id).unwrap_or_default();
+            if let Some(changes) = tracker.take_synced(now, row.scanned && row.wanted == 0) {
+                hooks.emit(Event::folder_synced(&folder, changes.count, changes.paths));
+            }
+            for problem in tracker.new_problems(now, problems(&row, self.store.save_error())) {
+                hooks.emit(Event::folder_problem(&folder, problem.reason, &problem.text));
+            }
+            if tracker.is_waiting(now) {
+                self.plan_check(ctx);
+            }
+            self.events.trackers.insert(id, tracker);
+        }
+        let Events { trackers, special, .. } = &mut self.events;
+        special.retain(|(id, _), _| trackers.contains_key(id));
+        self.check_offers();
+    }
+
+    fn check_offers(&mut self) {
+        let offers = self.core.offers();
+        let hooks = &self.ports.hooks;
+        for row in offers.iter().filter(|row| !self.events.offers.contains(&offer_key(row))) {
+            hooks.emit(Event::folder_offered(&hooks.node(row.from), &row.offer.name));
+        }
+        self.events.offers = offers.iter().map(offer_key).collect();
+    }
+}
+
+fn offer_key(row: &OfferRow) -> (FolderId, u64) {
+    (row.offer.key.id(), row.offer.number)
+}
+
+/// The lasting problems of a folder. A test checks that the notices of the API agree.
+pub(crate) fn problems(row: &FolderRow, unsaved: Option<String>) -> Vec<Problem> {
+    let unshared =
+        (row.role == FolderRole::Excluded).then_some("no longer shared with this device");
+    let stopped = row.stopped.as_ref().map(|stop| match stop {
+        Stop::RootMissing => "stopped: its directory is missing or not mounted".to_owned(),
+        Stop::Rules(why) => format!("stopped: cannot read .kithignore: {why}"),
+        Stop::Disk(why) => format!("stopped: {why}"),
+    });
+    let held = row.holds.first().map(|hold| match hold.reason {
+        HoldReason::Replaced => "local changes are held: a directory was replaced",
+        HoldReason::Restored => "local changes are held: it was restored from a backup",
+        HoldReason::Unmounted => "local changes are held: a file system is not mounted",
+        HoldReason::MassChange => "local changes are held: a mass change needs confirmation",
+    });
+    let all = [
+        ("unshared", unshared.map(str::to_owned)),
+        ("stopped", stopped),
+        ("held", held.map(str::to_owned)),
+        ("history_fills_disk", row.history.fills_disk.then(|| "old versions fill the disk".into())),
+        ("unsaved", unsaved.map(|why| format!("cannot save the index: {why}"))),
+        ("limit_reached", row.limit_reached.then(|| "too many paths; new ones are skipped".into())),
+        ("failing", row.troubles.first().map(|(path, why)| format!("cannot sync {path}: {why}"))),
+    ];
+    all.into_iter().filter_map(|(reason, text)| Some(Problem { reason, text: text? })).collect()
+}

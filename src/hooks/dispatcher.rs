@@ -1,0 +1,355 @@
+//! Delivers events to hooks and subscribers. Emitting an event never waits for either.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use actix_rt::Arbiter;
+use tokio::sync::{Notify, broadcast, oneshot, watch};
+
+use super::filter::matches;
+use super::process::Process;
+use super::sample::sample;
+use super::worker::{Task, Worker};
+use super::{Event, EventKind, NodeRef, Run};
+use crate::alarms::{Alarms, Topic};
+use crate::mesh::NodeId;
+use crate::mesh::view::View;
+use crate::os::job::ProcessGroup;
+use crate::settings::{DEFAULT_HOLD, Hook};
+use crate::text::program::KITH;
+
+/// Maximum number of events that a subscriber may lag behind.
+const BACKLOG_MAX: usize = 1024;
+/// Maximum number of hooks that the alarm names.
+const PROBLEMS_NAMED: usize = 3;
+
+/// A hook with the record of its runs.
+#[derive(Clone, Debug)]
+pub struct HookStatus {
+    /// The hook.
+    pub hook: Hook,
+    /// Whether its command is running.
+    pub running: bool,
+    /// Number of events that wait for it.
+    pub queued: usize,
+    /// Number of runs.
+    pub runs: u64,
+    /// Number of failed runs.
+    pub failures: u64,
+    /// Number of events that did not fit into its queue.
+    pub dropped: u64,
+    /// Its last run.
+    pub last: Option<Run>,
+    /// What is wrong with it.
+    pub problem: Option<String>,
+}
+
+/// The result of testing a hook.
+#[derive(Clone, Debug)]
+pub struct TestRun {
+    /// The hook's name.
+    pub name: String,
+    /// The run.
+    pub run: Run,
+}
+
+/// The hooks and subscribers of one daemon. Clones share them.
+#[derive(Clone)]
+pub struct Dispatcher(Arc<Shared>);
+
+struct Shared {
+    state: Mutex<State>,
+    subscribers: broadcast::Sender<Arc<Event>>,
+    /// Notified after a reload or a new subscription.
+    changed: Notify,
+    view: watch::Receiver<Arc<View>>,
+    alarms: Alarms,
+    state_dir: Option<PathBuf>,
+}
+
+#[derive(Default)]
+struct State {
+    workers: Vec<Worker>,
+    last_id: u64,
+    /// The commands that are running, including those of removed hooks.
+    running: Vec<ProcessGroup>,
+    /// The thread that starts and watches commands. It exists only once a hook has been configured.
+    thread: Option<Arbiter>,
+    stopped: bool,
+}
+
+impl State {
+    fn worker(&mut self, id: u64) -> Option<&mut Worker> {
+        self.workers.iter_mut().find(|worker| worker.id == id)
+    }
+
+    fn enabled(&self) -> impl Iterator<Item = &Hook> {
+        self.workers.iter().map(|worker| &worker.hook).filter(|hook| hook.disabled.is_none())
+    }
+
+    fn holds(&self) -> BTreeSet<Duration> {
+        let held = self.enabled().filter(|hook| hook.events.iter().any(|kind| kind.has_hold()));
+        held.map(|hook| hook.hold).collect()
+    }
+}
+
+impl Dispatcher {
+    /// A dispatcher without hooks. `view` provides the names of nodes, and hooks get `state_dir` as `KITH_STATE`.
+    pub fn new(
+        view: watch::Receiver<Arc<View>>,
+        alarms: Alarms,
+        state_dir: Option<PathBuf>,
+    ) -> Dispatcher {
+        Dispatcher(Arc::new(Shared {
+            state: Mutex::default(),
+            subscribers: broadcast::Sender::new(BACKLOG_MAX),
+            changed: Notify::new(),
+            view,
+            alarms,
+            state_dir,
+        }))
+    }
+
+    /// Replaces the hooks. A hook with the same command and events keeps its queue and its record. The running command
+    /// of a removed hook may finish. Must be called within an actix system.
+    pub fn configure(&self, hooks: Vec<Hook>) {
+        let mut state = self.state();
+        if state.stopped {
+            return;
+        }
+        let mut old = std::mem::take(&mut state.workers);
+        for hook in hooks {
+            let worker = match old.iter().position(|worker| worker.continues_as(&hook)) {
+                Some(index) => {
+                    let mut kept = old.remove(index);
+                    kept.hook = hook;
+                    kept
+                }
+                None => {
+                    state.last_id += 1;
+                    Worker::new(state.last_id, hook)
+                }
+            };
+            state.workers.push(worker);
+            state.thread.get_or_insert_with(Arbiter::new);
+        }
+        old.iter().for_each(log_discarded);
+        self.update_alarm(&state);
+        self.0.changed.notify_one();
+    }
+
+    /// A node with its current name.
+    pub fn node(&self, id: NodeId) -> NodeRef {
+        NodeRef { id, name: self.0.view.borrow().name(&id) }
+    }
+
+    /// Whether any hook or subscriber may want events of this type.
+    pub fn wants(&self, kind: EventKind) -> bool {
+        self.0.subscribers.receiver_count() > 0
+            || self.state().enabled().any(|hook| hook.events.contains(&kind))
+    }
+
+    /// The hold times of the hooks, or else the default. Subscribers get the events of the shortest one.
+    pub fn holds(&self) -> BTreeSet<Duration> {
+        let holds = self.state().holds();
+        if holds.is_empty() { BTreeSet::from([DEFAULT_HOLD]) } else { holds }
+    }
+
+    /// Waits until [`wants`](Self::wants) or [`holds`](Self::holds) may have changed. Only for one caller.
+    pub async fn changed(&self) {
+        self.0.changed.notified().await;
+    }
+
+    /// Reports an event.
+    pub fn emit(&self, event: Event) {
+        self.deliver(event, None);
+    }
+
+    /// Reports an event to those with this hold time.
+    pub fn emit_held(&self, event: Event, hold: Duration) {
+        self.deliver(event, Some(hold));
+    }
+
+    fn deliver(&self, event: Event, hold: Option<Duration>) {
+        let event = Arc::new(event);
+        if hold.is_none() || hold == self.holds().first().copied() {
+            // Sending fails only if nobody has subscribed.
+            let _ = self.0.subscribers.send(event.clone());
+        }
+        let mut state = self.state();
+        let State { workers, thread, .. } = &mut *state;
+        for worker in workers {
+            let hook = &worker.hook;
+            let is_for_hook = hook.disabled.is_none()
+                && hold.is_none_or(|hold| hold == hook.hold)
+                && matches(hook, &event);
+            if is_for_hook && worker.push(event.clone(), None) {
+                self.start(thread.as_ref(), worker.id);
+            }
+        }
+        self.update_alarm(&state);
+    }
+
+    /// Subscribes to all later events.
+    pub fn subscribe(&self) -> broadcast::Receiver<Arc<Event>> {
+        let receiver = self.0.subscribers.subscribe();
+        self.0.changed.notify_one();
+        receiver
+    }
+
+    /// All hooks, in the order of the configuration.
+    pub fn list(&self) -> Vec<HookStatus> {
+        self.state().workers.iter().map(status).collect()
+    }
+
+    /// Runs hooks with a sample event. `kind` and `name` select the hooks; without `kind`, each gets its first event.
+    pub async fn test(&self, kind: Option<EventKind>, name: Option<&str>) -> Vec<TestRun> {
+        let mut results = Vec::new();
+        for (name, kind, run) in self.queue_tests(kind, name) {
+            let run = match run {
+                Ok(run) => run.await.map_err(|_| "the hook was removed".to_owned()),
+                Err(why) => Err(why),
+            };
+            results.push(TestRun { name, run: run.unwrap_or_else(|why| Run::not_run(kind, why)) });
+        }
+        results
+    }
+
+    fn queue_tests(&self, kind: Option<EventKind>, name: Option<&str>) -> Vec<QueuedTest> {
+        let mut tests = Vec::new();
+        let mut state = self.state();
+        let State { workers, thread, .. } = &mut *state;
+        for worker in workers {
+            let hook = worker.hook.clone();
+            let event = hook.events.iter().find(|event| kind.is_none_or(|kind| kind == **event));
+            let Some(&event) = event.filter(|_| name.is_none_or(|name| name == hook.name)) else {
+                continue;
+            };
+            let run = if let Some(why) = &hook.disabled {
+                Err(format!("the hook is disabled: {why}"))
+            } else if worker.queued() > 0 {
+                Err("other events are waiting for the hook".to_owned())
+            } else {
+                let (reply, run) = oneshot::channel();
+                if worker.push(Arc::new(sample(event, &hook)), Some(reply)) {
+                    self.start(thread.as_ref(), worker.id);
+                }
+                Ok(run)
+            };
+            tests.push((hook.name, event, run));
+        }
+        tests
+    }
+
+    /// Discards all hooks, and sends SIGTERM to their commands.
+    pub fn stop(&self) {
+        let mut state = self.state();
+        state.stopped = true;
+        state.workers.drain(..).for_each(|worker| log_discarded(&worker));
+        state.running.iter().for_each(|group| group.terminate());
+    }
+
+    /// Sends SIGKILL to the commands that are still running.
+    pub fn kill(&self) {
+        let mut state = self.state();
+        state.stopped = true;
+        state.workers.clear();
+        state.running.iter().for_each(|group| group.kill());
+    }
+
+    fn start(&self, thread: Option<&Arbiter>, id: u64) {
+        if !thread.is_some_and(|thread| thread.spawn(self.clone().work(id))) {
+            log::error!("cannot run a hook: its thread has ended");
+        }
+    }
+
+    /// Runs a hook for each event in its queue.
+    async fn work(self, id: u64) {
+        while let Some((hook, mut task)) = self.next_task(id) {
+            let run = match Process::start(&hook, &task.event, self.0.state_dir.as_deref()) {
+                Ok(process) => self.supervise(process).await,
+                Err(error) => Run::not_run(task.event.event, error.to_string()),
+            };
+            self.record(id, &task, &run);
+            if let Some(reply) = task.reply.take() {
+                // The caller may have stopped waiting.
+                let _ = reply.send(run);
+            }
+        }
+    }
+
+    fn next_task(&self, id: u64) -> Option<(Hook, Task)> {
+        let mut state = self.state();
+        let worker = state.worker(id)?;
+        let task = worker.pop()?;
+        Some((worker.hook.clone(), task))
+    }
+
+    async fn supervise(&self, process: Process) -> Run {
+        let group = process.group();
+        self.register(group);
+        let run = process.finish().await;
+        self.state().running.retain(|other| *other != group);
+        run
+    }
+
+    fn register(&self, group: ProcessGroup) {
+        let mut state = self.state();
+        state.running.push(group);
+        if state.stopped {
+            group.kill();
+        }
+    }
+
+    fn record(&self, id: u64, task: &Task, run: &Run) {
+        let mut state = self.state();
+        if let Some(worker) = state.worker(id) {
+            worker.record(task, run);
+        }
+        self.update_alarm(&state);
+    }
+
+    fn update_alarm(&self, state: &State) {
+        let problems = state.workers.iter().filter_map(|worker| {
+            worker.problem().map(|problem| format!("hook {} {problem}", worker.hook.name))
+        });
+        let mut problems: Vec<String> = problems.collect();
+        if problems.is_empty() {
+            return self.0.alarms.clear(Topic::Hooks);
+        }
+        if problems.len() > PROBLEMS_NAMED {
+            let more = problems.split_off(PROBLEMS_NAMED).len();
+            problems.push(format!("and {more} more"));
+        }
+        self.0.alarms.raise(Topic::Hooks, format!("{}; see {KITH} hooks", problems.join("; ")));
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        // The state is consistent between any two statements that can panic.
+        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// A hook's name, the type of its sample, and the pending run or the reason why there is none.
+type QueuedTest = (String, EventKind, Result<oneshot::Receiver<Run>, String>);
+
+fn status(worker: &Worker) -> HookStatus {
+    HookStatus {
+        hook: worker.hook.clone(),
+        running: worker.busy,
+        queued: worker.queued(),
+        runs: worker.runs,
+        failures: worker.failures,
+        dropped: worker.dropped,
+        last: worker.last.clone(),
+        problem: worker.problem(),
+    }
+}
+
+fn log_discarded(worker: &Worker) {
+    if worker.queued() > 0 {
+        log::warn!("hook {}: discarding {} queued events", worker.hook.name, worker.queued());
+    }
+}

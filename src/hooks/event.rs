@@ -1,0 +1,263 @@
+//! Events, and the two forms in which a hook receives them.
+
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use utoipa::ToSchema;
+
+use super::EventKind;
+use crate::mesh::NodeId;
+use crate::text::{escape_to, size};
+
+/// Maximum length of a message's text in an event, and of any environment variable of a hook.
+const TEXT_BYTES_MAX: usize = 16 * 1024;
+/// Maximum width of a summary.
+const SUMMARY_COLUMNS_MAX: usize = 300;
+
+/// Something that has happened on this node. Fields that do not apply to its type are absent. All text is untrusted.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[schema(as = HookEvent)]
+pub struct Event {
+    /// The type.
+    pub event: EventKind,
+    /// When it was reported, in Unix milliseconds.
+    pub at_ms: u64,
+    /// One line for people, with control characters escaped.
+    pub summary: String,
+    /// Whether it is a sample from `POST hooks/test`.
+    pub test: bool,
+    /// The id of the node that it is about, or of the sender.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub node_id: Option<String>,
+    /// The name of that node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub node_name: Option<String>,
+    /// Why a node is down or offline, or the kind of a folder's problem.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+    /// How long the outage has lasted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub down_seconds: Option<u64>,
+    /// The folder's name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub folder_name: Option<String>,
+    /// The folder's directory.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub folder_path: Option<String>,
+    /// Number of changes that the folder has received.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub changes: Option<u64>,
+    /// The first 100 changed paths, relative to the folder.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub paths: Option<Vec<String>>,
+    /// The absolute path of the received file or directory, or of the file that has a conflict.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub file_path: Option<String>,
+    /// The size of the received file or directory.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub file_bytes: Option<u64>,
+    /// The absolute path of the conflict copy.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub conflict_path: Option<String>,
+    /// The message's id.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub message_id: Option<String>,
+    /// The first 16 KiB of the message. Invalid UTF-8 is replaced.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub message_text: Option<String>,
+    /// The size of the whole message.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub message_bytes: Option<u64>,
+}
+
+/// A node in an event.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NodeRef {
+    /// Its id.
+    pub id: NodeId,
+    /// Its name, or its short id.
+    pub name: String,
+}
+
+/// A synced folder in an event.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FolderRef {
+    /// Its name on this machine.
+    pub name: String,
+    /// Its directory.
+    pub path: PathBuf,
+}
+
+/// The part of a message that an event carries.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MessageText {
+    start: String,
+    bytes: u64,
+}
+
+impl MessageText {
+    /// Takes the start of a message.
+    pub fn of(body: &[u8]) -> MessageText {
+        // The extra bytes complete the last character.
+        let start = String::from_utf8_lossy(&body[..body.len().min(TEXT_BYTES_MAX + 3)]);
+        MessageText { start: truncated(&start).to_owned(), bytes: body.len() as u64 }
+    }
+}
+
+impl Event {
+    fn new(event: EventKind, summary: &str) -> Event {
+        let since_epoch = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+        Event {
+            event,
+            at_ms: u64::try_from(since_epoch.as_millis()).unwrap_or(u64::MAX),
+            summary: escape_to(summary, SUMMARY_COLUMNS_MAX),
+            test: false,
+            node_id: None,
+            node_name: None,
+            reason: None,
+            down_seconds: None,
+            folder_name: None,
+            folder_path: None,
+            changes: None,
+            paths: None,
+            file_path: None,
+            file_bytes: None,
+            conflict_path: None,
+            message_id: None,
+            message_text: None,
+            message_bytes: None,
+        }
+    }
+
+    fn with_node(self, node: &NodeRef) -> Event {
+        Event { node_id: Some(node.id.to_string()), node_name: Some(node.name.clone()), ..self }
+    }
+
+    fn with_folder(self, folder: &FolderRef) -> Event {
+        let folder_path = Some(folder.path.display().to_string());
+        Event { folder_name: Some(folder.name.clone()), folder_path, ..self }
+    }
+
+    fn with_reason(self, reason: &str) -> Event {
+        Event { reason: Some(reason.to_owned()), ..self }
+    }
+
+    fn with_outage(self, outage: Duration) -> Event {
+        Event { down_seconds: Some(outage.as_secs()), ..self }
+    }
+
+    /// A node has been away for `outage`.
+    pub fn node_down(node: &NodeRef, reason: &str, outage: Duration) -> Event {
+        let event = Event::new(EventKind::NodeDown, &format!("{} is down ({reason})", node.name));
+        event.with_node(node).with_reason(reason).with_outage(outage)
+    }
+
+    /// A node is back.
+    pub fn node_up(node: &NodeRef, outage: Duration) -> Event {
+        let event = Event::new(EventKind::NodeUp, &format!("{} is up again", node.name));
+        event.with_node(node).with_outage(outage)
+    }
+
+    /// This node has been cut off for `outage`.
+    pub fn offline(reason: &str, outage: Duration) -> Event {
+        let event = Event::new(EventKind::Offline, &format!("this device is offline ({reason})"));
+        event.with_reason(reason).with_outage(outage)
+    }
+
+    /// This node is no longer cut off.
+    pub fn online(outage: Duration) -> Event {
+        Event::new(EventKind::Online, "this device is online again").with_outage(outage)
+    }
+
+    /// A folder has received changes and is complete.
+    pub fn folder_synced(folder: &FolderRef, changes: u64, paths: Vec<String>) -> Event {
+        let plural = if changes == 1 { "" } else { "s" };
+        let summary = format!("folder {} is synced: {changes} change{plural}", folder.name);
+        let event = Event::new(EventKind::FolderSynced, &summary).with_folder(folder);
+        Event { changes: Some(changes), paths: Some(paths), ..event }
+    }
+
+    /// `file` has a new conflict copy. Both paths are relative to the folder.
+    pub fn folder_conflict(folder: &FolderRef, file: &str, copy: &str) -> Event {
+        let summary = format!("folder {}: conflict in {file}", folder.name);
+        Event {
+            file_path: Some(folder.path.join(file).display().to_string()),
+            conflict_path: Some(folder.path.join(copy).display().to_string()),
+            ..Event::new(EventKind::FolderConflict, &summary).with_folder(folder)
+        }
+    }
+
+    /// A folder needs attention.
+    pub fn folder_problem(folder: &FolderRef, reason: &str, text: &str) -> Event {
+        let summary = format!("folder {}: {text}", folder.name);
+        Event::new(EventKind::FolderProblem, &summary).with_folder(folder).with_reason(reason)
+    }
+
+    /// A node offers a folder.
+    pub fn folder_offered(from: &NodeRef, name: &str) -> Event {
+        let summary = format!("{} offers the folder {name}", from.name);
+        let event = Event::new(EventKind::FolderOffered, &summary).with_node(from);
+        Event { folder_name: Some(name.to_owned()), ..event }
+    }
+
+    /// A message has arrived.
+    pub fn message_received(from: &NodeRef, id: String, text: MessageText) -> Event {
+        let first_line = text.start.lines().next().unwrap_or_default();
+        let summary = format!("message from {}: {first_line}", from.name);
+        Event {
+            message_id: Some(id),
+            message_text: Some(text.start),
+            message_bytes: Some(text.bytes),
+            ..Event::new(EventKind::MessageReceived, &summary).with_node(from)
+        }
+    }
+
+    /// A download has finished. Public files have no sender.
+    pub fn file_received(from: Option<&NodeRef>, path: &Path, bytes: u64) -> Event {
+        let name = path.file_name().unwrap_or_default().display();
+        let sender = from.map(|from| format!(" from {}", from.name)).unwrap_or_default();
+        let summary = format!("received {name} ({}){sender}", size(bytes));
+        let event = Event {
+            file_path: Some(path.display().to_string()),
+            file_bytes: Some(bytes),
+            ..Event::new(EventKind::FileReceived, &summary)
+        };
+        match from {
+            Some(from) => event.with_node(from),
+            None => event,
+        }
+    }
+
+    /// The event as JSON, as the API sends it.
+    pub(super) fn json(&self) -> Value {
+        let mut json = serde_json::json!({"schema": 1});
+        if let (Some(all), Value::Object(fields)) = (json.as_object_mut(), serde_json::json!(self))
+        {
+            all.extend(fields);
+        }
+        json
+    }
+
+    /// One environment variable for each field that is not a list.
+    pub(super) fn variables(&self) -> Vec<(String, String)> {
+        let Value::Object(fields) = serde_json::json!(self) else { return Vec::new() };
+        fields.into_iter().filter_map(variable).collect()
+    }
+}
+
+fn variable((field, value): (String, Value)) -> Option<(String, String)> {
+    let text = match value {
+        Value::Array(_) => return None,
+        // The environment cannot hold NUL.
+        Value::String(text) => truncated(&text.replace('\0', "\u{fffd}")).to_owned(),
+        other => other.to_string(),
+    };
+    Some((format!("KITH_{}", field.to_uppercase()), text))
+}
+
+fn truncated(text: &str) -> &str {
+    let end = (0..=TEXT_BYTES_MAX.min(text.len())).rev().find(|end| text.is_char_boundary(*end));
+    &text[..end.unwrap_or(0)]
+}

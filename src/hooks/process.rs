@@ -1,0 +1,220 @@
+//! Runs the command of a hook once.
+
+use std::ffi::OsStr;
+use std::fmt;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::ExitStatus;
+use std::time::{Duration, Instant, SystemTime};
+
+use tokio::io::AsyncWriteExt;
+use tokio::process::{ChildStdin, Command};
+use tokio::time::{sleep, timeout};
+
+use super::{Event, EventKind};
+use crate::os::job::{self, Job, Output, ProcessGroup, SHELL};
+use crate::settings::{Hook, HookCommand};
+
+/// Time between SIGTERM and SIGKILL.
+const GRACE: Duration = Duration::from_secs(2);
+/// How much of the end of the output is kept.
+const OUTPUT_BYTES_MAX: usize = 4096;
+/// The usual capacity of a pipe.
+const PIPE_BYTES: usize = 64 * 1024;
+/// After this much output, each read is followed by [`THROTTLE`], so that endless output costs little CPU time.
+const UNTHROTTLED_BYTES: usize = 1 << 20;
+const THROTTLE: Duration = Duration::from_millis(10);
+/// Prefixes of the variables that a hook does not inherit: kith's own, which include secrets, and the service
+/// manager's, which are addressed to the daemon.
+const PRIVATE_PREFIXES: [&str; 6] =
+    ["KITH", "NOTIFY_SOCKET", "WATCHDOG_", "LISTEN_", "JOURNAL_STREAM", "INVOCATION_ID"];
+
+/// How a run ended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// The command exited with this status.
+    Exited(i32),
+    /// This signal killed the command.
+    Killed(i32),
+    /// The command ran for this long, and was stopped.
+    TimedOut(Duration),
+    /// The command could not be run, for this reason.
+    NotRun(String),
+}
+
+impl Outcome {
+    /// Whether the command exited with status 0.
+    pub fn is_success(&self) -> bool {
+        *self == Outcome::Exited(0)
+    }
+
+    fn of(status: io::Result<ExitStatus>) -> Outcome {
+        match status {
+            Ok(status) => match job::fatal_signal(status) {
+                Some(signal) => Outcome::Killed(signal),
+                None => Outcome::Exited(status.code().unwrap_or(-1)),
+            },
+            Err(error) => Outcome::NotRun(error.to_string()),
+        }
+    }
+}
+
+impl fmt::Display for Outcome {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Outcome::Exited(code) => write!(f, "exit status {code}"),
+            Outcome::Killed(signal) => write!(f, "killed by signal {signal}"),
+            Outcome::TimedOut(after) => write!(f, "timed out after {} s", after.as_secs_f64()),
+            Outcome::NotRun(why) => write!(f, "could not run: {why}"),
+        }
+    }
+}
+
+/// The result of one run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Run {
+    /// The type of the event.
+    pub event: EventKind,
+    /// When the run ended.
+    pub ended: SystemTime,
+    /// How long it took.
+    pub duration: Duration,
+    /// How it ended.
+    pub outcome: Outcome,
+    /// The end of its standard output and standard error. This may contain secrets, so it is never logged.
+    pub output: String,
+}
+
+impl Run {
+    pub(super) fn not_run(event: EventKind, why: String) -> Run {
+        Run {
+            event,
+            ended: SystemTime::now(),
+            duration: Duration::ZERO,
+            outcome: Outcome::NotRun(why),
+            output: String::new(),
+        }
+    }
+}
+
+/// A command that has been started.
+pub(super) struct Process {
+    job: Job,
+    started: Instant,
+    event: EventKind,
+    input: String,
+    timeout: Duration,
+}
+
+impl Process {
+    /// Starts the hook's command. `state_dir` lets the hook address this daemon.
+    pub fn start(hook: &Hook, event: &Event, state_dir: Option<&Path>) -> io::Result<Process> {
+        let mut command = match &hook.command {
+            HookCommand::Shell(script) => command_line(SHELL[0], [SHELL[1], script]),
+            HookCommand::Program(program, arguments) => command_line(program, arguments),
+        };
+        for (name, _) in std::env::vars_os().filter(|(name, _)| is_private(name)) {
+            command.env_remove(name);
+        }
+        command.envs(event.variables()).envs(state_dir.map(|dir| ("KITH_STATE", dir)));
+        let home = std::env::home_dir().filter(|home| home.is_dir());
+        command.current_dir(home.unwrap_or_else(|| PathBuf::from("/")));
+        Ok(Process {
+            job: job::spawn(command)?,
+            started: Instant::now(),
+            event: event.event,
+            input: format!("{}\n", event.json()),
+            timeout: hook.timeout,
+        })
+    }
+
+    pub fn group(&self) -> ProcessGroup {
+        self.job.group
+    }
+
+    /// Waits until the command has exited, but not for processes that it leaves in the background.
+    pub async fn finish(self) -> Run {
+        let Job { mut child, group, mut output } = self.job;
+        let stdin = child.stdin.take();
+        let mut tail = Tail::default();
+        let exit = async {
+            if let Ok(status) = timeout(self.timeout, child.wait()).await {
+                return Outcome::of(status);
+            }
+            group.terminate();
+            let exited = timeout(GRACE, child.wait()).await.is_ok();
+            group.kill();
+            if !exited && timeout(GRACE, child.wait()).await.is_err() {
+                log::warn!("a hook survived SIGKILL; it may be waiting for a disk");
+            }
+            Outcome::TimedOut(self.timeout)
+        };
+        let pipes = async {
+            tokio::join!(feed(stdin, &self.input), tail.follow(&mut output));
+            std::future::pending().await
+        };
+        let outcome = tokio::select! {
+            outcome = exit => outcome,
+            never = pipes => never,
+        };
+        tail.take_rest(&output);
+        Run {
+            event: self.event,
+            ended: SystemTime::now(),
+            duration: self.started.elapsed(),
+            outcome,
+            output: String::from_utf8_lossy(&tail.0).into_owned(),
+        }
+    }
+}
+
+fn command_line(program: &str, arguments: impl IntoIterator<Item: AsRef<OsStr>>) -> Command {
+    let mut command = Command::new(program);
+    command.args(arguments);
+    command
+}
+
+/// Settings are also read from names in lower case, or behind `export` or a byte-order mark.
+pub(super) fn is_private(name: &OsStr) -> bool {
+    let name = name.to_string_lossy().to_uppercase();
+    name.contains("KITH__") || PRIVATE_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+}
+
+async fn feed(stdin: Option<ChildStdin>, input: &str) {
+    let Some(mut stdin) = stdin else { return };
+    // A hook need not read its input.
+    if let Err(error) = stdin.write_all(input.as_bytes()).await {
+        log::debug!("a hook did not read its event: {error}");
+    }
+}
+
+/// The end of a command's output.
+#[derive(Default)]
+struct Tail(Vec<u8>);
+
+impl Tail {
+    async fn follow(&mut self, output: &mut Output) {
+        let mut buffer = vec![0; PIPE_BYTES];
+        let mut total = 0_usize;
+        while let Ok(count @ 1..) = output.read(&mut buffer).await {
+            self.push(&buffer[..count]);
+            total = total.saturating_add(count);
+            if total > UNTHROTTLED_BYTES {
+                sleep(THROTTLE).await;
+            }
+        }
+    }
+
+    fn take_rest(&mut self, output: &Output) {
+        let mut buffer = vec![0; PIPE_BYTES];
+        match output.read_buffered(&mut buffer) {
+            Ok(count) => self.push(&buffer[..count]),
+            Err(error) => log::debug!("cannot read the output of a hook: {error}"),
+        }
+    }
+
+    fn push(&mut self, bytes: &[u8]) {
+        self.0.extend_from_slice(bytes);
+        self.0.drain(..self.0.len().saturating_sub(OUTPUT_BYTES_MAX));
+    }
+}

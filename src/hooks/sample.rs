@@ -1,0 +1,42 @@
+//! Sample events for testing hooks.
+
+use std::path::{Path, PathBuf};
+
+use super::filter::is_id;
+use super::{Event, EventKind, FolderRef, MessageText, NodeRef};
+use crate::mesh::NodeId;
+use crate::settings::Hook;
+
+/// The directory of all sample paths. By convention it never exists, so a hook under test finds no real files there.
+const NOWHERE: &str = "/nonexistent";
+const NAME: &str = "example";
+
+/// An event of this type, with the node and folder names that the hook asks for.
+pub(super) fn sample(kind: EventKind, hook: &Hook) -> Event {
+    let node_name = hook.nodes.iter().find(|node| !is_id(node)).map_or(NAME, String::as_str);
+    let node = NodeRef { id: NodeId([0; 32]), name: node_name.to_owned() };
+    let folder_name = hook.folders.first().and_then(|folder| Path::new(folder).file_name());
+    let folder_name = folder_name.and_then(|name| name.to_str()).unwrap_or(NAME);
+    let folder =
+        FolderRef { name: folder_name.to_owned(), path: PathBuf::from(NOWHERE).join(folder_name) };
+    let event = match kind {
+        EventKind::NodeDown => Event::node_down(&node, "failed", hook.hold),
+        EventKind::NodeUp => Event::node_up(&node, hook.hold),
+        EventKind::Offline => Event::offline("network-lost", hook.hold),
+        EventKind::Online => Event::online(hook.hold),
+        EventKind::FolderSynced => Event::folder_synced(&folder, 1, vec!["example.txt".into()]),
+        EventKind::FolderConflict => {
+            let copy = "example.conflict-example-2000-01-01-0000.txt";
+            Event::folder_conflict(&folder, "example.txt", copy)
+        }
+        EventKind::FolderProblem => Event::folder_problem(&folder, "stopped", "this is a test"),
+        EventKind::FolderOffered => Event::folder_offered(&node, folder_name),
+        EventKind::MessageReceived => {
+            Event::message_received(&node, "0".repeat(32), MessageText::of(b"This is a test."))
+        }
+        EventKind::FileReceived => {
+            Event::file_received(Some(&node), &Path::new(NOWHERE).join("example.txt"), 1024)
+        }
+    };
+    Event { test: true, summary: format!("test: {}", event.summary), ..event }
+}

@@ -1,0 +1,123 @@
+//! The queue of one hook, and the record of its runs.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use tokio::sync::oneshot;
+
+use super::{Event, Run};
+use crate::settings::Hook;
+
+/// Maximum number of events that wait for one hook.
+pub(super) const QUEUE_MAX: usize = 1000;
+
+/// An event that waits for a hook.
+pub(super) struct Task {
+    pub event: Arc<Event>,
+    /// Who waits for the result of a test.
+    pub reply: Option<oneshot::Sender<Run>>,
+    /// Whether the hook was idle when the event came.
+    found_idle: bool,
+}
+
+/// The state of one hook.
+pub(super) struct Worker {
+    /// Stays the same across reloads that keep the hook.
+    pub id: u64,
+    pub hook: Hook,
+    queue: VecDeque<Task>,
+    /// Whether a task is working through the queue.
+    pub busy: bool,
+    pub runs: u64,
+    pub failures: u64,
+    pub dropped: u64,
+    pub last: Option<Run>,
+    /// The latest failure since the last success.
+    failure: Option<String>,
+    /// Number of events dropped since the hook last caught up.
+    recent_drops: u64,
+}
+
+impl Worker {
+    pub fn new(id: u64, hook: Hook) -> Worker {
+        Worker {
+            id,
+            hook,
+            queue: VecDeque::new(),
+            busy: false,
+            runs: 0,
+            failures: 0,
+            dropped: 0,
+            last: None,
+            failure: None,
+            recent_drops: 0,
+        }
+    }
+
+    /// Whether a hook from a reload is this one, perhaps on another line or with other filters.
+    pub fn continues_as(&self, hook: &Hook) -> bool {
+        self.hook.command == hook.command
+            && self.hook.events == hook.events
+            && self.hook.disabled == hook.disabled
+    }
+
+    pub fn queued(&self) -> usize {
+        self.queue.len()
+    }
+
+    /// Queues an event, or drops it if the queue is full. Returns whether a task must be started for the queue.
+    pub fn push(&mut self, event: Arc<Event>, reply: Option<oneshot::Sender<Run>>) -> bool {
+        if self.queue.len() >= QUEUE_MAX {
+            if self.recent_drops == 0 {
+                log::warn!("hook {} is too slow; dropping new events", self.hook.name);
+            }
+            self.dropped += 1;
+            self.recent_drops += 1;
+            return false;
+        }
+        let found_idle = !std::mem::replace(&mut self.busy, true);
+        self.queue.push_back(Task { event, reply, found_idle });
+        found_idle
+    }
+
+    /// The next event. After `None`, the task must end.
+    pub fn pop(&mut self) -> Option<Task> {
+        let task = self.queue.pop_front();
+        self.busy = task.is_some();
+        task
+    }
+
+    /// Records a run. A failed test raises no problem, because the sample's files do not exist.
+    pub fn record(&mut self, task: &Task, run: &Run) {
+        let name = &self.hook.name;
+        self.runs += 1;
+        self.last = Some(run.clone());
+        if run.outcome.is_success() {
+            log::debug!("hook {name} ran on {}", run.event);
+            self.failure = None;
+            // The successes of the backlog must not hide that events were dropped.
+            if task.found_idle && self.queue.is_empty() {
+                self.recent_drops = 0;
+            }
+            return;
+        }
+        self.failures += 1;
+        if !task.event.test {
+            let failure = format!("failed on {}: {}", run.event, run.outcome);
+            if self.failure.as_ref() != Some(&failure) {
+                log::warn!("hook {name} {failure}");
+            }
+            self.failure = Some(failure);
+        }
+    }
+
+    /// What the user should know about this hook.
+    pub fn problem(&self) -> Option<String> {
+        let disabled = self.hook.disabled.as_ref().map(|why| format!("is disabled: {why}"));
+        let drops = (self.recent_drops > 0)
+            .then(|| format!("was too slow, dropped events: {}", self.recent_drops));
+        let parts: Vec<String> =
+            [disabled, self.failure.clone(), drops].into_iter().flatten().collect();
+        (!parts.is_empty()).then(|| parts.join(", and "))
+    }
+}
