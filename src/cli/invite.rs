@@ -232,7 +232,9 @@ mod tests {
         };
         let private = about(&with("192.168.1.5:8100", true));
         assert!(private.contains("only has private addresses (192.168.1.5:8100)"), "{private}");
-        assert!(private.contains("The router 192.168.1.1 forwards no port: it answers neither"));
+        assert!(
+            private.contains("The router 192.168.1.1 forwards no port: it does not respond to")
+        );
         assert!(about(&with("[2001:db8::5]:8100", false)).contains("are IPv6"));
         for public in ["203.0.113.7:8100", "home.example:8100"] {
             assert_eq!(reach_warning(&with(public, false)), None);

@@ -384,7 +384,7 @@ mod tests {
     fn a_list_names_what_is_wrong_in_it() {
         let kind = ValueType::Targets { most: 2 };
         let list = |items: &[&str]| Value::from(items.to_vec());
-        let no_port = "\"a:b\": \"b\" is no port; a port is a number from 1 to 65535";
+        let no_port = "\"a:b\": invalid port \"b\"; expected a number from 1 to 65535";
         assert_eq!(kind.accept(&list(&["a:1", "a:b"])), Err(Some(no_port.into())));
         assert_eq!(kind.accept(&list(&["a:1", "a:2", "a:3"])), Err(Some("there are 3".into())));
         assert!(kind.accept(&list(&[])).is_ok());
@@ -441,10 +441,10 @@ mod tests {
         let secret = ValueType::Secret { most: 9 };
         let told = ValueType::Addresses { most: 1 };
         for (kind, written, cause) in [
-            (&whole, "8,100".into(), "a number is written without a comma"),
-            (&seconds, "5,0".into(), "a number is written without a comma"),
-            (&seconds, "5 parsecs".into(), "\"parsecs\" is no unit; units are ms, s,"),
-            (&bytes, "100Mb".into(), "\"Mb\" is no unit"),
+            (&whole, "8,100".into(), "numbers cannot contain a comma"),
+            (&seconds, "5,0".into(), "numbers cannot contain a comma"),
+            (&seconds, "5 parsecs".into(), "unknown unit \"parsecs\"; valid units are ms, s,"),
+            (&bytes, "100Mb".into(), "unknown unit \"Mb\""),
             (&secret, 123_456.into(), "a text stands in quotes"),
             (&secret, "abc\r".into(), "a line end belongs to it"),
             (&ValueType::Ip, "127.0.0.1:80".into(), "the port is a setting of its own"),

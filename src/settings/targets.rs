@@ -83,7 +83,7 @@ mod tests {
         let problems = read(r#"["::1:8090", "a:1", 5]"#).unwrap_err();
         assert_eq!(problems.len(), 2);
         assert!(problems[0].contains("entry 1, \"::1:8090\", is not an address"), "{problems:?}");
-        assert!(problems[0].ends_with("stands in brackets: [::1]:8090"), "{problems:?}");
+        assert!(problems[0].ends_with("needs brackets: [::1]:8090"), "{problems:?}");
         assert!(problems[1].contains("entry 3, 5, is not"), "{problems:?}");
         for text in ["", "{}", "[\"a:1\"", "\u{1b}"] {
             let problems = read(text).unwrap_err();

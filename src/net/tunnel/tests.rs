@@ -152,7 +152,7 @@ async fn a_half_closed_plain_stream_ends_with_its_link() {
     send_all(&mut client.program, b"x").await;
     assert_eq!(read_all(&mut service.program).await, (b"x".into(), None));
     link.iter().for_each(|end| end.close());
-    assert_eq!(service.task.await.unwrap(), Err("the link is gone".into()));
+    assert_eq!(service.task.await.unwrap(), Err("the connection was lost".into()));
     assert_eq!(read_all(&mut client.program).await.1, Some(ErrorKind::ConnectionReset));
 }
 

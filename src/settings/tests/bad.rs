@@ -50,7 +50,7 @@ fn bad_values_say_key_value_layer_and_a_way_out() {
         ),
         (
             "network.controller.target.connect=[\"256.1.1.1\"]",
-            "; \"256.1.1.1\": \"256.1.1.1\" is neither an IP address nor the name of a machine",
+            "; \"256.1.1.1\": \"256.1.1.1\" is neither an IP address nor a host name",
         ),
         (
             "network.period=0",
