@@ -254,6 +254,7 @@ pub fn pieces() -> PiecesView {
         path: format!("files/{name}").into(),
         ticket: ticket(seed),
         audience: None,
+        unfinished: pieces_held < pieces,
         problem: String::new(),
         receivers: if seed == 11 { receivers() } else { vec![] },
     };

@@ -39,13 +39,13 @@ fn name(started: Option<OsString>) -> &'static str {
 /// Sets the name and the flags with which messages suggest commands.
 pub fn name_program(line: &Cli) {
     let is_daemon = matches!(line.verb, None | Some(Verb::Serve { .. }));
-    let flags = if is_daemon { of_daemon(&line.flags) } else { line.flags.finding() };
+    let flags = if is_daemon { selecting_flags(&line.flags) } else { line.flags.finding() };
     let _ = FINDS.set(flags.clone());
     crate::text::program::set(called(), flags);
 }
 
 /// The flags that select a daemon from any directory. The user's default profile needs none.
-fn of_daemon(flags: &Flags) -> String {
+pub(super) fn selecting_flags(flags: &Flags) -> String {
     let config = flags.sources().config_dir.map(|dir| std::path::absolute(&dir).unwrap_or(dir));
     let is_default = config.is_none() && flags.profile == default_profile();
     let profile = flags.profile.clone().filter(|_| !is_default);

@@ -106,7 +106,7 @@ pub fn waiting_files(client: &Client, senders: &[String]) -> Result<Vec<WaitingF
         return Ok(sent);
     }
     let known = client.get::<Shaped<Pieces>>("pieces")?.body.pieces;
-    let complete = known.iter().filter(|file| file.pieces_held == file.pieces);
+    let complete = known.iter().filter(|file| !file.unfinished);
     let mut seen: BTreeSet<FileId> = complete.map(|file| file.file_id.0).collect();
     sent.retain(|file| seen.insert(file.file_id.0));
     Ok(sent)

@@ -15,7 +15,7 @@ use crate::pieces::event::TransferId;
 use crate::pieces::rows::{Bottleneck, FileRow, ReceiverRow, TransferPhase, TransferRow};
 use crate::pieces::ticket::{Hints, Ticket};
 use crate::pieces::{Audience, FileId};
-use crate::store::pieces::FileInfo;
+use crate::store::pieces::{FileInfo, Kind};
 
 /// Minimum interval between two updates of the known files, of which there may be thousands.
 const FILES_EVERY: Duration = Duration::from_secs(1);
@@ -138,6 +138,7 @@ impl Exchange {
         let rows = self.core.file_rows().into_iter().map(|row| (row.file, row));
         let mut served: BTreeMap<FileId, FileRow> = rows.collect();
         let shown = |info: FileInfo| {
+            let unfinished = info.kind == Kind::Unfinished;
             let FileInfo { file, name, bytes, pieces, path, problem, attributes, audience, .. } =
                 info;
             let idle = FileRow {
@@ -153,7 +154,15 @@ impl Exchange {
             let row = served.remove(&file).unwrap_or(idle);
             let receivers = self.receivers(&file);
             let ticket = self.ticket(file, bytes, attributes, &audience);
-            File { row, path, ticket, audience: self.members_of(&audience), problem, receivers }
+            File {
+                row,
+                path,
+                ticket,
+                audience: self.members_of(&audience),
+                unfinished,
+                problem,
+                receivers,
+            }
         };
         let mut files: Vec<File> = self.place.store.rows().into_iter().map(shown).collect();
         files.sort_by(|a, b| (&a.row.name, a.row.file).cmp(&(&b.row.name, b.row.file)));

@@ -73,6 +73,8 @@ pub struct File {
     pub ticket: Ticket,
     /// The only nodes that may download the file; None if the file is public.
     pub audience: Option<Vec<AudienceMember>>,
+    /// Whether it is a download that has never been completed.
+    pub unfinished: bool,
     /// What is wrong with the file, for example that it has changed since it was shared; empty without a problem.
     pub problem: String,
     /// The peers that got pieces of the file from here, the fastest first.

@@ -299,6 +299,9 @@ pub struct File {
     pub pieces: u32,
     /// Pieces that are on the disk.
     pub pieces_held: u32,
+    /// Whether it is a download that has never been completed.
+    #[serde(default)]
+    pub unfinished: bool,
     /// Whether other nodes can get it.
     pub served: bool,
     /// Bytes sent to other nodes since the daemon started.
@@ -342,6 +345,7 @@ impl From<&messages::File> for File {
             bytes: row.bytes,
             pieces: row.pieces,
             pieces_held: row.pieces_held,
+            unfinished: shown.unfinished,
             served: row.served,
             bytes_given: row.bytes_given,
             holders: row.holders.iter().copied().map(HexId).collect(),

@@ -1,6 +1,7 @@
 //! The configuration that `up` writes.
 
 use std::fs;
+use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 
 use data_encoding::HEXLOWER;
@@ -22,6 +23,9 @@ use crate::text::program::KITH;
 /// Exists in the state directory from the creation of a network until it has its member list, so that an interrupted
 /// `up` can finish. A network that was set up in another way never gets a list unasked: it would lock out its nodes.
 const UNFINISHED: &str = "setup-unfinished";
+const PORT: &str = "network.controller.listen.port";
+/// Number of ports that a new node tries.
+const PORTS_TRIED: usize = 100;
 
 /// Saves settings from flags in the profile, because the service is started without them. Returns the node without
 /// those flags.
@@ -78,6 +82,26 @@ pub fn create_network_if_new(node: &OwnNode) -> Result<(), CliError> {
     let mut draft = Draft::open(node)?;
     draft.set("network.secret", &HEXLOWER.encode(&secret).into())?;
     draft.save().map(drop)
+}
+
+/// Saves another port for a new node if the default one is in use. The daemon would also move on to a free port, but
+/// two nodes of one machine could then swap ports at boot.
+pub fn choose_port(node: &OwnNode) -> Result<(), CliError> {
+    let loaded = node.settings()?;
+    if loaded.origin(PORT) != Some("default") || state_dir(&loaded)?.join(BOOK_FILE).exists() {
+        return Ok(());
+    }
+    let default = loaded.settings.network.controller.listen.port;
+    let is_free = |port: &u16| TcpListener::bind((Ipv4Addr::UNSPECIFIED, *port)).is_ok();
+    let Some(port) =
+        (default..=u16::MAX).take(PORTS_TRIED).find(is_free).filter(|port| *port != default)
+    else {
+        return Ok(());
+    };
+    let mut draft = Draft::open(node)?;
+    draft.set(PORT, &i64::from(port).into())?;
+    draft.save()?;
+    print(&format!("port {default} is in use, so this node uses {port}\n"))
 }
 
 /// Gives a newly created network its member list. Returns whether it did.

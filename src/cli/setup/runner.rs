@@ -15,6 +15,7 @@ use crate::cli::config_file::shown;
 use crate::cli::daemon;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::own_node::{HOME, OwnNode, user_config_dir};
+use crate::cli::program_name::selecting_flags;
 use crate::os::program;
 use crate::os::service::{
     Installed, Launch, Manager, ServiceError, UserService, start_at_boot_command,
@@ -73,7 +74,7 @@ impl<'a> Runner<'a> {
                 let client = self.start_background(&dir)?;
                 let why =
                     if as_service { ", because there is no systemd user manager" } else { "" };
-                let flags = self.absolute_flags()?.of_node();
+                let flags = selecting_flags(&self.node.flags);
                 let option = if as_service { "" } else { " --no-service" };
                 let command = format!("{}{flags} up{option}", in_shell(self.program.display()));
                 Ok((

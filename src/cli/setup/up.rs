@@ -30,6 +30,7 @@ pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
         Some(invitation) => drop(node.enter(invitation, args.replace, "up")?),
         None => profile::create_network_if_new(&node)?,
     }
+    profile::choose_port(&node)?;
     let (client, how) = runner.start(!args.no_service)?;
     if profile::finish_network(&node, &client)? {
         print("created a private network\n")?;

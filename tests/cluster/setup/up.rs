@@ -6,6 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::{Command, Stdio};
 
 use super::{Home, free_port};
+use crate::common::namespace::Machine;
 use crate::common::{Done, wait_until};
 
 #[test]
@@ -61,6 +62,27 @@ fn up_with_an_invitation_returns_once_connected_and_can_be_repeated() {
     let unreachable = nas.run(&["up", "--replace", other.trim()]);
     assert!(unreachable.stderr.contains("nothing was changed"), "{unreachable:?}");
     assert_eq!(nas.json("members")["list"], laptop.json("members")["list"]);
+}
+
+#[test]
+fn a_port_that_is_in_use_at_setup_is_replaced_for_good() {
+    if !Machine::allowed() {
+        return;
+    }
+    let machine = Machine::new();
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            machine.enter();
+            let homes = [Home::new("first"), Home::new("second")];
+            let ports = || homes.each_ref().map(|home| home.json("status")["listen"][0].clone());
+            homes.iter().for_each(|home| drop(home.ok(&["up"])));
+            let before = ports();
+            assert!(before[0].as_str().unwrap().ends_with(":8100"), "{before:?}");
+            homes.iter().for_each(|home| drop(home.ok(&["down"])));
+            homes.iter().rev().for_each(|home| drop(home.ok(&["up"])));
+            assert_eq!(ports(), before);
+        });
+    });
 }
 
 #[test]
@@ -138,7 +160,7 @@ fn advice_and_doctor_refer_to_the_stopped_node() {
     assert!(doctor.contains("home.toml") && doctor.contains("node up"), "{doctor}");
     laptop.ok(&["up"]);
     assert_eq!(laptop.json("status")["id"], id);
-    assert_eq!(fs::read_to_string(log).unwrap().matches("listens on").count(), 2);
+    assert_eq!(fs::read_to_string(log).unwrap().matches("control API on").count(), 2);
 }
 
 #[test]
