@@ -596,3 +596,10 @@ fn ask_stop(home: &TempDir, state: &Path) -> Done {
     let mut command = program(home.path());
     Done::of(command.env("KITH_STATE", state).arg("stop").output().expect("starts"))
 }
+
+#[test]
+fn a_path_that_looks_like_a_command_is_printed_unchanged() {
+    let home = home();
+    let done = run(home.path(), &["-p", "bob", "get", FILE_ID, "--out", "node status/x"]);
+    failed(&done, 2, &["the directory node status does not exist", "mkdir -p 'node status'"]);
+}

@@ -31,10 +31,10 @@ const NAMED_MAX: usize = 1000;
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 struct AskConversation {
-    /// The field `older` of the last answer, to get earlier letters. By default the newest letters are returned.
+    /// The field `older` of the last response, to get earlier messages. By default the newest messages are returned.
     #[param(pattern = "^[0-9]+\\.[0-9]+$")]
     before: Option<String>,
-    /// Maximum number of letters; 100 by default.
+    /// Maximum number of messages; 100 by default.
     #[param(minimum = 1, maximum = 10000)]
     limit: Option<usize>,
 }

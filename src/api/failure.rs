@@ -57,28 +57,28 @@ pub struct Problem {
     /// What to do instead.
     #[serde(rename = "try")]
     pub remedy: String,
-    /// The nodes, files or letters that match, if there are several.
+    /// The nodes, files or messages that match, if there are several.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub candidates: Vec<Candidate>,
 }
 
-/// A node, file or letter that matches.
+/// A node, file or message that matches.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Candidate {
     /// Its id in hex digits.
     pub id: String,
-    /// The label of a node, the name of a file, or the sender or reader of a letter. Hostile text until escaped.
+    /// The label of a node, the name of a file, or the sender or recipient of a message. Hostile text until escaped.
     pub label: String,
 }
 
-/// The body of every error answer.
+/// The body of every error response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ErrorBody {
     /// The error.
     pub error: Problem,
 }
 
-/// The body of every error answer.
+/// The body of every error response.
 #[derive(ToSchema)]
 #[expect(dead_code, reason = "it is shown, never made: a Failure writes the same")]
 pub struct Refusal {

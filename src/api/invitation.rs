@@ -33,28 +33,29 @@ const ROUTER_WAIT: Duration = Duration::from_secs(10);
 /// How many of this node's own addresses come before those of members that can pass a newcomer's request on.
 const OWN_FIRST: usize = 3;
 
-/// Answer to `GET invitation` and `POST invitation`.
+/// Response to `GET invitation` and `POST invitation`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Invitation {
-    /// The line for `node join` on another machine. Anyone who has the line can join. Without a member list, it
-    /// contains the network's secret.
+    /// The invitation for `kith join` on another machine. Anyone who has the invitation can join. Without a member
+    /// list, it contains the network's secret.
     #[schema(pattern = "^kithjoin[12][a-z2-7]+$")]
     pub line: String,
     /// The network's name.
     pub network: String,
     /// Whether the network has a secret. Without a secret, anyone who reaches an address of a node can join.
     pub has_secret: bool,
-    /// The addresses in the line, the best first.
+    /// The addresses in the invitation, the best first.
     pub addrs: Vec<String>,
-    /// Whether other machines can dial any of these addresses. If not, the line works on this machine only.
+    /// Whether other machines can reach any of these addresses. If not, the invitation works on this machine only.
     pub reachable: bool,
     /// Whether the settings (`network.trust`, `network.allow`) admit only known nodes. If so, an unknown node cannot
-    /// join with the line alone.
+    /// join with the invitation alone.
     pub known_only: bool,
-    /// Whether all addresses are private, so that the line does not work across the internet.
+    /// Whether all addresses are private, so that the invitation does not work across the internet.
     #[serde(default)]
     pub private_only: bool,
-    /// The router's answer to the request for a forwarded port; absent if no router was asked or it has not answered yet.
+    /// The router's response to the request for a forwarded port; absent if no router was asked or it has not answered
+    /// yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub router: Option<Router>,
     /// The limits of the invitation; absent without a member list.

@@ -141,11 +141,11 @@ async fn shape(context: &ApiContext, letter: &OutLetter) -> Letter {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 struct Which {
-    /// The id, beginning of the id, label, IP or `IP:port` of a node. Only letters to that node and the conversation
-    /// with it are listed.
+    /// The id, id prefix, label, IP or `IP:port` of a node. Only messages to that node and the conversation with it are
+    /// listed.
     #[param(max_length = 256)]
     with: Option<String>,
-    /// Maximum number of letters; 100 by default.
+    /// Maximum number of messages; 100 by default.
     #[param(minimum = 1, maximum = 10000)]
     limit: Option<usize>,
 }
@@ -193,7 +193,7 @@ async fn letters(context: web::Data<ApiContext>, query: web::Query<Which>) -> An
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 struct Wait {
-    /// How long to wait for a change of the letter's state, milliseconds.
+    /// How long to wait for a change of the message's state, milliseconds.
     #[serde(default)]
     #[param(maximum = 4000)]
     wait_ms: u64,
@@ -203,7 +203,7 @@ struct Wait {
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Path)]
 struct Lettered {
-    /// The id of the letter, or its first 8 or more digits.
+    /// The id of the message, or its first 8 or more digits.
     #[param(pattern = "^[0-9a-fA-F]{8,32}$")]
     letter: String,
 }
@@ -341,21 +341,21 @@ async fn find(context: &ApiContext, text: &str) -> Result<OutLetter, Failure> {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 struct AskInbox {
-    /// The id, beginning of the id, label, IP or `IP:port` of a node. Only letters from that node are returned.
+    /// The id, id prefix, label, IP or `IP:port` of a node. Only messages from that node are returned.
     #[param(max_length = 256)]
     with: Option<String>,
-    /// Whether to only look at the letters, so that other callers still get them. The answer then includes letters that
-    /// were read before.
+    /// Whether to only look at the messages, so that other callers still get them. The response then includes messages
+    /// that were read before.
     #[serde(default)]
     peek: bool,
-    /// Only letters whose `seq` is higher than this number.
+    /// Only messages whose `seq` is higher than this number.
     #[serde(default)]
     #[param(format = "uint64")]
     after: u64,
-    /// Maximum number of letters; 100 by default.
+    /// Maximum number of messages; 100 by default.
     #[param(minimum = 1, maximum = 10000)]
     limit: Option<usize>,
-    /// How long to wait for a letter, milliseconds.
+    /// How long to wait for a message, milliseconds.
     #[serde(default)]
     #[param(maximum = 4000)]
     wait_ms: u64,

@@ -127,7 +127,7 @@ async fn peers(context: web::Data<ApiContext>) -> Answer<Peers> {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 struct GraphQuery {
-    /// The format of the answer; JSON by default.
+    /// The format of the response; JSON by default.
     #[param(inline)]
     #[serde(default)]
     format: GraphFormat,

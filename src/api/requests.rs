@@ -41,7 +41,7 @@ pub struct AskShout {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AskPush {
-    /// The reader: id, prefix of an id, label, IP or `IP:port`.
+    /// The recipient: id, prefix of an id, label, IP or `IP:port`.
     pub to: String,
     /// The text: 1 byte to 1 MiB. The setting `mail.body_bytes_max` may allow less.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -53,7 +53,7 @@ pub struct AskPush {
     #[schema(maximum = 4)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hops: Option<u8>,
-    /// Fragments needed to restore the letter, and fragments sent: `3/5`. By default its length decides.
+    /// Fragments needed to restore the message, and fragments sent: `3/5`. By default its length decides.
     #[schema(pattern = "^[0-9]+/[0-9]+$", example = "3/5")]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shards: Option<String>,
@@ -61,8 +61,7 @@ pub struct AskPush {
     #[schema(minimum = 1, maximum = 604800)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl_s: Option<u32>,
-    /// The caller's own name for the letter, 1 to 128 bytes. A second request with the same name
-    /// sends nothing.
+    /// The caller's own name for the message, 1 to 128 bytes. A second request with the same name sends nothing.
     #[schema(min_length = 1, max_length = 128)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<String>,
@@ -72,59 +71,59 @@ pub struct AskPush {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AskAcknowledge {
-    /// The letters that were shown to a person.
+    /// The messages that have been read.
     pub letters: Vec<Came>,
 }
 
-/// Identifies a received letter. Letters of different senders may have the same id.
+/// Identifies a received message. Messages of different senders may have the same id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Came {
-    /// The letter.
+    /// The message.
     pub id: HexLetter,
     /// Its sender.
     pub from: HexId,
 }
 
-/// Answer to `inbox/ack`.
+/// Response to `inbox/ack`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Acknowledged {
-    /// How many of the letters were unread.
+    /// How many of the messages were unread.
     pub acknowledged: usize,
 }
 
 /// Body of `POST letters/delete`. `with` alone deletes a whole conversation, and `letters` alone deletes single
-/// letters. If both are given, only letters of this conversation match.
+/// messages. If both are given, only messages of this conversation match.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct AskDelete {
     /// The other node: id, prefix of an id, label or `IP:port`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub with: Option<String>,
-    /// The ids of sent or received letters, or the first 8 or more digits of each id; at most 1000 letters.
+    /// The ids of sent or received messages, or the first 8 or more digits of each id; at most 1000 messages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub letters: Option<Vec<String>>,
-    /// Whether to also ask the readers' nodes to delete delivered letters that nobody has read.
+    /// Whether to also ask the recipients to delete delivered messages that nobody has read.
     #[serde(default)]
     pub everywhere: bool,
 }
 
-/// Answer to `letters/delete`.
+/// Response to `letters/delete`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Deleted {
-    /// How many letters were deleted here.
+    /// How many messages were deleted here.
     pub deleted: u64,
-    /// How many of the deleted letters had not been sent. They will never be sent.
+    /// How many of the deleted messages had not been sent. They will never be sent.
     pub withdrawn: u64,
-    /// Number of deleted letters that the readers' nodes are asked to delete, too. These nodes keep letters that
-    /// somebody has read.
+    /// Number of deleted messages that the recipients are asked to delete, too. These nodes keep messages that somebody
+    /// has read.
     pub asked: u64,
-    /// Number of deleted letters that stay on their readers' nodes, or may still arrive there. These nodes are not
-    /// asked to delete the letters.
+    /// Number of deleted messages that stay on their recipients' nodes, or may still arrive there. These nodes are not
+    /// asked to delete the messages.
     pub there: u64,
 }
 
-/// Answer to `ping`.
+/// Response to `ping`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Ping {
     /// The node that answered.
@@ -136,38 +135,38 @@ pub struct Ping {
     pub hops: usize,
 }
 
-/// Answer to `connect`.
+/// Response to `connect`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Connected {
     /// The node at the address.
     pub id: HexId,
-    /// The address that was dialled.
+    /// The address that was connected to.
     #[schema(value_type = String, example = "127.0.0.1:9001")]
     pub addr: SocketAddr,
 }
 
-/// Answer to `disconnect`, `pin`, `unpin`, `ban` and `unban`.
+/// Response to `disconnect`, `pin`, `unpin`, `ban` and `unban`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Steered {
     /// The node; none if only a label was unpinned.
     pub id: Option<HexId>,
 }
 
-/// Answer to `shout`.
+/// Response to `shout`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Shouted {
     /// The number of links over which the text was sent.
     pub links: usize,
 }
 
-/// Answer to `stop`: the daemon has begun to stop.
+/// Response to `stop`: the daemon has begun to stop.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Stopping {
     /// Always true.
     pub stopping: bool,
 }
 
-/// Answer to `leave`: the daemon has begun to stop.
+/// Response to `leave`: the daemon has begun to stop.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Leaving {
     /// Always true.
@@ -177,11 +176,11 @@ pub struct Leaving {
     pub rejoin: Option<Rejoin>,
 }
 
-/// How a node that has left gets back into the network. Even if it dials nobody, former peers that have its address can
-/// dial it, until its `network.secret` or `network.name` is changed.
+/// How a node that has left gets back into the network. Even if it connects to nobody, former peers that have its
+/// address can connect to it, until its `network.secret` or `network.name` is changed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Rejoin {
-    /// The settings that make it dial other nodes.
+    /// The settings that make it connect to other nodes.
     pub dials: Vec<SettingOrigin>,
     /// Where the network's secret is set; null if there is no secret.
     pub secret_origin: Option<String>,
@@ -196,7 +195,7 @@ pub struct SettingOrigin {
     pub origin: String,
 }
 
-/// Answer to `reload` and `POST settings`: the keys of the changed settings.
+/// Response to `reload` and `POST settings`: the keys of the changed settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Reload {
     /// Settings that were applied at once.
@@ -232,7 +231,7 @@ impl From<messages::Reloaded> for Reload {
     }
 }
 
-/// Answer to `config`: the settings in force, in the order of `default.toml`, secrets redacted.
+/// Response to `config`: the effective settings, in the order of `default.toml`, secrets redacted.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Config {
     /// The settings.
@@ -310,7 +309,7 @@ pub struct AskShare {
     pub to: Option<String>,
 }
 
-/// Answer to `share`.
+/// Response to `share`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ShareBegun {
     /// The number of the transfer. `GET transfers/{transfer}` shows its progress.
@@ -349,7 +348,7 @@ pub struct AskFile {
     pub delete: bool,
 }
 
-/// Answer to `GET pieces/{file}/upload`.
+/// Response to `GET pieces/{file}/upload`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct UploadedCopy {
     /// The path of the copy that a browser uploaded. None if the copy is missing, was changed or moved, or is used by
@@ -357,14 +356,14 @@ pub struct UploadedCopy {
     pub path: Option<String>,
 }
 
-/// Answer to `get` and `transfers/{transfer}/stop`.
+/// Response to `get` and `transfers/{transfer}/stop`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Begun {
     /// The number of the transfer. `GET transfers/{transfer}` shows its progress.
     pub transfer: u64,
 }
 
-/// Answer to `forget`.
+/// Response to `forget`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Forgotten {
     /// The file.
@@ -373,16 +372,17 @@ pub struct Forgotten {
     pub name: String,
 }
 
-/// Answer to `/readyz`.
+/// Response to `/readyz`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Ready {
     /// Always true. A daemon that is not ready answers with an error instead.
     pub ready: bool,
-    /// What does not work. `node status` says why; this answer does not name paths or peers, because it needs no token.
+    /// What does not work. `kith status` says why; this response does not name paths or peers, because it needs no
+    /// token.
     pub impaired: Vec<Topic>,
 }
 
-/// Answer to `POST session/link`: a link that opens one browser session.
+/// Response to `POST session/link`: a link that opens one browser session.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Link {
     /// The address to open in a browser on this machine.
@@ -399,12 +399,12 @@ pub struct AskSession {
     pub key: String,
 }
 
-/// Answer to `POST session`, which also sets a cookie.
+/// Response to `POST session`, which also sets a cookie.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Session {
     /// The key that every later request must send in the header `X-Kith-Page`, together with the cookie.
     pub page_key: String,
-    /// The node that the page shows.
+    /// The node that the web UI shows.
     pub id: HexId,
     /// The label of that node.
     pub label: String,

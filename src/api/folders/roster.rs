@@ -28,7 +28,7 @@ struct MembersQuery {
     folder: String,
 }
 
-/// Answer to `GET folders/members`.
+/// Response to `GET folders/members`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct FolderParticipants {
     /// The folder's name.

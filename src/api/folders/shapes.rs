@@ -7,7 +7,7 @@ use super::notices::FolderNotice;
 use super::offers::FolderOffer;
 use crate::api::shapes::HexId;
 
-/// Answer to `GET folders`.
+/// Response to `GET folders`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Folders {
     /// The folders, sorted by id.
@@ -135,7 +135,7 @@ pub struct Folder {
     /// Why it is scanned about every 30 seconds, if change notifications do not cover it.
     #[serde(default)]
     pub polling: Option<PollingReason>,
-    /// Whether paths were left out because the index is full.
+    /// Whether paths were skipped because the index is full.
     #[serde(default)]
     pub limit_reached: bool,
     /// Disk use of its history.

@@ -46,7 +46,7 @@ pub struct AskUnshareFolder {
     pub with: Vec<String>,
 }
 
-/// Answer to `POST folders/share` and `POST folders/unshare`.
+/// Response to `POST folders/share` and `POST folders/unshare`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct FolderShared {
     /// The folder's name.

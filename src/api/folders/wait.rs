@@ -47,7 +47,7 @@ pub struct AskFolderWait {
     pub timeout_ms: Option<u64>,
 }
 
-/// Answer to `POST folders/wait`.
+/// Response to `POST folders/wait`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct FolderWaited {
     /// Whether everything is synced. False after the timeout.

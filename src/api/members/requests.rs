@@ -69,7 +69,7 @@ pub struct AskRename {
     pub name: String,
 }
 
-/// Answer to `POST members/recovery-code`, and body of `POST members/delete-key`.
+/// Response to `POST members/recovery-code`, and body of `POST members/delete-key`.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RecoveryCode {
     /// The owner key as text. Whoever has it controls the member list.

@@ -11,7 +11,7 @@ use crate::members::{MemberRow, Report, Role};
 use crate::mesh::NodeId;
 use crate::mesh::view::View;
 
-/// Answer to `GET members`, and to most changes of the list.
+/// Response to `GET members`, and to most changes of the list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Members {
     /// The id of the list that this node enforces; null without one.
@@ -22,7 +22,7 @@ pub struct Members {
     pub members: Vec<Member>,
     /// Other lists that online nodes use. Accept one only if an admin's machine shows the same id.
     pub offered: Vec<OfferedList>,
-    /// What a person should look at.
+    /// Problems that need attention.
     pub problems: Vec<String>,
 }
 
@@ -86,7 +86,7 @@ pub struct OfferedList {
     pub used_by: String,
 }
 
-/// Answer to `POST members/remove`.
+/// Response to `POST members/remove`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RemovedMember {
     /// The node.
@@ -115,7 +115,7 @@ pub struct RemovedMember {
     pub members: Vec<Member>,
 }
 
-/// Answer to `GET invitations`.
+/// Response to `GET invitations`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Invitations {
     /// The invitations made on this node, oldest first.

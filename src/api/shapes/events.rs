@@ -59,9 +59,9 @@ impl From<&Folder> for FolderEvent {
 /// The two ends of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Ends {
-    /// The node that dialled.
+    /// The node that opened the connection.
     pub from: HexId,
-    /// The node that was dialled.
+    /// The node that accepted the connection.
     pub to: HexId,
 }
 

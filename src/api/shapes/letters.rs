@@ -11,7 +11,7 @@ use crate::mail::rows::{self, InLetter, OutLetter};
 use crate::mail::{LetterId, ParseLetterIdError};
 use crate::mesh::NodeId;
 
-/// The id of a letter written as 32 hex digits.
+/// The id of a message written as 32 hex digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(try_from = "String", into = "String")]
 #[schema(value_type = String, pattern = "^[0-9a-f]{32}$")]
@@ -30,7 +30,7 @@ impl From<HexLetter> for String {
     }
 }
 
-/// The state of a letter.
+/// The state of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum LetterState {
@@ -90,14 +90,14 @@ impl From<LetterState> for rows::LetterState {
     }
 }
 
-/// A letter sent from this node: the answer to `GET letters/{letter}`, and a row of [`Letters`].
+/// A message sent from this node: the response to `GET letters/{letter}`, and a row of [`Letters`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Letter {
     /// Its id.
     pub id: HexLetter,
-    /// Its reader.
+    /// Its recipient.
     pub to: HexId,
-    /// The reader's label, hostile text until escaped; empty if unknown.
+    /// The recipient's label, hostile text until escaped; empty if unknown.
     pub label: String,
     /// Its state.
     pub state: LetterState,
@@ -107,9 +107,9 @@ pub struct Letter {
     pub bytes: u32,
     /// How often it was sent.
     pub tries: u32,
-    /// The relays of the last path in order, without the reader.
+    /// The relays of the last path in order, without the recipient.
     pub hops: Vec<HexId>,
-    /// The paths of the fragments, if the letter was sent in several fragments.
+    /// The paths of the fragments, if the message was sent in several fragments.
     pub paths: Vec<Vec<HexId>>,
     /// The number of relays that its writer asked for; none if the settings decide.
     pub wanted_hops: Option<u8>,
@@ -121,9 +121,9 @@ pub struct Letter {
     pub sent_ms: Option<u64>,
     /// Unix milliseconds when a mailbox confirmed it.
     pub stored_ms: Option<u64>,
-    /// Unix milliseconds when the reader's node confirmed it.
+    /// Unix milliseconds when the recipient confirmed it.
     pub delivered_ms: Option<u64>,
-    /// Unix milliseconds when it was shown to a person.
+    /// Unix milliseconds when it was read.
     pub read_ms: Option<u64>,
     /// Unix milliseconds when it expires.
     pub expires_ms: u64,
@@ -156,43 +156,42 @@ impl Letter {
     }
 }
 
-/// Answer to `POST letters`. The letter is on the disk.
+/// Response to `POST letters`. The message is on disk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Pushed {
-    /// The letter.
+    /// The message.
     #[serde(flatten)]
     pub letter: Letter,
-    /// Warnings for its writer, above all if the identity of the reader is uncertain. May contain
-    /// hostile text.
+    /// Warnings for the sender, especially if the identity of the recipient is uncertain. May contain hostile text.
     #[serde(default)]
     pub warnings: Vec<String>,
 }
 
-/// Answer to `GET letters`.
+/// Response to `GET letters`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Letters {
-    /// The letters sent from this node, newest first.
+    /// The messages sent from this node, newest first.
     pub letters: Vec<Letter>,
     /// The conversations, newest first.
     pub conversations: Vec<Conversation>,
 }
 
-/// A summary of the letters from and to one other node.
+/// A summary of the messages from and to one other node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Conversation {
     /// The other node.
     pub with: HexId,
     /// The other node's label, hostile text until escaped; empty when unknown.
     pub label: String,
-    /// Number of letters from the other node that are kept here.
+    /// Number of messages from the other node that are kept here.
     pub received: u64,
-    /// Number of unread letters from the other node.
+    /// Number of unread messages from the other node.
     pub unread: u64,
-    /// Number of letters to the other node that are kept here.
+    /// Number of messages to the other node that are kept here.
     pub sent: u64,
-    /// Number of letters to the other node that are still under way.
+    /// Number of messages to the other node that are still pending.
     pub waiting: u64,
-    /// Unix milliseconds of the newest letter.
+    /// Unix milliseconds of the newest message.
     pub last_ms: u64,
 }
 
@@ -211,27 +210,27 @@ impl Conversation {
     }
 }
 
-/// Answer to `GET conversation/{who}`.
+/// Response to `GET conversation/{who}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Correspondence {
     /// The other node.
     pub with: HexId,
     /// The other node's label, hostile text until escaped; empty when unknown.
     pub label: String,
-    /// The letters in both directions, oldest first.
+    /// The messages in both directions, oldest first.
     pub letters: Vec<Exchanged>,
-    /// Send this as `before` to get earlier letters; none if there are no earlier letters.
+    /// Send this as `before` to get earlier messages; none if there are no earlier messages.
     pub older: Option<String>,
 }
 
-/// A letter of a conversation. It has `text` or `body_base64`, or neither if its text is not kept.
+/// A message of a conversation. It has `text` or `body_base64`, or neither if its text is not kept.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Exchanged {
-    /// Its id. Letters of different senders may have the same id.
+    /// Its id. Messages of different senders may have the same id.
     pub id: HexLetter,
     /// Whether this node sent it.
     pub sent: bool,
-    /// Unix milliseconds when a sent letter was written, or when a received letter arrived.
+    /// Unix milliseconds when a sent message was written, or when a received message arrived.
     pub at_ms: u64,
     /// Its text, hostile until escaped.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -239,11 +238,11 @@ pub struct Exchanged {
     /// Its content in base64, if the content is not UTF-8.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub body_base64: Option<String>,
-    /// The state of a sent letter; none for a received letter.
+    /// The state of a sent message; none for a received message.
     pub state: Option<LetterState>,
     /// Why it failed or waits; may be empty. Hostile text until escaped.
     pub why: String,
-    /// Whether a person has read it. A received letter is read on this node, a sent letter on the other node.
+    /// Whether it has been read. A received message is read on this node, a sent message on the other node.
     pub read: bool,
     /// Whether its sender was a stranger: a node that this node had neither seen in the network nor written to.
     pub request: bool,
@@ -293,28 +292,28 @@ impl From<ConversationLetter> for Exchanged {
     }
 }
 
-/// Answer to `GET inbox`.
+/// Response to `GET inbox`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Inbox {
-    /// The letters, oldest first.
+    /// The messages, oldest first.
     pub letters: Vec<Received>,
-    /// Number of all unread letters, including the letters in this answer and those lent to other callers.
+    /// Number of all unread messages, including the messages in this response and those leased to other callers.
     #[serde(default)]
     pub unread: u64,
-    /// Number of unread letters that are not lent, so that the next request gets them. If the request names a node in
-    /// `with`, only letters from that node count.
+    /// Number of unread messages that are not leased, so that the next request gets them. If the request names a node
+    /// in `with`, only messages from that node count.
     #[serde(default)]
     pub more: u64,
-    /// Number of unread letters that are lent to other callers. If the request names a node in `with`, only letters
+    /// Number of unread messages that are leased to other callers. If the request names a node in `with`, only messages
     /// from that node count.
     #[serde(default)]
     pub lent: u64,
 }
 
-/// A received letter. It has either `text` or `body_base64`.
+/// A received message. It has either `text` or `body_base64`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Received {
-    /// Its id. Letters of different senders may have the same id.
+    /// Its id. Messages of different senders may have the same id.
     pub id: HexLetter,
     /// Its sender.
     pub from: HexId,
@@ -330,9 +329,9 @@ pub struct Received {
     pub created_ms: u64,
     /// Unix milliseconds when it was received.
     pub received_ms: u64,
-    /// Its number among all received letters.
+    /// Its number among all received messages.
     pub seq: u64,
-    /// Whether it was shown to a person before.
+    /// Whether it was already read.
     pub read: bool,
     /// Whether its sender was a stranger: a node that this node had neither seen in the network nor written to.
     pub request: bool,
@@ -357,20 +356,20 @@ impl Received {
     }
 }
 
-/// Answer to `GET relays`.
+/// Response to `GET relays`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Relays {
     /// Whether this node forwards packets for others.
     pub volunteer: bool,
-    /// Whether this node keeps letters for absent nodes.
+    /// Whether this node stores messages for offline nodes.
     pub mailbox: bool,
     /// All other nodes that are alive, sorted by id.
     pub nodes: Vec<Relay>,
-    /// Nodes that agreed to keep letters for this node.
+    /// Nodes that agreed to store messages for this node.
     pub mailboxes: Vec<Mailbox>,
-    /// How many letters this node keeps for absent nodes.
+    /// How many messages this node keeps for offline nodes.
     pub kept: Kept,
-    /// Counters of packets and letters, by name.
+    /// Counters of packets and messages, by name.
     #[serde(default)]
     pub counters: BTreeMap<String, u64>,
 }
@@ -384,19 +383,19 @@ pub struct Relay {
     pub label: String,
     /// Whether it volunteers to forward packets.
     pub volunteer: bool,
-    /// Whether it volunteers to keep letters.
+    /// Whether it volunteers to keep messages.
     pub mailbox: bool,
-    /// `ready` if letters can go through it; otherwise the reason: `no key` or `quarantined`.
+    /// `ready` if messages can go through it; otherwise the reason: `no key` or `quarantined`.
     pub state: String,
     /// Whether it is a guard: one of the few nodes that this node uses as first relays for a long time.
     pub guard: bool,
     /// Number of paths through it that led to a receipt.
     pub delivered: u64,
-    /// Number of paths through it that brought no answer in time.
+    /// Number of paths through it that timed out.
     pub silent: u64,
 }
 
-/// A node that keeps letters for this node.
+/// A node that stores messages for this node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Mailbox {
     /// The node.
@@ -405,12 +404,12 @@ pub struct Mailbox {
     pub label: String,
 }
 
-/// How many letters this node keeps for absent nodes.
+/// How many messages this node keeps for offline nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Kept {
-    /// Number of absent nodes for which this node keeps letters.
+    /// Number of offline nodes for which this node stores messages.
     pub readers: u64,
-    /// Number of letters that this node keeps for absent nodes.
+    /// Number of messages that this node keeps for offline nodes.
     pub letters: u64,
 }
 
@@ -439,10 +438,10 @@ impl Relays {
     }
 }
 
-/// The event `letter`: a letter was received and is on the disk.
+/// The event `letter`: a message was received and is on disk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct CameEvent {
-    /// The letter.
+    /// The message.
     pub id: HexLetter,
     /// Its sender.
     pub from: HexId,
@@ -450,22 +449,22 @@ pub struct CameEvent {
     pub at_ms: u64,
 }
 
-/// The event `deleted`: letters from or to another node were deleted on this node. Either a user of this node deleted
+/// The event `deleted`: messages from or to another node were deleted on this node. Either a user of this node deleted
 /// them, or the other node withdrew them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct DeletedEvent {
     /// The other node.
     pub with: HexId,
-    /// When the letters were deleted, Unix milliseconds.
+    /// When the messages were deleted, Unix milliseconds.
     pub at_ms: u64,
 }
 
-/// The event `outbox`: the state of a sent letter has changed.
+/// The event `outbox`: the state of a sent message has changed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct OutboxEvent {
-    /// The letter.
+    /// The message.
     pub id: HexLetter,
-    /// Its reader.
+    /// Its recipient.
     pub to: HexId,
     /// Its new state.
     pub state: LetterState,
@@ -475,7 +474,7 @@ pub struct OutboxEvent {
     pub at_ms: u64,
 }
 
-/// The event `missed`: this stream was read too slowly, and some events about letters were lost.
+/// The event `missed`: this stream was read too slowly, and some events about messages were lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Missed {
     /// The number of lost events.

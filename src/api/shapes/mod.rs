@@ -114,7 +114,7 @@ impl From<view::NodeState> for NodeState {
     }
 }
 
-/// Whether something needs a person's attention.
+/// Whether something needs attention.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Health {
@@ -124,7 +124,7 @@ pub enum Health {
     Degraded,
 }
 
-/// Answer to `GET status`.
+/// Response to `GET status`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Status {
     /// The id of this node.
@@ -144,14 +144,14 @@ pub struct Status {
     pub nodes_alive: usize,
     /// Number of links that are up.
     pub links: usize,
-    /// Number of handshakes under way.
+    /// Number of handshakes in progress.
     #[serde(default)]
     pub handshakes: usize,
     /// True if a link is up, or if no address to join is configured.
     pub joined: bool,
     /// Degraded if there is a problem.
     pub health: Health,
-    /// Problems that need a person's attention.
+    /// Problems that need attention.
     pub problems: Vec<String>,
     /// How the clock of this machine differs from the clocks of other nodes; none if the clock is right. `problems` has
     /// the same text.
@@ -168,7 +168,7 @@ pub struct Status {
     pub nat: NatWord,
 }
 
-/// Answer to `GET graph`, and the content of `peers.json`.
+/// Response to `GET graph`, and the content of `peers.json`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Graph {
     /// The node that made this graph from what it knows.
@@ -197,10 +197,10 @@ pub struct Node {
     pub addrs: Vec<SocketAddr>,
     /// Unix milliseconds of its last change of state.
     pub since_ms: u64,
-    /// Whether it volunteers to forward letters.
+    /// Whether it volunteers to relay messages.
     #[serde(default)]
     pub relay: bool,
-    /// Whether it volunteers to keep letters for absent nodes.
+    /// Whether it volunteers to store messages for offline nodes.
     #[serde(default)]
     pub mailbox: bool,
 }
@@ -208,9 +208,9 @@ pub struct Node {
 /// One link of the graph.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Link {
-    /// The node that dialled.
+    /// The node that opened the connection.
     pub from: HexId,
-    /// The node that was dialled.
+    /// The node that accepted the connection.
     pub to: HexId,
     /// Round-trip time, microseconds; 0 if not measured yet.
     pub rtt_us: u32,
@@ -260,7 +260,7 @@ impl From<&LinkView> for Link {
     }
 }
 
-/// Answer to `GET path/{who}`.
+/// Response to `GET path/{who}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Path {
     /// The node that the path leads to.
@@ -312,7 +312,7 @@ impl From<Result<messages::TraceReport, messages::Refused>> for Walk {
     }
 }
 
-/// Answer to `GET why/{who}`.
+/// Response to `GET why/{who}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Why {
     /// The node.

@@ -13,7 +13,7 @@ use crate::mesh::NodeId;
 use crate::mesh::record::Direction;
 use crate::mesh::view::{NodeView, View};
 
-/// Answer to `GET peers`: all other known nodes, linked or not, sorted by label and id.
+/// Response to `GET peers`: all other known nodes, linked or not, sorted by label and id.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Peers {
     /// The peers.
@@ -36,13 +36,13 @@ pub struct Peer {
     pub direction: Option<Direction>,
     /// Round-trip time of the link, microseconds.
     pub rtt_us: Option<u32>,
-    /// The address of the link. Without a link, an address that was dialled or that the node announces.
+    /// The address of the link. Without a link, an address that was tried or that the node announces.
     #[schema(value_type = Option<String>, example = "127.0.0.1:9001")]
     pub addr: Option<SocketAddr>,
     /// When the link last changed, Unix milliseconds. For a node that is known from the graph alone: when its state
     /// last changed.
     pub since_ms: u64,
-    /// Whether a person has pinned it.
+    /// Whether it is pinned.
     #[serde(default)]
     pub pinned: bool,
     /// Whether it is banned.
@@ -51,7 +51,7 @@ pub struct Peer {
     /// What prevents a link; none if nothing does.
     #[serde(default)]
     pub problem: Option<String>,
-    /// The nodes that carry the link, if it is not direct.
+    /// The nodes that relay the connection, if it is not direct.
     #[serde(default)]
     pub over: Vec<HexId>,
     /// Why there is no direct link, if the node is reached over other nodes.

@@ -29,14 +29,14 @@ impl From<HexFile> for String {
     }
 }
 
-/// Answer to `GET transfers`: the running transfers and the last ended ones, oldest first.
+/// Response to `GET transfers`: the running transfers and the last ended ones, oldest first.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Transfers {
     /// The transfers.
     pub transfers: Vec<Transfer>,
 }
 
-/// A share or a download: the answer to `GET transfers/{transfer}`, and a row of [`Transfers`].
+/// A share or a download: the response to `GET transfers/{transfer}`, and a row of [`Transfers`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Transfer {
     /// Its number, valid until the daemon stops.
@@ -83,13 +83,13 @@ pub struct Transfer {
     /// Unix milliseconds when it began.
     #[serde(default)]
     pub since_ms: u64,
-    /// What was left out of a shared directory, with the reasons; hostile text until escaped.
+    /// What was skipped in a shared directory, with the reasons; hostile text until escaped.
     #[serde(default)]
     pub left_out: Vec<String>,
     /// Earlier shares of the same path. Their tickets no longer work.
     #[serde(default)]
     pub replaced: Vec<HexFile>,
-    /// Up to 16 peers that got pieces of the file from this node since the daemon started, the fastest first.
+    /// Up to 16 peers that downloaded pieces of the file from this node since the daemon started, the fastest first.
     #[serde(default)]
     pub receivers: Vec<Receiver>,
 }
@@ -218,7 +218,7 @@ pub struct Receiver {
     pub label: String,
     /// Bytes sent to it.
     pub bytes: u64,
-    /// Bytes per second that it got in the last seconds; 0 if it gets nothing now.
+    /// Bytes per second that it downloaded in the last seconds; 0 if it is idle.
     pub bytes_per_second: u64,
 }
 
@@ -277,7 +277,7 @@ impl From<&messages::Transfer> for Transfer {
     }
 }
 
-/// Answer to `GET pieces`: the files that this node knows, sorted by name.
+/// Response to `GET pieces`: the files that this node knows, sorted by name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Pieces {
     /// The files.
@@ -312,7 +312,7 @@ pub struct File {
     pub ticket: String,
     /// What is wrong with it; hostile text until escaped.
     pub problem: Option<String>,
-    /// Up to 16 peers that got pieces of the file from this node since the daemon started, the fastest first.
+    /// Up to 16 peers that downloaded pieces of the file from this node since the daemon started, the fastest first.
     #[serde(default)]
     pub receivers: Vec<Receiver>,
     /// The only nodes that may download it from this node; empty for a received private file. Null if it is public.
