@@ -257,7 +257,11 @@ fn verbs_without_a_daemon_say_how_to_start_one() {
         &["letters", "show", "3f2a91bc"],
         &["relays"],
     ] {
-        failed(&run(home.path(), verb), 3, &["no daemon to ask", "start it with: node"]);
+        failed(
+            &run(home.path(), verb),
+            3,
+            &["kith is not running", "try: set one up with: node up"],
+        );
     }
     let done = run(home.path(), &["-c", "config", "-p", "bob", "status"]);
     failed(&done, 3, &["node -c config -p bob"]);
@@ -268,7 +272,7 @@ fn verbs_without_a_daemon_say_how_to_start_one() {
     let mut command = program(keep.path());
     let done = command.env("KITH_STATE", &state).arg("status").output().expect("starts");
     let start = format!("start it with: node -s state.dir={}\n", state.display());
-    failed(&Done::of(done), 3, &["no daemon to ask", &start]);
+    failed(&Done::of(done), 3, &["kith is not running", &start]);
     let done = run(home.path(), &["-s", "state.dir=my state", "status"]);
     failed(&done, 3, &["start it with: node -s 'state.dir=my state'\n"]);
 }
@@ -337,8 +341,8 @@ fn letters_that_are_none_are_told_with_what_to_do() {
             &["the limit of 1.0 MiB (1048576 bytes)", "try: send it as a file: node send"],
         ),
         (&["--file", "gone"], &["cannot read gone: No such file", "try: give an existing file"]),
-        (&["--file", "."], &[". cannot be read: Is a directory"]),
-        (&["--file", "\u{1b}[2J"], &["cannot be read"]),
+        (&["--file", "."], &["cannot read .: Is a directory"]),
+        (&["--file", "\u{1b}[2J"], &["cannot read \\u{1b}[2J"]),
         (&["--msg", "hi", "-"], &["cannot be used with"]),
         (&["--msg", "hi", "--file", "empty"], &["cannot be used with"]),
         (&["hi"], &["invalid value 'hi'"]),
@@ -365,7 +369,11 @@ fn letters_that_are_none_are_told_with_what_to_do() {
     }
     failed(&run(home.path(), &["letters", "show"]), 2, &["<ID>"]);
     // These arguments are valid, so the error is that no daemon runs.
-    failed(&run(home.path(), &[&to[..], &["--file", "fits"]].concat()), 3, &["no daemon to ask"]);
+    failed(
+        &run(home.path(), &[&to[..], &["--file", "fits"]].concat()),
+        3,
+        &["kith is not running"],
+    );
 }
 
 #[test]
@@ -481,7 +489,7 @@ fn a_full_disk_is_told_at_the_start_and_survived_while_running() {
     wait_until("a link on a full disk", || alice.linked(&bob.id));
     let pinned = alice.ask(&["pin", "bob"]);
     failed(&pinned, 1, &["cannot pin", "only until the next start", "no space left"]);
-    wait_until("the complaint", || alice.stderr().contains("not saved"));
+    wait_until("the complaint", || alice.stderr().contains("cannot save the address book"));
     alice.assert_well();
     fs::remove_file(disk.0.join("ballast")).expect("ours");
     wait_until("saved at last", || alice.stderr().contains("works again"));

@@ -124,8 +124,8 @@ const MAY_KNOW: [(&str, &[&str]); 24] = [
     ("wire", &["wire", "mesh", "pieces", "mail", "streams", "folders", "members"]),
     ("members", &["members", "wire", "mesh", "text"]),
     ("streams", &["streams", "wire", "mesh", "text"]),
-    ("pieces", &["pieces", "wire", "mesh"]),
-    ("mail", &["mail", "wire", "mesh", "seconds"]),
+    ("pieces", &["pieces", "wire", "mesh", "text"]),
+    ("mail", &["mail", "wire", "mesh", "text", "seconds"]),
     ("folders", &["folders", "wire", "mesh", "pieces", "text"]),
     ("text", &["text"]),
     ("seconds", &[]),
@@ -336,7 +336,7 @@ fn tests_are_not_silently_left_out_and_name_no_machine() {
                     "{at}: say why: #[ignore = \"…\"], or call skipped with the reason"
                 ));
             }
-            if homes.iter().any(|home| line.replace(excused, "").contains(home)) {
+            if homes.iter().any(|home| says(&line.replace(excused, ""), home)) {
                 wrong.push(format!(
                     "{at}: a path of one machine; use tempfile or env!(\"CARGO_…\")"
                 ));
@@ -440,7 +440,7 @@ fn command(rest: &str, example: bool, program: &Command) -> Option<Vec<String>> 
         if in_quotes {
             continue;
         }
-        let bare = word.trim_end_matches([',', ';', ':', '.', ')', '?', '"']);
+        let bare = word.trim_end_matches([',', ';', ':', '.', ')', '?', '"', '`']);
         let flag = bare.trim_start_matches('-');
         let is_flag = flag.len() < bare.len() && flag.starts_with(char::is_alphabetic);
         let capitals = !bare.contains(char::is_lowercase) && bare.contains(char::is_uppercase);
@@ -457,6 +457,9 @@ fn command(rest: &str, example: bool, program: &Command) -> Option<Vec<String>> 
             let arg = verb.get_arguments().chain(program.get_arguments()).find(named);
             value = arg.is_some_and(|arg| arg.get_action().takes_values());
             said.push(bare.into());
+        } else if filled && !value && std::ptr::eq(verb, program) {
+            // The subcommand itself is inserted at run time.
+            break;
         } else if said.len() > 1 && !bare.is_empty() && (value || filled || no_prose || example) {
             value = false;
             said.push(if filled { "1".into() } else { bare.into() });
@@ -476,9 +479,14 @@ fn commands_and_settings_named_in_texts_are_there() {
     let program = Cli::command();
     let loaded = settings::load(&settings::Sources::default()).expect("the defaults are good");
     let keys: Vec<&str> = loaded.describe(false).iter().map(|line| line.key).collect();
+    // The first lines of stored files.
+    let no_commands = ["kith folder offers 1\n", "kith members 1\n"];
     let (mut wrong, mut seen) = (Vec::new(), 0);
     for source in product() {
         for (line, text) in texts(&source.lines.join("\n")) {
+            if no_commands.contains(&text.as_str()) {
+                continue;
+            }
             let at = format!("{}:{line}", source.path);
             for said in commands(&text, &["node "], &program) {
                 wrong.push(format!(

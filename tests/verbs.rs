@@ -294,5 +294,5 @@ fn twenty_mistakes_are_named_with_key_value_range_and_layer() {
     }
     let good = run(home.path(), &["check"]);
     assert_eq!(good.code, Some(0), "{good:?}");
-    assert!(good.stdout.ends_with(" settings, all good\n"), "{good:?}");
+    assert!(good.stdout.ends_with(" settings, all valid\n"), "{good:?}");
 }

@@ -127,7 +127,7 @@ fn alice_and_bob() -> (Node, Node) {
 fn the_full_screen_shows_the_daemon_and_gives_the_terminal_back() {
     let (alice, bob) = alice_and_bob();
     let mut top = Terminal::run(&alice, "top", (80, 24), &[]);
-    top.printed.wait_for(&["alice", "Peers", "bob", bob.short(), "Transfers", "Letters", "Log"]);
+    top.printed.wait_for(&["alice", "Peers", "bob", bob.short(), "Transfers", "Messages", "Log"]);
     top.press("?");
     top.printed.wait_for(&["quit", "PgUp"]);
     top.press("?q");
@@ -172,7 +172,7 @@ fn without_a_terminal_or_a_daemon_there_is_no_full_screen() {
     let gone = Terminal::run(&alice, "top", (80, 24), &[("KITH_STATE", "nowhere")]);
     let (code, text) = gone.end();
     assert_eq!(code, Some(3), "{text:?}");
-    assert!(text.contains("no daemon to ask") && !text.contains("\u{1b}[?1049h"), "{text:?}");
+    assert!(text.contains("kith is not running") && !text.contains("\u{1b}[?1049h"), "{text:?}");
 }
 
 #[test]

@@ -63,7 +63,7 @@ fn a_reload_names_a_value_that_the_web_ui_overrides_until_the_override_is_droppe
         assert!(said.contains(part), "{said}");
     }
     fs::write(&chosen, "").expect("ours");
-    assert_eq!(node.tell(&["reload"]).trim(), "read again\napplied: network.period");
+    assert_eq!(node.tell(&["reload"]).trim(), "configuration reloaded\napplied: network.period");
 }
 
 #[test]
@@ -106,7 +106,7 @@ fn a_reload_applies_what_it_can_and_says_what_waits_for_a_restart() {
         line.unwrap_or_else(|| panic!("{key} in {lines}"))
     };
     let name = running(&node, "network.name");
-    assert_eq!(node.tell(&["reload"]).trim(), "read again: nothing changed");
+    assert_eq!(node.tell(&["reload"]).trim(), "configuration reloaded: nothing changed");
 
     fs::write(&file, "[network]\nperiod = 7\nname = \"other\"\n").expect("ours");
     let said = node.tell(&["reload"]);

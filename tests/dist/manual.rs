@@ -103,7 +103,7 @@ fn it_speaks_of_itself_by_the_name_it_was_called() {
         (&["push", "--help"], "Usage: kith push"),
         (&["man"], ".TH KITH 1 "),
         (&["completions", "bash"], "complete -F _kith"),
-        (&["status"], "start it with: kith"),
+        (&["status"], "set one up with: kith up"),
         (&["-c", "config", "-p", "bob", "peers"], "start it with: kith -c config -p bob"),
         (&["--port", "1", "stop"], "kith connect ADDR"),
         (&["init", "mine"], "start it with: kith -c /"),

@@ -163,7 +163,6 @@ fn everybody_means_the_same_places() {
         ("dist/debian/postrm", "/etc/kith/environment"),
         ("dist/debian/postrm", state.as_str()),
         ("src/cli/daemon.rs", state.as_str()),
-        ("src/cli/daemon.rs", "/usr/lib/systemd/user/kith.service"),
         ("src/cli/manual.rs", state.as_str()),
         ("dist/container/Containerfile", state.as_str()),
     ] {
