@@ -152,8 +152,10 @@ fn about(invitation: &Invitation) -> String {
         text += &warning;
     }
     if invitation.known_only {
-        text += "The settings let in known nodes only: also name the new one's id here, in network.allow or with \
-                 node pin ID.\n";
+        text += &format!(
+            "This node accepts only known nodes: also add the new node's id here, to network.allow or with \
+             {KITH} pin ID.\n"
+        );
     }
     text
 }
@@ -215,7 +217,7 @@ mod tests {
         This network has no secret: whoever reaches one of its addresses can join, even without this line.
         To set one, write the same network.secret into the settings of each machine and start them again.
         It works on this machine only: others cannot dial 127.0.0.1:8100. The settings network.controller.listen.addr and advertise say where this node can be dialled.
-        The settings let in known nodes only: also name the new one's id here, in network.allow or with node pin ID.
+        This node accepts only known nodes: also add the new node's id here, to network.allow or with kith pin ID.
         ");
     }
 

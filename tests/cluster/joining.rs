@@ -29,7 +29,11 @@ fn a_name_is_joined_and_one_that_leads_nowhere_is_a_problem() {
     wait_until("a link by a name", || second.linked(&first.id));
     let lost = node("carol").arg("--connect").arg("no.such.name.invalid:1").start();
     let problems = || lost.json("status")["problems"].to_string();
-    wait_or_say("the name", || problems().contains("no.such.name.invalid:1 cannot"), problems);
+    wait_or_say(
+        "the name",
+        || problems().contains("cannot resolve no.such.name.invalid:1"),
+        problems,
+    );
     let status = lost.json("status");
     assert_eq!((&status["joined"], &status["health"]), (&false.into(), &"degraded".into()));
     assert!(lost.tell(&["peers"]).contains("no.such.name"));

@@ -94,9 +94,9 @@ pub fn offer(flags: &Flags, args: &OfferArgs, style: TerminalStyle) -> Result<()
     }
     let to = audience(&to);
     let until = if saved { "" } else { " until kith stops (no state directory)" };
-    let usage = format!("{PROGRAM} forward LOCAL_PORT");
     print(&format!(
-        "offering {service} as port {port} to {to}{until}\non the other machine: {usage} {}:{port}\n",
+        "offering {service} as port {port} to {to}{until}\non the other machine: \
+         {PROGRAM} forward LOCAL_PORT {}:{port}\n",
         escape(&node)
     ))
 }

@@ -269,8 +269,9 @@ fn not_started(mut log: LogReader, fallback: String) -> CliError {
     let reasons =
         last.iter().map(|line| line.split_once("] ").map_or(*line, |(_, text)| text).to_owned());
     let reasons = if last.is_empty() { vec![fallback] } else { reasons.collect() };
-    let remedy =
-        format!("fix the cause, for example with {KITH} config set, and run {KITH} up again");
+    let remedy = format!(
+        "fix the cause, for example with {KITH} config set KEY VALUE, and run {KITH} up again"
+    );
     CliError::new(Exit::Failed, "kith did not start", String::new(), &remedy).because(reasons)
 }
 
