@@ -107,7 +107,7 @@ test("the link that skips to the content keeps the view", world.page({ graph: tr
   await visit.drawn();
 }));
 
-test("without the daemon the page says so, and a link brings it back", world.page({}, async (visit, t, five) => {
+test("without the daemon the page says so, and stays signed in across its restart", world.page({}, async (visit, t, five) => {
   const { page } = visit;
   visit.allow(REFUSED, GONE);
   const killed = await five.alice.kill();
@@ -117,9 +117,10 @@ test("without the daemon the page says so, and a link brings it back", world.pag
   assert.equal(await page.locator("[data-device]").count(), 4, "what was known stays in sight");
   await visit.shot("daemon-gone");
   await five.alice.start();
-  await until("the session is over, since the daemon is another", async () => /Session expired/.test(await gate(page).innerText()), 30_000);
-  await visit.shot("session-over");
-  await enterAgain(visit, five);
+  await until("it is live again", async () => (await stream(page)) === "live", 30_000);
+  assert.equal(await gate(page).count(), 0);
+  await page.reload();
+  await until("all are listed", async () => (await page.locator("[data-device]").count()) === 4);
 }));
 
 test("when only the connection was lost the page goes on by itself", async (t) => {

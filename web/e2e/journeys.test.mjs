@@ -15,7 +15,8 @@ const LETTER_MS = 40_000;
 const world = suite();
 
 for (const [width, height] of SIZES) {
-  for (const dark of [false, true]) {
+  // The colours do not depend on the width, so the middle one runs in one theme.
+  for (const dark of width === 1024 ? [false] : [false, true]) {
     const name = `${width}-${dark ? "dark" : "light"}`;
     const options = { width, height, dark, phone: width < 500 };
     test(`the eleven journeys, ${name}`, { timeout: 240_000 }, world.page(options, (visit, t, five) => journeys(visit, t, five, name)));

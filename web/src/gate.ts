@@ -17,7 +17,7 @@ export function shut(title: string, words: string): void {
       h("h1", {}, title),
       h("p", {}, words),
       h("pre", {}, h("code", {}, "kith open")),
-      muted("Add the -c and -p flags that kith was started with, if any. The link it prints works once and expires after ten minutes."),
+      muted("For a remote device, add its name. Add -c and -p if kith was started with them. Each link works once, within ten minutes."),
     ),
   );
   document.title = "kith";
@@ -27,6 +27,6 @@ export const shutOver = (): void =>
   shut("Session expired", "To sign in again, run:");
 
 export const shutOut = (): void =>
-  shut("Sign in", "To get a sign-in link, run this on the device:");
+  shut("Sign in", "To get a sign-in link, run:");
 
 export const shutLeft = (): void => shut("Signed out", "This browser no longer has access. To sign in again, run:");

@@ -13,6 +13,8 @@ const CHARACTERS_MAX = 140;
 export const PREVIEWED_MAX = 4000;
 /** Most files of received messages that are remembered; the newest ones. */
 const FILES_MAX = 100;
+/** How long a file counts as waiting, as for `kith receive`. Files from unknown devices never do. */
+const WAITING_MS = 30 * 86_400_000;
 
 /** A file whose ticket came in a message. */
 export interface SentFile extends Ticket {
@@ -54,6 +56,7 @@ export class Previews {
         for (const [at, letter] of letters.entries()) {
           const split = splits[at] as Split;
           const preview = previewOf(letter, split);
+          if (letter.request || Date.now() - letter.received_ms > WAITING_MS) continue;
           for (const file of split.files) this.files.set(file.file_id, { ...file, message: preview });
           this.#newest.set(letter.from, preview);
           if (!first) fresh.push(preview);

@@ -91,6 +91,16 @@ const tests = {
     const { ticket } = await (await act("file-ticket", { name: "lake.jpg" })).json();
     await act("letter", { node: "carol", text: `lake.jpg\n${ticket}` });
     assert.match(await item("file").textContent(), /^File from carollake\.jpgDownload 12 MiB/);
+    const other = await (await act("file-ticket", { name: "spam.exe" })).json();
+    await act("letter", { node: "dave", text: other.ticket });
+    await drawn(page, "[data-attention=file]", 2);
+    await page.click('[data-attention=message]:has-text("dave") button');
+    await page.click(".delete-all");
+    await page.click("dialog [type=submit]");
+    await page.waitForSelector("form[name=write-to]");
+    await tab(page, "dashboard");
+    await page.waitForSelector('[data-attention=file]:has-text("carol")');
+    assert.equal(await item("file").count(), 1, "the file of a deleted message no longer waits");
     await page.click("[data-fix=ignore]");
     await page.reload();
     await page.waitForSelector('[data-attention=message]:has-text("lake.jpg")');

@@ -158,8 +158,8 @@ export function dashboardPanel(app: App, { folders, peers, letters }: Sources): 
       folders: all,
       offers: folders.value.offers ?? [],
       conversations: letters.conversations(),
-      preview: (id) => letters.previews.of(id)?.text ?? "",
-      sent: [...letters.previews.files.values()].filter(({ file_id: id }) => !done.includes(id)).reverse(),
+      preview: (id) => letters.previews().of(id)?.text ?? "",
+      sent: [...letters.previews().files.values()].filter(({ file_id: id }) => !done.includes(id)).reverse(),
     });
     itemBox.hidden = items.length === 0;
     moreItems.hidden = items.length <= itemsMax || itemsMax === ITEMS_MAX;

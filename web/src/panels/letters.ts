@@ -18,7 +18,7 @@ import { Thread } from "./thread";
 
 export interface LettersPanel extends Panel {
   conversations: () => readonly Conversation[];
-  previews: Previews;
+  previews: () => Previews;
   /** How many letters are unread. */
   unread: () => number;
 }
@@ -34,7 +34,7 @@ export function lettersPanel(app: App, changed: () => void): LettersPanel {
     begin.reset();
   });
   const overview = h("div", {}, begin, none, list, noticesSwitch());
-  const previews = new Previews();
+  let previews = new Previews();
   const tickets = new Tickets(() => show(letters.value?.conversations ?? []));
   const thread = new Thread(app, () => go("letters"), () => letters.stale());
   const element = h("div", {}, overview, thread.element);
@@ -97,9 +97,11 @@ export function lettersPanel(app: App, changed: () => void): LettersPanel {
     unread,
     badge: () => String(unread() || ""),
     hear: (state, before) => {
+      // Previews and waiting files of deleted messages must go.
+      if (state.deletions !== before.deletions) previews = new Previews();
       if (state.whole !== before.whole || state.letterNews !== before.letterNews) letters.stale();
     },
-    previews,
+    previews: () => previews,
     conversations: () => letters.value?.conversations ?? [],
     open: (query) => (query.get("with") ? open(query.get("with") ?? "") : close()),
     update: (state, before) => {

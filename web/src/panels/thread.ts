@@ -231,7 +231,7 @@ export class Thread {
   /** The reason for its state, or its relays. */
   #note({ why, hops }: Sent): string {
     const { nodes } = this.app.store.state;
-    return why || (hops?.length ? `via ${hops.map((hop) => nameOf(nodes.get(hop), hop)).join(" and ")}` : "");
+    return why || (hops?.length ? `via ${hops.map((hop) => nameOf(nodes.get(hop), hop)).join(", ")}` : "");
   }
 
   show(): void {
