@@ -1,4 +1,4 @@
-//! Alarms: lasting problems of this daemon that a person should know about. `node status`, `/readyz` and `node doctor`
+//! Alarms: lasting problems of this daemon that a person should know about. `kith status`, `/readyz` and `kith doctor`
 //! show them.
 //!
 //! The module that detects a problem raises an alarm, and clears the alarm when the problem is over. Alarms are the
@@ -16,7 +16,7 @@ use utoipa::ToSchema;
 pub enum Topic {
     /// The address book, with pins and bans, cannot be saved.
     AddressBook,
-    /// Letters cannot be saved.
+    /// Messages cannot be saved.
     Mail,
     /// Other nodes show that the clock is wrong.
     Clock,
@@ -24,7 +24,7 @@ pub enum Topic {
     StateDirectory,
     /// The address book could not be read and was set aside.
     AddressBookLost,
-    /// The letters could not be read and were set aside.
+    /// The message database could not be read and were set aside.
     MailLost,
     /// The list of files could not be read and was set aside.
     FilesLost,

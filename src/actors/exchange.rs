@@ -165,7 +165,7 @@ impl Exchange {
         let owed = frame.is_owed();
         let Err(error) = link.try_send(&Frame::Pieces(frame)) else { return };
         if owed && error == SendError::Full {
-            return self.close(peer, "it asks and does not read our answers".into());
+            return self.close(peer, "it sends requests without reading the responses".into());
         }
         log::debug!(peer:%; "a message about files to {} not sent: {error}", peer.short());
     }

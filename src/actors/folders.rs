@@ -235,7 +235,7 @@ impl Driver for FoldersDriver {
                 let call = move |store: &FolderStore| store.remember_key(&folder, member, writes);
                 actor.ports.writer.run(ctx, call, |_, saved, _| {
                     if let Err(error) = saved {
-                        log::warn!("a member of a folder is not remembered: {error}");
+                        log::warn!("cannot save a folder member: {error}");
                     }
                 });
             }

@@ -243,7 +243,7 @@ impl Supervisor {
         }
         let (wait, generation) = (self.leaf_wait, self.generation);
         self.leaf_wait = (self.leaf_wait * 2).min(LEAF_WAIT_MAX);
-        log::warn!("{child:?} ended; starting it again in {} ms", wait.as_millis());
+        log::warn!("{child:?} ended; restarting it in {} ms", wait.as_millis());
         ctx.run_later(wait, move |supervisor, ctx| {
             if supervisor.stopping || supervisor.generation != generation {
                 return;
@@ -266,7 +266,7 @@ impl Supervisor {
             log::error!("{failed:?} failed, the third failure within a minute: giving up");
             return exit(EXIT_INTERNAL);
         }
-        log::error!("{failed:?} failed; building all actors again");
+        log::error!("{failed:?} failed; restarting all actors");
         self.generation += 1;
         self.boot.shared.counters.rebuilds.add(1);
         self.boot.store.halt();
@@ -330,7 +330,7 @@ impl Supervisor {
         self.hooks.stop();
         self.boot.store.halt();
         ctx.run_later(STOP, |_, _| {
-            log::warn!("stopping took too long; ending now");
+            log::warn!("stopping took too long; exiting now");
             exit(0);
         });
         if let Some(listener) = self.listener.take() {

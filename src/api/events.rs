@@ -62,7 +62,7 @@ routes![events];
 /// `piece` (File) and the last lines of the log, `log` (LogLine). `whole` marks the end of these rows. Then the stream
 /// sends each new or changed row, and `gone` (Gone) for each removed row.
 ///
-/// The stream reports what happens to letters, even before `whole`: `letter` (CameEvent), `outbox` (OutboxEvent) and
+/// The stream reports message events, even before `whole`: `letter` (CameEvent), `outbox` (OutboxEvent) and
 /// `deleted` (DeletedEvent). `missed` (Missed) says that some of these events were lost.
 ///
 /// `folder` (FolderEvent) comes once for each synced folder, and again within 2 s when its state or problems change.
@@ -224,6 +224,6 @@ impl EventWriter {
 fn event(name: &str, row: impl Serialize, text: &mut String) {
     match serde_json::to_string(&Shaped::new(row)) {
         Ok(json) => *text += &format!("event: {name}\ndata: {json}\n\n"),
-        Err(error) => log::error!("an event of kind {name} cannot be written: {error}"),
+        Err(error) => log::error!("cannot serialize a {name} event: {error}"),
     }
 }

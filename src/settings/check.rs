@@ -33,9 +33,9 @@ pub(super) enum ValueType {
     Text { least: usize, most: usize },
     /// A text that is never shown; bound in bytes.
     Secret { most: usize },
-    /// The URL of a proxy, or an empty text. Its credentials are never shown.
+    /// The URL of a proxy, or an empty string. Its credentials are never shown.
     Proxy,
-    /// The id of a member list, `"none"`, or an empty text.
+    /// The id of a member list, `"none"`, or an empty string.
     MemberList,
     /// Log levels, global and for single modules; bound in bytes.
     Levels { most: usize },
@@ -96,15 +96,15 @@ impl ValueType {
                 format!("\"auto\" or seconds from {least} to {most}")
             }
             ValueType::Text { least, most } => {
-                format!("a text of {least} to {most} bytes without control characters")
+                format!("a string of {least} to {most} bytes without control characters")
             }
             ValueType::Secret { most } => {
-                format!("a text of 0 to {most} bytes without control characters")
+                format!("a string of 0 to {most} bytes without control characters")
             }
             ValueType::Proxy => {
                 "a URL such as \"http://HOST:3128\" or \"socks5://USER:PASSWORD@HOST:1080\"".into()
             }
-            ValueType::MemberList => "32 hex digits, \"none\", or an empty text".into(),
+            ValueType::MemberList => "32 hex digits, \"none\", or an empty string".into(),
             ValueType::Levels { most } => format!(
                 "levels such as \"info\" or \"warn,kith::net=debug\" (off, error, warn, info, debug, \
                  trace), at most {most} bytes"
@@ -113,7 +113,7 @@ impl ValueType {
                 let words: Vec<_> = words.iter().map(|word| format!("\"{word}\"")).collect();
                 words.join(" or ")
             }
-            ValueType::Path => "a path as text, without control characters".into(),
+            ValueType::Path => "a path without control characters".into(),
             ValueType::Ip => "an IP address such as \"::\" or \"127.0.0.1\"".into(),
             ValueType::Loopback => "a loopback address and port such as \"127.0.0.1:0\"".into(),
             ValueType::Addresses { most } => {
@@ -254,11 +254,11 @@ fn plain(value: &Value, least: usize, most: usize) -> Result<Value, Option<Strin
         {
             Ok(value.clone())
         }
-        Value::String(text) if text.ends_with(['\r', '\n']) => Err(Some(
-            "a line end belongs to it; save the file it comes from with Unix line ends".into(),
-        )),
+        Value::String(text) if text.ends_with(['\r', '\n']) => {
+            Err(Some("it contains a line break; save its file with Unix line endings".into()))
+        }
         Value::Integer(_) | Value::Float(_) | Value::Boolean(_) | Value::Datetime(_) => {
-            Err(Some("a text stands in quotes".into()))
+            Err(Some("put the value in quotes".into()))
         }
         _ => Err(None),
     }
@@ -282,7 +282,7 @@ fn choice(text: &str, words: &[&'static str]) -> Result<Value, Option<String>> {
 fn ip(text: &str) -> Result<Value, Option<String>> {
     let typed = word(text);
     let bare = typed.strip_prefix('[').and_then(|typed| typed.strip_suffix(']')).unwrap_or(&typed);
-    let port = || "the port is a setting of its own, network.controller.listen.port".to_owned();
+    let port = || "the port is a separate setting, network.controller.listen.port".to_owned();
     bare.parse()
         .map(|ip: ZonedIp| Value::from(ip.to_string()))
         .map_err(|_| typed.parse::<SocketAddr>().is_ok().then(port))
@@ -325,7 +325,7 @@ fn node_id(text: &str) -> Result<String, Option<String>> {
     let digits = id_digits(&word(text)).ok_or(None)?;
     let id = digits.parse().map(|id: NodeId| id.to_string());
     let is_short = (PRINTED_DIGITS..64).contains(&digits.len());
-    id.map_err(|_| is_short.then(|| "it is only the beginning of an id".into()))
+    id.map_err(|_| is_short.then(|| "the full id is required".into()))
 }
 
 /// Reads a list of texts, or one text with commas or blanks between its parts. Fails at the first wrong part.
@@ -344,21 +344,21 @@ fn list<'a, P: Iterator<Item = &'a str>>(
     let mut all = Vec::new();
     for item in items {
         let Some(text) = item.as_str() else {
-            return Err(Some(format!("{} is none", shown(item))));
+            return Err(Some(format!("{} is invalid", shown(item))));
         };
         for part in parts(text) {
             all.push(Value::from(read(part).map_err(|why| {
                 let part = shown(&Value::from(part));
                 Some(match why {
                     Some(why) => format!("{part}: {}", shown_text(&why)),
-                    None => format!("{part} is none"),
+                    None => format!("{part} is invalid"),
                 })
             })?));
         }
     }
     match all.len() <= most {
         true => Ok(Value::Array(all)),
-        false => Err(Some(format!("there are {}", all.len()))),
+        false => Err(Some(format!("found {}", all.len()))),
     }
 }
 
@@ -386,7 +386,7 @@ mod tests {
         let list = |items: &[&str]| Value::from(items.to_vec());
         let no_port = "\"a:b\": invalid port \"b\"; expected a number from 1 to 65535";
         assert_eq!(kind.accept(&list(&["a:1", "a:b"])), Err(Some(no_port.into())));
-        assert_eq!(kind.accept(&list(&["a:1", "a:2", "a:3"])), Err(Some("there are 3".into())));
+        assert_eq!(kind.accept(&list(&["a:1", "a:2", "a:3"])), Err(Some("found 3".into())));
         assert!(kind.accept(&list(&[])).is_ok());
     }
 
@@ -445,9 +445,9 @@ mod tests {
             (&seconds, "5,0".into(), "numbers cannot contain a comma"),
             (&seconds, "5 parsecs".into(), "unknown unit \"parsecs\"; valid units are ms, s,"),
             (&bytes, "100Mb".into(), "unknown unit \"Mb\""),
-            (&secret, 123_456.into(), "a text stands in quotes"),
-            (&secret, "abc\r".into(), "a line end belongs to it"),
-            (&ValueType::Ip, "127.0.0.1:80".into(), "the port is a setting of its own"),
+            (&secret, 123_456.into(), "put the value in quotes"),
+            (&secret, "abc\r".into(), "it contains a line break"),
+            (&ValueType::Ip, "127.0.0.1:80".into(), "the port is a separate setting"),
             (&ValueType::Loopback, "127.0.0.1".into(), "it has no port; write 127.0.0.1:0"),
             (&told, "192.0.2.7".into(), "it has no port; write 192.0.2.7:8100"),
         ] {

@@ -3,6 +3,7 @@
 use std::fs::read_to_string;
 
 use super::layer::DEFAULT_TOML;
+use crate::text::program::KITH;
 
 /// Where the documented default file may be: in the source tree, or installed by a package.
 const FILES: [&str; 2] = ["config/network/default.toml", "/usr/share/doc/kith/default.toml"];
@@ -15,6 +16,6 @@ pub fn explained() -> String {
         |file: &&str| read_to_string(file).is_ok_and(|text| text.lines().next() == first);
     match FILES.into_iter().find(explains) {
         Some(file) => format!("{file} explains every setting"),
-        None => "correct them; node check says when they are right".into(),
+        None => format!("correct them, then run {KITH} check"),
     }
 }

@@ -103,7 +103,7 @@ pub(super) fn position(text: &str, offset: usize) -> (usize, usize) {
 /// Recognises mistakes in a line that come from copying or from an editor.
 fn cause(line: &str) -> Option<&'static str> {
     if line.trim_start().starts_with("```") {
-        return Some("leave out the lines with ``` of the page it was copied from");
+        return Some("remove the Markdown code fences (```)");
     }
     let bare = without_strings(line);
     if bare.contains(['“', '”', '„', '‘', '’', '«', '»']) {
@@ -234,7 +234,7 @@ mod tests {
             ("label = “attic”", "curly quotes"),
             ("label = \"attic”", "curly quotes"),
             ("label\u{a0}= \"attic\"", "a no-break space"),
-            ("```toml", "leave out the lines with ```"),
+            ("```toml", "remove the Markdown code fences"),
         ] {
             let text = format!("[network]\nperiod = 5 # it’s fine\n{line}\n");
             let problem = from_toml(&text, Path::new("f.toml")).err().expect(line).to_string();

@@ -34,7 +34,7 @@ fn part(part: &str) -> Result<String, String> {
     };
     let module = module.trim();
     if !is_module(module) {
-        return Err(format!("\"{module}\" is no module; commas stand between levels"));
+        return Err(format!("\"{module}\" is not a module; separate levels with commas"));
     }
     match level(given) {
         Some(level) => Ok(format!("{module}={level}")),
@@ -55,7 +55,7 @@ fn is_module(text: &str) -> bool {
 fn no_level(text: &str) -> String {
     let near = nearest_of(text, LEVELS.iter().map(|level| (*level, *level)));
     let near = near.map_or_else(String::new, |level| format!("; did you mean {level}?"));
-    format!("\"{text}\" is no level and no module of kith{near}")
+    format!("\"{text}\" is not a log level or a module of kith{near}")
 }
 
 #[cfg(test)]
@@ -84,12 +84,12 @@ mod tests {
     #[test]
     fn a_word_that_is_no_level_does_not_silence_the_log() {
         for (text, why) in [
-            ("verbose", "\"verbose\" is no level and no module of kith"),
-            ("warn;", "\"warn;\" is no level and no module of kith; did you mean warn?"),
+            ("verbose", "\"verbose\" is not a log level or a module of kith"),
+            ("warn;", "\"warn;\" is not a log level or a module of kith; did you mean warn?"),
             ("inof", "did you mean info?"),
             ("warn; kith::net=debug", "commas stand between levels"),
-            ("kith=loud", "\"loud\" is no level"),
-            ("a=b=c", "\"b=c\" is no level"),
+            ("kith=loud", "\"loud\" is not a log level"),
+            ("a=b=c", "\"b=c\" is not a log level"),
         ] {
             let error = read(text).expect_err(text);
             assert!(error.contains(why), "{text}: {error}");

@@ -110,13 +110,11 @@ const SAME_EVERYWHERE: [&str; 2] = ["network.name", "network.secret"];
 /// Warns of invisible characters. With them, two texts may look the same but differ.
 fn invisible_difference(text: &str) -> Option<&'static str> {
     if text.trim() != text {
-        Some("the blank at its beginning or end is part of it: nodes link only if all have it")
+        Some("leading or trailing whitespace is part of the value, which must match on all nodes")
     } else if text.contains(|c| is_blank(c) && c != ' ') {
-        Some("it holds a character that is not seen: nodes link only if all have it")
+        Some("it contains an invisible character, and must match on all nodes")
     } else if text.contains(|c| matches!(c, '\u{300}'..='\u{36f}')) {
-        Some(
-            "its accents are characters of their own: typed on another system it may be another text",
-        )
+        Some("it contains combining accents, which another system may encode differently")
     } else {
         None
     }
@@ -141,7 +139,7 @@ fn unknown(key: &str, value: &Value, layer: String) -> SettingProblem {
         nearest: near.map(|row| {
             let variable = layer.to_lowercase().starts_with("kith__").then(|| variable(row.key));
             let variable =
-                variable.map_or_else(String::new, |name| format!(" Its variable is {name}"));
+                variable.map_or_else(String::new, |name| format!(" The variable is {name}"));
             format!("did you mean {}?{variable}", row.key)
         }),
         layer,

@@ -10,7 +10,7 @@ use toml::Value;
 #[non_exhaustive]
 pub enum SettingProblem {
     /// The setting does not exist.
-    #[error("{key}{} (from {layer}): there is no such setting{}", given(value), hint(nearest))]
+    #[error("{key}{} (from {layer}): unknown setting{}", given(value), hint(nearest))]
     UnknownKey {
         /// The key as written.
         key: String,
@@ -22,7 +22,7 @@ pub enum SettingProblem {
         nearest: Option<String>,
     },
     /// The key is a section, not a setting.
-    #[error("{key} (from {layer}): this is a section; in it are {}", names.join(", "))]
+    #[error("{key} (from {layer}): this is a section; it contains {}", names.join(", "))]
     Section {
         /// The section.
         key: String,
@@ -60,7 +60,7 @@ pub enum SettingProblem {
         other: String,
     },
     /// A file or the environment contains a setting twice.
-    #[error("{key} (from {layer}): already given in {first}; keep one of them")]
+    #[error("{key} (from {layer}): already set in {first}; keep one of them")]
     Duplicate {
         /// The setting.
         key: String,
@@ -77,8 +77,8 @@ pub enum SettingProblem {
     },
     /// The value of an environment variable is not UTF-8.
     #[error(
-        "{name} is not UTF-8; save the file it comes from as UTF-8, or write only plain letters and digits; the \
-         first other one is in {place}"
+        "{name} is not UTF-8; save the file it comes from as UTF-8, or use only ASCII; the first \
+         invalid character is at {place}"
     )]
     NotUtf8 {
         /// The variable.
@@ -107,13 +107,13 @@ pub enum SettingProblem {
         message: String,
     },
     /// The configuration directory does not exist.
-    #[error("there is no directory {} (-c names the directory that holds network/)", path.display())]
+    #[error("no such directory: {} (-c expects the directory that contains network/)", path.display())]
     NoDirectory {
         /// The missing directory.
         path: PathBuf,
     },
     /// The profile does not exist in the configuration directory.
-    #[error("there is no profile {name} in {}; {}{}", dir.display(), profiles(known), hint(nearest))]
+    #[error("no profile {name} in {}; {}{}", dir.display(), profiles(known), hint(nearest))]
     NoProfile {
         /// The missing profile.
         name: String,
@@ -126,7 +126,7 @@ pub enum SettingProblem {
     },
     /// The name of the profile is not a valid file name.
     #[error(
-        "-p {name}: a profile's name is 1 to 64 letters, digits, '-', '_' or '.', not first '.'"
+        "-p {name}: a profile name must be 1 to 64 letters, digits, '-', '_' or '.', not starting with '.'"
     )]
     BadProfileName {
         /// The name, shortened.
@@ -153,7 +153,7 @@ pub enum SettingProblem {
         message: String,
     },
     /// The checked values do not fit the typed settings. This is a bug in kith.
-    #[error("internal mistake in the table of settings: {message}")]
+    #[error("internal error in the settings table: {message}")]
     Internal {
         /// The message of the deserialiser.
         message: String,
@@ -228,7 +228,7 @@ impl SettingProblem {
                 flag("-p", name.clone(), Some(profiles(known)))
             }
             SettingProblem::BadProfileName { name } => {
-                let range = "1 to 64 letters, digits, '-', '_' or '.', not first '.'";
+                let range = "1 to 64 letters, digits, '-', '_' or '.', not starting with '.'";
                 flag("-p", name.clone(), Some(range.into()))
             }
             SettingProblem::PeerFile { path, layer, message: _ } => {
@@ -257,7 +257,7 @@ impl fmt::Display for Problems {
         match self.0.as_slice() {
             [only] => write!(f, "{only}"),
             all => {
-                write!(f, "{} problems in the settings", all.len())?;
+                write!(f, "{} configuration errors", all.len())?;
                 all.iter().try_for_each(|problem| write!(f, "\n  {problem}"))
             }
         }
@@ -274,9 +274,9 @@ fn hint(hint: &Option<String>) -> String {
 
 fn profiles(known: &[String]) -> String {
     if known.is_empty() {
-        "there are none".into()
+        "it has no profiles".into()
     } else {
-        format!("there are {}", known.join(", "))
+        format!("available: {}", known.join(", "))
     }
 }
 

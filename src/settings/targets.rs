@@ -19,12 +19,13 @@ pub fn read_targets(path: &Path, layer: &str) -> Result<Vec<String>, Vec<Setting
     };
     let text = match read_text(path) {
         Ok(Some(text)) => text,
-        Ok(None) => return Err(vec![wrong("there is no such file".into())]),
+        Ok(None) => return Err(vec![wrong("no such file".into())]),
         Err(SettingProblem::Unreadable { message, .. }) => return Err(vec![wrong(message)]),
         Err(other) => return Err(vec![other]),
     };
     if text.trim().is_empty() {
-        let message = "expected a JSON array of addresses, and it is empty; [] is none";
+        let message =
+            "expected a JSON array of addresses, but the file is empty; write [] for no addresses";
         return Err(vec![wrong(message.into())]);
     }
     let items: Vec<serde_json::Value> = serde_json::from_str(&text).map_err(|error| {
@@ -96,7 +97,7 @@ mod tests {
         let problems = read_targets(Path::new("no/such.json"), "-s").unwrap_err();
         assert_eq!(
             problems[0].to_string(),
-            "no/such.json (network.controller.target.path, from -s): there is no such file"
+            "no/such.json (network.controller.target.path, from -s): no such file"
         );
     }
 }

@@ -16,6 +16,7 @@ use crate::pieces::ticket::Ticket;
 use crate::settings::Settings;
 use crate::store::letters::LetterStore;
 use crate::text::escape;
+use crate::text::program::KITH;
 
 /// Maximum number of letters that one query reads.
 const LETTERS_AT_ONCE: usize = 64;
@@ -91,7 +92,7 @@ impl Courier {
         self.ports.reader.run(ctx, call, move |courier, letters, ctx| {
             courier.parcels.looking = false;
             let letters = letters.unwrap_or_else(|error| {
-                log::error!("new letters cannot be read: {error}");
+                log::error!("cannot read new messages: {error}");
                 Vec::new()
             });
             let more = std::mem::take(&mut courier.parcels.again) || !letters.is_empty();
@@ -122,7 +123,7 @@ async fn accept(ports: ParcelPorts, rules: Rules, letter: InLetter, tickets: Vec
     if bytes > rules.bytes_max || tickets.iter().any(|ticket| ticket.bytes == 0) {
         let size = crate::text::size(bytes);
         return log::info!(
-            "{name} sends {size}, more than mail.files_bytes_max: node get TICKET downloads it"
+            "{name} sent {size}, more than mail.files_bytes_max; download it with {KITH} get TICKET"
         );
     }
     let made = dir.clone();
@@ -130,10 +131,10 @@ async fn accept(ports: ParcelPorts, rules: Rules, letter: InLetter, tickets: Vec
         Ok(Ok(true)) => {}
         // The files were downloaded before a restart.
         Ok(Ok(false)) => return,
-        Ok(Err(error)) => return log::warn!("{} cannot be used: {error}", dir.display()),
+        Ok(Err(error)) => return log::warn!("cannot use {}: {error}", dir.display()),
         Err(_) => return,
     }
-    log::info!("files of {name} go to {}", dir.display());
+    log::info!("downloading files from {name} to {}", dir.display());
     let gets = tickets.into_iter().map(|ticket| get(ports.clone(), ticket, dir.clone()));
     futures_util::future::join_all(gets).await;
 }
@@ -149,12 +150,12 @@ async fn get(mut ports: ParcelPorts, ticket: Ticket, out: PathBuf) {
     let transfer = match ports.get_file.send(message).await {
         Ok(Ok(transfer)) => transfer,
         Ok(Err(refused)) => {
-            return log::warn!("{} is not downloaded: {}", file.short(), refused.why);
+            return log::warn!("cannot download {}: {}", file.short(), refused.why);
         }
         Err(_) => return,
     };
     if real_bytes(&mut ports.pieces, transfer).await.is_some_and(|real| real > bytes) {
-        log::warn!("{} is larger than its ticket says, and is not downloaded", file.short());
+        log::warn!("not downloading {}: it is larger than its ticket says", file.short());
         // The transfer may have ended already.
         let _ = ports.stop_transfer.send(StopTransfer { transfer }).await;
         let _ = ports.forget.send(Forget { file }).await;

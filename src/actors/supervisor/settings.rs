@@ -62,7 +62,7 @@ impl Supervisor {
         };
         let (applied, needs_restart) = (keys(&changes.applied), keys(&changes.needs_restart));
         log::info!(
-            "settings reloaded: {} applied, {} need a restart {needs_restart:?}",
+            "configuration reloaded: {} applied, {} need a restart {needs_restart:?}",
             applied.len(),
             needs_restart.len()
         );
@@ -90,7 +90,7 @@ impl Supervisor {
         let loaded = load(&sources).map_err(refused)?;
         if value.is_some() && !loaded.is_chosen(&key) {
             let origin = loaded.origin(&key).unwrap_or_default();
-            return Err(refused(format!("{origin} sets it, and stands above what is chosen here")));
+            return Err(refused(format!("it is overridden by {origin}")));
         }
         match &self.boot.state {
             Some(state) => {

@@ -50,12 +50,12 @@ impl Systemd {
         let send = move || {
             for words in waiting {
                 if let Err(error) = notify(&words) {
-                    log::warn!("systemd cannot be told {words:?}: {error}");
+                    log::warn!("cannot send {words:?} to systemd: {error}");
                 }
             }
         };
         if let Err(error) = std::thread::Builder::new().name("systemd".into()).spawn(send) {
-            log::warn!("systemd is told nothing: {error}");
+            log::warn!("cannot notify systemd: {error}");
             return None;
         }
         let watchdog = sd_notify::watchdog_enabled();
@@ -66,7 +66,7 @@ impl Systemd {
     fn tell(&self, states: &[NotifyState]) {
         let lines: Vec<String> = states.iter().map(ToString::to_string).collect();
         if self.words.try_send(lines.join("\n")).is_err() {
-            log::debug!("systemd does not listen: {lines:?} was lost");
+            log::debug!("systemd is not listening: {lines:?} was lost");
         }
     }
 
@@ -120,12 +120,12 @@ impl LongStart {
                     continue;
                 }
                 before = now;
-                let status = format!("starting: {} of the databases are read", size(now));
+                let status = format!("starting: read {} of the databases", size(now));
                 log::info!("{status}");
                 let micros = u32::try_from(START_MORE.as_micros()).unwrap_or(u32::MAX);
                 let more = NotifyState::ExtendTimeoutUsec(micros);
                 if let Err(error) = notify(&format!("{more}\n{}", NotifyState::Status(&status))) {
-                    log::warn!("systemd cannot be told that the start takes long: {error}");
+                    log::warn!("cannot extend the systemd start timeout: {error}");
                 }
             }
         };

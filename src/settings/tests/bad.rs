@@ -13,16 +13,16 @@ fn bad_values_say_key_value_layer_and_a_way_out() {
     for (set, message) in [
         (
             "network.controller.listen.prt=1",
-            "network.controller.listen.prt = 1 (from -s): there is no such setting; did you mean network.controller.listen.port?",
+            "network.controller.listen.prt = 1 (from -s): unknown setting; did you mean network.controller.listen.port?",
         ),
         (
             "port=1",
-            "port = 1 (from -s): there is no such setting; did you mean network.controller.listen.port?",
+            "port = 1 (from -s): unknown setting; did you mean network.controller.listen.port?",
         ),
-        ("colour=red", "colour (from -s): there is no such setting"),
+        ("colour=red", "colour (from -s): unknown setting"),
         (
             "network.controller.listen=1",
-            "network.controller.listen (from -s): this is a section; in it are addr, port, advertise",
+            "network.controller.listen (from -s): this is a section; it contains addr, port, advertise",
         ),
         (
             "network.controller.listen.port=99999",
@@ -46,7 +46,7 @@ fn bad_values_say_key_value_layer_and_a_way_out() {
         ),
         (
             "network.controller.listen.advertise=[\"0.0.0.0:1\"]",
-            "expected a list of at most 8 addresses such as [\"192.0.2.1:8100\"]; \"0.0.0.0:1\" is none",
+            "expected a list of at most 8 addresses such as [\"192.0.2.1:8100\"]; \"0.0.0.0:1\" is invalid",
         ),
         (
             "network.controller.target.connect=[\"256.1.1.1\"]",
@@ -64,14 +64,14 @@ fn bad_values_say_key_value_layer_and_a_way_out() {
             "network.trust=opne",
             "network.trust = \"opne\" (from -s): expected \"open\" or \"pinned-only\"; did you mean \"open\"?",
         ),
-        ("network.name=", "network.name = \"\" (from -s): expected a text of 1 to 64 bytes"),
+        ("network.name=", "network.name = \"\" (from -s): expected a string of 1 to 64 bytes"),
         (
             "label=\"a\\nb\"",
-            "label = \"a\\nb\" (from -s): expected a text of 0 to 64 bytes without control characters",
+            "label = \"a\\nb\" (from -s): expected a string of 0 to 64 bytes without control characters",
         ),
         (
             "network.deny=[\"abc\"]",
-            "expected a list of at most 4096 node ids of 64 hex digits; \"abc\" is none",
+            "expected a list of at most 4096 node ids of 64 hex digits; \"abc\" is invalid",
         ),
         ("network.controller.incoming.max_conn_count=0", "expected a whole number from 1 to 1024"),
         (
@@ -115,7 +115,7 @@ fn bad_values_say_key_value_layer_and_a_way_out() {
         ),
         (
             with_env("KITH__LABLE", "x"),
-            "lable (from KITH__LABLE): there is no such setting; did you mean label? Its variable is KITH__LABEL",
+            "lable (from KITH__LABLE): unknown setting; did you mean label? The variable is KITH__LABEL",
         ),
         (
             // "пароль" as saved by Windows in code page 1251.
@@ -138,7 +138,7 @@ fn bad_values_say_key_value_layer_and_a_way_out() {
         ),
         (
             Sources { profile: Some("../x".into()), ..Sources::default() },
-            "-p ../x: a profile's name is",
+            "-p ../x: a profile name must be",
         ),
     ] {
         let messages = wrong(&sources);
@@ -166,11 +166,11 @@ fn bad_files_say_where() {
         [
             period.clone(),
             format!(
-                "label = 7 (from {}:1): expected a text of 0 to 64 bytes without control characters; a text stands in quotes",
+                "label = 7 (from {}:1): expected a string of 0 to 64 bytes without control characters; put the value in quotes",
                 place("bob.toml")
             ),
             format!(
-                "network.controler.listen.port = 1 (from {}:4): there is no such setting; did you mean network.controller.listen.port?",
+                "network.controler.listen.port = 1 (from {}:4): unknown setting; did you mean network.controller.listen.port?",
                 place("bob.toml")
             ),
         ]
@@ -190,14 +190,12 @@ fn a_wrong_profile_lists_those_there_are() {
     let network = dir.path().join("network").display().to_string();
     assert_eq!(
         message,
-        &format!(
-            "there is no profile allice in {network}; there are alice, bob; did you mean alice?"
-        )
+        &format!("no profile allice in {network}; available: alice, bob; did you mean alice?")
     );
     let empty = directory(&[]);
-    assert!(wrong(&with_profile(&empty, "bob"))[0].ends_with("; there are none"));
+    assert!(wrong(&with_profile(&empty, "bob"))[0].ends_with("; it has no profiles"));
     let missing = Sources { config_dir: Some("no/such".into()), ..Sources::default() };
-    assert!(wrong(&missing)[0].starts_with("there is no directory no/such"));
+    assert!(wrong(&missing)[0].starts_with("no such directory: no/such"));
 }
 
 #[test]
@@ -207,7 +205,7 @@ fn all_problems_are_told_at_once() {
     let problems = load(&sources).unwrap_err();
     assert_eq!(problems.0.len(), 3);
     let text = problems.to_string();
-    assert!(text.starts_with("3 problems in the settings\n  a = 1 (from -s)"), "{text}");
+    assert!(text.starts_with("3 configuration errors\n  a = 1 (from -s)"), "{text}");
     assert!(text.contains("none.json (network.controller.target.path, from -s)"), "{text}");
 }
 
