@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use actix::{AsyncContext, Context};
+use actix::{ActorFutureExt, AsyncContext, Context, fut};
 use tokio::sync::watch;
 
 pub use self::disk::FileWorkers;
@@ -205,7 +205,8 @@ impl Exchange {
 
     /// Emits the event for a download that is verified and in its place.
     fn report_received(&self, transfer: TransferId) {
-        let row = self.core.rows().into_iter().find(|row| row.transfer == transfer);
+        let mut rows = self.core.rows().into_iter().chain(self.core.local_rows(self.now()));
+        let row = rows.find(|row| row.transfer == transfer);
         if let Some((get, row)) = self.gets.get(&transfer).zip(row) {
             let hooks = &self.ports.hooks;
             let sender = get.sender.map(|sender| hooks.node(sender));
@@ -263,9 +264,16 @@ impl Driver for ExchangeDriver {
         actor.handle_event(Event::Configure(settings.pieces.exchange), ctx);
     }
 
-    fn observe(actor: &mut Exchange, event: &Event, _: &mut Context<Exchange>) {
-        if let Event::Finished { transfer } = event {
-            actor.report_received(*transfer);
+    fn observe(actor: &mut Exchange, event: &Event, ctx: &mut Context<Exchange>) {
+        // Content that is on this machine already is copied instead of downloaded.
+        if let Event::Finished { transfer } | Event::Copied { transfer, result: Ok(Some(_)) } =
+            *event
+        {
+            // The size of a copy is known only after the core has handled the event.
+            ctx.spawn(
+                fut::ready(())
+                    .map(move |(), exchange: &mut Exchange, _| exchange.report_received(transfer)),
+            );
         }
     }
 

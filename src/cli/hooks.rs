@@ -104,7 +104,7 @@ fn list(client: &Client, json: bool) -> Result<(), CliError> {
             last_result(hook),
         ]);
         if let Some(problem) = &hook.problem {
-            let line = format!("{} ({}) {problem}", hook.name, hook.origin);
+            let line = format!("hook {} {problem}", hook.name);
             problems += &format!("\n{}\n", tame(&line, TEXT_COLUMNS_MAX));
             let failed = hook.last.as_ref().filter(|run| !run.ok);
             problems.extend(failed.map(|run| indented(&run.output)));
@@ -135,7 +135,7 @@ fn last_result(hook: &ConfiguredHook) -> Cell {
         }
         Some(run) => {
             let result = if run.ok { "ok".to_owned() } else { escape(&run.result) };
-            let text = format!("{result}, {}", ago(run.at_ms, unix_ms()));
+            let text = format!("{result}, {} ago", ago(run.at_ms, unix_ms()));
             Cell::colored(&text, if run.ok { Color::Green } else { Color::Red })
         }
         None if hook.problem.is_some() => Cell::colored("disabled", Color::Red),

@@ -112,8 +112,8 @@ impl Dispatcher {
         }))
     }
 
-    /// Replaces the hooks. A hook with the same command and events keeps its queue and its record. The running command
-    /// of a removed hook may finish. Must be called within an actix system.
+    /// Replaces the hooks. A hook with the same command, events and filters keeps its queue and its record. The
+    /// running command of a removed hook may finish. Must be called within an actix system.
     pub fn configure(&self, hooks: Vec<Hook>) {
         let mut state = self.state();
         if state.stopped {

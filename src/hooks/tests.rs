@@ -226,6 +226,16 @@ async fn a_failure_is_an_alarm_without_output_until_a_run_or_a_test_succeeds() {
 }
 
 #[actix::test]
+async fn a_removed_hook_leaves_its_failure_to_no_other_with_the_same_command() {
+    let bench = Bench::new(&[]);
+    let hooks = ["bob", "nas"].map(|node| Hook { nodes: vec![node.into()], ..hook("false") });
+    bench.hooks.configure(hooks.to_vec());
+    assert_eq!(bench.run(b"").await.outcome, Outcome::Exited(1));
+    bench.hooks.configure(hooks[1..].to_vec());
+    assert_eq!(bench.alarm(), "");
+}
+
+#[actix::test]
 async fn a_program_gets_its_arguments_unchanged_and_a_missing_one_is_a_failure() {
     let bench = Bench::new(&[]);
     let command = HookCommand::Program("echo".into(), vec!["$KITH_EVENT; *".into()]);

@@ -54,10 +54,12 @@ impl Worker {
         }
     }
 
-    /// Whether a hook from a reload is this one, perhaps on another line or with other filters.
+    /// Whether a hook from a reload is this one, perhaps on another line or with other limits.
     pub fn continues_as(&self, hook: &Hook) -> bool {
         self.hook.command == hook.command
             && self.hook.events == hook.events
+            && self.hook.nodes == hook.nodes
+            && self.hook.folders == hook.folders
             && self.hook.disabled == hook.disabled
     }
 

@@ -156,11 +156,15 @@ fn messages_and_files_are_reported_once_and_stay_unread() {
     let file = wait_for(&alice, "file-received");
     assert_eq!(fs::read_to_string(text(&file["file_path"])).unwrap(), "pixels");
     assert_eq!(file["file_bytes"], 6);
+    alice.tell(&["get", shared.trim(), "--out", "again.jpg"]);
+    wait_until("content that is here already", || recorded(&alice).len() == 3);
+    let again = recorded(&alice).remove(2);
+    assert_eq!(again["summary"], "received again.jpg (6 B)");
 
     let alice = start_at(node("alice").joins(bob.addr), alice.kill());
     alice.tell(&["hooks", "test"]);
     let tests: Vec<Value> = recorded(&alice).iter().map(|event| event["test"].clone()).collect();
-    assert_eq!(tests, [false, false, true], "nothing is replayed");
+    assert_eq!(tests, [false, false, false, true], "nothing is replayed");
     assert!(alice.tell(&["pull"]).contains("$(reboot)"), "the message is still unread");
 }
 
@@ -277,8 +281,12 @@ fn a_hook_can_call_kith_and_ends_with_the_daemon() {
     let mut alice = start_with(node("alice"), &config);
     assert!(alice.tell(&["hooks", "test", "online"]).contains(&alice.id));
     let mut test = program(alice.home.path());
-    let mut test =
-        test.env("KITH_STATE", &alice.state).args(["hooks", "test", "offline"]).spawn().unwrap();
+    let mut test = test
+        .env("KITH_STATE", &alice.state)
+        .args(["hooks", "test", "offline"])
+        .stderr(Stdio::null())
+        .spawn()
+        .unwrap();
     wait_until("the hook", || read(&alice, "pid").ends_with('\n'));
     let stat = format!("/proc/{}/stat", read(&alice, "pid").trim());
     alice.signal("TERM");
