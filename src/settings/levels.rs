@@ -87,7 +87,7 @@ mod tests {
             ("verbose", "\"verbose\" is not a log level or a module of kith"),
             ("warn;", "\"warn;\" is not a log level or a module of kith; did you mean warn?"),
             ("inof", "did you mean info?"),
-            ("warn; kith::net=debug", "commas stand between levels"),
+            ("warn; kith::net=debug", "separate levels with commas"),
             ("kith=loud", "\"loud\" is not a log level"),
             ("a=b=c", "\"b=c\" is not a log level"),
         ] {

@@ -228,7 +228,7 @@ async fn the_33rd_stream_is_refused_until_one_ends() {
     }
     let (status, body) = call(&app, asks().to_request()).await;
     assert_eq!(status, 503);
-    assert!(body.contains("32 others"), "{body}");
+    assert!(body.contains("the limit of 32 streams"), "{body}");
     open_ones.pop();
     assert_eq!(open(&app, asks().to_request()).await.status(), 200);
 }
