@@ -264,7 +264,7 @@ impl Driver for ExchangeDriver {
         actor.handle_event(Event::Configure(settings.pieces.exchange), ctx);
     }
 
-    fn observe(actor: &mut Exchange, event: &Event, ctx: &mut Context<Exchange>) {
+    fn observe(_: &mut Exchange, event: &Event, ctx: &mut Context<Exchange>) {
         // Content that is on this machine already is copied instead of downloaded.
         if let Event::Finished { transfer } | Event::Copied { transfer, result: Ok(Some(_)) } =
             *event

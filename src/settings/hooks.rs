@@ -307,7 +307,10 @@ impl HookReader {
 
 fn set_field(hook: &mut Hook, key: &str, value: &Value, source: &Source) -> Result<(), Mistake> {
     match key {
-        "event" => hook.events = strings(value)?.iter().map(event).collect::<Result<_, _>>()?,
+        "event" => {
+            hook.events =
+                strings(value)?.iter().map(|name| event(name)).collect::<Result<_, _>>()?
+        }
         "command" => hook.command = command(value, source)?,
         "name" => hook.name = accept(&NAME, value)?.as_str().unwrap_or_default().to_owned(),
         "timeout" => hook.timeout = seconds(&TIMEOUT, value)?,
@@ -339,7 +342,7 @@ fn require_event(hook: &Hook, applies: fn(EventKind) -> bool) -> Result<(), Mist
     if fits { Ok(()) } else { Err(Mistake::Inapplicable) }
 }
 
-fn event(name: &String) -> Result<EventKind, Mistake> {
+fn event(name: &str) -> Result<EventKind, Mistake> {
     EventKind::named(name).ok_or_else(|| Mistake::UnknownEvent(format!("\"{}\"", shown_text(name))))
 }
 
