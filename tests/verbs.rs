@@ -115,7 +115,7 @@ const BAD: [Bad; 20] = [
         None,
         "bob.toml:3",
     ),
-    file("label = 7", "label", Some("7"), Some("a text of 0 to 64 bytes"), "bob.toml:1"),
+    file("label = 7", "label", Some("7"), Some("a string of 0 to 64 bytes"), "bob.toml:1"),
     file("network = 1", "network", None, Some("a section with "), "bob.toml:1"),
     file(
         "[network]\ntrust = \"opne\"",
@@ -128,7 +128,7 @@ const BAD: [Bad; 20] = [
         "[network]\nname = \"\"",
         "network.name",
         Some("\"\""),
-        Some("a text of 1 to 64 bytes"),
+        Some("a string of 1 to 64 bytes"),
         "bob.toml:2",
     ),
     file(
@@ -142,7 +142,7 @@ const BAD: [Bad; 20] = [
         "[network]\nsecret = 5",
         "network.secret",
         Some("(secret)"),
-        Some("a text of "),
+        Some("a string of "),
         "bob.toml:2",
     ),
     file(

@@ -168,10 +168,7 @@ mod tests {
         }
         let all = load(&Sources::default()).unwrap().explain();
         let rate = all.iter().find(|one| one.key == "pieces.upload_bytes_per_second").unwrap();
-        assert!(
-            rate.about
-                .starts_with("Maximum number of bytes of files given to all peers in a second.")
-        );
+        assert!(rate.about.starts_with("Upload limit for all peers together."));
         assert_eq!((rate.value.as_str(), rate.default.as_str()), ("0", "0"));
         assert!(rate.bytes && !rate.chosen && !rate.restart && rate.fixed.is_empty());
         assert!(all.iter().any(|one| one.key == "network.trust" && one.choices.len() == 2));

@@ -214,7 +214,7 @@ mod tests {
     fn a_wrong_rust_log_is_told_and_left_out() {
         let read = read(&[("RUST_LOG", "verbose")]);
         assert!(read.entries.is_empty() && read.problems.is_empty());
-        let told = ["RUST_LOG is ignored: \"verbose\" is no level and no module of kith"];
+        let told = ["RUST_LOG is ignored: \"verbose\" is not a log level or a module of kith"];
         assert_eq!(read.warnings, told);
     }
 

@@ -105,7 +105,7 @@ fn without_a_place_for_its_stream_it_still_asks() {
     let fed = Fed::with(&daemon);
     let told = fed.wait("why", |news| matches!(news, News::Odd(_)));
     let why = format!("{:?}", told.last());
-    assert!(why.contains("32 others are told already"), "{why}");
+    assert!(why.contains("the limit of 32 streams is reached"), "{why}");
     fed.answers();
     // The refusal is reported once, although the stream is retried.
     let later = fed.wait("more answers", |news| matches!(news, News::Letters(_)));
