@@ -87,12 +87,12 @@ impl StateError {
     /// state directory have the same message. None for other errors.
     pub fn why_nothing_is_saved(&self) -> Option<String> {
         let (path, is, remedy) = match self {
-            StateError::Full { path, .. } => (path, "full", "free some room"),
+            StateError::Full { path, .. } => (path, "full", "free some space"),
             StateError::ReadOnly(path) => (path, "read-only", "mount it for writing"),
             _ => return None,
         };
         Some(format!(
-            "the disk of the state directory {} is {is}: letters, bans, pins and shares cannot be saved; {remedy}",
+            "the disk of the state directory {} is {is}: messages, bans, pins and shares cannot be saved; {remedy}",
             path.parent().unwrap_or(path).display()
         ))
     }
@@ -395,7 +395,7 @@ mod tests {
             StateError::at(&Path::new("/s").join(file), kind.into()).why_nothing_is_saved()
         };
         let full = why("letters.redb", ErrorKind::StorageFull).unwrap();
-        assert!(full.contains("/s is full") && full.contains("letters, bans"), "{full}");
+        assert!(full.contains("/s is full") && full.contains("messages, bans"), "{full}");
         assert_eq!(why("kith.redb", ErrorKind::QuotaExceeded), Some(full), "one cause, one text");
         assert_eq!(why("kith.redb", ErrorKind::PermissionDenied), None);
     }

@@ -83,10 +83,14 @@ async fn check_forward(
     }
     let probe = OpenPort { to, port, probe: true };
     let opened = ask("forwarder", &context.services.open_port, probe).await?;
-    let (_sender, mut receiver) =
-        opened.map_err(|refused| Failure::refused("cannot check the port", refused))?;
-    let answered = tokio::time::timeout(PROBE_WITHIN, receiver.established()).await;
-    let refusal = answered.ok().and_then(Result::err).filter(|why| why.contains(NOT_OFFERED));
+    let why = match opened {
+        Ok((_sender, mut receiver)) => {
+            let answered = tokio::time::timeout(PROBE_WITHIN, receiver.established()).await;
+            answered.ok().and_then(Result::err)
+        }
+        Err(refused) => Some(refused.why),
+    };
+    let refusal = why.filter(|why| why.contains(NOT_OFFERED));
     answer(ForwardChecked { refusal })
 }
 
