@@ -479,12 +479,12 @@ fn commands_and_settings_named_in_texts_are_there() {
     let program = Cli::command();
     let loaded = settings::load(&settings::Sources::default()).expect("the defaults are good");
     let keys: Vec<&str> = loaded.describe(false).iter().map(|line| line.key).collect();
-    // The first lines of stored files.
-    let no_commands = ["kith folder offers 1\n", "kith members 1\n"];
+    // The first lines of stored files, which nobody types.
+    let headers = ["kith folder offers 1\n", "kith members 1\n", "# Written by "];
     let (mut wrong, mut seen) = (Vec::new(), 0);
     for source in product() {
         for (line, text) in texts(&source.lines.join("\n")) {
-            if no_commands.contains(&text.as_str()) {
+            if headers.iter().any(|header| text.starts_with(header)) {
                 continue;
             }
             let at = format!("{}:{line}", source.path);

@@ -441,11 +441,11 @@ fn a_port_in_trouble() {
     // A port that is in use at one address is still free at another. If the sockets cannot be read, no port counts as
     // taken.
     facts.values.listen = "10.0.0.1:8100".parse().expect("an address");
-    assert!(!wrong(&facts).contains("taken"));
+    assert!(!wrong(&facts).contains("in use by"));
     facts.listeners = None;
-    assert!(!wrong(&facts).contains("taken"));
+    assert!(!wrong(&facts).contains("in use by"));
     facts.values.listen.set_port(0);
-    assert!(!wrong(&facts).contains("taken"));
+    assert!(!wrong(&facts).contains("in use by"));
     // The daemon claims to listen, but no socket does.
     let mut facts = well();
     facts.listeners = Some(vec![listener("[::]:8101", &nginx)]);

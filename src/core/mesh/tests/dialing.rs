@@ -74,7 +74,7 @@ fn who_connects_in_vain_is_told_what_was_wrong_with_each_address() {
     let out = tell(&mut peers, now, Event::Closed { conn, how: ConnectionEnd::Refused });
     let [(conn, _)] = dialled(&out)[..] else { panic!("the next one at once: {out:?}") };
     let out = tell(&mut peers, now, Event::Closed { conn, how: ConnectionEnd::TimedOut });
-    let why = "kith isn't running at 10.0.0.1:8100; 10.0.0.2:8100: no answer in time".into();
+    let why = "kith isn't running at 10.0.0.1:8100; 10.0.0.2:8100: timed out".into();
     assert_eq!(answer(&out), Some(Err(DialError { why, goes_on: false })));
 }
 

@@ -164,7 +164,7 @@ fn the_address_of_a_proxy_is_never_announced_as_ours() {
 fn a_timeout_names_the_proxy_if_the_dial_used_it() {
     for (to, expected) in [
         ("192.0.2.1:8100", "timed out through the proxy socks5://127.0.0.1:1080"),
-        ("10.0.0.1:8100", "no answer in time"),
+        ("10.0.0.1:8100", "timed out"),
     ] {
         let mut peers = behind_proxy(0);
         let out = tell(&mut peers, START, Event::Command(connect(&[at(to)])));

@@ -739,7 +739,7 @@ fn a_stranger_at_a_public_address_where_another_node_was_first_is_told_of_once()
             now,
             Event::Closed { conn, how: ConnectionEnd::Said(CloseReason::Leaving, vec![]) },
         );
-        out.iter().filter(|e| matches!(e, Effect::Notice(t) if t.contains("was first"))).count()
+        out.iter().filter(|e| matches!(e, Effect::Notice(t) if t.contains("used before"))).count()
     };
     assert_eq!((notices(1), notices(100_000)), (1, 0));
 }

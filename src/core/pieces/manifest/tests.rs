@@ -219,7 +219,7 @@ fn what_breaks_a_law_is_refused_with_its_name() {
         (vec![file("/etc/x", 1)], "an absolute path"),
         (vec![file("CON", 1)], "device"),
         (vec![file("a\0", 1)], "NUL"),
-        (vec![Entry { bytes: 1, ..empty_directory("a") }], "'a' is said to be an empty directory"),
+        (vec![Entry { bytes: 1, ..empty_directory("a") }], "'a' is listed as an empty directory"),
         (vec![Entry { executable: true, ..empty_directory("a") }], "empty directory"),
     ] {
         let shown = directory(entries).expect_err(text).to_string();

@@ -162,7 +162,10 @@ fn people_are_told_whose_clock_is_wrong() {
         let said = w.nodes[1].clock_wrong.clone().expect("most others disagree with it");
         let way = if skew_ms > 0 { "ahead of" } else { "behind" };
         let by = if skew_ms.abs() < DAY_MS { "20 min" } else { "30 days" };
-        assert!(said.contains(&format!("{by} {way} those of 3 of the 3 nodes")), "{said}");
+        assert!(
+            said.contains(&format!("{by} {way} those of 3 of its 3 connected peers")),
+            "{said}"
+        );
         for n in [0, 2, 3] {
             assert_eq!(w.nodes[n].clock_wrong, None, "n{n} is right");
         }
