@@ -114,7 +114,8 @@ impl Archive {
         let (mut content, mut list) = (0, 0);
         for Member { entry, .. } in &self.members {
             list += entry.listed(0, content).len() as u64;
-            content += entry.header().len() as u64 + entry.bytes + entry.trailer(0).len() as u64;
+            content += (entry.header(0).len() + entry.trailer(0).len()) as u64;
+            content += entry.packed_bytes();
         }
         content + list + zip::end(self.members.len() as u64, list, content).len() as u64
     }
@@ -143,14 +144,13 @@ impl Archive {
         } else if let Some(member) = self.members.get_mut(self.next) {
             self.next += 1;
             member.offset = at;
-            chunk.extend(member.entry.header());
+            if let Content::Link(target) = &member.content {
+                member.checksum = crc32fast::hash(target);
+            }
+            chunk.extend(member.entry.header(member.checksum));
             match &member.content {
                 Content::Directory => {}
-                Content::Link(target) => {
-                    member.checksum = crc32fast::hash(target);
-                    chunk.extend(target);
-                    chunk.extend(member.entry.trailer(member.checksum));
-                }
+                Content::Link(target) => chunk.extend(target),
                 Content::File(_) => self.reading = Some(member.open(&self.parent)?),
             }
         } else if let Some(member) = self.members.get(self.listed) {
@@ -168,16 +168,20 @@ impl Archive {
 }
 
 impl Reading {
-    /// Adds the next part of the file. Returns whether this was the last part.
+    /// Adds the next block of the file. Returns whether this was the last one.
     fn add_to(&mut self, chunk: &mut Vec<u8>) -> io::Result<bool> {
+        if self.left == 0 {
+            return Ok(true);
+        }
+        let bytes = u16::try_from(self.left).unwrap_or(zip::BLOCK_BYTES_MAX);
+        self.left -= u64::from(bytes);
+        chunk.extend(zip::block_header(bytes, self.left == 0));
         let begin = chunk.len();
-        let most = (CHUNK_BYTES.saturating_sub(begin) as u64).min(self.left);
-        let read = (&mut self.file).take(most).read_to_end(chunk)?;
-        if (read as u64) < most {
+        let read = (&mut self.file).take(bytes.into()).read_to_end(chunk)?;
+        if read < usize::from(bytes) {
             return Err(ErrorKind::UnexpectedEof.into());
         }
         self.checksum.update(&chunk[begin..]);
-        self.left -= most;
         Ok(self.left == 0)
     }
 }
@@ -198,7 +202,7 @@ impl Member {
         let stamp = Stamp::of(&file.metadata().map_err(|error| self.broken(&error))?);
         match self.content {
             Content::File(before) if before == stamp => Ok(()),
-            _ => Err(self.broken(&io::Error::other("it was changed meanwhile"))),
+            _ => Err(self.broken(&io::Error::other("the file changed during the download"))),
         }
     }
 
@@ -235,8 +239,9 @@ fn members_of(dir: &Path) -> io::Result<Vec<Member>> {
         paths_bytes += member.entry.name.len();
         members.push(member);
         if members.len() + waiting.len() > ENTRIES_MAX || paths_bytes > PATHS_BYTES_MAX {
-            let why =
-                format!("it has more than {ENTRIES_MAX} files; save its directories one by one");
+            let why = format!(
+                "it has more than {ENTRIES_MAX} files; download its subdirectories separately"
+            );
             return Err(io::Error::other(why));
         }
     }
@@ -321,6 +326,55 @@ mod tests {
         let run = fs::metadata(root.join("run")).unwrap();
         assert_eq!((run.mode() & 0o777, run.modified().unwrap()), (0o750, at));
         assert!(!root.join(OWN_DIRECTORY).exists());
+    }
+
+    /// Reads entries from the front as `ZipInputStream` does: never from the list at the end, and with a trailer only
+    /// after deflated content.
+    fn read_as_stream(mut rest: &[u8]) -> Vec<Vec<u8>> {
+        fn take<'a>(rest: &mut &'a [u8], bytes: usize) -> &'a [u8] {
+            rest.split_off(..bytes).unwrap()
+        }
+        fn number(bytes: &[u8]) -> usize {
+            bytes.iter().rev().fold(0, |number, byte| number << 8 | usize::from(*byte))
+        }
+        let mut contents = Vec::new();
+        while rest.starts_with(b"PK\x03\x04") {
+            let header = take(&mut rest, 30);
+            take(&mut rest, number(&header[26..28]) + number(&header[28..30]));
+            let before = rest.len();
+            let deflated = header[8] == 8;
+            assert_eq!(header[6] & 8 != 0, deflated);
+            let mut content = take(&mut rest, number(&header[18..22])).to_vec();
+            let mut last = !deflated;
+            while !last {
+                let block = take(&mut rest, 5);
+                assert_eq!(number(&block[1..3]) ^ number(&block[3..]), 0xffff);
+                content.extend(take(&mut rest, number(&block[1..3])));
+                last = block[0] == 1;
+            }
+            let expected = [crc32fast::hash(&content) as usize, before - rest.len(), content.len()];
+            let stated = if deflated { &take(&mut rest, 16)[4..] } else { &header[14..26] };
+            assert_eq!(stated.chunks(4).map(number).collect::<Vec<_>>(), expected);
+            contents.push(content);
+        }
+        assert!(rest.starts_with(b"PK\x01\x02"));
+        contents
+    }
+
+    #[test]
+    fn a_streaming_reader_finds_the_end_of_every_entry() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut expected = vec![Vec::new()];
+        for (name, bytes) in [0, 1, 65_534, 65_535, 65_536, 131_070, 600_000].iter().enumerate() {
+            expected.push(b"PK\x07\x08".iter().copied().cycle().take(*bytes).collect());
+            fs::write(dir.path().join(name.to_string()), &expected[name + 1]).unwrap();
+        }
+        symlink("target", dir.path().join("link")).unwrap();
+        expected.push(b"target".to_vec());
+        let mut archive = Archive::of(dir.path()).unwrap();
+        let all = all_of(&mut archive).unwrap();
+        assert_eq!(all.len() as u64, archive.bytes());
+        assert!(read_as_stream(&all) == expected);
     }
 
     #[test]

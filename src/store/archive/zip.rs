@@ -1,6 +1,11 @@
-//! The records of a zip archive that is written from its beginning to its end. Nothing is compressed. The checksum of a
-//! file comes after its content (APPNOTE.TXT 6.3.10, section 4.3).
+//! The records of a zip archive that is written from its beginning to its end. The checksum of a file comes after
+//! its content (APPNOTE.TXT 6.3.10, section 4.3).
+//!
+//! Streaming readers such as Java's `ZipInputStream` accept a trailing checksum only on deflated entries, so files are
+//! written as uncompressed deflate blocks (RFC 1951, section 3.2.4). That keeps the archive's length known in advance.
+//! The `zip` crate cannot write these: it has no deflate level 0, and its streamed stored entries have that trailer.
 
+use rustix::fs::FileType;
 use time::OffsetDateTime;
 
 /// The version of the format that a reader must support, without and with zip64. Large files and large archives need
@@ -12,6 +17,12 @@ const UNIX: u16 = 3 << 8;
 /// Flags of an entry.
 const CHECKSUM_FOLLOWS: u16 = 1 << 3;
 const NAME_IS_UTF8: u16 = 1 << 11;
+/// Compression methods.
+const STORED: u16 = 0;
+const DEFLATED: u16 = 8;
+/// The most content that an uncompressed deflate block holds.
+pub(super) const BLOCK_BYTES_MAX: u16 = u16::MAX;
+const BLOCK_HEADER_BYTES: usize = 5;
 /// The DOS attribute of a directory, for readers that ignore Unix permissions.
 const DOS_DIRECTORY: u32 = 1 << 4;
 
@@ -71,10 +82,34 @@ fn zip64_field(numbers: &[u64]) -> Record {
     }
 }
 
+/// The header of an uncompressed deflate block.
+pub(super) fn block_header(bytes: u16, last: bool) -> [u8; BLOCK_HEADER_BYTES] {
+    let [low, high] = bytes.to_le_bytes();
+    [last.into(), low, high, !low, !high]
+}
+
 impl Entry {
+    /// Whether the content is written as deflate blocks and followed by a trailer. Otherwise it is stored, and its
+    /// checksum is in the header.
+    pub(super) fn is_streamed(&self) -> bool {
+        self.bytes > 0 && FileType::from_raw_mode(self.mode) == FileType::RegularFile
+    }
+
+    /// The length of the content in the archive.
+    pub(super) fn packed_bytes(&self) -> u64 {
+        let blocks =
+            if self.is_streamed() { self.bytes.div_ceil(BLOCK_BYTES_MAX.into()) } else { 0 };
+        self.bytes + blocks * BLOCK_HEADER_BYTES as u64
+    }
+
+    /// Whether the trailer has 64-bit lengths. Streaming readers infer this from the number of bytes that they read.
+    fn has_long_trailer(&self) -> bool {
+        self.packed_bytes() > u32::MAX.into()
+    }
+
     fn flags(&self) -> u16 {
         let name = if std::str::from_utf8(&self.name).is_ok() { NAME_IS_UTF8 } else { 0 };
-        let content = if self.bytes > 0 { CHECKSUM_FOLLOWS } else { 0 };
+        let content = if self.is_streamed() { CHECKSUM_FOLLOWS } else { 0 };
         name | content
     }
 
@@ -91,7 +126,8 @@ impl Entry {
                 year << 9 | u16::from(u8::from(at.month())) << 5 | u16::from(at.day()),
             )
         });
-        [version, self.flags(), 0, time, date]
+        let method = if self.is_streamed() { DEFLATED } else { STORED };
+        [version, self.flags(), method, time, date]
     }
 
     /// The extra field with the exact time.
@@ -106,40 +142,53 @@ impl Entry {
         u16::try_from(self.name.len()).expect("paths are shorter")
     }
 
-    /// The record before the content.
-    pub(super) fn header(&self) -> Vec<u8> {
-        let long = is_long(self.bytes);
-        // The length is in the trailer. A zip64 field here tells the reader that lengths in the trailer have 64 bits.
-        let (version, size, zip64) = match long {
-            true => (VERSION_ZIP64, u32::MAX, zip64_field(&[0, 0])),
-            false => (VERSION, 0, Record::default()),
+    /// The record before the content. `checksum` is 0 for a streamed entry.
+    pub(super) fn header(&self, checksum: u32) -> Vec<u8> {
+        let (version, size, zip64) = if self.has_long_trailer() {
+            // A zip64 field here tells the reader that lengths in the trailer have 64 bits.
+            (VERSION_ZIP64, u32::MAX, zip64_field(&[0, 0]))
+        } else if self.is_streamed() {
+            (VERSION, 0, Record::default())
+        } else {
+            (VERSION, short(self.bytes), Record::default())
         };
         let extra = zip64.bytes(&self.modified().0).0;
         let record = Record::default().u32s(&[0x0403_4b50]).u16s(&self.beginning(version));
-        let record = record.u32s(&[0, size, size]).u16s(&[self.name_len(), extra.len() as u16]);
+        let record =
+            record.u32s(&[checksum, size, size]).u16s(&[self.name_len(), extra.len() as u16]);
         record.bytes(&self.name).bytes(&extra).0
     }
 
     /// The record after the content.
     pub(super) fn trailer(&self, checksum: u32) -> Vec<u8> {
         let record = Record::default().u32s(&[0x0807_4b50, checksum]);
-        match (self.bytes, is_long(self.bytes)) {
-            (0, _) => Vec::new(),
-            (bytes, true) => record.u64s(&[bytes, bytes]).0,
-            (bytes, false) => record.u32s(&[short(bytes), short(bytes)]).0,
+        if !self.is_streamed() {
+            Vec::new()
+        } else if self.has_long_trailer() {
+            record.u64s(&[self.packed_bytes(), self.bytes]).0
+        } else {
+            record.u32s(&[short(self.packed_bytes()), short(self.bytes)]).0
         }
     }
 
     /// The record of this entry in the list at the end of the archive. `offset`: where the header of the entry begins.
     pub(super) fn listed(&self, checksum: u32, offset: u64) -> Vec<u8> {
-        let long = [self.bytes, self.bytes, offset].into_iter().filter(|number| is_long(*number));
-        let zip64 = zip64_field(&long.collect::<Vec<_>>());
+        let mut long = Vec::new();
+        let mut sizes = [short(self.packed_bytes()), short(self.bytes)];
+        if is_long(self.packed_bytes()) {
+            long.extend([self.bytes, self.packed_bytes()]);
+            sizes = [u32::MAX; 2];
+        }
+        if is_long(offset) {
+            long.push(offset);
+        }
+        let zip64 = zip64_field(&long);
         let version = if zip64.0.is_empty() { VERSION } else { VERSION_ZIP64 };
         let extra = zip64.bytes(&self.modified().0).0;
         let directory = if self.name.ends_with(b"/") { DOS_DIRECTORY } else { 0 };
         let record = Record::default().u32s(&[0x0201_4b50]).u16s(&[UNIX | version]);
         let record = record.u16s(&self.beginning(version));
-        let record = record.u32s(&[checksum, short(self.bytes), short(self.bytes)]);
+        let record = record.u32s(&[checksum]).u32s(&sizes);
         let record = record.u16s(&[self.name_len(), extra.len() as u16, 0, 0, 0]);
         let record = record.u32s(&[self.mode << 16 | directory, short(offset)]);
         record.bytes(&self.name).bytes(&extra).0
