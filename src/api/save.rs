@@ -36,6 +36,7 @@ use super::shapes::Shaped;
 use crate::actors::messages::{FoldersWanted, Refused};
 use crate::store::archive::Archive;
 use crate::store::local_files;
+use crate::store::local_files::range::{self, BehindEnd};
 
 /// The beginning of the paths of links.
 const LINKS: &str = "/api/v1/saved/";
@@ -103,7 +104,7 @@ pub struct AskSave {
     pub archive: bool,
 }
 
-/// Answer to `POST save`.
+/// Response to `POST save`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct FileLink {
     /// The path of the link on this server; none if `path` is a directory and `archive` is false.
@@ -112,11 +113,11 @@ pub struct FileLink {
 
 /// Makes a link with which a browser saves a file
 ///
-/// The file or directory must be shared, downloaded, or in a folder that is kept the same on several nodes. The link
+/// The file or directory must be shared, downloaded, or in a synced folder. The link
 /// expires an hour after its last use.
 #[utoipa::path(post, path = "/api/v1/save", tag = "files", request_body = AskSave, responses(
     (status = 200, description = "the link", body = Shaped<FileLink>),
-    (status = 409, description = "it was refused", body = Refusal),
+    (status = 409, description = "the request was refused", body = Refusal),
 ))]
 async fn save(context: web::Data<ApiContext>, body: web::Json<AskSave>) -> Answer<FileLink> {
     let (path, archive) = (absolute(&body.path)?, body.archive);
@@ -152,13 +153,13 @@ struct Linked {
 /// Downloads the file or directory of a link
 ///
 /// The header Range can request one range of a file. A directory comes as a zip archive, which has no ranges. The
-/// download of an archive breaks off if one of its files changes meanwhile. A browser needs no page key here.
+/// download of an archive is aborted if one of its files changes. A browser needs no page key here.
 #[utoipa::path(get, path = "/api/v1/saved/{key}", tag = "files", params(Linked), responses(
     (status = 200, description = "the file", content_type = "application/octet-stream", body = Vec<u8>),
-    (status = 206, description = "a part of it", content_type = "application/octet-stream", body = Vec<u8>),
+    (status = 206, description = "the requested range", content_type = "application/octet-stream", body = Vec<u8>),
     (status = 404, description = "there is no such link", body = Refusal),
     (status = 409, description = "the file cannot be read", body = Refusal),
-    (status = 416, description = "the range begins behind its end", body = Refusal),
+    (status = 416, description = "the range starts beyond the end of the file", body = Refusal),
 ))]
 async fn saved(
     context: web::Data<ApiContext>,
@@ -166,8 +167,8 @@ async fn saved(
     request: HttpRequest,
 ) -> Result<HttpResponse, Failure> {
     let Some(path) = context.links.find(&linked.key, Instant::now()) else {
-        let why = "it was not used for an hour, or is of an earlier run of the daemon";
-        let (status, remedy) = (StatusCode::NOT_FOUND, "save the file again from the page");
+        let why = "it expired after an hour without use, or kith has restarted";
+        let (status, remedy) = (StatusCode::NOT_FOUND, "download the file again from the web UI");
         return Err(Failure::new(status, Code::NotFound, "this link does not work", why, remedy));
     };
     if path.is_dir() {
@@ -184,9 +185,9 @@ async fn saved(
         return Err(Failure::new(
             status,
             Code::Usage,
-            "no such part",
+            "invalid range",
             why,
-            "ask for the whole file",
+            "request the whole file",
         ));
     };
     let mut answer = HttpResponse::Ok();
@@ -208,7 +209,7 @@ async fn saved_directory(links: &SaveLinks, path: PathBuf) -> Result<HttpRespons
     let (shown, one) = (path.display().to_string(), Arc::clone(&links.archives));
     if Arc::strong_count(&one) > ARCHIVES_MAX + 1 {
         let why =
-            format!("{ARCHIVES_MAX} directories are being saved already; wait for one of them");
+            format!("{ARCHIVES_MAX} archives are already being downloaded; wait for one to finish");
         return Err(cannot_read(&shown, &io::Error::other(why)));
     }
     let name = [path.file_name().unwrap_or_default().as_bytes(), b".zip"].concat();
@@ -223,7 +224,7 @@ async fn saved_directory(links: &SaveLinks, path: PathBuf) -> Result<HttpRespons
             match read {
                 Ok((chunk, archive)) => Some((Ok(Bytes::from(chunk?)), Some((archive, one)))),
                 Err(error) => {
-                    log::warn!("saving {shown} was broken off: {error}");
+                    log::warn!("the download of {shown} was aborted: {error}");
                     Some((Err(error), None))
                 }
             }
@@ -244,10 +245,6 @@ fn attachment(name: Vec<u8>) -> ContentDisposition {
     }
 }
 
-/// The requested range begins behind the end of the file.
-#[derive(Debug, PartialEq, Eq)]
-struct BehindEnd;
-
 /// The part that a request asks for; `None` means the whole file. A range for another version of the file is ignored,
 /// and so is a list of several ranges (RFC 9110, 14.2).
 fn wanted_part(
@@ -256,17 +253,7 @@ fn wanted_part(
     bytes: u64,
 ) -> Result<Option<Range<u64>>, BehindEnd> {
     let same = !headers.contains_key(IF_RANGE) || only(headers, IF_RANGE) == Some(mark);
-    let asked = only(headers, RANGE).and_then(|range| range.strip_prefix("bytes="));
-    let Some((first, last)) = asked.filter(|_| same).and_then(|range| range.split_once('-')) else {
-        return Ok(None);
-    };
-    let range = match (first.parse::<u64>(), last.parse::<u64>()) {
-        (Ok(first), Ok(last)) if first <= last => first..last.saturating_add(1).min(bytes),
-        (Ok(first), Err(_)) if last.is_empty() => first..bytes,
-        (Err(_), Ok(last)) if first.is_empty() => bytes.saturating_sub(last)..bytes,
-        _ => return Ok(None),
-    };
-    if range.start < range.end { Ok(Some(range)) } else { Err(BehindEnd) }
+    only(headers, RANGE).filter(|_| same).map_or(Ok(None), |header| range::parse(header, bytes))
 }
 
 /// Reads a part of a file. The connection ends if the file becomes shorter meanwhile.

@@ -1,6 +1,7 @@
 //! Files of this machine for the browser: lists directories and opens files.
 
 pub mod page;
+pub mod range;
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
@@ -67,22 +68,25 @@ pub fn find_below(roots: &[PathBuf], path: &Path) -> io::Result<PathBuf> {
         true => Ok(path),
         false => Err(io::Error::new(
             ErrorKind::PermissionDenied,
-            "it is neither shared, nor was it downloaded, nor is it in a folder that stays the same",
+            "it is not a shared file, a download or part of a synced folder",
         )),
     }
 }
 
 /// Opens a file. Also returns its length, and a mark that changes with its content.
 pub fn open(path: &Path) -> io::Result<(File, u64, String)> {
-    use std::os::unix::fs::MetadataExt;
     let file = File::open(path)?;
     let meta = file.metadata()?;
     if !meta.is_file() {
-        return Err(io::Error::new(ErrorKind::IsADirectory, "it is no file"));
+        return Err(io::Error::new(ErrorKind::IsADirectory, "it is not a regular file"));
     }
-    let mark =
-        format!("{:x}-{:x}-{:x}.{:x}", meta.ino(), meta.len(), meta.mtime(), meta.mtime_nsec());
-    Ok((file, meta.len(), mark))
+    Ok((file, meta.len(), version(&meta)))
+}
+
+/// A text that changes with the content of a file.
+pub fn version(meta: &fs::Metadata) -> String {
+    use std::os::unix::fs::MetadataExt;
+    format!("{:x}-{:x}-{:x}.{:x}", meta.ino(), meta.len(), meta.mtime(), meta.mtime_nsec())
 }
 
 #[cfg(test)]

@@ -1,0 +1,132 @@
+//! A file or directory that a link offers, and reading it in chunks.
+
+use std::fs::File;
+use std::io::{self, Read, Seek, SeekFrom};
+use std::ops::Range;
+use std::path::{Path, PathBuf};
+
+use crate::store::archive::Archive;
+use crate::store::local_files;
+
+/// The size of the chunks in which files are read.
+const CHUNK_BYTES: u64 = 256 << 10;
+
+/// A file or directory that a link offers.
+#[derive(Clone, Debug)]
+pub struct Shared {
+    /// The name of the download; a directory's ends with `.zip`.
+    pub name: String,
+    /// The size of the download when the link was made.
+    pub bytes: u64,
+    path: PathBuf,
+    is_directory: bool,
+}
+
+impl Shared {
+    /// Checks that a path is a readable file or directory.
+    pub fn new(given: &Path) -> io::Result<Shared> {
+        let path = given.canonicalize()?;
+        let name = given.file_name().or(path.file_name());
+        let name = name.ok_or_else(|| io::Error::other("the root directory cannot be shared"))?;
+        let is_directory = path.is_dir();
+        let name = format!("{}{}", name.display(), if is_directory { ".zip" } else { "" });
+        let shared = Shared { name, bytes: 0, path, is_directory };
+        Ok(Shared { bytes: shared.open()?.bytes(), ..shared })
+    }
+
+    /// Opens the current content. Fails if a symbolic link has replaced the path, because it could lead anywhere.
+    pub(super) fn open(&self) -> io::Result<Source> {
+        if self.path.canonicalize()? != self.path {
+            return Err(io::Error::other("it has been replaced by a symbolic link"));
+        }
+        if self.is_directory {
+            return Ok(Source::Archive(Archive::of(&self.path)?));
+        }
+        if !self.path.is_file() {
+            return Err(io::Error::other("it is not a regular file"));
+        }
+        let (file, bytes, version) = local_files::open(&self.path)?;
+        Ok(Source::File { file, left: bytes, version })
+    }
+}
+
+/// The content of one download.
+pub(super) enum Source {
+    File { file: File, left: u64, version: String },
+    Archive(Archive),
+}
+
+impl Source {
+    /// The length of the download, before anything has been read.
+    pub fn bytes(&self) -> u64 {
+        match self {
+            Source::File { left, .. } => *left,
+            Source::Archive(archive) => archive.bytes(),
+        }
+    }
+
+    /// The HTTP entity tag of a file. An archive has none, and does not support ranges.
+    pub fn etag(&self) -> Option<String> {
+        match self {
+            Source::File { version, .. } => Some(format!("\"{version}\"")),
+            Source::Archive(_) => None,
+        }
+    }
+
+    /// Restricts a file to a range.
+    pub fn select(&mut self, range: &Range<u64>) -> io::Result<()> {
+        let Source::File { file, left, .. } = self else {
+            return Err(io::ErrorKind::Unsupported.into());
+        };
+        *left = range.end - range.start;
+        file.seek(SeekFrom::Start(range.start)).map(drop)
+    }
+
+    /// The next chunk; `None` at the end. Fails if the file has changed, so that no mix of two versions is delivered.
+    pub fn read(&mut self) -> io::Result<Option<Vec<u8>>> {
+        match self {
+            Source::Archive(archive) => archive.read(),
+            Source::File { left: 0, .. } => Ok(None),
+            Source::File { file, left, version } => {
+                let mut chunk = vec![0; CHUNK_BYTES.min(*left) as usize];
+                let read = file.read_exact(&mut chunk);
+                if local_files::version(&file.metadata()?) != *version {
+                    return Err(io::Error::other("the file changed during the download"));
+                }
+                *left -= chunk.len() as u64;
+                read.map(|()| Some(chunk))
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn a_file_that_changes_during_a_download_ends_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("film");
+        fs::write(&path, vec![1; 300_000]).unwrap();
+        let mut source = Shared::new(&path).unwrap().open().unwrap();
+        assert!(source.read().unwrap().is_some());
+        fs::write(&path, vec![2; 300_001]).unwrap();
+        assert!(source.read().unwrap_err().to_string().contains("changed"));
+    }
+
+    #[test]
+    fn a_link_that_replaces_the_file_is_not_followed() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("film");
+        fs::write(&path, "public").unwrap();
+        fs::write(dir.path().join("key"), "private").unwrap();
+        let shared = Shared::new(&path).unwrap();
+        fs::remove_file(&path).unwrap();
+        std::os::unix::fs::symlink("key", &path).unwrap();
+        assert!(shared.open().is_err());
+        assert_eq!(Shared::new(&path).unwrap().name, "film", "a link that the user names is");
+    }
+}
