@@ -21,7 +21,7 @@ pub(super) fn bodies(bytes_max: usize) -> web::JsonConfig {
 pub(super) fn extractors(config: &mut web::ServiceConfig) {
     let body = bodies(BODY_BYTES_MAX);
     let query = web::QueryConfig::default().error_handler(|error, _| {
-        Failure::usage(error.to_string(), "correct what stands behind the ?").into()
+        Failure::usage(error.to_string(), "correct the query string").into()
     });
     let path = web::PathConfig::default()
         .error_handler(|error, _| Failure::usage(error.to_string(), "name a node").into());

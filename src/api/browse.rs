@@ -16,7 +16,7 @@ use crate::store::local_files;
 
 routes![browse];
 
-/// Answer to `GET browse`.
+/// Response to `GET browse`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Directory {
     /// Its path.
@@ -57,7 +57,7 @@ struct BrowseQuery {
 /// Every directory that the daemon can read is allowed, because the daemon could share its files anyway.
 #[utoipa::path(get, path = "/api/v1/browse", tag = "files", params(BrowseQuery), responses(
     (status = 200, description = "files and directories", body = Shaped<Directory>),
-    (status = 409, description = "it cannot be read", body = Refusal),
+    (status = 409, description = "the directory cannot be read", body = Refusal),
 ))]
 async fn browse(query: web::Query<BrowseQuery>) -> Answer<Directory> {
     let dir = match &query.path {

@@ -15,7 +15,7 @@ use crate::store::folders;
 
 routes![folder_leftovers];
 
-/// Answer to `GET folders/leftovers`.
+/// Response to `GET folders/leftovers`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Leftovers {
     /// Versions that lost a conflict, sorted by path.
@@ -73,9 +73,9 @@ struct OfFolder {
     folder: String,
 }
 
-/// Lists what a folder keeps beside its files: versions that lost a conflict, and the trash
+/// Lists a folder's conflict copies and trash
 #[utoipa::path(get, path = "/api/v1/folders/leftovers", tag = "files", params(OfFolder), responses(
-    (status = 200, description = "both", body = Shaped<Leftovers>),
+    (status = 200, description = "the conflict copies and the trash", body = Shaped<Leftovers>),
     (status = 409, description = "there is no such folder, or it cannot be read", body = Refusal),
 ))]
 async fn folder_leftovers(
@@ -84,7 +84,7 @@ async fn folder_leftovers(
 ) -> Answer<Leftovers> {
     let message = LeftoversWanted { root: absolute(&query.folder)? };
     let found = ask("folders", &context.services.leftovers, message).await?;
-    let why = |why| Failure::refused(&format!("cannot look into {}", query.folder), why);
+    let why = |why| Failure::refused(&format!("cannot read {}", query.folder), why);
     let folders::Leftovers { conflicts, trash, more } = found.map_err(why)?;
     let conflict = |one: folders::LostVersion| LostVersion {
         lost: one.lost.into(),

@@ -28,6 +28,7 @@ use crate::pieces::FileId;
 use crate::pieces::event::TransferId;
 use crate::pieces::ticket::Ticket;
 use crate::store::local_files;
+use crate::text::program::KITH;
 
 /// Maximum wait for the progress of a transfer, in milliseconds; shorter than the timeout of a request.
 pub const WAIT_MS_MAX: u64 = 4000;
@@ -59,19 +60,19 @@ pub(super) async fn recipient(
     let Some(to) = to else { return Ok((None, None)) };
     let (id, warning) = correspondents::reader(context, to).await?;
     if id == context.facts.id {
-        let remedy = "name another node: node peers lists them";
-        return Err(Failure::usage("the recipient is this node itself", remedy));
+        let remedy = format!("choose another node; {KITH} peers lists them");
+        return Err(Failure::usage("the recipient is this node itself", &remedy));
     }
     Ok((Some(id), warning))
 }
 
 /// Shares a file or directory with one recipient, or with every node that has its ticket
 ///
-/// The daemon hashes the file after this answer. `GET transfers/{transfer}` shows the progress, and then the ticket.
+/// The daemon hashes the file after this response. `GET transfers/{transfer}` shows the progress, and then the ticket.
 #[utoipa::path(post, path = "/api/v1/share", tag = "files", request_body = AskShare, responses(
-    (status = 202, description = "it has begun", body = Shaped<ShareBegun>),
+    (status = 202, description = "the transfer has started", body = Shaped<ShareBegun>),
     (status = 404, description = "no node matches the recipient", body = Refusal),
-    (status = 409, description = "it was refused", body = Refusal),
+    (status = 409, description = "the request was refused", body = Refusal),
 ))]
 async fn share(
     context: web::Data<ApiContext>,
@@ -88,10 +89,10 @@ async fn share(
 
 /// Downloads a file from all nodes that hold it
 ///
-/// The download goes on after this answer. `GET transfers/{transfer}` shows the progress.
+/// The download continues after this response. `GET transfers/{transfer}` shows the progress.
 #[utoipa::path(post, path = "/api/v1/get", tag = "files", request_body = AskGet, responses(
-    (status = 202, description = "it has begun", body = Shaped<Begun>),
-    (status = 409, description = "it was refused", body = Refusal),
+    (status = 202, description = "the transfer has started", body = Shaped<Begun>),
+    (status = 409, description = "the request was refused", body = Refusal),
 ))]
 async fn get_file(
     context: web::Data<ApiContext>,
@@ -137,7 +138,7 @@ struct Numbered {
 
 /// Shows one transfer
 ///
-/// With `wait_ms`, the answer waits until the transfer changes. A finished transfer is returned at once.
+/// With `wait_ms`, the response waits until the transfer changes. A finished transfer is returned at once.
 #[utoipa::path(get, path = "/api/v1/transfers/{transfer}", tag = "files", params(Numbered, Wait), responses(
     (status = 200, description = "its progress", body = Shaped<Transfer>),
     (status = 404, description = "there is no such transfer", body = Refusal),
@@ -149,7 +150,7 @@ async fn transfer(
 ) -> Answer<Transfer> {
     if query.wait_ms > WAIT_MS_MAX {
         let why = format!("wait_ms is at most {WAIT_MS_MAX}, this is {}", query.wait_ms);
-        return Err(Failure::usage(why, "ask again when it has been answered"));
+        return Err(Failure::usage(why, "use a shorter wait and repeat the request"));
     }
     let number = numbered.transfer;
     let find =
@@ -171,8 +172,8 @@ async fn transfer(
             StatusCode::NOT_FOUND,
             Code::NotFound,
             format!("there is no transfer {number}"),
-            "it never was, was before the daemon's last start, or ended long ago",
-            "node transfers lists them",
+            "it never existed, predates the last restart, or ended long ago",
+            format!("run {KITH} transfers"),
         )),
     }
 }
@@ -199,8 +200,8 @@ async fn changed(
 ///
 /// Received data stays on the disk. A new download of the same file continues with this data.
 #[utoipa::path(post, path = "/api/v1/transfers/{transfer}/stop", tag = "files", params(Numbered), responses(
-    (status = 200, description = "it has stopped", body = Shaped<Begun>),
-    (status = 409, description = "it does not run", body = Refusal),
+    (status = 200, description = "the transfer was stopped", body = Shaped<Begun>),
+    (status = 409, description = "the transfer is not running", body = Refusal),
 ))]
 async fn stop_transfer(
     context: web::Data<ApiContext>,
@@ -293,7 +294,7 @@ async fn forget(context: web::Data<ApiContext>, body: web::Json<AskFile>) -> Ans
     let copy = if body.delete { uploaded_copy(&context, file).await? } else { None };
     if body.delete && copy.is_none() {
         let why =
-            "no browser handed it over, or somebody uses the copy; forget it without deleting";
+            "it was not uploaded from a browser, or the copy is in use; forget it without deleting";
         return Err(Failure::refused(&what, Refused { why: why.into() }));
     }
     let result = ask("exchange", &context.services.forget, Forget { file }).await?;
@@ -302,7 +303,7 @@ async fn forget(context: web::Data<ApiContext>, body: web::Json<AskFile>) -> Ans
         let shown = path.display().to_string();
         let removed = on_disk(move || fs::remove_file(path)).await;
         removed.map_err(|error| {
-            let why = format!("it is forgotten, and its copy is still there: {error}");
+            let why = format!("it is no longer shared, but its copy remains: {error}");
             Failure::refused(&format!("cannot delete {shown}"), Refused { why })
         })?;
     }

@@ -16,7 +16,7 @@ use crate::actors::messages::{ChangeSetting, SettingsWanted};
 
 routes![settings, change_setting];
 
-/// Answer to `GET settings`.
+/// Response to `GET settings`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Settings {
     /// The settings, in the order of `default.toml`.
@@ -121,7 +121,7 @@ fn explained(row: crate::settings::ExplainedSetting) -> ExplainedSetting {
 /// over environment variables and flags. This request also reads the settings files again, but does not change them.
 #[utoipa::path(post, path = "/api/v1/settings", tag = "steer", request_body = AskSetting, responses(
     (status = 200, description = "what was applied, and what needs a restart", body = Shaped<Reload>),
-    (status = 409, description = "it was refused", body = Refusal),
+    (status = 409, description = "the request was refused", body = Refusal),
 ))]
 async fn change_setting(
     context: web::Data<ApiContext>,

@@ -35,7 +35,7 @@ pub struct AskUpload {
     pub bytes: u64,
 }
 
-/// Answer to `POST uploads` and to each part.
+/// Response to `POST uploads` and to each part.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Upload {
     /// The number of the upload.
@@ -46,7 +46,7 @@ pub struct Upload {
     pub part_bytes_max: u64,
 }
 
-/// Answer to `POST uploads/{upload}/share`.
+/// Response to `POST uploads/{upload}/share`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct SharedUpload {
     /// The path of the file on this machine.
@@ -56,7 +56,7 @@ pub struct SharedUpload {
     /// The node that `to` names. Address the message with the ticket to this id.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recipient: Option<HexId>,
-    /// Why the recipient may not be the intended node; hostile text until escaped.
+    /// Why the recipient may not be the intended node; untrusted text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
 }
@@ -115,13 +115,13 @@ async fn on_disk<T: Send + 'static>(
     })
 }
 
-/// Begins an upload
+/// Starts an upload
 ///
 /// Upload the parts with `PUT uploads/{upload}`, and end with `POST uploads/{upload}/share`. An upload that gets no
 /// part for half an hour is removed.
 #[utoipa::path(post, path = "/api/v1/uploads", tag = "files", request_body = AskUpload, responses(
-    (status = 200, description = "it has begun", body = Shaped<Upload>),
-    (status = 409, description = "there is no room for it, or there are too many", body = Refusal),
+    (status = 200, description = "the transfer has started", body = Shaped<Upload>),
+    (status = 409, description = "not enough disk space, or too many uploads", body = Refusal),
 ))]
 async fn begin_upload(
     context: web::Data<ApiContext>,
@@ -156,9 +156,9 @@ async fn tidy(uploads: Arc<Uploads>, context: web::Data<ApiContext>) {
 #[utoipa::path(put, path = "/api/v1/uploads/{upload}", tag = "files", params(Numbered, PartQuery),
     request_body(content = Vec<u8>, content_type = "application/octet-stream", description = "at most 1 MiB"),
     responses(
-        (status = 200, description = "it is written", body = Shaped<Upload>),
+        (status = 200, description = "the part was written", body = Shaped<Upload>),
         (status = 404, description = "there is no such upload", body = Refusal),
-        (status = 409, description = "it does not fit, or the disk failed", body = Refusal),
+        (status = 409, description = "wrong offset or size, or a disk error", body = Refusal),
     ),
 )]
 async fn upload_part(
@@ -179,9 +179,9 @@ async fn upload_part(
 
 /// Ends an upload: moves the complete file to the downloads, and shares it
 #[utoipa::path(post, path = "/api/v1/uploads/{upload}/share", tag = "files", params(Numbered, ShareQuery), responses(
-    (status = 202, description = "sharing it has begun", body = Shaped<SharedUpload>),
+    (status = 202, description = "sharing has started", body = Shaped<SharedUpload>),
     (status = 404, description = "there is no such upload, or no node matches the recipient", body = Refusal),
-    (status = 409, description = "it is not whole, or was refused", body = Refusal),
+    (status = 409, description = "the upload is incomplete or was refused", body = Refusal),
 ))]
 async fn share_upload(
     context: web::Data<ApiContext>,
@@ -200,7 +200,7 @@ async fn share_upload(
 
 /// Cancels an upload, and removes the parts that were received
 #[utoipa::path(delete, path = "/api/v1/uploads/{upload}", tag = "files", params(Numbered), responses(
-    (status = 204, description = "what had come is removed"),
+    (status = 204, description = "the upload was cancelled"),
     (status = 404, description = "there is no such upload", body = Refusal),
 ))]
 async fn cancel_upload(

@@ -19,7 +19,6 @@ use crate::link::address::lan_addresses;
 use crate::link::{Content, Ending, Event, Inbox, Link, Shared};
 use crate::net::interfaces::is_public;
 use crate::store::unix_ms;
-use crate::text::program::PROGRAM;
 use crate::text::{escape_to, size};
 
 /// The default of `--expires`.
@@ -52,10 +51,6 @@ pub fn share(paths: &[PathBuf], args: &LinkArgs, json: bool) -> Result<(), CliEr
 
 /// Runs `receive --link`.
 pub fn receive(out: Option<&Path>, args: &LinkArgs) -> Result<(), CliError> {
-    if !args.link {
-        let remedy = format!("run {PROGRAM} receive --link");
-        return Err(CliError::usage("cannot receive from a browser", "--link is missing", &remedy));
-    }
     let out = out.unwrap_or(Path::new("."));
     let bytes_max = args.max_size.unwrap_or(UPLOAD_BYTES_MAX);
     let inbox = Inbox::open(out, bytes_max).map_err(|why| {

@@ -18,8 +18,8 @@ use super::table::{OnReload, ROWS, find};
 pub const CHOSEN_FILE: &str = "settings.toml";
 /// The first lines of [`CHOSEN_FILE`].
 const HEAD: &str = "\
-# Settings that were changed while the daemon ran. They stand above your own files, which stay as they are, and below
-# the environment and flags. Without a line, your own files count again.
+# Settings changed through the web UI or the API. They override your configuration files; environment variables and
+# flags override them. Delete a line to use the value from your configuration files again.
 ";
 
 /// A setting with its documentation.
@@ -52,9 +52,9 @@ fn fixed(key: &str, kind: &ValueType) -> Option<&'static str> {
     match key {
         // These settings say where `CHOSEN_FILE` is and which key the node has.
         "state.dir" | "network.key" | "network.cert" => {
-            Some("it decides which node this is: write it into your settings file")
+            Some("it determines this node's identity: set it in your configuration file")
         }
-        _ if kind.is_secret() => Some("secrets are not shown: write it into your settings file"),
+        _ if kind.is_secret() => Some("it is a secret: set it in your configuration file"),
         _ => None,
     }
 }
@@ -67,12 +67,12 @@ fn fixed(key: &str, kind: &ValueType) -> Option<&'static str> {
 pub fn choose(text: &str, key: &str, value: Option<&str>) -> Result<String, String> {
     let row = find(key).ok_or_else(|| format!("there is no setting {key}"))?;
     if let Some(why) = fixed(row.key, &row.kind) {
-        return Err(format!("{key} is not changed here, because {why}"));
+        return Err(format!("{key} cannot be changed here, because {why}"));
     }
     // Somebody who looks at the page does not see where a relative path would start.
     let relative = |path: &&str| !path.is_empty() && !path.starts_with(['/', '~', '$']);
     if matches!(row.kind, ValueType::Path) && value.map(str::trim).as_ref().is_some_and(relative) {
-        return Err("write the whole path, from / or ~ on".into());
+        return Err("use a path that starts with / or ~/".into());
     }
     let mut chosen: Table = text.parse().map_err(|error| format!("{CHOSEN_FILE}: {error}"))?;
     match value {

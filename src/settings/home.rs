@@ -27,8 +27,7 @@ pub(super) fn expand(
     if missing && Path::new(path).exists() {
         let to = whole.as_deref().unwrap_or("another place");
         let warning = format!(
-            "./{path} is used, a path within the directory this was started in; move it to {to} to have it from \
-             everywhere"
+            "using ./{path}, relative to the working directory; move it to {to} to use it from anywhere"
         );
         return Ok(Expanded { path: path.into(), warning: Some(warning) });
     }
@@ -52,8 +51,8 @@ fn whole(path: &str, environment: &[(String, OsString)]) -> Result<String, &'sta
     };
     let Some(rest) = below("~").or_else(|| below("$HOME")).or_else(|| below("${HOME}")) else {
         return Err(match path.starts_with('~') {
-            true => "only a shell knows the home directories of others; write the whole path",
-            false => "of all variables only $HOME is known here; write the whole path",
+            true => "~USER is not supported; use an absolute path",
+            false => "$HOME is the only supported variable; use an absolute path",
         });
     };
     let home = environment.iter().find(|(name, _)| name == "HOME");

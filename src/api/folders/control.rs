@@ -77,7 +77,7 @@ pub struct AskFolderOptions {
     pub history_max_bytes: Option<u64>,
 }
 
-/// Answer of the routes that act on a folder.
+/// Response of the routes that act on a folder.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct FolderResult {
     /// The folder's name.
@@ -93,7 +93,7 @@ pub struct FolderResult {
 /// Pauses a folder, also across restarts
 #[utoipa::path(post, path = "/api/v1/folders/pause", tag = "files", request_body = AskAboutFolder, responses(
     (status = 200, description = "done", body = Shaped<FolderResult>),
-    (status = 409, description = "it was refused", body = Refusal),
+    (status = 409, description = "the request was refused", body = Refusal),
 ))]
 async fn pause_folder(
     context: web::Data<ApiContext>,
@@ -105,7 +105,7 @@ async fn pause_folder(
 /// Resumes a paused folder
 #[utoipa::path(post, path = "/api/v1/folders/resume", tag = "files", request_body = AskAboutFolder, responses(
     (status = 200, description = "done", body = Shaped<FolderResult>),
-    (status = 409, description = "it was refused", body = Refusal),
+    (status = 409, description = "the request was refused", body = Refusal),
 ))]
 async fn resume_folder(
     context: web::Data<ApiContext>,
@@ -114,10 +114,10 @@ async fn resume_folder(
     control(&context, "resume", &body.folder, FolderAction::Resume).await
 }
 
-/// Scans a folder, and answers after the scan
+/// Scans a folder, and responds after the scan
 #[utoipa::path(post, path = "/api/v1/folders/rescan", tag = "files", request_body = AskRescan, responses(
     (status = 200, description = "done", body = Shaped<FolderResult>),
-    (status = 409, description = "it was refused", body = Refusal),
+    (status = 409, description = "the request was refused", body = Refusal),
 ))]
 async fn rescan_folder(
     context: web::Data<ApiContext>,
@@ -129,7 +129,7 @@ async fn rescan_folder(
 /// Publishes the held changes of a folder, and dismisses its alerts
 #[utoipa::path(post, path = "/api/v1/folders/confirm", tag = "files", request_body = AskAboutFolder, responses(
     (status = 200, description = "done", body = Shaped<FolderResult>),
-    (status = 409, description = "it was refused", body = Refusal),
+    (status = 409, description = "the request was refused", body = Refusal),
 ))]
 async fn confirm_folder(
     context: web::Data<ApiContext>,
@@ -141,7 +141,7 @@ async fn confirm_folder(
 /// Dismisses the alerts about mass changes in a folder
 #[utoipa::path(post, path = "/api/v1/folders/dismiss", tag = "files", request_body = AskAboutFolder, responses(
     (status = 200, description = "done", body = Shaped<FolderResult>),
-    (status = 409, description = "it was refused", body = Refusal),
+    (status = 409, description = "the request was refused", body = Refusal),
 ))]
 async fn dismiss_folder(
     context: web::Data<ApiContext>,
@@ -155,7 +155,7 @@ async fn dismiss_folder(
 /// The members' files are downloaded again. Local files go to the history.
 #[utoipa::path(post, path = "/api/v1/folders/revert", tag = "files", request_body = AskAboutFolder, responses(
     (status = 200, description = "done", body = Shaped<FolderResult>),
-    (status = 409, description = "it was refused", body = Refusal),
+    (status = 409, description = "the request was refused", body = Refusal),
 ))]
 async fn revert_folder(
     context: web::Data<ApiContext>,
@@ -167,7 +167,7 @@ async fn revert_folder(
 /// Moves a folder's directory, or uses the copy that is already at the new path
 #[utoipa::path(post, path = "/api/v1/folders/move", tag = "files", request_body = AskMoveFolder, responses(
     (status = 200, description = "done", body = Shaped<FolderResult>),
-    (status = 409, description = "it was refused", body = Refusal),
+    (status = 409, description = "the request was refused", body = Refusal),
 ))]
 async fn move_folder(
     context: web::Data<ApiContext>,
@@ -181,7 +181,7 @@ async fn move_folder(
 /// Its local files stay, and deleting them no longer affects other members.
 #[utoipa::path(post, path = "/api/v1/folders/exclude", tag = "files", request_body = AskFolderPath, responses(
     (status = 200, description = "done", body = Shaped<FolderResult>),
-    (status = 409, description = "it was refused", body = Refusal),
+    (status = 409, description = "the request was refused", body = Refusal),
 ))]
 async fn exclude_folder(
     context: web::Data<ApiContext>,
@@ -194,7 +194,7 @@ async fn exclude_folder(
 /// Syncs an excluded or withheld path again
 #[utoipa::path(post, path = "/api/v1/folders/include", tag = "files", request_body = AskFolderPath, responses(
     (status = 200, description = "done", body = Shaped<FolderResult>),
-    (status = 409, description = "it was refused", body = Refusal),
+    (status = 409, description = "the request was refused", body = Refusal),
 ))]
 async fn include_folder(
     context: web::Data<ApiContext>,
@@ -209,7 +209,7 @@ async fn include_folder(
 /// If `folder` is a path in a folder, only versions at or below that path are deleted.
 #[utoipa::path(post, path = "/api/v1/folders/purge", tag = "files", request_body = AskAboutFolder, responses(
     (status = 200, description = "done", body = Shaped<FolderResult>),
-    (status = 409, description = "it was refused", body = Refusal),
+    (status = 409, description = "the request was refused", body = Refusal),
 ))]
 async fn purge_folder(
     context: web::Data<ApiContext>,
@@ -221,7 +221,7 @@ async fn purge_folder(
 /// Changes the options of a folder
 #[utoipa::path(post, path = "/api/v1/folders/set", tag = "files", request_body = AskFolderOptions, responses(
     (status = 200, description = "done", body = Shaped<FolderResult>),
-    (status = 409, description = "it was refused", body = Refusal),
+    (status = 409, description = "the request was refused", body = Refusal),
 ))]
 async fn set_folder(
     context: web::Data<ApiContext>,

@@ -50,7 +50,7 @@ pub struct AskRestore {
     pub dry_run: bool,
 }
 
-/// Answer to `POST folders/restore`: the result, or the plan in a dry run.
+/// Response to `POST folders/restore`: the result, or the plan in a dry run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Restored {
     /// When the restored version was replaced or deleted, Unix milliseconds; the latest time if there are several, 0
@@ -139,7 +139,7 @@ pub struct PathVersion {
     pub holders: Vec<FolderMember>,
 }
 
-/// Answer to `GET folders/versions`.
+/// Response to `GET folders/versions`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct FolderVersions {
     /// The versions that can be restored now, by path and then newest first; at most 1,000.
@@ -150,7 +150,7 @@ pub struct FolderVersions {
     pub unasked: Vec<FolderMember>,
 }
 
-/// Answer to `GET folders/log`.
+/// Response to `GET folders/log`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct FolderLog {
     /// The changes, newest first.
@@ -177,7 +177,7 @@ pub struct FolderChange {
 /// Restores a file, a directory or a whole folder from the history of this node and its members
 ///
 /// Without `version` and `at_ms`, a file gets its previous version, and a directory gets its deleted files back.
-/// Nothing is removed: replaced files go to the history. The answer comes when the files are on the disk.
+/// Nothing is removed: replaced files go to the history. The response comes when the files are on the disk.
 #[utoipa::path(post, path = "/api/v1/folders/restore", tag = "files", request_body = AskRestore, responses(
     (status = 200, description = "what was restored, and what failed", body = Shaped<Restored>),
     (status = 409, description = "nothing could be restored", body = Refusal),
@@ -241,7 +241,7 @@ struct VersionsQuery {
 /// Lists the versions of a file, or of the files below a directory
 #[utoipa::path(get, path = "/api/v1/folders/versions", tag = "files", params(VersionsQuery), responses(
     (status = 200, description = "the versions", body = Shaped<FolderVersions>),
-    (status = 409, description = "it was refused", body = Refusal),
+    (status = 409, description = "the request was refused", body = Refusal),
 ))]
 async fn folder_versions(
     context: web::Data<ApiContext>,
@@ -273,7 +273,7 @@ struct LogQuery {
 /// Lists who changed what, newest first
 #[utoipa::path(get, path = "/api/v1/folders/log", tag = "files", params(LogQuery), responses(
     (status = 200, description = "the changes", body = Shaped<FolderLog>),
-    (status = 409, description = "it was refused", body = Refusal),
+    (status = 409, description = "the request was refused", body = Refusal),
 ))]
 async fn folder_log(
     context: web::Data<ApiContext>,

@@ -38,7 +38,7 @@ pub struct AskFolder {
     pub create: Option<bool>,
 }
 
-/// Answer to `POST folders`.
+/// Response to `POST folders`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct AddedFolder {
     /// The ticket with which other nodes join the folder.
@@ -56,7 +56,7 @@ pub struct AskLeaveFolder {
     pub folder: String,
 }
 
-/// Answer to `POST folders/leave`.
+/// Response to `POST folders/leave`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LeftFolder {
     /// The path of the folder. Its files are still there.
@@ -66,7 +66,7 @@ pub struct LeftFolder {
 /// Adds a synced folder, or joins a folder of other nodes
 #[utoipa::path(post, path = "/api/v1/folders", tag = "files", request_body = AskFolder, responses(
     (status = 200, description = "its ticket", body = Shaped<AddedFolder>),
-    (status = 409, description = "it was refused", body = Refusal),
+    (status = 409, description = "the request was refused", body = Refusal),
 ))]
 async fn add_folder(
     context: web::Data<ApiContext>,
@@ -107,7 +107,7 @@ fn parse_ticket(text: &str) -> Result<FolderTicket, Failure> {
 /// The files stay on this machine.
 #[utoipa::path(post, path = "/api/v1/folders/leave", tag = "files", request_body = AskLeaveFolder, responses(
     (status = 200, description = "done", body = Shaped<LeftFolder>),
-    (status = 409, description = "it was refused", body = Refusal),
+    (status = 409, description = "the request was refused", body = Refusal),
 ))]
 async fn leave_folder(
     context: web::Data<ApiContext>,

@@ -20,6 +20,7 @@ use crate::api::shapes::Shaped;
 use crate::folders::FolderId;
 use crate::folders::sharing::{ShareCommand, directory_name};
 use crate::store::folders::Destination;
+use crate::text::program::KITH;
 
 /// Minimum length of the beginning of an id that names an offer.
 const ID_PREFIX_MIN: usize = 8;
@@ -81,7 +82,7 @@ pub struct AskDecline {
     pub offer: String,
 }
 
-/// Answer to `POST folders/accept` and `POST folders/accept-all`.
+/// Response to `POST folders/accept` and `POST folders/accept-all`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct AcceptedFolders {
     /// The result for each offer.
@@ -101,9 +102,9 @@ pub struct AcceptedFolder {
 
 /// Joins an offered folder
 #[utoipa::path(post, path = "/api/v1/folders/accept", tag = "files", request_body = AskAccept, responses(
-    (status = 200, description = "it is joined", body = Shaped<AcceptedFolders>),
+    (status = 200, description = "the folder was joined", body = Shaped<AcceptedFolders>),
     (status = 404, description = "there is no such offer", body = Refusal),
-    (status = 409, description = "it was refused", body = Refusal),
+    (status = 409, description = "the request was refused", body = Refusal),
 ))]
 async fn accept_folder(
     context: web::Data<ApiContext>,
@@ -150,7 +151,7 @@ async fn accept_all_folders(
 #[utoipa::path(post, path = "/api/v1/folders/decline", tag = "files", request_body = AskDecline, responses(
     (status = 200, description = "the declined offer", body = Shaped<FolderOffer>),
     (status = 404, description = "there is no such offer", body = Refusal),
-    (status = 409, description = "it was refused", body = Refusal),
+    (status = 409, description = "the request was refused", body = Refusal),
 ))]
 async fn decline_folder(
     context: web::Data<ApiContext>,
@@ -233,7 +234,7 @@ fn find(
             Code::NotFound,
             what,
             why,
-            "node folders lists the offers",
+            format!("run {KITH} folders to list the offers"),
         )
     })
 }
