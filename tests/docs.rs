@@ -1,29 +1,50 @@
-//! Runs the commands in the user documentation and compares their output with the text.
+//! Checks the manual: runs its examples against real daemons, parses its other commands, and resolves its links.
 //!
-//! In a `console` block, lines that start with `$` are commands, and the other lines are the expected output.
-//! `console run` starts a daemon in its own terminal. Commands for root, commands in other blocks, and commands in the
-//! text are only parsed.
+//! In a `console` block, a line such as `laptop$ kith up` is a command for the machine `laptop`. It must succeed, and
+//! print the lines that follow it. Each machine is a shell with its own home directory. A word such as `kithjoin2…`
+//! stands for the last word printed with that prefix. `console run` starts a daemon in the foreground of another
+//! terminal. Commands in other blocks and in the text are only parsed.
 
 mod common;
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::{BufRead, BufReader, Lines, Write};
 use std::net::TcpListener;
 use std::os::unix::fs::symlink;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use clap::error::ErrorKind;
 use common::LONG;
+use tempfile::TempDir;
+
+/// Commands whose result depends on another daemon. They are repeated until they have printed the expected output.
+const EVENTUAL: [&str; 7] =
+    [" peers", " ping ", " status", " pull", " inbox", " --list", " accept --all"];
+/// The ports in the manual, which are replaced by free ones.
+const PORTS: [&str; 3] = ["2222", "8090", "8091"];
+/// What the test's server on "port 22" sends.
+const BANNER: &str = "SSH-2.0-manual";
+/// Stands in for the ssh client: connects in the way that its options say, and succeeds if it reads the banner.
+const SSH: &str = r#"
+case $1 in
+-p) read -r banner <"/dev/tcp/127.0.0.1/$2" ;;
+-o) proxy=${2#ProxyCommand=}; proxy=${proxy//%h/$3}; banner=$(${proxy//%p/$SSH_PORT}) ;;
+esac
+[[ $banner == "$SSH_BANNER" ]]
+"#;
 
 /// A command with its expected output.
 #[derive(Debug)]
 struct Step {
+    /// The name in the prompt; empty for a plain `$`.
+    machine: String,
     command: String,
-    seen: Vec<String>,
-    /// Whether the command starts a daemon that keeps running.
-    runs: bool,
+    expected: Vec<String>,
+    /// Whether the command starts a daemon that keeps the terminal.
+    is_daemon: bool,
 }
 
 /// The steps in the `console` blocks of a page.
@@ -35,103 +56,125 @@ fn steps(page: &str) -> Vec<Step> {
             block = (block.is_none() && kind.starts_with("console")).then(|| kind.ends_with("run"));
             continue;
         }
-        let Some(runs) = block else { continue };
-        match (line.strip_prefix("$ "), steps.last_mut()) {
-            (Some(command), _) => {
-                steps.push(Step { command: command.into(), seen: Vec::new(), runs });
-            }
-            // Commands for root would change this machine.
-            (None, _) if line.starts_with("# ") => {}
-            (None, Some(step)) => step.seen.push(line.into()),
-            (None, None) => panic!("a block begins with output: {line}"),
+        let Some(is_daemon) = block else { continue };
+        if let Some((machine, command)) = split_prompt(line) {
+            let command = command.split(" #").next().unwrap().trim().into();
+            steps.push(Step { machine: machine.into(), command, expected: Vec::new(), is_daemon });
+        } else {
+            steps.last_mut().expect("a block begins with a command").expected.push(line.into());
         }
     }
     steps
 }
 
-/// Whether a word in the documentation matches the output. Whole numbers must be equal, except times. Other words with
-/// digits, such as ids, may differ.
-fn same_word(page: &str, seen: &str, next: Option<&str>) -> bool {
-    let time = matches!(next, Some("s" | "ms" | "s," | "min"));
-    let count = page.trim_end_matches(',').bytes().all(|b| b.is_ascii_digit());
-    let digit = |word: &str| word.bytes().any(|b| b.is_ascii_digit());
-    if page == seen || page.starts_with("[…") {
-        return true;
-    }
-    if page.starts_with('/') {
-        return Path::new(page).file_name() == Path::new(seen).file_name();
-    }
-    (!count || time) && digit(page) && digit(seen)
+/// Splits `laptop$ kith up` into the machine and the command.
+fn split_prompt(line: &str) -> Option<(&str, &str)> {
+    let parts = line.split_once("$ ");
+    parts.filter(|(machine, _)| machine.chars().all(|c| c.is_ascii_lowercase() || c == '-'))
 }
 
-fn same_line(page: &str, seen: &str) -> bool {
-    let (page, seen): (Vec<_>, Vec<_>) =
-        (page.split_whitespace().collect(), seen.split_whitespace().collect());
-    page.len() == seen.len()
-        && page
-            .iter()
-            .zip(&seen)
-            .enumerate()
-            .all(|(at, (p, s))| same_word(p, s, page.get(at + 1).copied()))
+fn has_digit(word: &str) -> bool {
+    word.bytes().any(|b| b.is_ascii_digit())
+}
+
+/// Whether a word in the manual matches the output. Whole numbers must be equal, except times. Other words with digits,
+/// such as ids, may differ, and so may the directory of a path.
+fn same_word(expected: &str, seen: &str, next: Option<&str>) -> bool {
+    if let Some(prefix) = expected.strip_suffix('…') {
+        return seen.starts_with(prefix);
+    }
+    if expected.starts_with('/') {
+        return Path::new(expected).file_name() == Path::new(seen).file_name();
+    }
+    let is_time = matches!(next, Some("s" | "ms" | "s," | "min"));
+    let is_count = expected.trim_end_matches(',').bytes().all(|b| b.is_ascii_digit());
+    let may_differ = (!is_count || is_time) && has_digit(expected);
+    expected == seen || may_differ && (has_digit(seen) || is_id(seen))
+}
+
+/// Whether a word is a short id, which by chance may have only letters.
+fn is_id(word: &str) -> bool {
+    let word = word.trim_matches(['(', ')']);
+    word.len() == 8 && word.bytes().all(|b| b.is_ascii_hexdigit())
+}
+
+fn same_line(expected: &str, seen: &str) -> bool {
+    let expected: Vec<_> = expected.split_whitespace().collect();
+    let seen: Vec<_> = seen.split_whitespace().collect();
+    expected.len() == seen.len()
+        && (0..seen.len())
+            .all(|at| same_word(expected[at], seen[at], expected.get(at + 1).copied()))
 }
 
 /// Whether the output contains all expected lines. The order may differ, because nodes are sorted by id.
-fn all_seen(page: &[String], seen: &[String]) -> bool {
+fn all_seen(expected: &[String], seen: &[String]) -> bool {
     let mut seen: Vec<&String> = seen.iter().collect();
-    page.iter().filter(|line| !line.is_empty()).all(|line| {
+    expected.iter().filter(|line| !line.is_empty()).all(|line| {
         let found = seen.iter().position(|s| same_line(line, s));
         found.map(|at| seen.remove(at)).is_some()
     })
 }
 
-/// A shell for the whole page, so that variables are kept between steps.
-struct Shell {
-    child: Child,
+/// A shell with its own home directory and no service manager. Its daemons are stopped on drop.
+struct Machine {
+    shell: Child,
     stdin: ChildStdin,
     lines: Lines<BufReader<ChildStdout>>,
+    _home: TempDir,
 }
 
-impl Shell {
-    fn begin(home: &Path) -> Shell {
-        let bin = home.join("bin");
+impl Machine {
+    fn new(name: &str, ssh_port: u16) -> Machine {
+        let home = tempfile::tempdir().unwrap();
+        let bin = home.path().join("bin");
         fs::create_dir(&bin).unwrap();
-        for name in ["node", "kith"] {
-            symlink(env!("CARGO_BIN_EXE_kith"), bin.join(name)).unwrap();
-        }
-        let mut child = Command::new("bash")
+        fs::create_dir(home.path().join("run")).unwrap();
+        symlink(env!("CARGO_BIN_EXE_kith"), bin.join("kith")).unwrap();
+        let mut command = Command::new("bash");
+        command
             .env_clear()
             .env("PATH", format!("{}:/usr/local/bin:/usr/bin:/bin", bin.display()))
-            .env("HOME", home)
-            .env("XDG_RUNTIME_DIR", home.join("run"))
-            // `invite` must not open a port on the router of whoever runs the tests.
-            .env("KITH__NETWORK__CONTROLLER__LISTEN__ROUTER", "false")
-            .current_dir(home)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()
-            .expect("bash");
-        let stdin = child.stdin.take().unwrap();
-        let lines = BufReader::new(child.stdout.take().unwrap()).lines();
-        let mut shell = Shell { child, stdin, lines };
-        // Kills the daemons when the shell ends.
-        assert_eq!(shell.run("exec 2>&1; trap 'kill -9 $(jobs -p)' EXIT"), [""; 0]);
-        shell
+            .env("HOME", home.path())
+            .env("XDG_RUNTIME_DIR", home.path().join("run"))
+            .env("SSH_PORT", ssh_port.to_string())
+            .env("SSH_BANNER", BANNER)
+            // The nodes must stay on this machine, and must not open a port on its router.
+            .env("KITH__NETWORK__CONTROLLER__LISTEN__ADDR", "127.0.0.1")
+            .env("KITH__NETWORK__CONTROLLER__LISTEN__ROUTER", "false");
+        if !name.is_empty() {
+            command.env("KITH__LABEL", name);
+            command.env("KITH__NETWORK__CONTROLLER__LISTEN__PORT", free_port().to_string());
+        }
+        command.current_dir(home.path()).stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut shell = command.spawn().expect("bash");
+        let mut stdin = shell.stdin.take().unwrap();
+        let lines = BufReader::new(shell.stdout.take().unwrap()).lines();
+        // The trap also runs if the test process is killed, which closes the shell's input.
+        let clean_up = "exec >/dev/null 2>&1; kith -p home stop; kill -9 $(jobs -p)";
+        writeln!(stdin, "exec 2>&1; trap '{clean_up}' EXIT").unwrap();
+        fs::write(bin.join("ssh.sh"), SSH).unwrap();
+        writeln!(stdin, "ssh() {{ bash ~/bin/ssh.sh \"$@\"; }}").unwrap();
+        Machine { shell, stdin, lines, _home: home }
     }
 
-    /// Runs a command and returns its output.
-    fn run(&mut self, command: &str) -> Vec<String> {
-        writeln!(self.stdin, "{command}\necho; echo '--end--'").unwrap();
-        let lines = self.lines.by_ref().map_while(Result::ok);
-        let mut printed: Vec<String> = lines.take_while(|line| line != "--end--").collect();
-        assert_eq!(printed.pop().as_deref(), Some(""), "the shell ended in: {command}");
-        printed
+    /// Runs a command. Returns whether it succeeded, and its output.
+    fn run(&mut self, command: &str) -> (bool, Vec<String>) {
+        writeln!(self.stdin, "{{ {command}\n}} </dev/null; printf '\\n--status %s\\n' $?").unwrap();
+        let mut printed = Vec::new();
+        for line in self.lines.by_ref().map_while(Result::ok) {
+            if let Some(status) = line.strip_prefix("--status ") {
+                return (status == "0", printed);
+            }
+            printed.push(line);
+        }
+        panic!("the shell ended in {command}: {printed:#?}");
     }
 }
 
-impl Drop for Shell {
+impl Drop for Machine {
     fn drop(&mut self) {
         let _ = writeln!(self.stdin, "exit");
-        let _ = self.child.wait();
+        let _ = self.shell.wait();
     }
 }
 
@@ -139,18 +182,91 @@ fn free_port() -> u16 {
     TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
 }
 
-/// Repeats a step until its output matches. If that takes too long, panics with the last output. Without `again`, runs
-/// the step once.
-fn until_seen(step: &Step, mut look: impl FnMut() -> Vec<String>, again: bool) {
-    let begun = Instant::now();
-    loop {
-        let seen = look();
-        if all_seen(&step.seen, &seen) {
-            return println!("{:6.2} s  {}", begun.elapsed().as_secs_f64(), step.command);
+/// Starts a server that sends [`BANNER`] to each client, and returns its port.
+fn start_ssh_server() -> u16 {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    std::thread::spawn(move || {
+        for mut client in listener.incoming().flatten() {
+            // A client that misses the banner fails its own step.
+            let _ = writeln!(client, "{BANNER}");
         }
-        let late = !again || begun.elapsed() > LONG;
-        assert!(!late, "{}\n{:#?}\nwas seen instead of\n{:#?}", step.command, seen, step.seen);
-        std::thread::sleep(Duration::from_millis(50));
+    });
+    port
+}
+
+/// A person who types the manual's commands.
+struct Reader {
+    machines: BTreeMap<String, Machine>,
+    /// The ports in the manual, and their replacements.
+    ports: BTreeMap<&'static str, u16>,
+    /// The tickets and invitations that were printed.
+    clipboard: Vec<String>,
+}
+
+impl Reader {
+    fn new() -> Reader {
+        let mut ports = BTreeMap::from(PORTS.map(|port| (port, free_port())));
+        ports.insert("22", start_ssh_server());
+        Reader { machines: BTreeMap::new(), ports, clipboard: Vec::new() }
+    }
+
+    /// A reader with the README's network: laptop, desk and nas, which sync the folder `notes`.
+    fn after_readme() -> Reader {
+        let mut reader = Reader::new();
+        reader.follow("README.md");
+        reader.type_in("laptop$ kith folder wait notes --for desk --for nas --timeout 40s");
+        reader
+    }
+
+    /// Runs all steps of a page.
+    fn follow(&mut self, page: &str) {
+        let steps = steps(&read(&root().join(page)));
+        assert!(!steps.is_empty(), "{page} has no commands");
+        steps.iter().for_each(|step| self.run(step));
+    }
+
+    /// Runs steps that are written as in a `console` block.
+    fn type_in(&mut self, text: &str) {
+        steps(&format!("```console\n{text}\n```")).iter().for_each(|step| self.run(step));
+    }
+
+    fn run(&mut self, step: &Step) {
+        let words: Vec<String> = step.command.split(' ').map(|word| self.fill_in(word)).collect();
+        let mut command = words.join(" ");
+        if step.is_daemon {
+            command += " >>daemons.log 2>&1 &";
+        }
+        let ssh_port = self.ports["22"];
+        let entry = self.machines.entry(step.machine.clone());
+        let machine = entry.or_insert_with(|| Machine::new(&step.machine, ssh_port));
+        let repeats = EVENTUAL.iter().any(|words| command.contains(words));
+        let begun = Instant::now();
+        // `inbox` prints each message once, so the output of all attempts counts.
+        let mut seen = Vec::new();
+        loop {
+            let (succeeded, printed) = machine.run(&command);
+            seen.extend(printed.iter().cloned());
+            if succeeded && all_seen(&step.expected, &seen) {
+                break;
+            }
+            assert!(repeats && begun.elapsed() < LONG, "{step:#?}\nprinted {printed:#?}");
+            std::thread::sleep(Duration::from_millis(50));
+        }
+        println!("{:6.2} s  {}$ {}", begun.elapsed().as_secs_f64(), step.machine, step.command);
+        let tickets =
+            seen.into_iter().filter(|line| line.starts_with("kith") && !line.contains(' '));
+        self.clipboard.extend(tickets);
+    }
+
+    /// Replaces a placeholder for a ticket, or a port at the end of a word.
+    fn fill_in(&self, word: &str) -> String {
+        if let Some(prefix) = word.strip_suffix('…') {
+            let pasted = self.clipboard.iter().rfind(|ticket| ticket.starts_with(prefix));
+            return pasted.unwrap_or_else(|| panic!("nothing has printed {word}")).clone();
+        }
+        let (host, port) = word.split_at(word.rfind(':').map_or(0, |at| at + 1));
+        self.ports.get(port).map_or_else(|| word.into(), |free| format!("{host}{free}"))
     }
 }
 
@@ -158,107 +274,110 @@ fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// Runs all steps of a page in this home, with free ports in place of the page's ports. Returns the number of steps.
-fn type_page(page: &str, home: &Path, shell: &mut Shell) -> usize {
-    let text = fs::read_to_string(root().join(page)).unwrap();
-    let ports = ["8100", "8090", "8091"].map(|port| (port, free_port().to_string()));
-    // Texts that are copied from one command to the next: tickets and invitations.
-    let mut copied = String::new();
-    let steps = steps(&text);
-    for (number, step) in steps.iter().enumerate() {
-        let words = step.command.split(' ').map(|word| {
-            if word.starts_with("kith") && word.ends_with('…') {
-                return copied.clone();
-            }
-            let port = ports.iter().find(|(port, _)| word.ends_with(port));
-            port.map_or(word.into(), |(port, free)| word.replace(port, free))
-        });
-        let mut command = words.collect::<Vec<_>>().join(" ");
-        if !step.runs {
-            // These commands are repeated until the output matches.
-            let looks = ["peers", "graph", "pull", "invite"].iter().any(|v| command.ends_with(v));
-            // `pull` prints each letter only once, so what all its runs have printed counts.
-            let prints_once = command.ends_with("pull");
-            let mut seen = Vec::new();
-            until_seen(
-                step,
-                || {
-                    if !prints_once {
-                        seen.clear();
-                    }
-                    seen.extend(shell.run(&command));
-                    seen.clone()
-                },
-                looks,
-            );
-            let long = |line: &String| line.starts_with("kith") && !line.contains(' ');
-            copied = seen.into_iter().find(long).unwrap_or(copied);
-            continue;
-        }
-        if command.contains(" join ") {
-            // This command is for the second machine, which has its own home.
-            command = format!("HOME=$HOME/other XDG_RUNTIME_DIR=$HOME/other/run {command}");
-        } else if !command.contains("--port") {
-            let port = if command.ends_with("bob") { 2 } else { 1 };
-            command = format!("{command} --port {}", ports[port].1);
-        }
-        let log = home.join(format!("{number}.log"));
-        shell.run(&format!("{command} >{} 2>&1 </dev/null &", log.display()));
-        let read = || fs::read_to_string(&log).unwrap_or_default();
-        until_seen(step, || read().lines().map(Into::into).collect(), true);
+fn read(path: &Path) -> String {
+    fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+}
+
+/// The pages whose `console` blocks the tests below run.
+const FOLLOWED: [&str; 14] = [
+    "README.md",
+    "backup.md",
+    "devices.md",
+    "files.md",
+    "messages.md",
+    "nas.md",
+    "settings.md",
+    "setup.md",
+    "ssh.md",
+    "sync.md",
+    "troubleshooting.md",
+    "tutorial.md",
+    "undo.md",
+    "uninstall.md",
+];
+
+#[test]
+fn what_the_readme_sets_up_survives_a_restart_of_every_machine() {
+    Reader::after_readme().type_in(
+        "laptop$ kith stop\ndesk$ kith stop\nnas$ kith stop\n\
+         laptop$ kith up\ndesk$ kith up\nnas$ kith up\n\
+         laptop$ kith status\ndevices 2 online (desk, nas)\n\
+         laptop$ ssh -p 2222 localhost\n\
+         desk$ echo 'call home' >> ~/notes/todo.txt\n\
+         desk$ kith folder wait notes --for nas --timeout 40s\n\
+         nas$ cat ~/notes/todo.txt\nbuy milk\ncall home",
+    );
+}
+
+#[test]
+fn the_setup_page_works() {
+    Reader::new().follow("docs/setup.md");
+}
+
+#[test]
+fn the_tutorial_works() {
+    Reader::new().follow("docs/tutorial.md");
+}
+
+#[test]
+fn the_pages_on_folders_work() {
+    let mut reader = Reader::after_readme();
+    for page in ["docs/undo.md", "docs/sync.md", "docs/nas.md"] {
+        reader.follow(page);
     }
-    steps.len()
 }
 
 #[test]
-fn the_tutorial_is_true() {
-    let home = tempfile::tempdir().unwrap();
-    fs::copy(root().join("LICENSE-MIT"), home.path().join("LICENSE-MIT")).unwrap();
-    let mut shell = Shell::begin(home.path());
-    assert!(type_page("docs/tutorial.md", home.path(), &mut shell) > 15);
+fn the_pages_on_ssh_files_messages_settings_and_troubleshooting_work() {
+    let mut reader = Reader::after_readme();
+    for page in ["ssh", "messages", "files", "settings", "troubleshooting"] {
+        reader.follow(&format!("docs/{page}.md"));
+    }
 }
 
 #[test]
-fn the_readme_is_true() {
-    let home = tempfile::tempdir().unwrap();
-    let mut shell = Shell::begin(home.path());
-    fs::create_dir(home.path().join("other")).unwrap();
-    assert!(type_page("README.md", home.path(), &mut shell) > 2);
+fn the_pages_on_backups_uninstalling_and_devices_work() {
+    let mut reader = Reader::after_readme();
+    for page in ["docs/backup.md", "docs/uninstall.md", "docs/devices.md"] {
+        reader.follow(page);
+    }
 }
 
-/// These pages use two of the nodes of `scripts/start.sh`.
 #[test]
-fn the_pages_on_commands_files_and_letters_are_true() {
-    let home = tempfile::tempdir().unwrap();
-    let network = home.path().join("config/network");
-    fs::create_dir_all(&network).unwrap();
-    let (alice, bob) = (free_port(), free_port());
-    for (name, port, other) in [("alice", alice, bob), ("bob", bob, alice)] {
-        let profile = format!(
-            "label = \"{name}\"\n[network.controller]\nlisten = {{ addr = \"127.0.0.1\", port = {port} }}\n\
-             target = {{ connect = [\"127.0.0.1:{other}\"] }}\n"
+fn the_backup_page_names_every_file_in_the_state_directory() {
+    let mut reader = Reader::after_readme();
+    reader.type_in("laptop$ kith open --grant desk\nlaptop$ kith stop");
+    let laptop = reader.machines.get_mut("laptop").unwrap();
+    let (_, files) = laptop.run("ls -A ~/.local/share/kith/home");
+    assert!(files.contains(&"folders.redb".into()), "{files:?}");
+    let page = read(&root().join("docs/backup.md"));
+    for file in files.iter().filter(|file| !file.is_empty()) {
+        assert!(
+            page.contains(&format!("`{file}`")) || page.contains(&format!("`{file}/`")),
+            "{file}"
         );
-        fs::write(network.join(format!("{name}.toml")), profile).unwrap();
     }
-    fs::write(home.path().join("film.mkv"), vec![7; 24 << 20]).unwrap();
-    let mut shell = Shell::begin(home.path());
-    for name in ["alice", "bob"] {
-        shell.run(&format!("node -c config -p {name} >{name}.log 2>&1 </dev/null &"));
-    }
-    let linked = Step {
-        command: "node -c config -p alice ping bob".into(),
-        seen: vec!["bob (5fbbee76) answered in 0.09 ms".into()],
-        runs: false,
-    };
-    until_seen(&linked, || shell.run(&linked.command), true);
-    for page in ["docs/commands.md", "docs/files.md", "docs/letters.md"] {
-        assert!(type_page(page, home.path(), &mut shell) > 0, "{page}");
+}
+
+/// The Markdown files at the top and in `docs`.
+fn pages() -> Vec<PathBuf> {
+    let entries = [root().to_owned(), root().join("docs")].map(|dir| fs::read_dir(dir).unwrap());
+    let paths = entries.into_iter().flatten().map(|entry| entry.unwrap().path());
+    paths.filter(|path| path.extension().is_some_and(|kind| kind == "md")).collect()
+}
+
+#[test]
+fn no_console_block_is_left_untested() {
+    for page in pages() {
+        let is_followed = FOLLOWED.iter().any(|name| page.ends_with(name));
+        assert_eq!(!steps(&read(&page)).is_empty(), is_followed, "{}", page.display());
     }
 }
 
 /// Splits a command into words like a shell.
 fn words(command: &str) -> Vec<String> {
-    let (mut words, mut quote) = (vec![String::new()], None);
+    let mut words = vec![String::new()];
+    let mut quote = None;
     for c in command.chars() {
         match (c, quote) {
             ('\'' | '"', None) => quote = Some(c),
@@ -271,27 +390,33 @@ fn words(command: &str) -> Vec<String> {
     words
 }
 
-/// All commands of this program in a page, without shell syntax.
-fn commands(page: &str) -> Vec<Vec<String>> {
-    let mut found = Vec::new();
-    let mut block = false;
+/// The lines of a page, without the fences of code blocks, and whether each is in such a block.
+fn lines(page: &str) -> Vec<(&str, bool)> {
+    let mut lines = Vec::new();
+    let mut in_block = false;
     for line in page.lines() {
         if line.trim_start().starts_with("```") {
-            block = !block;
-            continue;
+            in_block = !in_block;
+        } else {
+            lines.push((line, in_block));
         }
+    }
+    lines
+}
+
+/// All commands of this program in a page, without shell syntax and optional arguments.
+fn commands(page: &str) -> Vec<Vec<String>> {
+    let mut found = Vec::new();
+    for (line, in_block) in lines(page) {
         let pieces: Vec<&str> =
-            if block { vec![line] } else { line.split('`').skip(1).step_by(2).collect() };
+            if in_block { vec![line] } else { line.split('`').skip(1).step_by(2).collect() };
         for piece in pieces {
-            let piece = piece.trim_start().trim_start_matches(['$', '#', ' ']);
-            let piece = piece.split([';', '|', '<', '>', '&']).next().unwrap_or_default();
-            let piece = piece.split(" #").next().unwrap_or_default();
-            let words = words(piece);
-            let Some((program, rest)) = words.split_first() else { continue };
-            let ours = ["node", "kith", "target/release/node"].contains(&program.as_str());
-            // Skips the program's name if no verb or flag follows.
-            let verb = |word: &String| word.chars().all(|c| c.is_ascii_lowercase() || c == '-');
-            if ours && rest.first().is_some_and(verb) {
+            let piece = split_prompt(piece).map_or(piece, |(_, command)| command);
+            let piece = piece.split([';', '|', '<', '>', '&', '[']).next().unwrap_or_default();
+            let words = words(piece.split(" #").next().unwrap_or_default());
+            let [program, first, ..] = words.as_slice() else { continue };
+            let is_ours = ["node", "kith", "target/release/node"].contains(&program.as_str());
+            if is_ours && first.chars().all(|c| c.is_ascii_lowercase() || c == '-') {
                 found.push(words);
             }
         }
@@ -300,40 +425,102 @@ fn commands(page: &str) -> Vec<Vec<String>> {
 }
 
 #[test]
-fn every_command_in_the_docs_is_one_that_the_program_takes() {
-    let docs = fs::read_dir(root().join("docs")).unwrap().flatten().map(|entry| entry.path());
-    let pages = docs.filter(|path| path.extension().is_some_and(|kind| kind == "md"));
+fn every_command_in_the_manual_parses_and_says_kith() {
     let mut wrong = Vec::new();
-    let mut read = 0;
-    for page in pages.chain([root().join("README.md"), root().join("CHANGELOG.md")]) {
-        for words in commands(&fs::read_to_string(&page).unwrap()) {
-            read += 1;
+    let mut count = 0;
+    for page in pages() {
+        for words in commands(&read(&page)) {
+            count += 1;
+            let place = format!("{}: {}", page.display(), words.join(" "));
+            if words[0] == "node" && words[1] != "-c" {
+                wrong.push(format!("{place}: this would run Node.js"));
+            }
             // Placeholders for numbers are replaced by a number.
             let typed = words.iter().map(|word| match word.as_str() {
                 "SECONDS" | "N" | "NR" => "1",
                 word => word,
             });
-            // A text may name a verb without its arguments.
-            let named = |error: &clap::Error| {
-                error.kind() == ErrorKind::MissingRequiredArgument || !error.use_stderr()
-            };
             if let Err(error) = kith::cli::args::read(typed.map(Into::into))
-                && !named(&error)
+                && !is_only_incomplete(&error)
             {
-                wrong.push(format!("{}: {}: {error}", page.display(), words.join(" ")));
+                wrong.push(format!("{place}: {error}"));
             }
         }
     }
-    assert!(read > 50, "{read}");
+    assert!(count > 200, "{count}");
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
+/// A text may name a command without its arguments.
+fn is_only_incomplete(error: &clap::Error) -> bool {
+    error.kind() == ErrorKind::MissingRequiredArgument
+        || error.to_string().contains("a value is required")
+        || !error.use_stderr()
+}
+
+/// The targets of a page's links and images.
+fn links(page: &str) -> Vec<&str> {
+    let mut links = Vec::new();
+    for (line, _) in lines(page).into_iter().filter(|(_, in_block)| !in_block) {
+        for (start, end) in [("](", ')'), ("src=\"", '"'), ("srcset=\"", '"')] {
+            links.extend(line.split(start).skip(1).filter_map(|rest| rest.split(end).next()));
+        }
+    }
+    links
+}
+
+/// The anchors that GitHub gives a page's headings.
+fn anchors(page: &str) -> Vec<String> {
+    let headings =
+        lines(page).into_iter().filter(|(line, in_block)| !in_block && line.starts_with('#'));
+    headings.map(|(line, _)| anchor(line)).collect()
+}
+
+fn anchor(heading: &str) -> String {
+    let text = heading.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
+    text.chars().filter(|c| c.is_alphanumeric() || matches!(c, '-' | '_')).collect()
+}
+
 #[test]
-fn what_differs_from_the_page_is_found() {
-    let seen = |page: &str, seen: &str| all_seen(&[page.to_owned()], &[seen.to_owned()]);
+fn every_relative_link_resolves() {
+    let mut broken = Vec::new();
+    let mut count = 0;
+    for page in pages() {
+        for link in links(&read(&page)).into_iter().filter(|link| !link.contains("://")) {
+            count += 1;
+            let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
+            let target = if file.is_empty() { page.clone() } else { page.with_file_name(file) };
+            let resolves = target.exists()
+                && (anchor.is_empty() || anchors(&read(&target)).contains(&anchor.into()));
+            if !resolves {
+                broken.push(format!("{}: {link}", page.display()));
+            }
+        }
+    }
+    assert!(count > 100, "{count}");
+    assert!(broken.is_empty(), "{}", broken.join("\n"));
+}
+
+#[test]
+fn the_readme_lists_every_page() {
+    let readme = read(&root().join("README.md"));
+    for page in pages().iter().filter(|page| !page.ends_with("README.md")) {
+        let path = page.strip_prefix(root()).unwrap().to_str().unwrap();
+        assert!(links(&readme).contains(&path), "{path}");
+    }
+}
+
+#[test]
+fn output_that_differs_from_the_page_is_found() {
+    fn seen(expected: &str, seen: &str) -> bool {
+        all_seen(&[expected.to_owned()], &[seen.to_owned()])
+    }
     assert!(seen("bob (5fbbee76) answered in 0.09 ms", "bob (c71f6fa0) answered in 1.2 ms"));
+    assert!(seen("bob (5fbbee76)", "bob (abcdefab)"));
     assert!(seen("/home/bob/copy.txt", "/else/where/copy.txt"));
     assert!(seen("2 nodes alive, 1 link, up 2 s", "2 nodes alive, 1 link, up 31 s"));
+    assert!(seen("kithjoin2…", "kithjoin2abc"));
+    assert!(!seen("kithjoin2…", "kithjoin1abc"));
     assert!(!seen("2 nodes alive, 1 link, up 2 s", "2 nodes alive, 0 links, up 2 s"));
     assert!(!seen("2 nodes alive", "3 nodes alive"));
     assert!(!seen("bob  5fbbee76  alive", "bob  5fbbee76  failed"));
