@@ -322,7 +322,7 @@ fn the_tutorial_works() {
 #[test]
 fn the_pages_on_folders_work() {
     let mut reader = Reader::after_readme();
-    for page in ["docs/undo.md", "docs/sync.md", "docs/nas.md"] {
+    for page in ["docs/undo.md", "docs/nas.md", "docs/sync.md"] {
         reader.follow(page);
     }
 }
