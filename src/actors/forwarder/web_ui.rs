@@ -75,10 +75,11 @@ impl Forwarder {
     /// Unlike an offer, a grant does not pass to a replacement: an admin could otherwise take control of this node.
     pub(super) fn review_grants(&mut self, ctx: &mut Context<Self>) {
         let access = self.core.access().clone();
-        let lost = |id: &NodeId, _: &mut i64| access.banned.contains(id) || access.is_removed(id);
-        let ended: Vec<(NodeId, i64)> = self.web_ui.grants.extract_if(.., lost).collect();
-        for (peer, _) in &ended {
-            log::info!(peer:%; "revoked the web UI access of {}", self.describe(peer));
+        let granted = self.web_ui.grants.keys().copied();
+        let ended: Vec<NodeId> =
+            granted.filter(|id| access.banned.contains(id) || access.is_removed(id)).collect();
+        for peer in &ended {
+            self.revoke(*peer);
         }
         if !ended.is_empty() {
             let written = self.web_ui.write();
