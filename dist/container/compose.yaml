@@ -3,14 +3,14 @@
 #   docker compose -f dist/container/compose.yaml up --build --detach
 #   docker compose -f dist/container/compose.yaml exec seed kith peers
 #
-# All nodes are alike; the one called seed is only the address that the others are told to begin with. Each keeps its
-# key in a volume of its own, so it stays the same node when its container is made anew.
+# All nodes are alike; seed is only the first address that the others connect to. Each keeps its key in its own
+# volume, so it keeps its identity when its container is recreated.
 #
-# On several hosts: the service seed on one, with "ports: [8100:8100]" and, because its address inside is of no use
-# to others, KITH__NETWORK__CONTROLLER__LISTEN__ADVERTISE: '["203.0.113.7:8100"]'; on each other one the same with its
-# own address, and the seed's address in TARGET__CONNECT.
+# On several hosts: run seed on one, with "ports: [8100:8100]" and, because others cannot reach its container
+# address, KITH__NETWORK__CONTROLLER__LISTEN__ADVERTISE: '["203.0.113.7:8100"]'. Do the same on each other host,
+# with its own address and the seed's address in TARGET__CONNECT.
 #
-# The secret in a file instead of the environment: write it as settings, [network] secret = "…", readable by user
+# To keep the secret in a file instead of the environment, write [network] secret = "…", readable by user
 # 65532, mount that file at /etc/kith/network/default.toml and add command: [-c, /etc/kith].
 name: kith
 
@@ -20,7 +20,7 @@ x-node: &node
     context: ../..
     dockerfile: dist/container/Containerfile
   networks: [mesh]
-  # Also after the host was started again, which on-failure leaves out. Docker waits longer each time, up to a minute.
+  # Unlike on-failure, this also restarts it after a reboot. Docker backs off for up to a minute.
   restart: unless-stopped
   stop_grace_period: 15s
   read_only: true

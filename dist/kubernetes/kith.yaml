@@ -1,19 +1,19 @@
-# Three nodes, each with an identity and a disk of its own:
+# Three nodes, each with its own identity and volume:
 #   kubectl create namespace kith
 #   kubectl -n kith create secret generic kith --from-literal=secret="$(openssl rand -hex 32)"
 #   kubectl -n kith apply -f dist/kubernetes/kith.yaml
 #   kubectl -n kith exec kith-0 -- kith peers
 #
-# More nodes: kubectl -n kith scale statefulset kith --replicas=5. To link with nodes outside, see the end of the file.
+# More nodes: kubectl -n kith scale statefulset kith --replicas=5. To connect external nodes, see the end of the file.
 apiVersion: v1
 kind: Service
 metadata:
   name: kith
   labels: {app.kubernetes.io/name: kith}
 spec:
-  # No address of its own, only names: kith-0.kith, kith-1.kith, …
+  # Headless, with DNS names only: kith-0.kith, kith-1.kith, …
   clusterIP: None
-  # A node finds the others also while they are not ready.
+  # Nodes must find each other before they are ready.
   publishNotReadyAddresses: true
   selector: {app.kubernetes.io/name: kith}
   ports:
@@ -42,10 +42,10 @@ spec:
         runAsUser: 65532
         runAsGroup: 65532
         fsGroup: 65532
-        # Only when the disk is new: what the node keeps is its alone, and a key that a group may read is refused.
+        # Only for a new volume: kith refuses a key that is readable by the group.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      # On different machines where there are so many.
+      # Spread across hosts if possible.
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -61,24 +61,24 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: KITH__NETWORK__SECRET
               valueFrom: {secretKeyRef: {name: kith, key: secret}}
-            # Any one is enough; two, because one may be away.
+            # One is enough; the second is a fallback.
             - name: KITH__NETWORK__CONTROLLER__TARGET__CONNECT
               value: '["kith-0.kith:8100", "kith-1.kith:8100"]'
-            # Below the disk's own directory, which belongs to root.
+            # A subdirectory, because the volume's root belongs to root.
             - name: KITH__STATE__DIR
               value: /var/lib/kith/node
             - name: KITH__LOG__FORMAT
               value: json
           ports:
             - {name: mesh, containerPort: 8100, protocol: TCP}
-          # The control API listens on the loopback only, so a probe asks from inside.
+          # The control API listens on the loopback only, so the probe runs in the container.
           startupProbe:
             exec: {command: [/usr/bin/kith, status]}
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 60
-          # That it answers, not that it has joined, as /readyz tells: one that waits to join others would hold up those
-          # that are started after it.
+          # Checks that it responds, not that it has joined (/readyz): a node that is waiting to join would block the
+          # pods that start after it.
           readinessProbe:
             exec: {command: [/usr/bin/kith, status]}
             periodSeconds: 10
@@ -103,7 +103,7 @@ spec:
         accessModes: [ReadWriteOnce]
         resources: {requests: {storage: 5Gi}}
 ---
-# Nodes talk with nodes and ask for names; nobody else gets in, and nothing else out.
+# Allows only traffic between the nodes, and DNS queries.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -123,10 +123,10 @@ spec:
         - podSelector:
             matchLabels: {app.kubernetes.io/name: kith}
       ports: [{port: mesh, protocol: TCP}]
-    # To any address: many clusters answer names from a cache on the node itself, which no selector matches.
+    # To any address: many clusters serve DNS from a cache on the host, which no selector matches.
     - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
 ---
-# One node at a time, when machines are emptied.
+# Evicts one node at a time when hosts are drained.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
