@@ -307,6 +307,7 @@ pub enum Verb {
     Receive(ReceiveArgs),
     /// Share files or directories, and print a ticket for each
     #[command(after_help = help::SHARE)]
+    #[command(mut_arg("link", |link| link.conflicts_with_all(["no_wait", "timeout"])))]
     Share {
         /// Files or directories
         #[arg(required = true, value_name = "PATH")]
