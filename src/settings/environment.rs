@@ -63,7 +63,6 @@ pub(super) fn from_environment(variables: &[(String, OsString)]) -> Environment 
             Ok(text) => {
                 let text = without_stray_blanks(&key, text);
                 read.warnings.extend(comment(&key, &name, text));
-                read.warnings.extend(padded(&key, &name, text));
                 read.entries.push(RawSetting {
                     value: from_plain_text(&key, text),
                     key,
@@ -109,14 +108,6 @@ fn without_stray_blanks<'a>(key: &str, text: &'a str) -> &'a str {
 
 fn identifies_network(key: &str) -> bool {
     find(key).is_some_and(|row| matches!(row.key, "network.name" | "network.secret"))
-}
-
-/// Warns of spaces that are kept, because other machines may not have them.
-fn padded(key: &str, name: &str, text: &str) -> Option<String> {
-    let value = from_plain_text(key, text);
-    let is_padded = value.as_str() == Some(text) && text.trim_matches(is_blank) != text;
-    (identifies_network(key) && is_padded)
-        .then(|| format!("{name}: the spaces at its start or end are part of the value"))
 }
 
 /// Removes a byte-order mark or `export` before a name. Both can come from a file of variables.
@@ -177,20 +168,19 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let existing = format!("{}/state ", dir.path().display());
         std::fs::create_dir(&existing).unwrap();
-        for (name, text, value, warnings) in [
-            ("KITH__LABEL", " nas \r", "nas", 0),
-            ("KITH__NETWORK__SECRET", "hush\r\n", "hush", 0),
-            ("KITH__NETWORK__SECRET", "\"hush\" \r", "hush", 0),
-            ("KITH__NETWORK__SECRET", "hush \r", "hush ", 1),
-            ("KITH__NETWORK__NAME", " ours", " ours", 1),
-            ("KITH__NETWORK__PROXY", "http://proxy:3128 \r", "http://proxy:3128", 0),
-            ("KITH__STATE__DIR", "/no/such/state \r", "/no/such/state", 0),
-            ("KITH__STATE__DIR", &format!("{existing}\r"), &existing, 0),
-            ("RUST_LOG", "debug\r", "debug", 0),
+        for (name, text, value) in [
+            ("KITH__LABEL", " nas \r", "nas"),
+            ("KITH__NETWORK__SECRET", "hush\r\n", "hush"),
+            ("KITH__NETWORK__SECRET", "\"hush\" \r", "hush"),
+            ("KITH__NETWORK__SECRET", "hush \r", "hush "),
+            ("KITH__NETWORK__NAME", " ours", " ours"),
+            ("KITH__NETWORK__PROXY", "http://proxy:3128 \r", "http://proxy:3128"),
+            ("KITH__STATE__DIR", "/no/such/state \r", "/no/such/state"),
+            ("KITH__STATE__DIR", &format!("{existing}\r"), &existing),
+            ("RUST_LOG", "debug\r", "debug"),
         ] {
             let read = read(&[(name, text)]);
             assert_eq!(read.entries[0].value.as_str(), Some(value), "{text:?}");
-            assert_eq!(read.warnings.len(), warnings, "{text:?}");
         }
     }
 
