@@ -103,7 +103,7 @@ impl CliError {
             Exit::Done => "the output pipe was closed".into(),
             _ => self.why.join("; "),
         };
-        let remedy = format!("they stay unread; run {KITH} pull again in 30 seconds");
+        let remedy = format!("they stay unread; run {KITH} inbox again in 30 seconds");
         CliError::new(Exit::Failed, "cannot show the messages", why, &remedy)
     }
 
@@ -231,13 +231,13 @@ mod tests {
         insta::assert_snapshot!(trouble.unread().lines(), @r#"
         error: cannot show the messages
         because: the output pipe was closed
-        try: they stay unread; run kith pull again in 30 seconds
+        try: they stay unread; run kith inbox again in 30 seconds
         "#);
         let full = CliError::output(&ErrorKind::StorageFull.into());
         insta::assert_snapshot!(full.unread().lines(), @r#"
         error: cannot show the messages
         because: no storage space
-        try: they stay unread; run kith pull again in 30 seconds
+        try: they stay unread; run kith inbox again in 30 seconds
         "#);
     }
 }

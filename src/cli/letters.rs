@@ -285,7 +285,7 @@ pub(super) fn pull_from(
 pub(super) fn tell_of_files<'a>(mut texts: impl Iterator<Item = &'a str>) {
     if texts.any(|text| !Ticket::all_in(text).is_empty()) {
         print_note(&format!(
-            "a word that starts with kith1 is a file ticket; {KITH} get TICKET downloads it"
+            "a word that starts with kith1 is a file ticket; {KITH} receive downloads the files"
         ));
     }
 }
@@ -294,8 +294,8 @@ pub(super) fn tell_of_files<'a>(mut texts: impl Iterator<Item = &'a str>) {
 fn tell_of_more(inbox: &Inbox) {
     match inbox.more {
         0 => {}
-        1 => print_note(&format!("1 more unread message; {KITH} pull shows it")),
-        n => print_note(&format!("{n} more unread messages; {KITH} pull shows them")),
+        1 => print_note(&format!("1 more unread message; {KITH} inbox shows it")),
+        n => print_note(&format!("{n} more unread messages; {KITH} inbox shows them")),
     }
 }
 

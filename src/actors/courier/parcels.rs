@@ -123,7 +123,7 @@ async fn accept(ports: ParcelPorts, rules: Rules, letter: InLetter, tickets: Vec
     if bytes > rules.bytes_max || tickets.iter().any(|ticket| ticket.bytes == 0) {
         let size = crate::text::size(bytes);
         return log::info!(
-            "{name} sent {size}, more than mail.files_bytes_max; download it with {KITH} get TICKET"
+            "{name} sent {size}, more than mail.files_bytes_max; download it with {KITH} receive"
         );
     }
     let made = dir.clone();

@@ -14,9 +14,7 @@ const NAME_COLUMNS_MAX: usize = 20;
 pub fn conversation(page: &Correspondence, now_ms: u64) -> String {
     let with = node(&page.label, page.with);
     if page.letters.is_empty() {
-        return format!(
-            "no messages to or from {with}; send one with {KITH} push --to WHO --msg TEXT\n"
-        );
+        return format!("no messages to or from {with}; send one with {KITH} msg WHO TEXT\n");
     }
     let them = match page.label.as_str() {
         "" => page.with.0.short(),
@@ -118,7 +116,7 @@ mod tests {
           33333333  65 s ago  you           hi\u{1b}[2J
           33333333  65 s ago  you (queued)  still there?
           33333333  65 s ago  you (failed)  [text not stored]
-          99999999  56 s ago  bob\u{1b}[2J  [about 3 B of binary data; kith pull --peek --json shows it]
+          99999999  56 s ago  bob\u{1b}[2J  [about 3 B of binary data; kith inbox --peek --json shows it]
         "#);
         let done = Deleted { deleted: 9, withdrawn: 1, asked: 2, there: 3 };
         insta::assert_snapshot!(deleted(&done, false), @r#"
@@ -134,7 +132,7 @@ mod tests {
         page.letters.clear();
         page.label.clear();
         insta::assert_snapshot!(conversation(&page, WRITTEN_MS), @r#"
-        no messages to or from 22222222; send one with kith push --to WHO --msg TEXT
+        no messages to or from 22222222; send one with kith msg WHO TEXT
         "#);
     }
 }

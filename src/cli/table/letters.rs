@@ -158,7 +158,7 @@ pub(super) fn text_lines(text: Option<&str>, body_base64: Option<&str>) -> Vec<S
         (Some(text), _) => written(text),
         (None, Some(base64)) => {
             let bytes = size((base64.len() / 4 * 3) as u64);
-            vec![format!("[about {bytes} of binary data; {KITH} pull --peek --json shows it]")]
+            vec![format!("[about {bytes} of binary data; {KITH} inbox --peek --json shows it]")]
         }
         (None, None) => vec!["[nothing]".into()],
     }
@@ -168,14 +168,14 @@ pub(super) fn text_lines(text: Option<&str>, body_base64: Option<&str>) -> Vec<S
 pub fn empty(inbox: &Inbox, peek: bool) -> String {
     match (inbox.lent, peek) {
         (1.., false) => format!(
-            "{} printed by another {KITH} pull; if that fails, try again in 30 seconds\n",
+            "{} printed by another {KITH} inbox; if that fails, try again in 30 seconds\n",
             match inbox.lent {
                 1 => "1 new message is being".into(),
                 n => format!("{n} new messages are being"),
             }
         ),
         _ => format!(
-            "no new messages; {KITH} pull --follow waits for them, and {KITH} pull --peek shows old ones\n"
+            "no new messages; {KITH} inbox --follow waits for them, and {KITH} inbox --peek shows old ones\n"
         ),
     }
 }
@@ -197,7 +197,7 @@ pub fn plain_inbox(letters: &[Received], source: impl Fn(HexId) -> String) -> St
 /// `node letters`
 pub fn letters(all: &Letters, now_ms: u64, style: TerminalStyle) -> String {
     if all.conversations.is_empty() && all.letters.is_empty() {
-        return format!("no messages yet; send one with {KITH} push --to WHO --msg TEXT\n");
+        return format!("no messages yet; send one with {KITH} msg WHO TEXT\n");
     }
     let open = |l: &&Letter| {
         !l.state.is_over() || matches!(l.state, LetterState::Failed | LetterState::Expired)
@@ -445,7 +445,7 @@ mod tests {
         let odd = Received::of(samples::came(12, id(9), b"\xff\xfe\xfd"), String::new());
         let next = [came(11, 2, "bob", ""), odd];
         insta::assert_snapshot!(inbox(&next, &mut last, NOW_MS), @r#"
-          53 s ago  [about 3 B of binary data; kith pull --peek --json shows it]
+          53 s ago  [about 3 B of binary data; kith inbox --peek --json shows it]
 
         bob (22222222)
           54 s ago
@@ -458,9 +458,9 @@ mod tests {
         let none = |lent| Inbox { letters: vec![], unread: 7, more: 0, lent };
         let all = [empty(&none(0), false), empty(&none(1), false), empty(&none(2), false)];
         insta::assert_snapshot!(all.concat(), @r#"
-        no new messages; kith pull --follow waits for them, and kith pull --peek shows old ones
-        1 new message is being printed by another kith pull; if that fails, try again in 30 seconds
-        2 new messages are being printed by another kith pull; if that fails, try again in 30 seconds
+        no new messages; kith inbox --follow waits for them, and kith inbox --peek shows old ones
+        1 new message is being printed by another kith inbox; if that fails, try again in 30 seconds
+        2 new messages are being printed by another kith inbox; if that fails, try again in 30 seconds
         "#);
         assert_eq!(empty(&none(2), true), empty(&none(0), false), "a look sees those, too");
     }
@@ -511,7 +511,7 @@ mod tests {
         "#);
         let none = Letters { letters: vec![], conversations: vec![] };
         insta::assert_snapshot!(letters(&none, NOW_MS, TerminalStyle::default()), @r#"
-        no messages yet; send one with kith push --to WHO --msg TEXT
+        no messages yet; send one with kith msg WHO TEXT
         "#);
     }
 

@@ -26,7 +26,7 @@ pub fn draw(place: &mut PanelFrame, model: &Model, now_ms: u64) {
     let open = model.letters.iter().filter(|letter| !letter.state.is_over()).count();
     let mut note = Vec::new();
     if model.unread > 0 {
-        note.push(format!("{} unread: {}", model.unread, format!("{KITH} pull")));
+        note.push(format!("{} unread: {}", model.unread, format!("{KITH} inbox")));
     }
     if open > 0 {
         note.push(format!("{open} pending"));
@@ -40,7 +40,7 @@ pub fn draw(place: &mut PanelFrame, model: &Model, now_ms: u64) {
         inner,
         &columns.names(),
         rows,
-        &format!("none sent; send one with {KITH} push --to WHO --msg TEXT"),
+        &format!("none sent; send one with {KITH} msg WHO TEXT"),
     );
 }
 

@@ -241,7 +241,7 @@ fn a_tiny_terminal_says_what_it_needs() {
 fn one_panel_may_have_it_all() {
     let mut screen = screen(|s| (s.focus, s.alone) = (Panel::Letters, true));
     let seen = text((80, 24), &busy(), &mut screen);
-    assert!(seen.contains("3 Messages") && seen.contains("3 unread: kith pull, 1 pending"));
+    assert!(seen.contains("3 Messages") && seen.contains("3 unread: kith inbox, 1 pending"));
     assert!(!seen.contains("1 Peers") && !seen.contains("4 Log"));
 }
 
