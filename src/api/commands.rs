@@ -140,7 +140,7 @@ async fn dial(
             Code::Timeout,
             format!("not connected to {text} yet"),
             no_link.why,
-            &format!("the attempt continues for a few seconds; {KITH} peers shows the result"),
+            format!("the attempt continues for a few seconds; {KITH} peers shows the result"),
         ),
     })
 }

@@ -129,7 +129,7 @@ impl Failure {
                 Code::NotFound,
                 what,
                 error.to_string(),
-                &format!("{KITH} peers lists all known nodes"),
+                format!("{KITH} peers lists all known nodes"),
             ),
             NodeLookupError::Ambiguous(_) => Failure::new(
                 StatusCode::CONFLICT,
@@ -210,7 +210,7 @@ impl Failure {
             Code::Timeout,
             "timed out",
             "the request did not complete within 5 seconds; it may still take effect",
-            &format!("{KITH} status and {KITH} peers show the result"),
+            format!("{KITH} status and {KITH} peers show the result"),
         )
     }
 

@@ -294,7 +294,7 @@ pub(super) fn unknown(text: &str, why: &str) -> Failure {
         Code::NotFound,
         what,
         why,
-        &format!("{KITH} messages lists the sent messages"),
+        format!("{KITH} messages lists the sent messages"),
     )
 }
 

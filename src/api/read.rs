@@ -59,7 +59,7 @@ async fn readyz(context: web::Data<ApiContext>) -> Answer<Ready> {
         Code::Unavailable,
         "not ready",
         why,
-        &format!("{KITH} status has the details"),
+        format!("{KITH} status has the details"),
     ))
 }
 

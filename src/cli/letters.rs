@@ -157,7 +157,7 @@ pub(super) fn push_to(client: &Client, args: &PushArgs, body: Vec<u8>) -> Result
 
 /// Prints a line to stderr. Ignores errors, because the result is still printed to stdout.
 pub(super) fn print_note(line: &str) {
-    let line = format!("{}\n", escape_to(&line, LINE_COLUMNS_MAX));
+    let line = format!("{}\n", escape_to(line, LINE_COLUMNS_MAX));
     let _ = std::io::stderr().write_all(line.as_bytes());
 }
 

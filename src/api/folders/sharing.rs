@@ -203,14 +203,13 @@ impl Request<'_> {
     fn objection(&self, who: &str, error: &ShareError) -> Failure {
         let failure = self.refusal(Some(who), Refused { why: error.to_string() });
         match error {
-            ShareError::NeedsMemberList => failure.trying(&format!(
-                "{KITH} members enable creates one; then repeat this on an admin"
-            )),
-            ShareError::OlderVersion => failure.trying(&format!(
+            ShareError::NeedsMemberList => failure
+                .trying(format!("{KITH} members enable creates one; then repeat this on an admin")),
+            ShareError::OlderVersion => failure.trying(format!(
                 "upgrade it, or give it the ticket that {KITH} folder ticket NAME prints"
             )),
             ShareError::NotShared => {
-                failure.trying(&format!("{KITH} folder members NAME lists who has it"))
+                failure.trying(format!("{KITH} folder members NAME lists who has it"))
             }
             _ => failure,
         }

@@ -110,9 +110,8 @@ async fn listed(context: &ApiContext, what: &str, who: Option<&str>) -> Result<N
     let report = report(context).await?;
     if report.list.is_none() {
         let refused = Refused { why: members::Refusal::NoList.to_string() };
-        return Err(Failure::refused(what, refused).trying(&format!(
-            "without a list, {KITH} ban WHO blocks a node on this machine only"
-        )));
+        return Err(Failure::refused(what, refused)
+            .trying(format!("without a list, {KITH} ban WHO blocks a node on this machine only")));
     }
     let Some(who) = who else { return Ok(context.facts.id) };
     let among = |which: fn(&MemberRow) -> bool| {
@@ -133,7 +132,7 @@ async fn listed(context: &ApiContext, what: &str, who: Option<&str>) -> Result<N
         error => Err(error),
     });
     found.map_err(|error| {
-        Failure::who(who, error).trying(&format!("list names and ids with: {KITH} members --all"))
+        Failure::who(who, error).trying(format!("list names and ids with: {KITH} members --all"))
     })
 }
 
@@ -257,7 +256,7 @@ async fn remove_member(
             "the admins were changed elsewhere at the same time, which has undone the removal"
                 .into();
         return Err(Failure::refused(&what, Refused { why })
-            .trying(&format!("check {KITH} members, and remove it again")));
+            .trying(format!("check {KITH} members, and remove it again")));
     }
     let others = report
         .rows

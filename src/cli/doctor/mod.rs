@@ -108,7 +108,7 @@ pub fn report(checks: &[Check]) -> Value {
 pub fn shown(checks: &[Check], style: TerminalStyle) -> String {
     let mut text = String::new();
     for Check { name, result, what, remedy } in checks {
-        let (word, what) = (result.as_str(), escape_to(&what, LINE_COLUMNS_MAX));
+        let (word, what) = (result.as_str(), escape_to(what, LINE_COLUMNS_MAX));
         let gap = " ".repeat(9 - word.len());
         let room =
             style.columns.map_or(usize::MAX, |all| all.saturating_sub(INDENT).max(FOLDED_MIN));
@@ -116,7 +116,7 @@ pub fn shown(checks: &[Check], style: TerminalStyle) -> String {
         text += &format!("{}{gap}{name:<12}{what}\n", painted(word, result.color(), style));
         if !remedy.is_empty() {
             // The remedy is not wrapped, because it may be a command to copy.
-            let remedy = escape_to(&remedy, LINE_COLUMNS_MAX);
+            let remedy = escape_to(remedy, LINE_COLUMNS_MAX);
             let indent = if style.columns.is_some_and(|all| all < NARROW) { 4 } else { INDENT };
             text += &format!("{:indent$}try: {remedy}\n", "");
         }

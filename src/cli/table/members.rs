@@ -71,13 +71,13 @@ pub fn members(all: &Members, with_removed: bool, now_ms: u64, style: TerminalSt
     }
     for offered in &all.offered {
         lines.push(format!(
-            "! {} uses the list {}. If an admin's own machine shows that id, run: {}",
+            "! {} uses the list {list}. If an admin's own machine shows that id, run: \
+             {KITH} members accept {list}",
             escape(&offered.used_by),
-            offered.list,
-            format!("{KITH} members accept {}", offered.list)
+            list = offered.list
         ));
     }
-    lines.extend(all.problems.iter().map(|problem| format!("! {}", sentence(&problem))));
+    lines.extend(all.problems.iter().map(|problem| format!("! {}", sentence(problem))));
     lines.join("\n") + "\n"
 }
 

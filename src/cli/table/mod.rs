@@ -156,7 +156,7 @@ fn notes(peer: &Peer) -> String {
     let pinned = peer.pinned.then(|| "pinned".to_owned());
     let banned = peer.banned.then(|| "banned".to_owned());
     let problem =
-        peer.problem.as_deref().map(|problem| sentence(&problem)).filter(|p| p != "banned");
+        peer.problem.as_deref().map(|problem| sentence(problem)).filter(|p| p != "banned");
     let indirect = peer.indirect.as_deref().map(|why| format!("not direct: {}", sentence(why)));
     join([pinned, banned, problem, indirect].into_iter().flatten(), "")
 }
@@ -238,7 +238,7 @@ fn health(status: &Status, style: TerminalStyle) -> String {
     };
     let mut text = format!("{} ({}) is {word}\n", label(&status.label), status.id.0.short());
     for problem in &status.problems {
-        text += &format!("  ! {}\n", sentence(&problem));
+        text += &format!("  ! {}\n", sentence(problem));
     }
     text
 }

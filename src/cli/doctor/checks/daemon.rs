@@ -60,7 +60,7 @@ fn version(program: &str, daemon: &str, out: &mut Vec<Check>) {
         false => warning(
             "version",
             format!("the daemon is kith {daemon}, this program is {program}"),
-            &format!("restart the daemon: run {KITH} stop, then start it"),
+            format!("restart the daemon: run {KITH} stop, then start it"),
         ),
     });
 }
@@ -84,7 +84,7 @@ fn health(answers: &DaemonFacts, out: &mut Vec<Check>) {
             warning(
                 "health",
                 format!("{more} more problems"),
-                &format!("{KITH} status lists them all"),
+                format!("{KITH} status lists them all"),
             )
         },
         out,
@@ -106,11 +106,11 @@ fn peers(answers: &DaemonFacts, out: &mut Vec<Check>) {
         others => Some(format!("{others} other nodes")),
     };
     out.push(match (there, status.links) {
-        (None, 0) => ok("peers", &format!("no peers yet; {KITH} invite adds a device")),
+        (None, 0) => ok("peers", format!("no peers yet; {KITH} invite adds a device")),
         (Some(there), 0) => warning(
             "peers",
             format!("{there}, but none is connected"),
-            &format!("{KITH} peers shows why"),
+            format!("{KITH} peers shows why"),
         ),
         (there, links) => {
             ok("peers", format!("{}, {links} connected directly", there.unwrap_or_default()))
@@ -148,7 +148,7 @@ fn peers(answers: &DaemonFacts, out: &mut Vec<Check>) {
             warning(
                 "peers",
                 format!("{more} more with problems"),
-                &format!("{KITH} peers lists them all"),
+                format!("{KITH} peers lists them all"),
             )
         },
         out,

@@ -30,7 +30,7 @@ pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
         warning(
             "folders",
             format!("{more} more problems"),
-            &format!("{KITH} folders lists them all"),
+            format!("{KITH} folders lists them all"),
         )
     };
     few(&found, Check::clone, more, out);

@@ -26,7 +26,7 @@ pub fn draw(place: &mut PanelFrame, model: &Model, now_ms: u64) {
     let open = model.letters.iter().filter(|letter| !letter.state.is_over()).count();
     let mut note = Vec::new();
     if model.unread > 0 {
-        note.push(format!("{} unread: {}", model.unread, format!("{KITH} inbox")));
+        note.push(format!("{} unread: {KITH} inbox", model.unread));
     }
     if open > 0 {
         note.push(format!("{open} pending"));
