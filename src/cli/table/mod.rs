@@ -155,8 +155,7 @@ pub fn link_word(peer: &Peer) -> &'static str {
 fn notes(peer: &Peer) -> String {
     let pinned = peer.pinned.then(|| "pinned".to_owned());
     let banned = peer.banned.then(|| "banned".to_owned());
-    let problem =
-        peer.problem.as_deref().map(|problem| sentence(problem)).filter(|p| p != "banned");
+    let problem = peer.problem.as_deref().map(sentence).filter(|p| p != "banned");
     let indirect = peer.indirect.as_deref().map(|why| format!("not direct: {}", sentence(why)));
     join([pinned, banned, problem, indirect].into_iter().flatten(), "")
 }
