@@ -174,6 +174,11 @@ pub struct Transient {
     pub origin: String,
 }
 
+/// Whether the origin of a value is a flag or a `KITH__` variable.
+pub fn is_transient(origin: &str) -> bool {
+    origin.starts_with('-') || origin.to_lowercase().starts_with("kith__")
+}
+
 impl Loaded {
     /// The values that a daemon would lack if it were started without these flags and `KITH__` variables, given what
     /// it would load then.
@@ -181,10 +186,8 @@ impl Loaded {
         let mut found = Vec::new();
         for row in ROWS {
             let Some(won) = self.effective.get(row.key) else { continue };
-            let is_transient =
-                won.layer.starts_with('-') || won.layer.to_lowercase().starts_with("kith__");
             let value = anchored(row.key, won.value.clone());
-            if is_transient
+            if is_transient(&won.layer)
                 && stored.effective.get(row.key).is_none_or(|stored| stored.value != value)
             {
                 found.push(Transient { key: row.key, value, origin: won.layer.clone() });

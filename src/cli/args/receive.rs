@@ -43,7 +43,7 @@ pub struct MsgArgs {
 /// Arguments of `receive`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub struct ReceiveArgs {
-    /// Directory for the files [default: the current directory]
+    /// Directory for the files [default: the current directory; without --link, Downloads if that is your home]
     #[arg(short, long, value_name = "DIR")]
     pub out: Option<PathBuf>,
     /// Only files from this node

@@ -9,21 +9,58 @@ use crate::api::folders::{
     AcceptedFolders, AskAccept, AskAcceptAll, AskDecline, AskShareFolder, AskUnshareFolder,
     FolderAccess, FolderOffer, FolderParticipants, FolderShared, Folders, ShareOutcome, quantity,
 };
+use crate::api::shapes::Why;
 use crate::cli::args::{AcceptArgs, OneFolder, ShareArgs};
 use crate::cli::client::{Client, segment};
 use crate::cli::error::{CliError, Exit};
+use crate::cli::letters::print_note;
 use crate::cli::table::{folder_members, sentence};
 use crate::cli::terminal_style::TerminalStyle;
 use crate::store::unix_ms;
-use crate::text::escape;
 use crate::text::program::{KITH, PROGRAM};
+use crate::text::{escape, in_shell};
 
 pub fn share(client: &Client, args: &ShareArgs, read_only: bool) -> Result<(), CliError> {
     let access = FolderAccess::of(!read_only);
     for_each_folder(client, args, |folder| {
-        let ask = AskShareFolder { folder, with: args.with.clone(), read_only };
+        let with = if args.all {
+            unrestricted(client, &folder, &args.with, access)?
+        } else {
+            args.with.clone()
+        };
+        if with.is_empty() {
+            return Ok(());
+        }
+        let ask = AskShareFolder { folder, with, read_only };
         post_and_print(client, "share", &ask, args.json, |done| outcomes(done, access)).map(drop)
     })
+}
+
+/// The nodes that have not been given less than `access` to a folder. Sharing all folders must not undo a restriction
+/// that was set for one of them.
+fn unrestricted(
+    client: &Client,
+    folder: &str,
+    nodes: &[String],
+    access: FolderAccess,
+) -> Result<Vec<String>, CliError> {
+    let known: FolderParticipants =
+        client.get(&format!("folders/members?folder={}", segment(folder)))?;
+    let mut kept = Vec::new();
+    for who in nodes {
+        let id = client.get::<Why>(&format!("why/{}", segment(who)))?.id;
+        let current =
+            known.members.iter().find(|member| member.id == id).map(|member| member.access);
+        match current.filter(|current| ![access, FolderAccess::ReadWrite].contains(current)) {
+            Some(current) => print_note(&format!(
+                "{who} stays {} in {name}; to change that: {KITH} folder share {name} --with {who}",
+                current.as_str(),
+                name = in_shell(&known.name),
+            )),
+            None => kept.push(who.clone()),
+        }
+    }
+    Ok(kept)
 }
 
 pub fn unshare(client: &Client, args: &ShareArgs) -> Result<(), CliError> {

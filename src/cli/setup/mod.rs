@@ -28,8 +28,14 @@ pub fn is_set_up(flags: &Flags) -> bool {
 /// Stops the node, and keeps it from starting at boot.
 pub fn down(flags: &Flags) -> Result<(), CliError> {
     let node = user_node(flags, "disable --now")?;
-    let state = if Runner::of(&node)?.disable()? { "stopped" } else { "not running" };
-    print(&format!("kith is {state}, and will not start at boot; {KITH} up starts it\n"))
+    let runner = Runner::of(&node)?;
+    let state = if runner.disable()? { "stopped" } else { "not running" };
+    let boot = if runner.has_unit() {
+        "it will not start at boot"
+    } else {
+        "remove its crontab line, if you have added one"
+    };
+    print(&format!("kith is {state}; {boot}\nto start it again: {KITH} up\n"))
 }
 
 /// Stops the node and removes its service. Deletes none of the user's data.

@@ -7,13 +7,16 @@ use std::path::{Path, PathBuf};
 use data_encoding::HEXLOWER;
 
 use crate::api::members::Members;
+use crate::api::requests::{Config, Setting};
 use crate::cli::args::Flags;
 use crate::cli::client::Client;
 use crate::cli::config_file::{Draft, shown};
+use crate::cli::daemon;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::own_node::OwnNode;
 use crate::cli::terminal_style::print;
 use crate::members::ListSetting;
+use crate::settings::edit::is_transient;
 use crate::settings::{Loaded, Sources, load};
 use crate::store::book_db::BOOK_FILE;
 use crate::store::random_secret;
@@ -61,6 +64,28 @@ pub fn save_transient(node: OwnNode) -> Result<OwnNode, CliError> {
     let keys: Vec<&str> = transient.iter().map(|setting| setting.key).collect();
     print(&format!("saved {} in {}\n", keys.join(", "), shown(&plain.file)))?;
     Ok(plain)
+}
+
+/// Fails if the node is running with a flag or variable that its profile lacks. A restart would drop that setting,
+/// which may be the network's secret.
+pub fn check_running(node: &OwnNode) -> Result<(), CliError> {
+    let Some(client) = daemon::answering(&node.flags) else { return Ok(()) };
+    let stored = node.settings()?;
+    let running = client.get::<Config>("config?origin=true")?.settings;
+    let lost = running.iter().find(|setting| {
+        setting.origin.as_deref().is_some_and(is_transient)
+            && setting.key != "state.dir"
+            && stored.origin(&setting.key) == Some("default")
+    });
+    let Some(Setting { key, origin, .. }) = lost else { return Ok(()) };
+    let why = format!(
+        "the running daemon has {key} from {}, not from its profile",
+        origin.as_deref().unwrap_or_default()
+    );
+    let remedy = format!(
+        "save it with {KITH} config set {key} VALUE, or drop it with {KITH} stop; then run {KITH} up"
+    );
+    Err(CliError::usage("a restart would lose a setting", &why, &remedy))
 }
 
 /// Gives the user's node a network of its own, unless it has run before or its configuration names a network.

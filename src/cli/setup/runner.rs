@@ -55,6 +55,11 @@ impl<'a> Runner<'a> {
         &self.program
     }
 
+    /// Whether the node has a unit file in the user's configuration directory.
+    pub fn has_unit(&self) -> bool {
+        self.service.file().exists()
+    }
+
     /// The name of the unit, if the service is running.
     pub fn active_service(&self) -> Option<&str> {
         let manager = self.manager.as_ref()?;

@@ -25,6 +25,7 @@ pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
     let mut flags = flags.clone();
     flags.running.port = args.port.or(flags.running.port);
     let node = profile::save_transient(user_node(&flags, "enable --now")?)?;
+    profile::check_running(&node)?;
     let runner = Runner::of(&node)?;
     match &invitation {
         Some(invitation) => drop(node.enter(invitation, args.replace, "up")?),
@@ -32,7 +33,8 @@ pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
     }
     profile::choose_port(&node)?;
     let (client, how) = runner.start(!args.no_service)?;
-    if profile::finish_network(&node, &client)? {
+    let is_new = profile::finish_network(&node, &client)?;
+    if is_new {
         print("created a private network\n")?;
     }
     let Shaped { body: status, .. } = client.get::<Shaped<Status>>("status")?;
@@ -46,6 +48,11 @@ pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
         print_note(&format!(
             "warning: this network has no secret or member list, so anyone who can reach it may join; to close it: {KITH} members enable"
         ));
+    }
+    if is_new {
+        print(&format!(
+            "in case you lose this machine, save the recovery code: {KITH} members recovery-code\n"
+        ))?;
     }
     if client.get::<Shaped<Peers>>("peers")?.body.peers.is_empty() {
         print(&format!("to add a machine: {KITH} invite\n"))?;

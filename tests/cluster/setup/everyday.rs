@@ -24,6 +24,13 @@ fn a_third_machine_gets_all_folders_with_four_commands() {
     }
     desk.wait_for(&["status"], "2 up to date");
     desk.wait_for(&["status"], "2 online");
+
+    laptop.ok(&["folder", "share", "notes", "--with", "desk", "--read-only"]);
+    laptop.ok(&["folder", "unshare", "photos", "--with", "desk"]);
+    let again = laptop.run(&["folder", "share", "--all", "--with", "desk"]);
+    assert_eq!((again.code, again.stdout.as_str()), (Some(0), ""), "{again:?}");
+    assert!(laptop.ok(&["folder", "members", "notes"]).contains("read-only"));
+    assert!(laptop.ok(&["folder", "members", "photos"]).contains("excluded"));
 }
 
 #[test]

@@ -114,6 +114,15 @@ fn an_existing_profile_is_taken_over_unchanged() {
     let profile =
         format!("[network.controller.listen]\naddr = '127.0.0.1'\nport = {}\n", free_port());
     home.write(".config/kith/network/work.toml", &profile);
+    let mut command = home.command(&["-p", "work"]);
+    let mut with_secret =
+        command.env("KITH__NETWORK__SECRET", "hush").stderr(Stdio::null()).spawn().unwrap();
+    wait_until("the daemon answers", || home.run(&["status"]).code == Some(0));
+    let refused = home.run(&["up"]);
+    assert!(refused.code == Some(2) && refused.stderr.contains("network.secret"), "{refused:?}");
+    home.ok(&["stop"]);
+    assert!(with_secret.wait().unwrap().success());
+
     let mut foreground = home.command(&["-p", "work"]).stderr(Stdio::null()).spawn().unwrap();
     wait_until("the daemon answers", || home.run(&["status"]).code == Some(0));
     let id = home.json("status")["id"].clone();
