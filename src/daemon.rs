@@ -18,7 +18,7 @@ use crate::alarms::Alarms;
 use crate::api::control::{ControlConfig, starter};
 use crate::api::join_info::JoinInfo;
 use crate::api::{DaemonInfo, Token};
-use crate::cli::{CliError, Exit, Flags, ValidSettings, called, start_line, state_dir};
+use crate::cli::{CliError, Exit, Flags, ValidSettings, start_line, state_dir};
 use crate::logs;
 use crate::mail::rows::Recalled;
 use crate::mesh::address_book::AddressBook;
@@ -507,7 +507,6 @@ fn control(
             listen: vec![listen],
             state_dir: loaded.state_dir.clone(),
             downloads,
-            program: called(),
             started: Instant::now(),
             token: Token::new(&token),
             tally,

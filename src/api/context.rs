@@ -35,8 +35,6 @@ pub struct DaemonInfo {
     pub state_dir: Option<PathBuf>,
     /// The directory for uploads from browsers, and for downloads without a target. `None` if nothing is kept on disk.
     pub downloads: Option<PathBuf>,
-    /// The name by which the program was started: `kith` or `node`.
-    pub program: &'static str,
     /// When the daemon started.
     pub started: Instant,
     /// The token of the API.

@@ -7,10 +7,9 @@ use actix_web::http::header::{
     CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderName, HeaderValue,
 };
 use actix_web::http::{Method, StatusCode};
-use actix_web::{HttpRequest, HttpResponse, web};
+use actix_web::{HttpRequest, HttpResponse};
 use rust_embed::{EmbeddedFile, RustEmbed};
 
-use super::context::ApiContext;
 use super::failure::{Code, Failure};
 
 /// The content security policy: only resources of this server.
@@ -19,9 +18,6 @@ pub(super) const POLICY: &str = "default-src 'none'; script-src 'self'; style-sr
                       frame-ancestors 'none'";
 /// The cache policy of built files, whose names change with their content.
 const FOR_EVER: &str = "public, max-age=31536000, immutable";
-
-/// The HTML attribute that contains the program's name in the built page. [`named`] replaces this name.
-const PROGRAM: &str = "data-program=\"kith\"";
 
 #[derive(RustEmbed)]
 #[folder = "web/dist"]
@@ -51,19 +47,8 @@ pub fn is_page(method: &Method, path: &str) -> bool {
     (method == Method::GET || method == Method::HEAD) && find(path).is_some()
 }
 
-/// Puts the name of this program into the page. The page shows the name even before a session begins.
-fn named(page: Vec<u8>, program: &str) -> Vec<u8> {
-    match String::from_utf8(page) {
-        Ok(text) => text.replace(PROGRAM, &format!("data-program=\"{program}\"")).into_bytes(),
-        Err(error) => error.into_bytes(),
-    }
-}
-
 /// Serves all paths outside the API: a file of the page, or 404.
-pub(super) async fn serve(
-    context: web::Data<ApiContext>,
-    request: HttpRequest,
-) -> Result<HttpResponse, Failure> {
+pub(super) async fn serve(request: HttpRequest) -> Result<HttpResponse, Failure> {
     let asked = is_page(request.method(), request.path()).then(|| find(request.path())).flatten();
     let Some((file, kind)) = asked else {
         let status = StatusCode::NOT_FOUND;
@@ -85,10 +70,5 @@ pub(super) async fn serve(
     if request.path().starts_with("/assets/") {
         set(CACHE_CONTROL, FOR_EVER);
     }
-    let data = file.data.into_owned();
-    Ok(answer.body(if kind.starts_with("text/html") {
-        named(data, context.facts.program)
-    } else {
-        data
-    }))
+    Ok(answer.body(file.data.into_owned()))
 }

@@ -393,7 +393,6 @@ pub fn facts() -> DaemonInfo {
         listen: vec![([127, 0, 0, 1], 9001).into()],
         state_dir: Some("profiles/alice".into()),
         downloads: None,
-        program: "node",
         started: Instant::now(),
         token: Token::new(TOKEN),
         tally: Arc::default(),
