@@ -109,6 +109,12 @@ impl Failure {
         Failure { status, problem: Problem { code, what, why, remedy, candidates: Vec::new() } }
     }
 
+    /// The error as lines of text, for a browser that expects a page.
+    pub fn in_words(&self) -> String {
+        let Problem { what, why, remedy, .. } = &self.problem;
+        format!("error: {what}\nbecause: {why}\ntry: {remedy}\n")
+    }
+
     /// Replaces the remedy.
     pub fn trying(mut self, remedy: impl Into<String>) -> Failure {
         self.problem.remedy = remedy.into();

@@ -12,6 +12,7 @@ use super::{daemon, setup};
 use crate::api::requests::Reload;
 use crate::settings::edit::{self, EditError};
 use crate::settings::{Loaded, load};
+use crate::store::members::MEMBERS_FILE;
 use crate::text::program::KITH;
 use crate::text::{escape, escape_to};
 
@@ -36,8 +37,9 @@ fn get(node: &OwnNode, key: &str) -> Result<(), CliError> {
 
 fn set(node: &OwnNode, key: &str, value: &str) -> Result<(), CliError> {
     let key = edit::full_key(key).map_err(|error| invalid(&error))?;
+    let value = edit::parse_value(key, value).map_err(|error| invalid(&error))?;
     let mut draft = Draft::open(node)?;
-    draft.set(key, &edit::parse_value(key, value))?;
+    draft.set(key, &value)?;
     let Some(loaded) = draft.save()? else { return Ok(()) };
     let origin = loaded.origin(key).unwrap_or_default();
     let file = node.file.display().to_string();
@@ -50,6 +52,13 @@ fn set(node: &OwnNode, key: &str, value: &str) -> Result<(), CliError> {
     } else {
         print(&format!("set {key} in {}\n", escape_to(&file, COLUMNS_MAX)))?;
         warn_of_override(&loaded, key);
+    }
+    if key == "label"
+        && loaded.state_dir.as_ref().is_some_and(|dir| dir.join(MEMBERS_FILE).exists())
+    {
+        print_note(&format!(
+            "warning: the member list names this node; to change that name, run {KITH} rename NAME"
+        ));
     }
     apply(node)
 }

@@ -84,7 +84,8 @@ impl CliError {
         };
         let fits = problem.candidates.iter();
         let fits = fits.map(|c| format!("{} has the id {}", c.label, c.id));
-        let why = std::iter::once(problem.why).chain(fits).collect();
+        // The daemon lists several configuration errors on indented lines.
+        let why = problem.why.split("\n  ").map(str::to_owned).chain(fits).collect();
         CliError { exit, what: problem.what, why, remedy, json: false }
     }
 

@@ -268,7 +268,7 @@ fn json(shape: impl Serialize) -> Result<(), CliError> {
     print(&pretty(&value))
 }
 
-fn interrupt_says(follow: &Follow, unsent: Arc<AtomicUsize>) {
+pub(super) fn interrupt_says(follow: &Follow, unsent: Arc<AtomicUsize>) {
     if !follow.no_wait {
         let continues = format!(
             "stopped waiting; the transfer continues in the background: {KITH} transfers shows it, and \

@@ -1,6 +1,7 @@
 //! The commands `events` and `hooks`.
 
 use std::io::Write;
+use std::path::Path;
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -13,10 +14,12 @@ use super::error::{CliError, Exit};
 use super::queries::pretty;
 use super::table::{Cell, Color, Column, Table, ago};
 use super::terminal_style::{TerminalStyle, print};
+use crate::api::folders::Folders;
 use crate::api::hooks::{AskHookTest, ConfiguredHook, HookTests, Hooks};
-use crate::api::shapes::Missed;
+use crate::api::shapes::{Missed, Peers};
 use crate::store::unix_ms;
 use crate::text::program::KITH;
+use crate::text::typed::folded;
 use crate::text::{escape, tame, written};
 
 /// Maximum width of a summary or a problem.
@@ -92,7 +95,7 @@ fn list(client: &Client, json: bool) -> Result<(), CliError> {
     }
     let Hooks { hooks } = parse(&answer)?;
     if hooks.is_empty() {
-        return print(&format!("no hooks; {}\n", how_to_add()));
+        return print(&format!("no hooks are loaded; {}\n", how_to_add()));
     }
     let mut table = Table::new(&COLUMNS, TerminalStyle::of_stdout());
     let mut problems = String::new();
@@ -110,7 +113,38 @@ fn list(client: &Client, json: bool) -> Result<(), CliError> {
             problems.extend(failed.map(|run| indented(&run.output)));
         }
     }
-    print(&(table.lines() + &problems))
+    print(&(table.lines() + &problems + &unmatched_filters(client, &hooks)?))
+}
+
+/// Warns of filters that name no current node or folder. A misspelt filter would never let its hook run.
+fn unmatched_filters(client: &Client, hooks: &[ConfiguredHook]) -> Result<String, CliError> {
+    let peers = client.get::<Peers>("peers")?.peers;
+    let folders = client.get::<Folders>("folders")?;
+    let is_node = |filter: &&String| {
+        peers.iter().any(|peer| {
+            let id = peer.id.map(|id| id.0.to_string()).unwrap_or_default();
+            folded(&peer.label) == folded(filter) || id.starts_with(&filter.to_ascii_lowercase())
+        })
+    };
+    let is_folder = |filter: &&String| {
+        let names = folders.folders.iter().map(|folder| &folder.name);
+        let mut names = names.chain(folders.offers.iter().map(|offer| &offer.name));
+        names.any(|name| folded(name) == folded(filter))
+            || folders.folders.iter().any(|folder| Path::new(&folder.path) == Path::new(filter))
+    };
+    let mut text = String::new();
+    for hook in hooks {
+        let nodes = hook.nodes.iter().filter(|node| !is_node(node)).map(|node| ("node", node));
+        let dirs = hook.folders.iter().filter(|dir| !is_folder(dir)).map(|dir| ("folder", dir));
+        for (kind, filter) in nodes.chain(dirs) {
+            text += &format!(
+                "warning: hook {} names an unknown {kind}: {}\n",
+                escape(&hook.name),
+                escape(filter)
+            );
+        }
+    }
+    Ok(text)
 }
 
 fn how_to_add() -> String {

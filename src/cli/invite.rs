@@ -207,16 +207,16 @@ mod tests {
     #[test]
     fn it_is_said_who_can_join() {
         insta::assert_snapshot!(about(&invitation()), @"
-        On the other machine type node join, and give it this line.
-        Whoever has this line can join your network: send it only to whom you trust.
+        On the other machine, run kith up followed by the invitation below.
+        Anyone who has it can join your network, so send it privately.
         ");
         let open =
             Invitation { has_secret: false, reachable: false, known_only: true, ..invitation() };
         insta::assert_snapshot!(about(&open), @"
-        On the other machine type node join, and give it this line.
-        This network has no secret: whoever reaches one of its addresses can join, even without this line.
-        To set one, write the same network.secret into the settings of each machine and start them again.
-        It works on this machine only: others cannot dial 127.0.0.1:8100. The settings network.controller.listen.addr and advertise say where this node can be dialled.
+        On the other machine, run kith up followed by the invitation below.
+        This network has no secret: anyone who can reach it can join, even without an invitation.
+        To close it, set the same network.secret on each machine and restart kith there.
+        It works on this machine only: others cannot dial 127.0.0.1:8100. The settings network.controller.listen.addr and advertise set the addresses at which others reach it.
         This node accepts only known nodes: also add the new node's id here, to network.allow or with kith pin ID.
         ");
     }

@@ -72,7 +72,9 @@ impl ProgressDisplay {
                 let line = table::progress(transfer);
                 let stale =
                     |(at, said): &(Instant, String)| at.elapsed() >= LINE_EVERY && *said != line;
-                if !transfer.phase.is_over() && last.as_ref().is_none_or(stale) {
+                // A share has no size until its files are listed.
+                let is_unmeasured = transfer.kind == Kind::Share && transfer.bytes == 0;
+                if !transfer.phase.is_over() && !is_unmeasured && last.as_ref().is_none_or(stale) {
                     say(&line);
                     *last = Some((Instant::now(), line));
                 }

@@ -70,6 +70,7 @@ pub fn receive(flags: &Flags, args: &ReceiveArgs, style: TerminalStyle) -> Resul
     }
     let out = files::target(Some(&directory(args.out.as_deref())?))?;
     let follow = Follow { progress: args.progress, json: args.json, ..Follow::default() };
+    files::interrupt_says(&follow, Default::default());
     let mut failed = 0;
     for file in &waiting {
         let ask = AskGet { ticket: file.ticket.clone(), out: Some(out.clone()), force: args.force };

@@ -21,6 +21,16 @@ pub enum EditError {
         /// A similar key.
         nearest: Option<&'static str>,
     },
+    /// The value has the wrong type or is out of range. The value is left out, because it may be a secret.
+    #[error("{key} expects {expected}{}", hint.as_ref().map(|hint| format!("; {hint}")).unwrap_or_default())]
+    InvalidValue {
+        /// The full key.
+        key: &'static str,
+        /// The valid values.
+        expected: String,
+        /// The likely mistake.
+        hint: Option<String>,
+    },
     /// The file is not TOML.
     #[error("the file is not valid TOML: {0}")]
     Syntax(String),
@@ -43,8 +53,16 @@ pub fn full_key(key: &str) -> Result<&'static str, EditError> {
 }
 
 /// Parses a value as `-s KEY=VALUE` does. A relative path becomes absolute, because a file has another base directory.
-pub fn parse_value(key: &str, text: &str) -> Value {
-    anchored(key, from_plain_text(key, text.trim()))
+pub fn parse_value(key: &str, text: &str) -> Result<Value, EditError> {
+    let value = anchored(key, from_plain_text(key, text.trim()));
+    let Some(row) = find(key) else { return Ok(value) };
+    match row.kind.accept(&value) {
+        Ok(flag @ Value::Boolean(_)) => Ok(flag),
+        Ok(_) => Ok(value),
+        Err(hint) => {
+            Err(EditError::InvalidValue { key: row.key, expected: row.kind.expected(), hint })
+        }
+    }
 }
 
 fn anchored(key: &str, value: Value) -> Value {

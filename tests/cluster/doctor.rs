@@ -43,7 +43,7 @@ fn a_daemon_that_is_well_passes_every_check_and_nothing_is_changed() {
     });
     let done = alice.ask(&["doctor"]);
     assert_eq!(done.code, Some(0), "{done:?}");
-    let health = format!("warning  health      {}: it is of another network", seed.addr);
+    let health = format!("warning  health      {}: it belongs to another network", seed.addr);
     assert!(done.stdout.contains(&health), "{}", done.stdout);
     assert!(
         done.stdout.contains("ok       seeds       the seed address responds"),
@@ -129,7 +129,7 @@ fn few_open_files_are_told() {
     let done = alice.ask(&["doctor", "--json"]);
     let report: Value = serde_json::from_str(&done.stdout).expect("JSON");
     let (result, what) = found(&report, "files");
-    assert!(result == "failed" && what.starts_with("64 open files"), "{what}");
+    assert!(result == "failed" && what.starts_with("the limit is 64 open files"), "{what}");
     assert_eq!(done.code, Some(1));
 }
 

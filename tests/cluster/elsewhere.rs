@@ -111,7 +111,7 @@ fn a_node_is_the_same_from_every_directory() {
     assert_eq!(said["id"], status["id"]);
     let second = home.ask("there", &["-c", "link", "-p", "alice", "--port", "0"]);
     assert!(second.stderr.contains("in use by another node"), "{second:?}");
-    assert!(second.stderr.contains("to ask it: node -c link -p alice status"), "{second:?}");
+    assert!(second.stderr.contains("see node -c link -p alice status"), "{second:?}");
 
     home.stop(first, &["-c", config, "-p", "alice"]);
     let (_again, said) = home.start("my net", &["-c", ".", "-p", "alice"]);
@@ -155,7 +155,7 @@ fn a_users_own_node_needs_no_directory() {
     let again = home.ask("there", &["init"]);
     assert!(again.stderr.contains("start it with: node -p home"), "{again:?}");
     let (_daemon, status) = home.start("here", &["-p", "home"]);
-    assert_eq!(text(&status["label"]), "home");
+    assert_eq!(text(&status["label"]), kith::os::program::host_name().unwrap_or("home".into()));
     let said = home.status("there", &[]).expect("found without a word");
     assert_eq!(said["id"], status["id"]);
     let config = home.ask("there", &["-p", "home", "config", "--origin"]).stdout;

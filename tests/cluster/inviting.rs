@@ -10,7 +10,7 @@ fn invitation(node: &Node) -> String {
     let done = node.ask(&["invite"]);
     assert_eq!((done.code, done.stdout.lines().count()), (Some(0), 1), "{done:?}");
     assert!(done.stdout.starts_with("kithjoin1"), "{done:?}");
-    assert!(done.stderr.contains("send it only to whom you trust"), "{done:?}");
+    assert!(done.stderr.contains("so send it privately"), "{done:?}");
     assert!(done.stderr.contains("works on this machine only"), "{done:?}");
     done.stdout.trim().into()
 }

@@ -251,7 +251,7 @@ fn a_deliberate_mass_deletion_propagates_with_an_alert_whose_command_undoes_it()
     let fixes = list(&status["notices"]).iter().flat_map(|notice| list(&notice["fixes"]));
     let undo = fixes.into_iter().find(|fix| fix["action"] == "restore").expect("an undo command");
     let command = text(&undo["command"]);
-    desk.folder(&command.split(' ').skip(2).collect::<Vec<_>>());
+    desk.folder(&command.split(' ').skip_while(|word| *word != "restore").collect::<Vec<_>>());
     assert_eq!(converge(&[&desk, &nas]), files);
 
     nas.folder(&["dismiss", "notes"]);

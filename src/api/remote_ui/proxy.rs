@@ -58,7 +58,13 @@ pub(in crate::api) async fn forward(
                 RemoteError::NotGranted => StatusCode::UNAUTHORIZED,
                 _ => StatusCode::BAD_GATEWAY,
             };
-            return error.explain(context, node, status).await.error_response();
+            let failure = error.explain(context, node, status).await;
+            if request.path() == "/" {
+                return HttpResponse::build(status)
+                    .content_type("text/plain; charset=utf-8")
+                    .body(failure.in_words());
+            }
+            return failure.error_response();
         }
     };
     let (head, body) = response.into_parts();

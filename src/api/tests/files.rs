@@ -158,6 +158,7 @@ async fn pieces_are_the_files_known_here() {
       "bytes": 3145728,
       "pieces": 3,
       "pieces_held": 3,
+      "unfinished": false,
       "served": false,
       "bytes_given": 5242880,
       "holders": [],

@@ -108,7 +108,10 @@ fn outcomes(done: &FolderShared, access: FolderAccess) -> String {
         let who = escape(&node.label);
         text += &match node.outcome {
             ShareOutcome::Offered => {
-                let next = format!("to join it, run {PROGRAM} folder accept NAME there");
+                let next = format!(
+                    "to join it, run there: {PROGRAM} folder accept {}",
+                    escape(&in_shell(&done.name))
+                );
                 format!("offered {name} to {who}, {access}; {next}\n")
             }
             ShareOutcome::Member => format!("{who} has {access} access to {name}\n"),

@@ -88,7 +88,7 @@ fn overview(shown: &[&Folder], most: usize, style: TerminalStyle) -> String {
         table.row([
             escape(&folder.name).into(),
             escape(&folder.path).into(),
-            state(folder).into(),
+            state(folder, style.terminal).into(),
             folder.files.to_string().into(),
             size(folder.bytes).into(),
             with.join(", ").into(),
@@ -165,10 +165,10 @@ pub fn folder(folder: &Folder) -> String {
         notes if notes.is_empty() => notes,
         notes => format!(": {notes}"),
     };
-    format!("{} {}{with}{notes}", escape(&folder.name), state(folder))
+    format!("{} {}{with}{notes}", escape(&folder.name), state(folder, true))
 }
 
-fn state(folder: &Folder) -> String {
+fn state(folder: &Folder, for_terminal: bool) -> String {
     match folder.state {
         FolderState::Scanning => "scanning".into(),
         FolderState::Paused => "paused".into(),
@@ -184,6 +184,8 @@ fn state(folder: &Folder) -> String {
         FolderState::Alone if folder.restriction == Some(FolderAccess::Excluded) => {
             "unshared".into()
         }
+        FolderState::Alone if for_terminal => "no peers connected".into(),
+        // Scripts match the released words.
         FolderState::Alone => "no other linked".into(),
     }
 }

@@ -45,9 +45,18 @@ const ADDRS_SHOWN_MAX: usize = 2;
 
 /// Whether the counter counts normal events. The status only shows counters of unusual events; the metrics have all.
 fn is_usual(counter: &str) -> bool {
-    ["carried_", "dials_", "links_up_", "links_down_"]
-        .iter()
-        .any(|usual| counter.starts_with(usual))
+    [
+        "carried_",
+        "dials_",
+        "links_up_",
+        "links_down_",
+        "links_broken",
+        "handshakes_failed",
+        "sighted",
+        "verdicts_",
+    ]
+    .iter()
+    .any(|usual| counter.starts_with(usual))
 }
 
 const PEERS: [Column; 9] = [

@@ -50,3 +50,20 @@ fn a_running_node_applies_a_change_or_up_restarts_it() {
     laptop.ok(&["up"]);
     assert_eq!(laptop.json("status")["listen"][0], format!("127.0.0.1:{port}"));
 }
+
+#[test]
+fn hooks_warns_of_a_filter_that_can_never_match() {
+    let laptop = Home::first("laptop");
+    laptop.write("notes/todo", "milk");
+    laptop.ok(&["folder", "add", "notes"]);
+    let hook = "[[hooks]]\nname = 'h'\nevent = 'folder-synced'\nfolder = ['notes', 'ntoes']\ncommand = 'true'\n";
+    laptop.write(PROFILE, &(fs::read_to_string(laptop.profile()).unwrap() + hook));
+    // A new setting must not land in the table of the hook.
+    laptop.ok(&["config", "set", "mail.read_receipts", "no"]);
+    assert!(
+        fs::read_to_string(laptop.profile()).unwrap().contains("[mail]\nread_receipts = false\n")
+    );
+    let listed = laptop.ok(&["hooks"]);
+    let warnings: Vec<&str> = listed.lines().filter(|line| line.starts_with("warning")).collect();
+    assert_eq!(warnings, ["warning: hook h names an unknown folder: ntoes"]);
+}

@@ -8,7 +8,7 @@ use crate::common::wait_until;
 #[test]
 fn a_third_machine_gets_all_folders_with_four_commands() {
     let laptop = Home::first("laptop");
-    let _nas = laptop.add("nas");
+    let nas = laptop.add("nas");
     for folder in ["notes", "photos"] {
         laptop.write(&format!("{folder}/file"), folder);
         laptop.ok(&["folder", "add", folder]);
@@ -31,6 +31,13 @@ fn a_third_machine_gets_all_folders_with_four_commands() {
     assert_eq!((again.code, again.stdout.as_str()), (Some(0), ""), "{again:?}");
     assert!(laptop.ok(&["folder", "members", "notes"]).contains("read-only"));
     assert!(laptop.ok(&["folder", "members", "photos"]).contains("excluded"));
+
+    // The machine that has invited the others may be off like any other.
+    laptop.ok(&["down"]);
+    nas.ok(&["down"]);
+    nas.ok(&["up"]);
+    nas.wait_for(&["status"], "1 online (desk)");
+    assert_eq!(nas.json("status")["health"], "ok", "{}", nas.ok(&["status"]));
 }
 
 #[test]

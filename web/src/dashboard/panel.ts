@@ -188,7 +188,7 @@ export function dashboardPanel(app: App, { folders, peers, letters }: Sources): 
 
     const facts = [
       all.length > 0 && `${all.filter((folder) => folder.state === "up_to_date").length} of ${count(all.length, "folder")} up to date`,
-      devices.length > 0 && `${devices.filter((node) => node.state === "alive").length} of ${count(devices.length, "peer")} online`,
+      devices.length > 0 && `${devices.filter((node) => node.state === "alive").length} of ${count(devices.length, "other device")} online`,
     ];
     setText(summary, folders.value && state.whole ? facts.filter(Boolean).join(" · ") || "Welcome to kith." : "Loading…");
   }

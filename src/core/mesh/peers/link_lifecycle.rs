@@ -420,7 +420,9 @@ impl Peers {
             }
             _ => {
                 self.retry_later(now, id, shortest);
-                self.down(id, LinkDownReason::Lost, out);
+                let reason =
+                    if self.status.leaving { LinkDownReason::Closed } else { LinkDownReason::Lost };
+                self.down(id, reason, out);
             }
         }
     }

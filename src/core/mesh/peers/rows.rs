@@ -159,8 +159,10 @@ impl Peers {
     pub fn problems(&self) -> Vec<String> {
         let refused = self.refusals.nodes().map(|(.., reason)| reason.clone());
         let foreign = self.refusals.foreign().map(|(.., reason)| reason);
+        // The inviter's address is a seed, but the inviter may be a laptop that is often off.
+        let is_member = |id: &NodeId| self.access.name(id).is_some();
         let mut problems: Vec<String> =
-            self.seeds.problems().chain(refused).chain(foreign).collect();
+            self.seeds.problems_except(is_member).chain(refused).chain(foreign).collect();
         problems.extend(self.known.refusing());
         if self.status.health > 0 {
             problems.push(format!(

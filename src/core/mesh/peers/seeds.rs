@@ -402,7 +402,20 @@ impl Seeds {
 
     /// The problems of seeds and of their names, as text for people.
     pub(super) fn problems(&self) -> impl Iterator<Item = String> {
-        self.names.problems().cloned().chain(self.seeds.iter().filter_map(Seed::problem))
+        self.problems_except(|_| false)
+    }
+
+    /// Like [`problems`](Self::problems), without the seeds of nodes that `may_be_offline`, unless they refuse this node.
+    pub(super) fn problems_except(
+        &self,
+        may_be_offline: impl Fn(&NodeId) -> bool,
+    ) -> impl Iterator<Item = String> {
+        let counts =
+            move |seed: &&Seed| seed.refusals > 0 || !seed.id.as_ref().is_some_and(&may_be_offline);
+        self.names
+            .problems()
+            .cloned()
+            .chain(self.seeds.iter().filter(counts).filter_map(Seed::problem))
     }
 }
 
@@ -480,6 +493,17 @@ mod tests {
         seeds.answered(now, 1, BOB, ME, &mut rng);
         assert_eq!(dial(&mut seeds, alone(now + DELAY.1), Some(BOB)), 0);
         assert!(seeds.contains(&BOB));
+    }
+
+    #[test]
+    fn a_member_that_is_offline_is_no_problem_of_its_seed() {
+        let (mut seeds, mut rng) = (seeds(1), SeededRng::new(1));
+        let now = Time::from_ms(10_000);
+        seeds.linked(BOB, Some(addr(1)));
+        assert_eq!(dial(&mut seeds, alone(now), None), 1);
+        seeds.dial_failed(now, 1, &ConnectionEnd::Refused, false, &mut rng, &mut Vec::new());
+        assert_eq!(seeds.problems_except(|id| *id == BOB).count(), 0);
+        assert_eq!(seeds.problems_except(|id| *id != BOB).count(), 1);
     }
 
     #[test]
