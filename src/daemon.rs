@@ -66,7 +66,7 @@ pub fn effective(flags: &Flags) -> Result<ValidSettings, Problems> {
 
 /// Runs the daemon in the foreground until it is stopped.
 pub fn run(flags: &Flags) -> Exit {
-    run_until_stopped(flags).unwrap_or_else(|error| error.report())
+    run_until_stopped(boot(flags)).unwrap_or_else(|error| error.report())
 }
 
 /// Runs the daemon for `up`: with a log file, and if `detach` is set, without a terminal.
@@ -82,15 +82,16 @@ pub fn serve(flags: &Flags, detach: bool) -> Exit {
     if let Some(error) = unopened {
         log::warn!("cannot open the log file: {error}");
     }
-    run_until_stopped(flags).unwrap_or_else(|error| {
+    let booted = boot(flags).map(|boot| Boot { voice: StdoutPrinter::silent(), ..boot });
+    run_until_stopped(booted).unwrap_or_else(|error| {
         log::error!("{}", crate::text::escape_to(&error.in_short(), LOG_COLUMNS_MAX));
         logs::finish();
         error.exit()
     })
 }
 
-fn run_until_stopped(flags: &Flags) -> Result<Exit, CliError> {
-    let ended = boot(flags).map(|boot| {
+fn run_until_stopped(booted: Result<Boot, CliError>) -> Result<Exit, CliError> {
+    let ended = booted.map(|boot| {
         // The lock is held until the process exits, so that a free lock means that a new daemon can start.
         std::mem::forget(boot.state.clone());
         if let Err(error) = crate::os::limits::raise_open_files() {

@@ -13,9 +13,9 @@ const WAITING_MAX: usize = 1024;
 /// Maximum width of a peer's text, in columns.
 const COLUMNS_MAX: usize = 512;
 
-/// Prints lines in the background.
+/// Prints lines in the background. Without a queue, it only logs shouts.
 #[derive(Clone, Debug)]
-pub struct StdoutPrinter(SyncSender<String>);
+pub struct StdoutPrinter(Option<SyncSender<String>>);
 
 impl StdoutPrinter {
     /// Starts the thread that prints. The thread ends when the last clone of this handle is dropped, or when standard
@@ -31,17 +31,17 @@ impl StdoutPrinter {
                 }
             }
         })?;
-        Ok(StdoutPrinter(tx))
+        Ok(StdoutPrinter(Some(tx)))
     }
 
-    /// Makes a printer that prints nothing and has no thread.
+    /// Makes a printer for a daemon whose output nobody watches. Pings would fill its log.
     pub fn silent() -> StdoutPrinter {
-        StdoutPrinter(sync_channel(0).0)
+        StdoutPrinter(None)
     }
 
     /// Prints a line. The line is lost if too many lines wait already.
     pub fn line(&self, line: String) {
-        if self.0.try_send(line).is_err() {
+        if self.0.as_ref().is_some_and(|queue| queue.try_send(line).is_err()) {
             log::debug!("standard output is too slow: a line was dropped");
         }
     }
@@ -49,8 +49,10 @@ impl StdoutPrinter {
     /// Prints a ping or a shout. Shouts also go to the log lines that the API shows.
     pub fn say(&self, said: &ReceivedBroadcast) {
         let line = phrase(said);
-        if said.shout {
+        if said.shout && self.0.is_some() {
             logs::keep("kith::shout", &line);
+        } else if said.shout {
+            log::info!(target: "kith::shout", "{line}");
         }
         self.line(line);
     }

@@ -51,7 +51,7 @@ pub(super) fn entry(key: &'static str) -> Entry {
 #[rustfmt::skip]
 const ENTRIES: &[Entry] = &[
     basic("label", NETWORK, "Device name", None,
-        "The name that other devices show for this one, unless there is a member list: then rename it in Devices."),
+        "The name that other devices show for this one, unless there is a member list: then rename it in Members."),
     basic("network.name", NETWORK, "Network name", None,
         "Only devices with the same network name connect to each other."),
     basic("network.secret", NETWORK, "Network secret", None,

@@ -125,7 +125,7 @@ Examples:
   kith doctor --bundle report.json";
 
 pub const SHOUT: &str = "\
-Each daemon prints the message on its standard output. It is not stored, so offline nodes never see it.
+Each daemon prints the message on its standard output, or in its log if up started it. It is not stored, so offline nodes never see it.
 
 Example:
   kith shout 'the file server is out of disk space'";

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 use super::{Home, free_port};
 use crate::common::namespace::Machine;
-use crate::common::{Done, wait_until};
+use crate::common::{Done, node, wait_until};
 
 #[test]
 fn up_creates_a_private_network_and_is_idempotent() {
@@ -83,6 +83,19 @@ fn a_port_that_is_in_use_at_setup_is_replaced_for_good() {
             assert_eq!(ports(), before);
         });
     });
+}
+
+#[test]
+fn the_log_has_shouts_but_no_pings() {
+    let laptop = Home::first("laptop");
+    laptop.ok(&["config", "set", "network.period", "0.05"]);
+    let nas = laptop.add("nas");
+    // A daemon in the foreground prints the same pings, which shows that they are being sent.
+    let desk = node("desk").joins_by(&laptop.ok(&["invite"])).start();
+    wait_until("several pings", || desk.stdout().matches("ping from laptop").count() > 3);
+    laptop.ok(&["shout", "backup done"]);
+    nas.wait_for(&["logs"], "backup done");
+    assert!(!nas.ok(&["logs"]).contains("ping from"));
 }
 
 #[test]
