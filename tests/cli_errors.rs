@@ -165,7 +165,7 @@ fn a_wrong_profile_or_directory_says_what_there_is() {
     config_dir(&home, &[("alice.toml", ""), ("bob.toml", "")]);
     let done = run(home.path(), &["-c", "config", "-p", "bbo"]);
     failed(&done, 2, &["no profile bbo", "available: alice, bob", "did you mean bob?"]);
-    failed(&run(home.path(), &["-c", "nowhere"]), 2, &["no directory nowhere"]);
+    failed(&run(home.path(), &["-c", "nowhere"]), 2, &["no such directory: nowhere"]);
     let done = run(home.path(), &["-c", "config", "-p", "../../etc/passwd"]);
     assert_eq!(done.code, Some(2), "{done:?}");
 }

@@ -43,8 +43,8 @@ use self::bytes::LARGE;
 use super::names::{self, BadName};
 use super::{ENTRIES_MAX, MANIFEST_BYTES_MAX, PIECE_BYTES_MAX, PIECE_BYTES_MIN, PIECES_MAX};
 
-/// The directory whose empty subdirectories name what was left out of a share.
-pub const LEFT_OUT: &str = "skipped when this was shared";
+/// The directory whose empty subdirectories name what was left out of a share. This name is part of the format.
+pub const LEFT_OUT: &str = "left out when this was shared";
 /// Maximum number of left-out things that people are shown.
 const LEFT_OUT_MAX: usize = 16;
 

@@ -256,7 +256,7 @@ fn what_was_left_out_is_told_and_every_node_can_read_it() {
         "and 7 more",
     ];
     let notes = (0..).zip(lines).map(|(n, line)| Entry::note(n, line));
-    let files = [file("a", 5), file("skipped when this was shared/00a", 1), file("z", 0)];
+    let files = [file("a", 5), file("left out when this was shared/00a", 1), file("z", 0)];
     let mut entries: Vec<Entry> = notes.chain(files.clone()).collect();
     entries.sort_by(|a, b| a.path.cmp(&b.path));
     // Released versions do not know these notes, but check the same rules for names and order.
