@@ -1,7 +1,7 @@
 //! The web UI of another node, through the mesh: its routes and their bodies.
 //!
-//! A browser asks its own daemon for a host name that stands for the other node. [`proxy`] sends each such request
-//! through a tunnel, and on the other node [`server`] answers it with the same application as on the control port. A
+//! A browser asks its own daemon for a host name that stands for the other node. `proxy` sends each such request
+//! through a tunnel, and on the other node `server` answers it with the same application as on the control port. A
 //! request needs both the member's grant and a session of that grant.
 
 mod client;
@@ -36,7 +36,7 @@ use crate::text::program::KITH;
 
 /// Timeout for getting a sign-in link from another node, including the wait for a connection.
 pub const LINK_TIMEOUT: Duration = Duration::from_secs(25);
-/// Marks the request in which a granted member's daemon asks for a link. [`proxy`] never passes this header on.
+/// Marks the request in which a granted member's daemon asks for a link. `proxy` never passes this header on.
 const LINK_HEADER: &str = "x-kith-sign-in";
 /// Maximum size of another node's answer with a link.
 const LINK_BYTES_MAX: usize = 4096;
