@@ -41,7 +41,8 @@ use crate::text::typed::{bare, word};
 /// Joins your machines into one private, encrypted network without a server.
 ///
 /// Without a command, kith runs the daemon in the foreground. A command talks to a daemon on this machine: the one
-/// selected by -c and -p, otherwise by KITH_CONTROL (with KITH_TOKEN) or KITH_STATE, otherwise the only one running.
+/// selected by -c and -p, otherwise by KITH_CONTROL (with KITH_TOKEN) or KITH_STATE, otherwise your own node or the only
+/// one running.
 #[derive(Debug, Parser)]
 #[command(name = "kith", version, verbatim_doc_comment, after_help = EXITS)]
 pub struct Cli {

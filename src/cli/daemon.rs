@@ -68,7 +68,8 @@ fn places(flags: &Flags) -> (Option<PathBuf>, Option<PathBuf>) {
     }
 }
 
-/// Finds the daemon by the flags, else by the environment, else the only running daemon.
+/// Finds the daemon by the flags, else by the environment, else the one that `up` has started, else the only
+/// running daemon.
 pub fn find(flags: &Flags) -> Result<Daemon, CliError> {
     let token = flags.token.clone().or_else(|| env("KITH_TOKEN"));
     let chosen = flags.config.is_some() || flags.profile.is_some();
@@ -92,8 +93,19 @@ pub fn find(flags: &Flags) -> Result<Daemon, CliError> {
         let start = format!("{} -s {}", called(), in_shell(format!("state.dir={dir}")));
         return at(Path::new(dir), &start);
     }
-    let near = running();
+    let mut near = running();
+    if near.len() > 1
+        && let Some(own) = dir_of_up().filter(|own| near.iter().any(|(dir, _)| dir == own))
+    {
+        near.retain(|(dir, _)| *dir == own);
+    }
     only_one(if near.is_empty() { running_elsewhere() } else { near })
+}
+
+/// The state directory of the user's default profile, if `up` has started it. Commands prefer it to other daemons.
+fn dir_of_up() -> Option<PathBuf> {
+    let flags = Flags { profile: Some(default_profile()?), ..Flags::default() };
+    state_dir(&flags).filter(|dir| dir.join(LOG_FILE).exists())
 }
 
 /// The value of a variable, unless it is blank.

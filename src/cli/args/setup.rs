@@ -9,7 +9,7 @@ or to apply a setting that needs a restart. Settings given with --port or -s are
 
 Examples:
   kith up
-  kith up kithjoin1...
+  kith up kithjoin2...
   kith up --port 9000 -s label=garage";
 
 /// Arguments of `up`.

@@ -14,7 +14,7 @@ use self::runner::Runner;
 use super::args::Flags;
 use super::config_file::shown;
 use super::daemon;
-use super::error::CliError;
+use super::error::{CliError, Exit};
 use super::own_node::OwnNode;
 use super::terminal_style::print;
 use crate::store::log_file::LOG_FILE;
@@ -27,7 +27,7 @@ pub fn is_set_up(flags: &Flags) -> bool {
 
 /// Stops the node, and keeps it from starting at boot.
 pub fn down(flags: &Flags) -> Result<(), CliError> {
-    let node = user_node(flags, "disable --now")?;
+    let node = existing_node(flags)?;
     let runner = Runner::of(&node)?;
     let state = if runner.disable()? { "stopped" } else { "not running" };
     let boot = if runner.has_unit() {
@@ -40,7 +40,7 @@ pub fn down(flags: &Flags) -> Result<(), CliError> {
 
 /// Stops the node and removes its service. Deletes none of the user's data.
 pub fn uninstall(flags: &Flags) -> Result<(), CliError> {
-    let node = user_node(flags, "disable --now")?;
+    let node = existing_node(flags)?;
     let runner = Runner::of(&node)?;
     let mut text =
         String::from(if runner.disable()? { "stopped kith\n" } else { "kith is not running\n" });
@@ -65,6 +65,18 @@ pub fn uninstall(flags: &Flags) -> Result<(), CliError> {
         "{KITH} up restores this node. To take it out of the network, run on an admin: {PROGRAM} remove NAME\n"
     );
     print(&text)
+}
+
+/// Like [`user_node`], for a command that removes something: fails if there is no such node.
+fn existing_node(flags: &Flags) -> Result<OwnNode, CliError> {
+    let node = user_node(flags, "disable --now")?;
+    if node.file.exists() || daemon::state_dir(&node.flags).is_some_and(|dir| dir.exists()) {
+        return Ok(node);
+    }
+    let why = format!("{} does not exist", shown(&node.file));
+    let remedy =
+        format!("name a node with -c and -p; {KITH} stop ends a daemon that has no profile");
+    Err(CliError::new(Exit::NoDaemon, "no node is set up", why, &remedy))
 }
 
 /// The node that the flags name. Refuses the system service, for which `systemctl ACTION` does the job.

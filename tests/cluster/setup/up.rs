@@ -99,6 +99,19 @@ fn the_log_has_shouts_but_no_pings() {
 }
 
 #[test]
+fn commands_without_flags_mean_the_default_profile() {
+    let home = Home::new("laptop");
+    assert_eq!(home.run(&["down"]).code, Some(3));
+    home.up(&[]);
+    let id = home.json("status")["id"].clone();
+    home.up(&["-p", "work"]);
+    let seen = home.run(&["status", "--json"]);
+    home.ok(&["-p", "work", "down"]);
+    assert!(seen.stdout.contains(id.as_str().unwrap()), "{seen:?}");
+    assert_eq!(home.json("status")["id"], id);
+}
+
+#[test]
 fn a_failed_join_never_leaves_an_open_network_behind() {
     let gone = Home::first("gone").ok(&["invite"]);
     let nas = Home::new("nas");

@@ -257,6 +257,7 @@ impl Peers {
         let pinned = trust::pin(&mut self.book, id, &card.label, dialled);
         self.book.trim(self.policy.peers.book_max, |id| self.known.is_linked(id));
         self.refusals.remove(&id);
+        self.refusals.remove_foreign(addr);
         out.push(Effect::Remember { urgent: pinned || !known });
         let how = if dir == Direction::Out { "connected to" } else { "accepted from" };
         self.conns.counts.link_up(dir);

@@ -64,6 +64,15 @@ impl Refusals {
         self.nodes.remove(id);
     }
 
+    /// Forgets that a node at this host had another network name or secret, because the host has connected now. A
+    /// loopback address says nothing, since all nodes of this machine share it.
+    pub(super) fn remove_foreign(&mut self, from: SocketAddr) {
+        let ip = from.ip().to_canonical();
+        if !ip.is_loopback() {
+            self.foreign.remove(&ip);
+        }
+    }
+
     /// Forgets why nodes were refused, because the pins have changed.
     pub(super) fn clear(&mut self) {
         self.nodes.clear();
@@ -124,5 +133,19 @@ mod tests {
         }
         assert_eq!((refusals.foreign().count(), out.len()), (FOREIGN_MAX, 1));
         assert!(refusals.foreign().all(|(_, at, _)| at > Time::from_ms(2)));
+    }
+
+    #[test]
+    fn a_wrong_secret_is_forgotten_once_the_host_has_connected() {
+        let mut refusals = Refusals::default();
+        for host in ["192.0.2.1", "192.0.2.2", "127.0.0.1"] {
+            let from = SocketAddr::new(host.parse().unwrap(), 50_000);
+            refusals.add_foreign(Time(0), from, &mut Vec::new());
+        }
+        refusals.remove_foreign("[::ffff:192.0.2.1]:8100".parse().unwrap());
+        refusals.remove_foreign("127.0.0.1:8100".parse().unwrap());
+        let left: Vec<String> =
+            refusals.foreign().map(|(from, ..)| from.ip().to_string()).collect();
+        assert_eq!(left, ["127.0.0.1", "192.0.2.2"]);
     }
 }

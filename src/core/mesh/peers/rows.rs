@@ -159,10 +159,13 @@ impl Peers {
     pub fn problems(&self) -> Vec<String> {
         let refused = self.refusals.nodes().map(|(.., reason)| reason.clone());
         let foreign = self.refusals.foreign().map(|(.., reason)| reason);
-        // The inviter's address is a seed, but the inviter may be a laptop that is often off.
-        let is_member = |id: &NodeId| self.access.name(id).is_some();
-        let mut problems: Vec<String> =
-            self.seeds.problems_except(is_member).chain(refused).chain(foreign).collect();
+        // A member's seeds are the addresses of its inviter, which may be switched off, moved or removed.
+        let mut problems: Vec<String> = if self.access.roster.is_some() && self.known.links() > 0 {
+            self.seeds.refusals().collect()
+        } else {
+            self.seeds.problems().collect()
+        };
+        problems.extend(refused.chain(foreign));
         problems.extend(self.known.refusing());
         if self.status.health > 0 {
             problems.push(format!(

@@ -402,20 +402,12 @@ impl Seeds {
 
     /// The problems of seeds and of their names, as text for people.
     pub(super) fn problems(&self) -> impl Iterator<Item = String> {
-        self.problems_except(|_| false)
+        self.names.problems().cloned().chain(self.seeds.iter().filter_map(Seed::problem))
     }
 
-    /// Like [`problems`](Self::problems), without the seeds of nodes that `may_be_offline`, unless they refuse this node.
-    pub(super) fn problems_except(
-        &self,
-        may_be_offline: impl Fn(&NodeId) -> bool,
-    ) -> impl Iterator<Item = String> {
-        let counts =
-            move |seed: &&Seed| seed.refusals > 0 || !seed.id.as_ref().is_some_and(&may_be_offline);
-        self.names
-            .problems()
-            .cloned()
-            .chain(self.seeds.iter().filter(counts).filter_map(Seed::problem))
+    /// The problems of the seeds at which one end has refused the other.
+    pub(super) fn refusals(&self) -> impl Iterator<Item = String> {
+        self.seeds.iter().filter(|seed| seed.refusals > 0).filter_map(Seed::problem)
     }
 }
 
@@ -496,14 +488,17 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_is_offline_is_no_problem_of_its_seed() {
+    fn a_seed_that_is_offline_has_not_refused() {
         let (mut seeds, mut rng) = (seeds(1), SeededRng::new(1));
         let now = Time::from_ms(10_000);
         seeds.linked(BOB, Some(addr(1)));
         assert_eq!(dial(&mut seeds, alone(now), None), 1);
         seeds.dial_failed(now, 1, &ConnectionEnd::Refused, false, &mut rng, &mut Vec::new());
-        assert_eq!(seeds.problems_except(|id| *id == BOB).count(), 0);
-        assert_eq!(seeds.problems_except(|id| *id != BOB).count(), 1);
+        assert_eq!((seeds.problems().count(), seeds.refusals().count()), (1, 0));
+        let later = now + DELAY.1;
+        assert_eq!(dial(&mut seeds, alone(later), None), 1);
+        seeds.dial_failed(later, 1, &ConnectionEnd::WrongNetwork, false, &mut rng, &mut Vec::new());
+        assert_eq!(seeds.refusals().count(), 1);
     }
 
     #[test]
