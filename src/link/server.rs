@@ -169,10 +169,15 @@ impl Link {
             handle.stop(true).await;
             std::future::pending().await
         };
+        // Transfers are counted before the server is dropped, which aborts them.
+        let close = async {
+            close.await;
+            site.transfers()
+        };
         let ending = tokio::select! {
             stopped = server => stopped.map(|()| Ending::Expired),
             never = expire => never,
-            () = close => Ok(Ending::Closed { aborted: site.transfers() }),
+            aborted = close => Ok(Ending::Closed { aborted }),
         };
         if let Content::Receive(inbox) = &site.content {
             inbox.close()?;
