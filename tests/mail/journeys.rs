@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::common::{node, text, wait_until};
+use crate::common::{node, text, wait_for_full_mesh, wait_until};
 use crate::letters::{
     cluster, letter, pull, push, wait_kept_and_known, wait_pulled, wait_ready, wait_state,
 };
@@ -12,6 +12,8 @@ const FIVE: [&str; 5] = ["alice", "bob", "carol", "dave", "erin"];
 #[test]
 fn a_letter_passes_three_relays_and_its_sender_hears_of_it() {
     let nodes = cluster(&FIVE, |_, setup| setup);
+    // A path over a link that is not in the graph yet would be avoided.
+    wait_for_full_mesh(&nodes);
     let (alice, erin) = (&nodes[0], &nodes[4]);
     let id = push(alice, "erin", "hello", &[]);
     let delivered = wait_state(alice, &id, &["delivered"]);

@@ -30,18 +30,22 @@ fn ten_members_share_a_folder_through_one_relay_without_locking_out_ssh() -> Res
     let seed = SocketAddr::new(open.public.into(), relay.addr.port());
     let hosts: Vec<Host> = (0..MEMBERS).map(|_| internet.host(Place::RandomPorts)).collect();
     let offer = format!("forward.offer=[\"{}\"]", ssh::PORT);
-    let mut nodes = Vec::new();
+    let mut nodes: Vec<Node> = Vec::new();
     for (n, host) in hosts.iter().enumerate() {
-        nodes.push(host.machine.node(&format!("m{n}")).set(&offer).joins(seed).start());
+        let mut setup = host.machine.node(&format!("m{n}")).set(&offer).joins(seed);
+        if n == 8 {
+            // The command `forward` would check the offer, and so hold a relayed link for a minute.
+            let forward = format!("{LOCAL_PORT} {}:{}", nodes[0].id, ssh::PORT);
+            setup = setup.set(&format!("forward.open=[\"{forward}\"]"));
+        }
+        nodes.push(setup.start());
     }
     let server = ssh::Server::start(&hosts[0].machine);
     let target = format!("{}:{}", nodes[0].id, ssh::PORT);
     for node in &nodes[1..] {
         wait_or_say("m0 is known", || node.sees(&nodes[0].id) == "alive", || node.stderr());
     }
-    for node in &nodes[8..] {
-        node.tell(&["forward", &LOCAL_PORT.to_string(), &target]);
-    }
+    nodes[9].tell(&["forward", &LOCAL_PORT.to_string(), &target]);
 
     let ticket = folder::add(&nodes[0]);
     nodes[1..].iter().for_each(|node| folder::join(node, &ticket));
