@@ -654,6 +654,7 @@ const tests = {
     await mine.waitFor();
     await page.reload();
     await mine.waitFor();
+    await page.waitForSelector('h2.peer:has-text("bob")');
     await mine.locator(".delete").click();
     assert.match(await page.locator("dialog").textContent(), /Delete this message\?.*Also delete on bob, if unread/);
     await page.keyboard.press("Escape");
