@@ -101,6 +101,12 @@ impl Control {
             ctx.stop();
         }));
         ctx.spawn(remote_ui::server::serve(context).into_actor(self));
+        // Scripts wait for a new file after a start, even if the address is the same. `stay_found` reports failures.
+        if let Err(error) =
+            dir.write_atomic(ADDR_FILE, addr.to_string().as_bytes(), 0o600, Durability::Cached)
+        {
+            log::debug!("cannot renew {ADDR_FILE}: {error}");
+        }
         self.stay_found(addr, false, ctx);
         if graph_files {
             ctx.spawn(keep_files(dir, view).into_actor(self));

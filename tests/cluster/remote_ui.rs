@@ -256,8 +256,12 @@ fn a_local_sign_in_keeps_its_port_and_a_sign_out_lasts() {
     let nas = node("nas").start();
     let [kept, left] = [(); 2].map(|()| Tab::open(&nas.tell(&["open"])));
     assert_eq!(left.send("DELETE /api/v1/session", "", "").status, 204);
+    let file = nas.state.join("control.addr");
+    let written = || std::fs::metadata(&file).unwrap().modified().unwrap();
+    let before = written();
     let nas = node("nas").at(nas.kill()).start();
     assert_eq!((kept.status(), left.status()), (200, 401));
+    wait_until("scripts see a new control.addr", || written() > before);
 
     // Whoever took the port may have received the secrets of an open tab.
     let home = nas.kill();
