@@ -9,6 +9,10 @@ const AXE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.mi
 export async function ails(page) {
   await page.evaluate(AXE);
   return await page.evaluate(async () => {
+    // A toast can appear at any time, and has too little contrast while it fades in.
+    const still = new CSSStyleSheet();
+    still.replaceSync(".toast { animation: none !important; }");
+    document.adoptedStyleSheets = [still];
     const tags = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"];
     // It takes the letter drawn in a node's disc for a part of its name.
     const rules = { "label-content-name-mismatch": { enabled: false } };
