@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf, absolute};
 
-use rustix::process::{Pid, getsid, setsid};
+use rustix::process::setsid;
 
 /// The host name without its domain; `None` if it does not tell machines apart.
 pub fn host_name() -> Option<String> {
@@ -42,8 +42,14 @@ fn same_file(a: &Path, b: &Path) -> Option<bool> {
 
 /// Whether a process belongs to another one's session, such as that of a shell, and would end with it.
 pub fn is_attached(pid: u32) -> bool {
-    let Some(pid) = i32::try_from(pid).ok().and_then(Pid::from_raw) else { return false };
-    getsid(Some(pid)).is_ok_and(|session| session != pid)
+    // `getsid` returns 0 if the session's leader is outside this PID namespace, which rustix cannot represent.
+    let stat = fs::read(format!("/proc/{pid}/stat")).unwrap_or_default();
+    session_in(&String::from_utf8_lossy(&stat)).is_some_and(|session| session != pid)
+}
+
+/// The session id in the text of `/proc/PID/stat`. The command name before it may contain any character.
+fn session_in(stat: &str) -> Option<u32> {
+    stat.rsplit_once(')')?.1.split_whitespace().nth(3)?.parse().ok()
 }
 
 /// Leaves the terminal's session, so that this process survives a logout.
@@ -56,4 +62,16 @@ pub fn detach() -> io::Result<()> {
 pub fn redirect_output(file: &fs::File) -> io::Result<()> {
     rustix::stdio::dup2_stdout(file)?;
     Ok(rustix::stdio::dup2_stderr(file)?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_session_led_from_outside_the_container_has_the_id_zero() {
+        assert_eq!(session_in("7 (kith) S 1 7 0 0 -1"), Some(0));
+        assert_eq!(session_in("7 (a) S 1 2 3 (b) S 1 7 7 0 -1"), Some(7));
+        assert_eq!(session_in(""), None);
+    }
 }
