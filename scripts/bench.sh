@@ -16,7 +16,7 @@ usage: scripts/bench.sh mesh [N...] [--rounds R] [--trials T] [--idle SECONDS]
        scripts/bench.sh pieces [--help for more]   files; members behind routers, forwarded ports
        scripts/bench.sh path [--rounds R]          a file over a path with delay and loss
        scripts/bench.sh start [--stock N]          a daemon with N letters and N files (100,000)
-       scripts/bench.sh folders [--help for more]   folders that stay the same
+       scripts/bench.sh folders [--help for more]   synced folders: home line, fast link, scale, idle cost
        scripts/bench.sh tunnels [--help for more]   forwarded ports: latency, throughput, memory, outages
        scripts/bench.sh members [--help for more]   the member list: join time, removal time, memory
        scripts/bench.sh hash [--help for more]
@@ -53,6 +53,8 @@ limit, for each N (default 200), kith alone: a cold start, one daemon killed and
 then half of all killed; every half second each daemon is asked how many links it has, and ss how many connections
 are established (links, and handshakes under way). In mode auto a daemon that sees at most 32 nodes may link with all.
 
+KITH_NODE=PATH measures that program, and nothing is compiled.
+
 On a processor with SHA instructions, RUSTFLAGS='--cfg sha2_256_backend="soft"' before hash or pieces measures kith as if
 it had none.
 END
@@ -66,20 +68,25 @@ END
 if [[ $1 == pieces ]]; then
     shift
     command -v python3 >/dev/null || die 'python3 is missing'
-    [[ "$*" == *--help* ]] || for need in syncthing nginx curl; do
+    [[ "$*" != *--help* ]] || exec python3 "$ROOT/scripts/bench_pieces" --help
+    for need in syncthing nginx curl; do
         [[ "$*" == *--only* || "$*" == *--what* ]] || command -v "$need" >/dev/null ||
             die "$need is missing: apt-get install syncthing nginx curl, or --only kith,floor"
     done
     build
-    (cd "$ROOT" && cargo build --release --quiet --example floor)
+    [[ -n ${KITH_NODE:-} ]] || (cd "$ROOT" && cargo build --release --quiet --example floor)
     exec python3 "$ROOT/scripts/bench_pieces" "$@"
 fi
 
 if [[ $1 == hash ]]; then
     shift
     command -v python3 >/dev/null || die 'python3 is missing'
-    (cd "$ROOT" && cargo build --release --quiet --locked --package kith-core --example hash)
     export HASH=${CARGO_TARGET_DIR:-$ROOT/target}/release/examples/hash
+    if [[ -n ${KITH_NODE:-} ]]; then
+        [[ -x $HASH ]] || die "$HASH is missing: cargo build --release --package kith-core --example hash"
+    else
+        (cd "$ROOT" && cargo build --release --quiet --locked --package kith-core --example hash)
+    fi
     exec python3 "$ROOT/scripts/bench_hash" "$@"
 fi
 
@@ -94,14 +101,19 @@ in_own_network() { # COMMAND...
         bash -c 'ip link set lo up && exec "$@"' bench "$@"
 }
 
+# The same with a private /run, which keeps the names of further network namespaces from the rest of the machine.
+with_named_networks() { # COMMAND...
+    # shellcheck disable=SC2016 # the inner shell expands it
+    in_own_network bash -c 'mount -t tmpfs -o mode=755 none /run && exec "$@"' bench "$@"
+}
+
 if [[ $1 == folders ]]; then
     shift
     command -v python3 >/dev/null || die 'python3 is missing'
     [[ "$*" != *--help* ]] || exec python3 "$ROOT/scripts/bench_folders" --help
-    [[ "$*" == *'--only kith'* ]] || command -v syncthing >/dev/null ||
-        die 'syncthing is missing: apt-get install syncthing, or --only kith'
     build
-    in_own_network python3 "$ROOT/scripts/bench_folders" "$@"
+    ((EUID == 0)) || export BENCH_UNPRIVILEGED=1
+    with_named_networks python3 "$ROOT/scripts/bench_folders" "$@"
 fi
 
 if [[ $1 == members ]]; then
@@ -118,10 +130,7 @@ if [[ $1 == tunnels ]]; then
     [[ "$*" != *--help* ]] || exec python3 "$ROOT/scripts/bench_tunnels" --help
     ((EUID == 0)) || die 'the tunnel benchmarks need root, for network namespaces and sshd'
     build
-    # A private /run keeps the names of the network namespaces from the rest of the machine.
-    # shellcheck disable=SC2016 # the inner shell expands it
-    in_own_network bash -c 'mount -t tmpfs -o mode=755 none /run && exec "$@"' bench \
-        python3 "$ROOT/scripts/bench_tunnels" "$@"
+    with_named_networks python3 "$ROOT/scripts/bench_tunnels" "$@"
 fi
 
 # LXMF in a virtual environment, which is created if necessary.
@@ -153,9 +162,13 @@ find_serf() {
 
 build_peers() {
     local target=${CARGO_TARGET_DIR:-$ROOT/target}/peers
+    PEERS=$target/release/examples/peers
+    if [[ -n $prebuilt ]]; then
+        [[ -x $PEERS ]] || die "$PEERS is missing: unset KITH_NODE to build it, or use --only kith,serf"
+        return
+    fi
     cargo build --release --quiet --locked --example peers --manifest-path "$ROOT/benches/peers/Cargo.toml" \
         --target-dir "$target"
-    PEERS=$target/release/examples/peers
 }
 
 # Whether a system is selected; decides what must be built.
@@ -173,8 +186,9 @@ for word in "$@"; do
     [[ $last != --only ]] || only=$word
     last=$word
 done
-export KITH_NODE=$NODE SERF='' PEERS=''
+prebuilt=${KITH_NODE:-}
 wanted kith && build
+export KITH_NODE=$NODE SERF='' PEERS=''
 [[ $1 != limit ]] && wanted serf && find_serf
 [[ $1 == mesh || -n $only ]] && { wanted foca || wanted chitchat; } && build_peers
 exec python3 "$ROOT/scripts/bench_mesh" "$@"

@@ -79,11 +79,13 @@ lint_scripts() {
 
 # Older Python files predate these checks.
 lint_python() {
-    local venv=${CARGO_TARGET_DIR:-$ROOT/target}/lint-venv checked=(scripts/bench_members)
+    local venv=${CARGO_TARGET_DIR:-$ROOT/target}/lint-venv
+    local checked=(scripts/bench_members scripts/bench_folders/workloads scripts/bench_pieces/syncthing_setup.py)
     [[ -x $venv/bin/mypy ]] ||
         { python3 -m venv "$venv" && "$venv/bin/pip" install --quiet ruff==0.14.0 mypy==1.18.2; } || return
     "$venv/bin/ruff" check --quiet --no-cache --line-length 120 "${checked[@]}" &&
-        "$venv/bin/mypy" --strict --no-error-summary --cache-dir "$venv/cache" "${checked[@]}"
+        MYPYPATH=scripts/bench_pieces:scripts/bench_tunnels "$venv/bin/mypy" --strict --no-error-summary \
+            --follow-imports silent --untyped-calls-exclude procs --cache-dir "$venv/cache" "${checked[@]}"
 }
 
 all_can_be_tested() {

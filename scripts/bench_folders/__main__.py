@@ -1,6 +1,15 @@
-"""Measures folders that stay the same: kith beside Syncthing, in turns.
+"""Measures synced folders: kith beside rsync and Syncthing, in turns.
 
 Run it as scripts/bench.sh folders. Both daemons of a pair are on this machine, in a network of their own.
+
+  saved, first, large, rest   over loopback, beside Syncthing
+  home    over a slow line with delay, beside rsync -az and Syncthing
+  lan     over an unthrottled link, beside rsync -a followed by sync, and Syncthing
+  scale   scan time, sync time and memory with very many files
+  idle    traffic and wake-ups of two linked nodes, with and without low-power mode
+
+The last four need root. A time runs from a change until the files are in place. Bytes are counted in both directions,
+with packet headers, until both sides are idle. The contents are compared afterwards.
 """
 
 import argparse
@@ -14,11 +23,17 @@ import tempfile
 import time
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "bench_pieces"))
+SCRIPTS = Path(__file__).resolve().parent.parent
+sys.path += [str(SCRIPTS / "bench_pieces"), str(SCRIPTS / "bench_tunnels")]
 
+import procs  # noqa: E402
 from procs import children, cpu_s, noise, rss_kib, same, stop, wait  # noqa: E402
 from procs import tree as tree_of  # noqa: E402
 from systems import Kith, Syncthing  # noqa: E402
+from workloads import options, rounds  # noqa: E402
+from workloads.header import header  # noqa: E402
+from workloads.report import Figure, Report  # noqa: E402
+from workloads.waiting import TimedOut  # noqa: E402
 
 SAVED = 100  # small files that are saved one after the other
 BETWEEN_S = 0.3
@@ -133,40 +148,51 @@ MEASURES = {"saved": saved, "first": first, "large": large, "rest": rest}
 SYSTEMS = {"kith": (Kith, None), "syncthing": (Syncthing, None), "syncthing, 1 s": (Syncthing, 1)}
 
 
+def over_loopback(report, args):
+    procs.LIMIT_S = args.limit
+    table = report.table("Over loopback.")
+    for what in [what for what in args.what if what in MEASURES]:
+        for name in rounds.turns(args, SYSTEMS):
+            make, delay = SYSTEMS[name]
+            # The watcher's delay matters only for what is saved.
+            if delay and what != "saved":
+                continue
+            with tempfile.TemporaryDirectory(dir=args.dir, prefix="bench", ignore_cleanup_errors=True) as temp:
+                try:
+                    for row, value in MEASURES[what](make(Path(temp), delay), args).items():
+                        table.add(row.strip(), name, Figure(value, ""))
+                except procs.GaveUp:
+                    table.fail(what, name, TimedOut(args.limit))
+                finally:
+                    stop(*children)
+
+
 def main():
-    parser = argparse.ArgumentParser(prog="scripts/bench.sh folders", description=__doc__)
-    parser.add_argument("--rounds", type=int, default=1, help="rounds of all systems in turns (1)")
-    parser.add_argument("--only", default=";".join(SYSTEMS), help=f"which systems, by semicolons: {'; '.join(SYSTEMS)} (all)")
-    parser.add_argument("--what", default=",".join(MEASURES), help=f"what to measure, by commas: {', '.join(MEASURES)} (all)")
+    parser = argparse.ArgumentParser(prog="scripts/bench.sh folders", description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    systems, groups = list(dict.fromkeys([*options.SYSTEMS, *SYSTEMS])), [*MEASURES, *options.GROUPS]
+    steps = [name for name in options.WORKLOADS if name not in groups]
+    parser.add_argument("--rounds", type=options.positive, default=1, help="rounds of all systems in turns (1)")
+    parser.add_argument("--only", default=";".join(systems), help=f"which systems, by commas or semicolons: {'; '.join(systems)} (all)")
+    parser.add_argument("--what", default=",".join(groups),
+                        help=f"what to measure, by commas: {', '.join(groups)} (all), or single steps: {', '.join(steps)}")
     parser.add_argument("--files", type=int, default=10_000, help="small files that come for the first time (10000)")
     parser.add_argument("--mib", type=int, default=1024, help="size of the large file (1024)")
     parser.add_argument("--many", type=int, default=100_000, help="files at rest (100000)")
     parser.add_argument("--idle", type=int, default=30, help="seconds for which the processor time at rest is counted (30)")
-    parser.add_argument("--dir", default=None, help="where the files are (the directory for temporary files)")
+    parser.add_argument("--dir", default=tempfile.gettempdir(), help="where the files are (the directory for temporary files)")
+    options.add_arguments(parser)
     args = parser.parse_args()
-    systems = [name for name in SYSTEMS if name in args.only.split(";")]
-    results = {}
+    options.resolve(parser, args, SYSTEMS, MEASURES)
+    print(header(args), flush=True)
+    report = Report()
     try:
-        for what in args.what.split(","):
-            for _ in range(args.rounds):
-                for name in systems:
-                    make, delay = SYSTEMS[name]
-                    # The watcher's delay matters only for what is saved.
-                    if delay and what != "saved":
-                        continue
-                    with tempfile.TemporaryDirectory(dir=args.dir, prefix="bench", ignore_cleanup_errors=True) as temp:
-                        pair = make(Path(temp), delay)
-                        for row, value in MEASURES[what](pair, args).items():
-                            results.setdefault(row, {}).setdefault(name, []).append(value)
-                            print(f"{name}: {row.strip()}: {value:.3f}", file=sys.stderr, flush=True)
-                        pair.stop()
+        over_loopback(report, args)
+        rounds.run(report, args)
     finally:
         stop(*children)
-    width = max(len(row) for row in results)
-    print(" " * width + "".join(f"{name:>18}" for name in systems))
-    for row, values in results.items():
-        cells = [f"{statistics.median(values[name]):.3f}" if name in values else "" for name in systems]
-        print(f"{row:<{width}}" + "".join(f"{cell:>18}" for cell in cells))
+        report.show()
+    sys.exit(report.broken())
 
 
 if __name__ == "__main__":

@@ -1,12 +1,11 @@
 """Pairs of daemons that keep a folder equal: kith and Syncthing, both on loopback."""
 
 import os
-import re
-import subprocess
 
 from mesh import Mesh
 from others import rest
 from procs import start, stop, wait
+from syncthing_setup import generate
 
 
 class Kith:
@@ -64,20 +63,8 @@ class Syncthing:
 
     def make(self, i, name):
         config = self.home / f"config-{name}"
-        subprocess.run(["syncthing", "generate", "--home", config, "--no-default-folder", "--skip-port-probing"],
-                       check=True, capture_output=True, env=self.env())
-        text = (config / "config.xml").read_text()
         side = {"config": config, "gui": 21010 + i, "listen": 21020 + i}
-        side["key"] = re.search(r"<apikey>(.*?)</apikey>", text).group(1)
-        side["device"] = re.search(r'<device id="([A-Z0-9-]+)"', text).group(1)
-        changes = {r"<address>127.0.0.1:\d+</address>": f"<address>127.0.0.1:{side['gui']}</address>",
-                   r"<listenAddress>.*?</listenAddress>": f"<listenAddress>tcp://127.0.0.1:{side['listen']}</listenAddress>",
-                   r"<autoUpgradeIntervalH>.*?<": "<autoUpgradeIntervalH>0<", r"<urAccepted>.*?<": "<urAccepted>-1<"}
-        for flag in ["globalAnnounceEnabled", "localAnnounceEnabled", "relaysEnabled", "natEnabled", "crashReportingEnabled"]:
-            changes[f"<{flag}>true</{flag}>"] = f"<{flag}>false</{flag}>"
-        for old, new in changes.items():
-            text = re.sub(old, new, text)
-        (config / "config.xml").write_text(text)
+        side["key"], side["device"] = generate(config, side["gui"], f"127.0.0.1:{side['listen']}")
         return side
 
     def env(self):

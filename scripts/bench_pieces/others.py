@@ -3,13 +3,13 @@ process."""
 
 import json
 import os
-import re
 import shutil
 import subprocess
 import time
 import urllib.request
 
 from procs import FLOOR, cpu_s, forget_peaks, peak_mib, same, start, stop, wait
+from syncthing_setup import generate
 
 
 def rest(port, key, path, body=None, method=None):
@@ -24,19 +24,8 @@ def syncthing(home, file):
     sides = []
     for i, name in enumerate("ab"):
         config = home / name
-        subprocess.run(["syncthing", "generate", "--home", config, "--no-default-folder", "--skip-port-probing"],
-                       check=True, capture_output=True, env=dict(os.environ, HOME=str(home)))
-        text = (config / "config.xml").read_text()
-        key = re.search(r"<apikey>(.*?)</apikey>", text).group(1)
-        device = re.search(r'<device id="([A-Z0-9-]+)"', text).group(1)
         gui, listen = 21010 + i, 21020 + i
-        text = re.sub(r"<address>127.0.0.1:\d+</address>", f"<address>127.0.0.1:{gui}</address>", text)
-        text = re.sub(r"<listenAddress>.*?</listenAddress>", f"<listenAddress>tcp://127.0.0.1:{listen}</listenAddress>", text)
-        for flag in ["globalAnnounceEnabled", "localAnnounceEnabled", "relaysEnabled", "natEnabled", "crashReportingEnabled"]:
-            text = re.sub(f"<{flag}>true</{flag}>", f"<{flag}>false</{flag}>", text)
-        text = re.sub(r"<autoUpgradeIntervalH>.*?<", "<autoUpgradeIntervalH>0<", text)
-        text = re.sub(r"<urAccepted>.*?<", "<urAccepted>-1<", text)
-        (config / "config.xml").write_text(text)
+        key, device = generate(config, gui, f"127.0.0.1:{listen}")
         log = open(home / f"{name}.log", "wb")
         child = start("syncthing", "serve", "--home", config, "--no-browser", "--no-restart", "--no-upgrade", stdout=log,
                       stderr=log, env=dict(os.environ, HOME=str(home), STNODEFAULTFOLDER="1", STNOUPGRADE="1"))

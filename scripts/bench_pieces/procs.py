@@ -80,11 +80,15 @@ def absent(measure, *programs):
     return bool(missing)
 
 
+class GaveUp(SystemExit):
+    """A wait reached its limit. This ends the program unless it is caught."""
+
+
 def wait(what, done):
     end = time.monotonic() + LIMIT_S
     while not done():
         if time.monotonic() > end:
-            sys.exit(f"bench: waited {LIMIT_S} s in vain for {what}")
+            raise GaveUp(f"bench: waited {LIMIT_S} s in vain for {what}")
         time.sleep(0.005)
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import others
 from mesh import Mesh
-from procs import cpu_s, forget_peaks, load, noise, peak_mib, same
+from procs import FLOOR, absent, cpu_s, forget_peaks, load, noise, peak_mib, same
 
 
 def kith(home, file):
@@ -32,6 +32,8 @@ SYSTEMS = {"kith": kith, "floor": others.floor, "syncthing": others.syncthing, "
 
 
 def throughput(args):
+    if "floor" in args.only and absent("floor", FLOOR):
+        args.only.remove("floor")
     rows = {name: [] for name in args.only}
     with tempfile.TemporaryDirectory(dir=args.dir, prefix="bench") as temp:
         file = noise(Path(temp) / "file", args.mib)

@@ -1,0 +1,1 @@
+"""The folder workloads that run between two network namespaces: home, lan, scale and idle."""
