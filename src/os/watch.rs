@@ -41,9 +41,9 @@ pub struct Notices {
 #[derive(Debug, Default)]
 struct State {
     /// Watched directories, by the number that the system has given to the watch.
-    directories: BTreeMap<i32, PathBuf>,
+    directories: BTreeMap<i32, Arc<Path>>,
     /// The reverse of `directories`.
-    numbers: BTreeMap<PathBuf, i32>,
+    numbers: BTreeMap<Arc<Path>, i32>,
     notices: Notices,
     /// Whether a thread reads notices.
     reads: bool,
@@ -82,11 +82,12 @@ impl Watcher {
         let number = inotify::add_watch(inotify, directory, wanted | how)?;
         // A moved directory keeps its watch, and the directory that had this path before loses its own.
         state.remove(number);
-        if let Some(replaced) = state.numbers.insert(directory.to_owned(), number) {
+        let directory = Arc::<Path>::from(directory);
+        if let Some(replaced) = state.numbers.insert(Arc::clone(&directory), number) {
             state.directories.remove(&replaced);
             remove_watch(inotify, replaced);
         }
-        state.directories.insert(number, directory.to_owned());
+        state.directories.insert(number, directory);
         if !state.reads {
             let shared = Arc::clone(&self.0);
             thread::Builder::new().name("notices".into()).spawn(move || shared.read())?;
@@ -100,7 +101,7 @@ impl Watcher {
         let mut state = self.0.lock();
         let Some(inotify) = self.0.inotify.get() else { return };
         let below =
-            state.numbers.range(root.to_owned()..).take_while(|(path, _)| path.starts_with(root));
+            state.numbers.range(Arc::from(root)..).take_while(|(path, _)| path.starts_with(root));
         for number in below.map(|(_, number)| *number).collect::<Vec<i32>>() {
             state.remove(number);
             remove_watch(inotify, number);
@@ -194,7 +195,7 @@ impl State {
             self.notices.lost = true;
         }
         let Some(directory) = self.directories.get(&number) else { return };
-        let path = name.map_or_else(|| directory.clone(), |name| directory.join(name));
+        let path = name.map_or_else(|| directory.to_path_buf(), |name| directory.join(name));
         if events.contains(ReadFlags::IGNORED) {
             self.remove(number);
         }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use actix::{ActorFutureExt, AsyncContext, Context, fut};
 
 use super::Folders;
+use super::scans::Checkpoint;
 use crate::folders::FolderId;
 use crate::folders::entry::Content;
 use crate::folders::event::{Apply, Event, Reader, RowUpdate, Tidy};
@@ -41,6 +42,8 @@ pub(super) struct Batch {
     pub trust: Option<u64>,
     /// Pages of the history, which are read once the rows before them are saved.
     pub pages: Vec<(Reader, FolderPath, Cursor)>,
+    /// The scans that wait for this batch.
+    pub checkpoints: Vec<Checkpoint>,
 }
 
 impl Batch {

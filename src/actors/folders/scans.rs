@@ -1,10 +1,12 @@
 //! Opens folders, and runs the scans that the core asks for.
 
+use std::convert::Infallible;
+use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
 use actix::prelude::SendError;
-use actix::{ActorFutureExt, AsyncContext, Context, Recipient, fut};
+use actix::{ActorFutureExt, AsyncContext, Context, Handler, Message, Recipient, fut};
 
 use super::super::messages::Tell;
 use super::super::send::to;
@@ -20,6 +22,24 @@ use crate::text::escape;
 const COLLECT_FOR: Duration = Duration::from_millis(50);
 /// Wait before a folder whose index cannot be read is opened again.
 const OPEN_AGAIN_AFTER: Duration = Duration::from_secs(5);
+/// A scan is at most twice this many paths ahead of the saved index. Rows that wait for the disk take memory.
+const SAVED_EVERY: usize = 8_192;
+
+/// Is dropped once the rows before it are written, which lets a scan go on.
+#[derive(Debug, Message)]
+#[rtype(result = "()")]
+pub(super) struct Checkpoint {
+    folder: FolderId,
+    _reached: mpsc::Sender<Infallible>,
+}
+
+impl Handler<Checkpoint> for Folders {
+    type Result = ();
+
+    fn handle(&mut self, checkpoint: Checkpoint, ctx: &mut Context<Self>) {
+        self.enqueue(checkpoint.folder, ctx, |batch| batch.checkpoints.push(checkpoint));
+    }
+}
 
 impl Folders {
     /// Passes the notices of the operating system to the core, until the actor ends.
@@ -88,7 +108,7 @@ impl Folders {
         });
     }
 
-    /// Runs a scan. Its events go through the mailbox, which keeps them in order and slows a fast scan down.
+    /// Runs a scan. Its events go through the mailbox, which keeps them in order. A fast scan waits for the writer.
     pub(super) fn scan(
         &mut self,
         folder: FolderId,
@@ -102,9 +122,24 @@ impl Folders {
             Scope::Full { .. } | Scope::Mapped | Scope::Probe => &self.ports.long,
         };
         let core: Recipient<Tell<FoldersCore>> = to(&ctx.address());
+        let writer: Recipient<Checkpoint> = to(&ctx.address());
         let call = move |store: &FolderStore| {
-            let report = store.scan(&folder, scan, scope, |event| tell_slowly(&core, event));
-            tell_slowly(&core, Event::Scanned { folder, scan, report });
+            let (mut paths, mut earlier) = (0, None);
+            let report = store.scan(&folder, scan, scope, |event| {
+                if let Event::Found { found, .. } = &event {
+                    paths += found.len();
+                }
+                tell_slowly(&core, Tell::new(event));
+                if paths >= SAVED_EVERY {
+                    paths = 0;
+                    let (_reached, checkpoint) = mpsc::channel();
+                    tell_slowly(&writer, Checkpoint { folder, _reached });
+                    if let Some(earlier) = earlier.replace(checkpoint) {
+                        let Err(mpsc::RecvError) = earlier.recv();
+                    }
+                }
+            });
+            tell_slowly(&core, Tell::new(Event::Scanned { folder, scan, report }));
         };
         workers.run(ctx, call, |_, (), _| {});
     }
@@ -146,11 +181,10 @@ impl Folders {
     }
 }
 
-/// Sends an event, and waits while the mailbox is full. A scan may send an event for every file.
-fn tell_slowly(to: &Recipient<Tell<FoldersCore>>, event: Event) {
-    let mut tell = Tell::new(event);
-    while let Err(SendError::Full(full)) = to.try_send(tell) {
-        tell = full;
+/// Sends a message, and waits while the mailbox is full. A scan may send an event for every file.
+fn tell_slowly<M: Message<Result = ()> + Send>(to: &Recipient<M>, mut message: M) {
+    while let Err(SendError::Full(full)) = to.try_send(message) {
+        message = full;
         thread::sleep(Duration::from_millis(5));
     }
 }

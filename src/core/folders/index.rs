@@ -2,7 +2,7 @@
 //! bucket of paths.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Bound::{Excluded, Included, Unbounded};
+use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -10,6 +10,8 @@ use sha2::{Digest, Sha256};
 
 use super::conflict::is_conflict;
 use super::entry::{Entry, Kind};
+use super::member::Priority;
+use super::packed::{Item, PackedMap};
 
 /// A path in a folder, with `/` between the parts. It follows the rules of [`crate::pieces::names`].
 pub type FolderPath = Arc<str>;
@@ -104,11 +106,48 @@ pub struct Totals {
     pub conflicts: u64,
 }
 
-/// The index of one folder.
+/// What a search needs to know about a row. It is stored before the row, so that searches need not decode rows.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+struct Summary {
+    bucket: u16,
+    /// When the entry is sent; none if it is not shared.
+    priority: Option<Priority>,
+    /// Whether anything is at the path on this disk.
+    live: bool,
+    tombstone: bool,
+}
+
+impl Summary {
+    fn of(path: &str, row: &Row) -> Summary {
+        Summary {
+            bucket: u16::try_from(bucket(path)).expect("a small number"),
+            priority: row.is_shared().then(|| Priority::of(path, &row.entry.kind)),
+            live: row.kind().is_live(),
+            tombstone: row.is_tombstone(),
+        }
+    }
+
+    fn read(item: &Item) -> Summary {
+        postcard::from_bytes(item.value).expect("the index has encoded it")
+    }
+}
+
+fn decode(value: &[u8]) -> Row {
+    postcard::from_bytes::<(Summary, Row)>(value).expect("the index has encoded it").1
+}
+
+fn unpack(item: Item) -> (FolderPath, Row) {
+    (item.path().into(), decode(item.value))
+}
+
+/// The index of one folder. It keeps its rows encoded, and returns copies.
 #[derive(Clone, Debug)]
 pub struct Index {
-    rows: BTreeMap<FolderPath, Row>,
+    /// The [`Summary`] and the row of each path.
+    rows: PackedMap,
     digests: Vec<u64>,
+    /// Number of shared rows in each bucket, by priority.
+    shared: Vec<[usize; Priority::ALL.len()]>,
     totals: Totals,
     /// Paths whose rows have a [`Row::stray`].
     strays: BTreeSet<FolderPath>,
@@ -118,8 +157,9 @@ pub struct Index {
 impl Default for Index {
     fn default() -> Index {
         Index {
-            rows: BTreeMap::new(),
+            rows: PackedMap::default(),
             digests: vec![0; BUCKETS],
+            shared: vec![Default::default(); BUCKETS],
             totals: Totals::default(),
             strays: BTreeSet::new(),
             tombstones: 0,
@@ -129,13 +169,13 @@ impl Default for Index {
 
 impl Index {
     /// The row of a path.
-    pub fn get(&self, path: &str) -> Option<&Row> {
-        self.rows.get(path)
+    pub fn get(&self, path: &str) -> Option<Row> {
+        self.rows.get(path).map(decode)
     }
 
     /// All rows, by path.
-    pub fn iter(&self) -> impl Iterator<Item = (&FolderPath, &Row)> {
-        self.rows.iter()
+    pub fn iter(&self) -> impl Iterator<Item = (FolderPath, Row)> {
+        self.rows.iter_from("").map(unpack)
     }
 
     /// Number of rows, deleted ones included.
@@ -150,33 +190,38 @@ impl Index {
 
     /// Adds the row of a path, or replaces it.
     pub fn set(&mut self, path: FolderPath, row: Row) {
-        let digest = &mut self.digests[bucket(&path)];
-        *digest = digest.wrapping_add(digest_of(&path, &row.entry));
+        let value = postcard::to_extend(&(Summary::of(&path, &row), &row), Vec::with_capacity(128));
+        if let Some(old) = self.rows.insert(&path, &value.expect("plain data always encodes")) {
+            self.uncount(&path, &decode(&old));
+        }
+        let bucket = bucket(&path);
+        self.digests[bucket] = self.digests[bucket].wrapping_add(digest_of(&path, &row.entry));
+        self.shared[bucket][Priority::of(&path, &row.entry.kind) as usize] +=
+            usize::from(row.is_shared());
         self.totals.count(&path, row.kind(), u64::wrapping_add);
         self.tombstones += usize::from(row.is_tombstone());
         if row.stray.is_some() {
-            self.strays.insert(path.clone());
-        } else {
-            self.strays.remove(&path);
-        }
-        if let Some(old) = self.rows.insert(path.clone(), row) {
-            self.uncount(&path, &old);
+            self.strays.insert(path);
         }
     }
 
     /// Removes the row of a path.
     pub fn remove(&mut self, path: &str) {
         if let Some(old) = self.rows.remove(path) {
-            self.strays.remove(path);
-            self.uncount(path, &old);
+            self.uncount(path, &decode(&old));
         }
     }
 
     fn uncount(&mut self, path: &str, old: &Row) {
-        let digest = &mut self.digests[bucket(path)];
-        *digest = digest.wrapping_sub(digest_of(path, &old.entry));
+        let bucket = bucket(path);
+        self.digests[bucket] = self.digests[bucket].wrapping_sub(digest_of(path, &old.entry));
+        self.shared[bucket][Priority::of(path, &old.entry.kind) as usize] -=
+            usize::from(old.is_shared());
         self.totals.count(path, old.kind(), u64::wrapping_sub);
         self.tombstones -= usize::from(old.is_tombstone());
+        if old.stray.is_some() {
+            self.strays.remove(path);
+        }
     }
 
     /// The paths with unpublished local changes.
@@ -189,13 +234,14 @@ impl Index {
         self.tombstones
     }
 
+    /// The rows that only record a deletion.
+    pub(super) fn tombstone_rows(&self) -> impl Iterator<Item = (FolderPath, Row)> {
+        self.rows.iter_from("").filter(|item| Summary::read(item).tombstone).map(unpack)
+    }
+
     /// The rows whose paths begin with this text.
-    pub fn starting_with<'a>(
-        &'a self,
-        prefix: &'a str,
-    ) -> impl Iterator<Item = (&'a FolderPath, &'a Row)> {
-        let rows = self.rows.range::<str, _>((Included(prefix), Unbounded));
-        rows.take_while(move |(path, _)| path.starts_with(prefix))
+    pub fn starting_with<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = (FolderPath, Row)> {
+        self.rows.starting_with(prefix).map(unpack)
     }
 
     /// One hash for each bucket. Two members with the same entries have the same hashes.
@@ -208,24 +254,35 @@ impl Index {
         self.digests.iter().fold(0, |sum, digest| sum.wrapping_add(*digest))
     }
 
-    /// The shared rows in the buckets for which `wanted` is true.
-    pub fn in_buckets(&self, wanted: Vec<bool>) -> impl Iterator<Item = (&FolderPath, &Row)> {
-        // If no bucket is wanted, all rows are skipped, because hashing their paths takes time.
-        let rows = self.rows.iter().take(if wanted.contains(&true) { usize::MAX } else { 0 });
-        rows.filter(move |(path, row)| wanted[bucket(path)] && row.is_shared())
+    /// The paths of the shared rows with this priority in the buckets for which `wanted` is true, from `first` on.
+    pub(super) fn in_buckets<'a>(
+        &'a self,
+        wanted: &'a [bool],
+        priority: Priority,
+        first: &str,
+    ) -> impl Iterator<Item = FolderPath> + use<'a> {
+        let items = self.rows.iter_from(first).filter(move |item| {
+            let summary = Summary::read(item);
+            wanted[usize::from(summary.bucket)] && summary.priority == Some(priority)
+        });
+        items.map(|item| item.path().into())
+    }
+
+    /// Number of all such rows.
+    pub(super) fn count_in_buckets(&self, wanted: &[bool], priority: Priority) -> usize {
+        let buckets = self.shared.iter().zip(wanted).filter(|(_, wanted)| **wanted);
+        buckets.map(|(counts, _)| counts[priority as usize]).sum()
     }
 
     /// The nearest file or link above this path. A directory must replace the file before anything can be at this path.
     pub fn file_above(&self, path: &str) -> Option<FolderPath> {
-        above(path).find_map(|path| {
-            let (path, row) = self.rows.get_key_value(path)?;
-            row.kind().has_content().then(|| path.clone())
-        })
+        let is_file = |path: &&str| self.get(path).is_some_and(|row| row.kind().has_content());
+        above(path).find(is_file).map(FolderPath::from)
     }
 
     /// Whether there is anything below this path.
     pub fn has_below(&self, path: &str) -> bool {
-        below(&self.rows, path).any(|(_, row)| row.kind().is_live())
+        self.rows.starting_with(&format!("{path}/")).any(|item| Summary::read(&item).live)
     }
 
     /// Number and size of the files on this disk.
@@ -316,8 +373,11 @@ mod tests {
         assert_eq!(one.digests(), other.digests());
         assert_eq!(one.totals(), Totals { files: 3, bytes: 30, conflicts: 1 });
         let differing = |other: &Index| -> Vec<String> {
-            let buckets = one.digests().iter().zip(other.digests()).map(|(a, b)| a != b).collect();
-            one.in_buckets(buckets).map(|(path, _)| path.to_string()).collect()
+            let buckets =
+                Vec::from_iter(one.digests().iter().zip(other.digests()).map(|(a, b)| a != b));
+            let paths = Vec::from_iter(one.in_buckets(&buckets, Priority::File, ""));
+            assert_eq!(one.count_in_buckets(&buckets, Priority::File), paths.len());
+            paths.iter().map(ToString::to_string).collect()
         };
         assert!(differing(&other).is_empty());
         other.set("new".into(), row(3));

@@ -3,17 +3,26 @@
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
+
 use super::entry::{Entry, Kind};
 use super::event::Effect;
 use super::filter::RULES_FILE;
 use super::frame::{ENTRIES_MAX, FolderFrame, Progress};
 use super::index::{FolderPath, Index, bucket};
 use super::key::FolderId;
+use super::outbox::Outbox;
 use crate::mesh::{NodeId, Time};
 use crate::wire::bounded::{List, Text};
 
-/// Maximum number of messages that are not answered yet.
-const WINDOW: usize = 4;
+/// Maximum number of messages that are not answered yet. They must fit into the link's lane, so a folder uses half as many
+/// while another one is sending.
+const WINDOW: usize = 6;
+/// Number of further messages for fresh changes, so that they need not wait for the bulk.
+const FRESH_WINDOW: usize = 4;
+/// No bulk is sent while the member has this many of our entries to apply, and no fresh changes at twice as many. Each
+/// takes memory there.
+const PENDING_MAX: usize = 16_384;
 /// Once the entries in a message have this many bytes, no more entries are added.
 const BATCH_BYTES: usize = 32 * 1024;
 /// Time after which a message without an answer counts as lost. Messages are lost if the peer's lane is full.
@@ -28,7 +37,7 @@ const PROBE_EVERY: Duration = Duration::from_secs(10);
 const RULES_AWAITED: Duration = Duration::from_secs(3);
 
 /// The order in which changes are sent and applied.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) enum Priority {
     /// The ignore rules come before the files that they cover.
     Rules,
@@ -40,6 +49,9 @@ pub(super) enum Priority {
 }
 
 impl Priority {
+    pub const ALL: [Priority; 4] =
+        [Priority::Rules, Priority::Directory, Priority::Deletion, Priority::File];
+
     pub fn of(path: &str, kind: &Kind) -> Priority {
         match kind {
             _ if path == RULES_FILE => Priority::Rules,
@@ -61,6 +73,8 @@ pub(super) struct Outlook<'a> {
     pub progress: Progress,
     /// Whether new ignore rules are on their way here. Until they are in force, only the rules are sent.
     pub awaits_rules: bool,
+    /// Whether another folder is sending entries.
+    pub crowded: bool,
 }
 
 /// A linked peer that has the ticket.
@@ -72,7 +86,12 @@ pub(super) struct Member {
     /// ignored meanwhile.
     pub unverified: bool,
     /// Paths whose entries must still be sent to the member.
-    news: BTreeSet<(Priority, FolderPath)>,
+    outbox: Outbox,
+    /// At most this many of the entries that the member has taken are still to be applied. Those that fail do not count,
+    /// so that they block no others.
+    pending: usize,
+    /// Number of entries that the member has taken since the probe was changed.
+    taken_since_probe: usize,
     /// Paths at which the member's entry wins a conflict that this node has yet to settle. Until then, the member lacks
     /// this node's side of it.
     pub contested: BTreeSet<FolderPath>,
@@ -121,7 +140,9 @@ impl Member {
         Member {
             modern,
             unverified: false,
-            news: BTreeSet::new(),
+            outbox: Outbox::default(),
+            pending: 0,
+            taken_since_probe: 0,
             contested: BTreeSet::new(),
             refused: BTreeSet::new(),
             supplies: true,
@@ -162,16 +183,21 @@ impl Member {
     /// Queues the entries in the buckets that differ from the member's digest.
     pub fn digest(&mut self, index: &Index, buckets: &[u64], now: Time) {
         let theirs = |bucket: usize| buckets.get(bucket).copied().unwrap_or(0);
-        let pairs: Vec<(u64, u64)> =
+        let mut pairs: Vec<(u64, u64)> =
             index.digests().iter().enumerate().map(|(at, ours)| (*ours, theirs(at))).collect();
+        let rules = pairs[bucket(RULES_FILE)];
+        if self.modern && self.compared {
+            // The member has forgotten nothing, so buckets that are being sent can wait for the next comparison.
+            let sweeping =
+                pairs.iter_mut().enumerate().filter(|(at, _)| self.outbox.is_sweeping(*at));
+            sweeping.for_each(|(_, pair)| *pair = (0, 0));
+        }
         let wanted = pairs
             .iter()
             .enumerate()
             .map(|(at, pair)| pair.0 != pair.1 && self.answered.get(at) != Some(pair));
-        for (path, row) in index.in_buckets(wanted.collect()) {
-            self.tell(path.clone(), &row.entry.kind);
-        }
-        let (ours, theirs) = pairs[bucket(RULES_FILE)];
+        self.unprobed |= self.outbox.add_buckets(wanted.collect(), index);
+        let (ours, theirs) = rules;
         let may_have_rules = theirs != 0 && theirs != ours;
         self.quiet_until =
             self.quiet_until.filter(|_| may_have_rules).map(|until| until.min(now + RULES_AWAITED));
@@ -188,7 +214,7 @@ impl Member {
 
     /// Notes that the entry of this path must be sent to the member.
     pub fn tell(&mut self, path: FolderPath, kind: &Kind) {
-        self.news.insert((Priority::of(&path, kind), path));
+        self.outbox.add(Priority::of(&path, kind), path);
         self.unprobed = true;
     }
 
@@ -201,7 +227,14 @@ impl Member {
 
     /// The member has received a message.
     pub fn taken(&mut self, number: u32) {
-        self.sent.retain(|(sent, _, _)| *sent != number);
+        let at = self.sent.iter().position(|(sent, _, _)| *sent == number);
+        // A member that never reports cannot be waited for.
+        if let Some((_, _, paths)) = at.and_then(|at| self.sent.remove(at))
+            && self.progress.is_some()
+        {
+            self.pending += paths.len();
+            self.taken_since_probe += paths.len();
+        }
     }
 
     /// Takes the member's report.
@@ -211,6 +244,8 @@ impl Member {
             self.compared = false;
         }
         self.repeat_at = (!progress.compared).then(|| now.max(self.compared_at + REPORT_EVERY));
+        // The link keeps its order, so the report accounts for every message that is taken.
+        self.pending = self.pending.min(progress.wanted.saturating_sub(progress.failing) as usize);
         self.progress = Some(progress);
     }
 
@@ -219,8 +254,13 @@ impl Member {
         self.progress.is_some_and(|theirs| theirs.rechecks > 0)
     }
 
+    /// Whether messages are not answered yet.
+    pub fn is_sending(&self) -> bool {
+        !self.sent.is_empty()
+    }
+
     fn unsent(&self) -> usize {
-        self.news.len() + self.sent.iter().map(|(_, _, paths)| paths.len()).sum::<usize>()
+        self.outbox.len() + self.sent.iter().map(|(_, _, paths)| paths.len()).sum::<usize>()
     }
 
     /// Whether both sides have compared their indexes, and the member's report accounts for everything that was sent.
@@ -272,11 +312,26 @@ impl Member {
             });
         }
         if self.sent.front().is_some_and(|(_, at, _)| now.since(*at) >= LOST_AFTER) {
-            self.news.extend(self.sent.drain(..).flat_map(|(_, _, paths)| paths));
+            for (priority, path) in self.sent.drain(..).flat_map(|(_, _, paths)| paths) {
+                self.outbox.add(priority, path);
+            }
         }
         self.quiet_until.take_if(|until| *until <= now);
-        while self.sent.len() < WINDOW
-            && let Some(frame) = self.next_entries(outlook, now)
+        self.outbox.sort_fresh();
+        let rules_only = outlook.awaits_rules || self.quiet_until.is_some();
+        let last = if rules_only { Priority::Rules } else { Priority::File };
+        let window = if outlook.crowded { WINDOW / 2 } else { WINDOW };
+        while self.sent.len() < WINDOW + FRESH_WINDOW
+            && self.pending < 2 * PENDING_MAX
+            && let Some(frame) = self.next_entries(outlook, now, |outbox| outbox.next_fresh(last))
+        {
+            send(frame);
+        }
+        while !rules_only
+            && self.sent.len() < window
+            && self.pending < PENDING_MAX
+            && let Some(frame) =
+                self.next_entries(outlook, now, |outbox| outbox.next_bulk(outlook.index))
         {
             send(frame);
         }
@@ -285,23 +340,24 @@ impl Member {
         }
     }
 
-    fn next_entries(&mut self, outlook: &Outlook, now: Time) -> Option<FolderFrame> {
-        let rules_only = outlook.awaits_rules || self.quiet_until.is_some();
+    /// A message with the paths that `next` takes from the outbox.
+    fn next_entries(
+        &mut self,
+        outlook: &Outlook,
+        now: Time,
+        next: impl Fn(&mut Outbox) -> Option<(Priority, FolderPath)>,
+    ) -> Option<FolderFrame> {
         let mut paths = Vec::new();
         let mut entries = Vec::new();
         let mut bytes = 0;
         while bytes < BATCH_BYTES
             && entries.len() < ENTRIES_MAX
-            && self
-                .news
-                .first()
-                .is_some_and(|(priority, _)| !rules_only || *priority == Priority::Rules)
-            && let Some((priority, path)) = self.news.pop_first()
+            && let Some((priority, path)) = next(&mut self.outbox)
         {
             let row = outlook.index.get(&path).filter(|row| row.is_shared());
             let (Some(row), Ok(name)) = (row, Text::new(&*path)) else { continue };
             bytes += size(&path, &row.entry);
-            entries.push((name, row.entry.clone()));
+            entries.push((name, row.entry));
             paths.push((priority, path));
         }
         if entries.is_empty() {
@@ -322,8 +378,13 @@ impl Member {
         }
         let unsent = self.unsent();
         let repeat = self.probe_at <= now && self.backlog() != Some(0);
-        if self.unprobed && unsent == 0 || repeat {
+        // Entries that the member has already change none of its counts, so only a probe makes it report them.
+        let unreported = self.pending >= PENDING_MAX / 2
+            && self.taken_since_probe >= PENDING_MAX / 4
+            || self.pending >= PENDING_MAX && self.taken_since_probe > 0;
+        if self.unprobed && unsent == 0 || repeat || unreported {
             self.probe += 1;
+            self.taken_since_probe = 0;
             self.probe_at = now + PROBE_EVERY;
             self.unprobed = unsent > 0;
         }
@@ -374,3 +435,6 @@ fn size(path: &str, entry: &Entry) -> usize {
     let target = if let Kind::Link { target } = &entry.kind { target.len() } else { 0 };
     64 + path.len() + entry.by.len() + target + 20 * entry.version.authors()
 }
+
+#[cfg(test)]
+mod tests;

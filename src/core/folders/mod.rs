@@ -23,6 +23,8 @@ mod key;
 pub mod layout;
 mod link_budget;
 mod member;
+mod outbox;
+pub mod packed;
 mod peer;
 mod requests;
 pub mod restore;
@@ -45,7 +47,7 @@ use self::entry::Content;
 use self::event::{Effect, Event, FileState, Limits, OpenFolder, Reader};
 use self::farewells::Farewells;
 pub use self::filter::OWN_DIRECTORY;
-pub use self::folder::{CONFLICT_COPIES_MAX, PATHS_MAX, TOMBSTONES_MAX};
+pub use self::folder::{CONFLICT_COPIES_MAX, PATHS_MAX, TOMBSTONES_MAX, WANTS_MAX};
 use self::folder::{Folder, Miss, Turn};
 use self::frame::{Absence, FolderFrame};
 use self::history::Page;
@@ -110,6 +112,8 @@ pub struct Folders {
     uploads: Uploads,
     /// The last number that a scan or a query has got.
     numbers: u64,
+    /// Number of folders that are sending entries.
+    sending: usize,
     /// How many pages of history are being read for each peer.
     pages: BTreeMap<NodeId, usize>,
 }
@@ -134,6 +138,7 @@ impl Folders {
             requests: Requests::new(limits.download),
             uploads: Uploads::new(&limits),
             numbers: 0,
+            sending: 0,
             pages: BTreeMap::new(),
         }
     }
@@ -206,6 +211,7 @@ impl Folders {
             rng: &mut self.rng,
             requests: &mut self.requests,
             numbers: &mut self.numbers,
+            sending: self.sending,
             out,
         };
         Some(run(folder, &mut turn))
@@ -567,6 +573,7 @@ impl Folders {
         }
         let folder = self.shared_with(peer, &id).ok_or(Reject::Absent)?;
         let row = folder.index.get(path);
+        let row = row.as_ref();
         let current = row.filter(|row| {
             row.kind().content() == Some(content) && row.entry.kind.content() == Some(content)
         });
@@ -621,6 +628,7 @@ impl Folders {
             out.push(Effect::Drop { peer, request: number });
             self.missed(&request, &peer, Miss::Lacks);
         }
+        self.sending = self.folders.values().filter(|folder| folder.is_sending()).count();
         self.on_all(out, Folder::settle);
         self.uploads.read(self.now, out);
         self.farewells.send(&self.peers, &self.access, self.now, out);

@@ -30,6 +30,8 @@ const MAPPED_AFTER: Duration = Duration::from_secs(10);
 const REST_FACTOR: u32 = 10;
 /// Number of large files that are hashed at once.
 const LARGE_AT_ONCE: usize = 2;
+/// Maximum number of noticed paths that wait for a scan. A full scan finds the others.
+const NOTICED_MAX: usize = 65_536;
 
 /// A scan that is under way.
 #[derive(Debug)]
@@ -92,6 +94,9 @@ impl Schedule {
     pub fn noticed(&mut self, path: FolderPath, notice: Notice, now: Time) {
         if !notice.finished {
             self.mapped_at = self.mapped_at.min(now + MAPPED_AFTER);
+        }
+        if self.paths.len() >= NOTICED_MAX && !self.paths.contains_key(&path) {
+            return self.rescan(now);
         }
         let known = self.paths.entry(path).or_default();
         *known = known.then(notice);
@@ -343,6 +348,17 @@ mod tests {
         schedule.noticed("note".into(), Notice::default(), Time(5));
         assert_eq!(schedule.begin(2, Time(5)), Some(Scope::Paths(vec![target("note")])));
         assert!(schedule.is_unread("film") && schedule.is_surveying());
+    }
+
+    #[test]
+    fn a_full_scan_replaces_notices_that_do_not_fit() {
+        let mut schedule = after_first_scan(ScanReport::default());
+        for number in 0..=NOTICED_MAX {
+            schedule.noticed(number.to_string().into(), Notice::default(), Time(0));
+        }
+        let Some(Scope::Paths(targets)) = schedule.begin(1, Time(0)) else { panic!("due") };
+        assert_eq!(targets.len(), NOTICED_MAX);
+        assert_eq!(schedule.begin(2, Time(0) + SCAN_AFTER), Some(Scope::Full { verify: false }));
     }
 
     #[test]

@@ -25,8 +25,8 @@ impl Folder {
             let beside: FolderPath = conflict_path(path, by, seen.modified_ns, more).into();
             let there = self.index.get(&beside);
             // A deletion that is held or settling does not free a name: the other members still have that file.
-            let shared = there.is_some_and(|there| there.entry.kind.is_live());
-            match there.map(Row::kind) {
+            let shared = there.as_ref().is_some_and(|there| there.entry.kind.is_live());
+            match there.as_ref().map(Row::kind) {
                 Some(kind) if kind.is_like(&seen.kind) => return (None, Fate::Replaced),
                 Some(kind) if shared || kind.is_live() || self.wants.is_applying(&beside) => {
                     more += 1
@@ -49,10 +49,10 @@ impl Folder {
             return (None, Fate::Conflict);
         }
         let row = if self.receive_only {
-            let entry = there.map_or_else(Entry::unknown, |there| there.entry.clone());
+            let entry = there.map_or_else(Entry::unknown, |there| there.entry);
             Row { entry, stamp: None, stray: Some(Box::new(seen)) }
         } else {
-            Row::new(Entry { by: by.clone(), ..turn.successor(there, seen) }, None)
+            Row::new(Entry { by: by.clone(), ..turn.successor(there.as_ref(), seen) }, None)
         };
         (Some((beside, row)), Fate::Conflict)
     }

@@ -7,12 +7,17 @@ use super::wants::Origin;
 use super::{Folder, Phase, Turn};
 use crate::folders::contact::{Sighting, Urgency};
 use crate::folders::event::Effect;
+use crate::folders::filter::RULES_FILE;
 use crate::folders::frame::{Absence, FolderFrame, MEMBERS_MAX, NamedEntry, Progress};
 use crate::folders::member::{Member, Outlook};
+use crate::folders::outbox::FRESH_MAX;
 use crate::folders::status::Presence;
 use crate::mesh::NodeId;
 use crate::mesh::access::FolderRole;
 
+/// While this many wants are under way, further entries are dropped, and requested again later. Only older versions, or
+/// many members at once, send that many.
+pub const WANTS_MAX: usize = 1 << 17;
 /// How often [`Folder::join`] sends a `Join` to peers that are not members yet, and requests links to members.
 const JOIN_EVERY: Duration = Duration::from_secs(300);
 /// How soon that happens after the link to a member was lost.
@@ -175,7 +180,13 @@ impl Folder {
         if let Some(member) = self.members.get_mut(peer) {
             member.supplies = true;
         }
+        let room = if entries.len() <= FRESH_MAX { 2 * WANTS_MAX } else { WANTS_MAX };
         for (path, entry) in entries {
+            let full = self.wants_under_way() >= room && &*path != RULES_FILE;
+            if full && self.wants.get(&path).is_none() {
+                self.overrun = true;
+                continue;
+            }
             self.offered(peer, &path, entry, turn);
         }
         if self.may_write(peer)
@@ -183,6 +194,19 @@ impl Folder {
         {
             member.has_spoken();
             self.joining = false;
+        }
+    }
+
+    /// Number of wants that are not stuck.
+    fn wants_under_way(&self) -> usize {
+        self.wants.len() - self.wants.troubles().len()
+    }
+
+    /// Asks for the entries that were dropped for lack of room, once most wants are done.
+    pub(super) fn recover_from_overrun(&mut self, turn: &Turn) {
+        if self.overrun && self.wants_under_way() <= WANTS_MAX / 8 {
+            self.overrun = false;
+            self.recheck(turn);
         }
     }
 
@@ -220,6 +244,11 @@ impl Folder {
         self.contact_all(Urgency::Retry, turn.now);
     }
 
+    /// Whether entries are on their way to a member.
+    pub fn is_sending(&self) -> bool {
+        self.members.values().any(Member::is_sending)
+    }
+
     /// Sends members what is due.
     pub(super) fn talk(&mut self, turn: &mut Turn) {
         let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
@@ -236,6 +265,7 @@ impl Folder {
             index: &self.index,
             progress,
             awaits_rules: self.wants.awaits_rules(),
+            crowded: turn.sending > usize::from(self.is_sending()),
         };
         let mut stale = false;
         for (peer, member) in &mut self.members {

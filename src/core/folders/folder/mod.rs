@@ -34,7 +34,7 @@ use self::restoring::Job;
 use self::scanning::AfterScan;
 use self::upkeep::Upkeep;
 use self::wants::Wants;
-pub use self::{conflicts::CONFLICT_COPIES_MAX, upkeep::TOMBSTONES_MAX};
+pub use self::{conflicts::CONFLICT_COPIES_MAX, members::WANTS_MAX, upkeep::TOMBSTONES_MAX};
 use super::LocalNode;
 use super::burst::Burst;
 use super::contact::Contact;
@@ -61,7 +61,7 @@ use crate::mesh::{NodeId, Time};
 use crate::wire::bounded::Text;
 
 /// Maximum number of paths of a folder, deleted ones included.
-pub const PATHS_MAX: usize = 1 << 20;
+pub const PATHS_MAX: usize = 1 << 22;
 /// Maximum number of commands that are under way in one folder.
 const COMMANDS_MAX: usize = 64;
 /// Minimum interval at which the state is saved. The first change after a pause is saved at once.
@@ -83,6 +83,8 @@ pub(super) struct Turn<'a> {
     pub requests: &'a mut Requests,
     /// The last number that a scan or a query has got.
     pub numbers: &'a mut u64,
+    /// Number of folders that are sending entries.
+    pub sending: usize,
     pub out: &'a mut Vec<Effect>,
 }
 
@@ -175,6 +177,8 @@ pub(super) struct Folder {
     remote_burst: Option<Burst>,
     /// Whether paths were left out because the index is full.
     limit_reached: bool,
+    /// Whether entries were dropped because there were too many wants.
+    overrun: bool,
     pub members: BTreeMap<NodeId, Member>,
     /// All other nodes that have the `Write` key, linked or not. [`Folder::may_write`] also checks their role.
     writers: BTreeSet<NodeId>,
@@ -252,6 +256,7 @@ impl Folder {
             local_burst: None,
             remote_burst: None,
             limit_reached: false,
+            overrun: false,
             members: BTreeMap::new(),
             writers: members.into_iter().take(MEMBERS_MAX).collect(),
             readers: readers.into_iter().take(MEMBERS_MAX).collect(),
@@ -320,6 +325,7 @@ impl Folder {
             self.join(turn);
             self.advance_jobs(turn);
             self.pull(turn);
+            self.recover_from_overrun(turn);
             self.keep_up(turn);
             self.talk(turn);
             self.pass_on_confirmations(turn);

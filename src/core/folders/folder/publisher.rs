@@ -68,10 +68,12 @@ impl Folder {
         for Found { path, known, now, .. } in found {
             let new = now.as_ref().map_or(&Kind::Deleted, |(seen, _)| &seen.kind);
             let row = self.index.get(path).filter(|row| row.stamp == *known);
-            if row.is_some_and(|row| row.kind().is_like(new)) || self.wants.is_applying(path) {
+            if row.as_ref().is_some_and(|row| row.kind().is_like(new))
+                || self.wants.is_applying(path)
+            {
                 continue;
             }
-            let old = row.map_or(Kind::Deleted, |row| row.entry.kind.clone());
+            let old = row.map_or(Kind::Deleted, |row| row.entry.kind);
             self.count_local_change(path, &old, new, turn);
         }
     }
@@ -98,7 +100,7 @@ impl Folder {
     /// Lets changes settle again that an earlier run did not get to publish.
     pub(super) fn resume_settling(&mut self, turn: &mut Turn) {
         for path in self.index.strays().clone() {
-            let Some(row) = self.index.get(&path).cloned() else { continue };
+            let Some(row) = self.index.get(&path) else { continue };
             self.count_local_change(&path, &row.entry.kind, row.kind(), turn);
             self.settling.extend(turn.now);
         }
@@ -113,7 +115,7 @@ impl Folder {
         {
             return *look = true;
         }
-        let row = self.index.get(&path).cloned();
+        let row = self.index.get(&path);
         if row.as_ref().and_then(|row| row.stamp) != known {
             return self.look(&path, turn);
         }
@@ -255,12 +257,12 @@ impl Folder {
         }
         while let Some(from) = self.settling.departed.get_mut(&fingerprint).and_then(Vec::pop) {
             let is_gone =
-                |row: &&Row| !row.kind().is_live() && row.entry.kind.fingerprint() == fingerprint;
+                |row: &Row| !row.kind().is_live() && row.entry.kind.fingerprint() == fingerprint;
             let Some(row) = self.index.get(&from).filter(is_gone) else { continue };
             if self.is_doubted(&from) || self.wants.get(&from).is_some() {
                 continue;
             }
-            let row = Row::new(turn.successor(Some(row), row.seen()), None);
+            let row = Row::new(turn.successor(Some(&row), row.seen()), None);
             self.save(&from, RowUpdate::Moved(row.clone()), turn);
             return self.set(&from, row, &[], turn.now);
         }
@@ -269,17 +271,21 @@ impl Folder {
     /// If a directory has taken the place of a file, the deletion of the file is published with the first path in the
     /// directory. Otherwise, other members would move their copies aside as conflicts.
     fn publish_displaced(&mut self, path: &str, turn: &mut Turn) {
-        let is_published = |row: &Row| row.stray.is_none() && row.kind().is_live();
+        let is_published = |row: Row| row.stray.is_none() && row.kind().is_live();
         if self.settling.mass || !self.index.get(path).is_some_and(is_published) {
             return;
         }
         for file in above(path) {
-            let is_gone = |row: &&Row| row.entry.kind.has_content() && !row.kind().is_live();
+            let is_gone = |row: &Row| row.entry.kind.has_content() && !row.kind().is_live();
             if let Some(row) = self.index.get(file).filter(is_gone)
                 && !self.is_held(file)
                 && self.wants.get(file).is_none()
             {
-                self.put(&file.into(), Row::new(turn.successor(Some(row), row.seen()), None), turn);
+                self.put(
+                    &file.into(),
+                    Row::new(turn.successor(Some(&row), row.seen()), None),
+                    turn,
+                );
             }
         }
     }
@@ -363,7 +369,7 @@ impl Folder {
                 self.drop_want(&path, turn);
             }
             let Some(row) = self.index.get(&path) else { continue };
-            let row = Row::new(turn.successor(Some(row), row.seen()), row.stamp);
+            let row = Row::new(turn.successor(Some(&row), row.seen()), row.stamp);
             self.put(&path, row, turn);
             count += 1;
         }
@@ -384,7 +390,7 @@ impl Folder {
             if let Some(row) = self.index.get(path).filter(|_| self.wants.get(path).is_none()) {
                 self.wants.insert(
                     path.clone(),
-                    row.entry.clone(),
+                    row.entry,
                     self.members.keys().copied().collect(),
                     Origin::Revert,
                 );

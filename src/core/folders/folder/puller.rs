@@ -127,9 +127,9 @@ impl Folder {
     }
 
     fn count_remote_change(&mut self, path: &str, entry: &Entry, turn: &Turn) {
-        let old = self
-            .index
-            .get(path)
+        let row = self.index.get(path);
+        let old = row
+            .as_ref()
             .map(Row::kind)
             .filter(|old| old.has_content() && !old.is_like(&entry.kind));
         if let Some(old) = old {
@@ -260,7 +260,7 @@ impl Folder {
 
     /// Whether an entry is a joining member's old copy of a file whose deletion is about to be published.
     fn is_being_superseded(&self, path: &str, entry: &Entry) -> bool {
-        let is_deleted = |row: &Row| !row.kind().is_live() && row.entry.kind.is_like(&entry.kind);
+        let is_deleted = |row: Row| !row.kind().is_live() && row.entry.kind.is_like(&entry.kind);
         entry.kind.has_content()
             && self.index.get(path).is_some_and(is_deleted)
             && entry.version == Version::of_unknown_origin(&entry.kind)
@@ -300,6 +300,7 @@ impl Folder {
             return self.drop_want(path, turn);
         };
         let old = self.index.get(path);
+        let old = old.as_ref();
         let export = self.export_of(path);
         let row = match (&want.origin, old) {
             (Origin::Restore(_), _) => self.restored_row(old, Seen::of(&want.entry), turn),
@@ -463,7 +464,7 @@ impl Folder {
                     && self.judge(path, &want.entry) == Verdict::Take { conflict: true }
             }
         };
-        match (lost && differs).then(|| self.place_beside(path, old, turn)) {
+        match (lost && differs).then(|| self.place_beside(path, &old, turn)) {
             // The history must show that nothing is at the path afterwards.
             Some((Some(keep), _)) if !new.kind().is_live() => (Some(keep), Fate::Moved),
             Some((None, _)) if !new.kind().is_live() => (None, Fate::Deleted),

@@ -230,7 +230,7 @@ impl Folder {
         let rows = self.index.iter().filter(|(path, row)| {
             is_ignored(path, &row.entry.kind) && !self.wants.is_applying(path)
         });
-        let rows: Vec<FolderPath> = rows.map(|(path, _)| path.clone()).collect();
+        let rows: Vec<FolderPath> = rows.map(|(path, _)| path).collect();
         for path in &wants {
             self.fail_job_item(path, "it is ignored", turn);
             self.drop_want(path, turn);

@@ -4,9 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::{Folder, PATHS_MAX, Turn};
-use crate::folders::entry::Kind;
 use crate::folders::event::{Effect, RowUpdate, Tidy};
-use crate::folders::index::{FolderPath, Row, above};
+use crate::folders::index::{FolderPath, above};
 use crate::folders::status::HistoryUsage;
 use crate::mesh::Time;
 use crate::mesh::access::FolderRole;
@@ -112,7 +111,7 @@ impl Folder {
 
     fn prune(&mut self, turn: &mut Turn) {
         let is_unused = |path: &FolderPath| {
-            let listed = self.index.get(path).map(Row::kind).is_some_and(Kind::is_live);
+            let listed = self.index.get(path).is_some_and(|row| row.kind().is_live());
             !listed && !self.index.has_below(path) && !self.wants.fills(path)
         };
         let unused: BTreeSet<FolderPath> =
@@ -179,9 +178,9 @@ impl Folder {
 
     /// Forgets the oldest deletions. All members have applied them, so none has the files.
     fn collect_tombstones(&mut self, turn: &mut Turn) {
-        let tombstones = self.index.iter().filter(|(_, row)| row.is_tombstone());
+        let tombstones = self.index.tombstone_rows();
         let mut tombstones: Vec<(i64, FolderPath)> =
-            tombstones.map(|(path, row)| (row.entry.modified_ns, path.clone())).collect();
+            tombstones.map(|(path, row)| (row.entry.modified_ns, path)).collect();
         tombstones.sort_unstable();
         tombstones.truncate(tombstones.len() - TOMBSTONES_MAX / 2);
         self.state.horizon_ns =

@@ -178,12 +178,13 @@ impl Catalog {
         let own = Some(scope).filter(|scope| !self.paths.contains_key(*scope));
         let all = own.into_iter().chain(self.paths.keys()).flat_map(|path| {
             let row = index.get(path);
+            let row = row.as_ref();
             let current =
                 row.filter(|row| row.kind().has_content()).map(|row| describe_current(path, row));
-            current.into_iter().chain(
-                self.numbered(path, row)
-                    .map(|(number, candidate)| candidate.describe(path, number)),
-            )
+            let earlier = self
+                .numbered(path, row)
+                .map(|(number, candidate)| candidate.describe(path, number));
+            Vec::from_iter(current.into_iter().chain(earlier))
         });
         let mut versions: Vec<FileVersion> = all.take(LISTED_MAX + 1).collect();
         let more = versions.len() > LISTED_MAX;

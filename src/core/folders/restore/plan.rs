@@ -65,15 +65,17 @@ pub fn plan(
     tracked_since_ms: u64,
 ) -> Result<(Plan, RestoreReport), Refusal> {
     let is_file = is_file(catalog, index, scope);
-    let paths = if is_file { BTreeSet::from([scope]) } else { paths_below(catalog, index, scope) };
+    let paths =
+        if is_file { BTreeSet::from([scope.clone()]) } else { paths_below(catalog, index, scope) };
     let prefix = match scope.rfind('/') {
         _ if !is_file && !scope.is_empty() => scope.len() + 1,
         slash => slash.map_or(0, |slash| slash + 1),
     };
     let mut plan = Plan { items: BTreeMap::new(), prefix };
     let mut report = RestoreReport::default();
-    for path in paths {
+    for path in &paths {
         let row = index.get(path);
+        let row = row.as_ref();
         let candidates = catalog.paths.get(path).map_or(&[][..], Vec::as_slice);
         let choice = match options.select {
             Select::At(at_ms) => {
@@ -146,15 +148,11 @@ fn is_file(catalog: &Catalog, index: &Index, path: &str) -> bool {
     !path.is_empty() && !index.has_below(path) && own.map(latest).max() > below.map(latest).max()
 }
 
-fn paths_below<'a>(
-    catalog: &'a Catalog,
-    index: &'a Index,
-    scope: &'a str,
-) -> BTreeSet<&'a FolderPath> {
+fn paths_below(catalog: &Catalog, index: &Index, scope: &str) -> BTreeSet<FolderPath> {
     let live = index
         .starting_with(scope)
         .filter(|(path, row)| is_within(path, scope) && row.kind().is_live());
-    live.map(|(path, _)| path).chain(catalog.paths.keys()).collect()
+    live.map(|(path, _)| path).chain(catalog.paths.keys().cloned()).collect()
 }
 
 /// The newest earlier version of a file, preferably one with other content.

@@ -73,7 +73,7 @@ impl World {
             };
             for (path, row) in index.iter().filter(|(_, row)| row.is_shared()) {
                 let kind = &row.entry.kind;
-                let has = theirs.get(path).map_or(!kind.is_live(), |theirs| {
+                let has = theirs.get(&path).map_or(!kind.is_live(), |theirs| {
                     // It may have changed the path since it had this state.
                     !matches!(theirs.entry.judge(&row.entry), Verdict::Take { .. })
                         || theirs.entry.kind == *kind
@@ -81,7 +81,7 @@ impl World {
                             && self.ledger.indexed.contains(&(other, path.clone(), kind.clone()))
                 });
                 assert!(
-                    has || self.ignores(other, path, kind),
+                    has || self.ignores(other, &path, kind),
                     "member {i} reports no backlog for member {other}, which lacks {path}: {row:?}"
                 );
             }
@@ -133,8 +133,8 @@ impl World {
     fn check_disk(&self, i: usize) {
         let store = &self.machines[i].store;
         let index = self.index(i).expect("the folder is open");
-        assert!(index.iter().eq(&store.db.rows), "the saved index of member {i} differs");
-        let rows = index.iter().map(|(path, _)| &**path);
+        assert!(index.iter().eq(store.db.rows.clone()), "the saved index of member {i} differs");
+        let rows = store.db.rows.keys().map(|path| &**path);
         for path in rows.chain(store.tree.nodes.keys().map(String::as_str)) {
             let disk = store.present(path).map(|(seen, stamp)| (seen.kind, stamp));
             let row = index.get(path).and_then(|row| Some((row.kind().clone(), row.stamp?)));
@@ -170,7 +170,7 @@ impl World {
                 let ignored = |i: usize| self.ignores(i, path, &Kind::Directory);
                 row.is_shared() && !ignored(a) && !ignored(b)
             });
-            common.map(|(path, row)| (path, &row.entry)).collect()
+            common.map(|(path, row)| (path, row.entry)).collect()
         };
         let ours = entries(a);
         let theirs = entries(b);
@@ -179,7 +179,7 @@ impl World {
             ours.keys().chain(theirs.keys()).filter(|path| ours.get(*path) != theirs.get(*path))
         {
             // Nobody takes back from a member with the `Read` key what the writers have forgotten.
-            let is_orphan = |i: usize, entry: Option<&&Entry>| {
+            let is_orphan = |i: usize, entry: Option<&Entry>| {
                 self.machines[i].reads_only
                     && entry.is_some_and(|entry| self.ledger.forgotten.contains(entry))
             };

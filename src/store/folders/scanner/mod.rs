@@ -2,19 +2,21 @@
 //! the paths that differ.
 
 mod inspect;
+mod lists;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::OnceLock;
 
 use self::inspect::{Inspector, Outcome};
+use self::lists::{Stamps, Targets};
 use super::guard::Replaced;
 use super::root::{Place, Root, is_barred};
 use super::site::{Site, locked};
 use super::stamp::{CHANGED, DIRECTORY, stamp};
 use crate::folders::entry::Kind;
 use crate::folders::event::Event;
-use crate::folders::index::{FolderPath, Row, Stamp, above, is_within};
+use crate::folders::index::{FolderPath, Row, Stamp, above};
 use crate::folders::scan::{Found, Notice, ScanReport, Scope, Target};
 use crate::folders::status::{Polling, Stop};
 use crate::os::{Meta, is_gone, path_bytes, path_from, processes, unless_gone};
@@ -33,9 +35,9 @@ pub(super) struct Scanner<'a> {
     /// The epoch of the conditions that were sent last.
     epoch: u64,
     /// The stamps that the index has for paths that the walk has not come across yet.
-    unseen: BTreeMap<FolderPath, Stamp>,
+    unseen: Stamps,
     /// Paths to inspect, because they exist and differ or were asked for.
-    changed: BTreeMap<FolderPath, (Notice, bool)>,
+    changed: Targets,
     verify_all: bool,
     /// Rules that another member has replaced, and the paths that only they cover.
     replaced: Option<(Replaced, Vec<String>)>,
@@ -69,8 +71,8 @@ impl<'a> Scanner<'a> {
             number,
             send,
             epoch: 0,
-            unseen: BTreeMap::new(),
-            changed: BTreeMap::new(),
+            unseen: Stamps::default(),
+            changed: Targets::default(),
             verify_all: scope == Scope::Full { verify: true },
             replaced: replaced.map(|replaced| (replaced, Vec::new())),
             report: ScanReport::default(),
@@ -117,7 +119,9 @@ impl<'a> Scanner<'a> {
     fn load_stamps(&mut self, directory: &str) -> Result<(), Stop> {
         let site = self.site();
         let loaded = site.tables().visit_rows(&site.id, directory, |path, row| {
-            self.unseen.extend(walked_stamp(&row).map(|stamp| (path.into(), stamp)));
+            if let Some(stamp) = walked_stamp(&row) {
+                self.unseen.insert(path, stamp);
+            }
         });
         loaded.map_err(index_stop)
     }
@@ -155,14 +159,14 @@ impl<'a> Scanner<'a> {
                     Err(error) if is_gone(&error) => {
                         self.site().shared.watcher.forget(&self.site().path(&path));
                         // Whether or not it has a row, its directory may be empty now.
-                        self.unseen.entry(path.clone()).or_insert(CHANGED);
+                        self.unseen.insert(&path, self.unseen.get(&path).unwrap_or(CHANGED));
                     }
                     // The inspection reports what is wrong with a file.
                     Err(error) => self.leave_alone(&path, &error),
                 }
                 walked.insert(path.clone());
             }
-            self.changed.insert(path, (notice, force));
+            self.changed.insert(&path, (notice, force));
         }
         Ok(())
     }
@@ -175,21 +179,13 @@ impl<'a> Scanner<'a> {
             .filter_map(|file| portable_path(path_bytes(file)).ok())
             .filter(|path| check_path(path).is_ok())
         {
-            self.changed.insert(path.into(), (Notice { verify: true, finished: false }, false));
+            self.changed.insert(&path, (Notice { verify: true, finished: false }, false));
         }
     }
 
     /// Nothing at or below a path that cannot be read counts as missing.
     fn leave_alone(&mut self, path: &str, error: &io::Error) {
-        let below = self
-            .unseen
-            .range(FolderPath::from(path)..)
-            .take_while(|(other, _)| other.starts_with(path));
-        let below: Vec<FolderPath> =
-            below.map(|(other, _)| other.clone()).filter(|other| is_within(other, path)).collect();
-        for other in &below {
-            self.unseen.remove(other);
-        }
+        self.unseen.remove_within(path);
         if !is_barred(error) {
             self.report.incomplete = true;
             self.site().skipped.add(self.site().path(path), error);
@@ -217,8 +213,8 @@ impl<'a> Scanner<'a> {
             Err(error) => return self.leave_alone(&place.path, &error),
         };
         if !place.path.is_empty() {
-            match self.unseen.get(&*place.path) {
-                Some(&DIRECTORY) => drop(self.unseen.remove(&*place.path)),
+            match self.unseen.get(&place.path) {
+                Some(DIRECTORY) => drop(self.unseen.remove(&place.path)),
                 None if names.is_empty() => self.add_changed(&place.path),
                 _ => {}
             }
@@ -262,9 +258,9 @@ impl<'a> Scanner<'a> {
     }
 
     fn add_changed(&mut self, path: &str) {
-        self.changed
-            .entry(path.into())
-            .or_insert((Notice { verify: self.verify_all, finished: false }, false));
+        if !self.changed.contains(path) {
+            self.changed.insert(path, (Notice { verify: self.verify_all, finished: false }, false));
+        }
     }
 
     fn polls(&mut self, why: Polling) {
@@ -291,26 +287,24 @@ impl<'a> Scanner<'a> {
 
     /// Inspects missing paths first, so that the core can recognise moves.
     fn inspect_all(&mut self, defers_large: bool, full: bool) -> Result<(), Stop> {
-        let mut missing = Vec::new();
-        for (path, _) in std::mem::take(&mut self.unseen) {
+        let mut missing = Targets::default();
+        while let Some(path) = self.unseen.pop_first() {
             let (above, name) = split(&path);
-            let exists = self.changed.contains_key(&path)
+            let exists = self.changed.contains(&path)
                 && self.root.place(above).is_ok_and(|place| place.dir.stat(&real(name)).is_ok());
             if exists {
                 continue;
             }
-            if !full && !above.is_empty() && !self.changed.contains_key(above) {
+            if !full && !above.is_empty() && !self.changed.contains(above) {
                 self.add_changed(above);
             }
-            let (notice, force) = self.changed.remove(&path).unwrap_or_default();
-            missing.push(Target { path, notice, force });
+            missing.insert(&path, self.changed.remove(&path).unwrap_or_default());
         }
-        let changed = std::mem::take(&mut self.changed).into_iter();
-        let changed: Vec<Target> =
-            changed.map(|(path, (notice, force))| Target { path, notice, force }).collect();
         let mut moved = BTreeMap::new();
         let removal = OnceLock::new();
-        for targets in missing.chunks(BATCH).chain(changed.chunks(BATCH)) {
+        while !(missing.is_empty() && self.changed.is_empty()) {
+            let targets =
+                &if missing.is_empty() { self.changed.take(BATCH) } else { missing.take(BATCH) };
             self.root.forget_places();
             let outcomes =
                 Inspector { root: &self.root, moved: &moved, defers_large, removal: &removal }
@@ -324,7 +318,7 @@ impl<'a> Scanner<'a> {
                         found.push(one);
                     }
                     Ok(Outcome::Missing { found: one, was }) => {
-                        moved.extend(one.known.zip(was).filter(|_| !changed.is_empty()));
+                        moved.extend(one.known.zip(was).filter(|_| !self.changed.is_empty()));
                         found.push(one);
                     }
                     Ok(Outcome::Moving) => self.report.moving.push(target.clone()),

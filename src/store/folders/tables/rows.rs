@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::{Arc, MutexGuard, PoisonError};
 
-use redb::{Database, ReadableTable, WriteTransaction};
+use redb::{Database, ReadableDatabase, ReadableTable, TableError, WriteTransaction};
 
 use super::records::{HistoryRow, Records, Source, StoredFile, Writable};
 use super::{
@@ -199,21 +199,30 @@ impl Tables {
         Ok(self.get(PARKED, &key(id, path.as_bytes()))?.as_deref().and_then(decode))
     }
 
+    /// Parks all rows of a folder, or none if that fails.
     pub(super) fn park_all(&self, id: &FolderId) -> Result<(), DbError> {
-        let mut changes = Vec::new();
-        self.visit_rows(id, "", |path, _| {
-            changes.push(Change::new(path.into(), RowUpdate::Park, 0, 0))
-        })?;
-        let parked = self.save(id, changes, Vec::new());
-        if parked.is_err() {
-            // The folder stays, and so must its rows.
-            let mut unsaved = self.unsaved();
-            for (_, changes) in unsaved.changes.iter_mut().filter(|((folder, _), _)| folder == id) {
-                changes.pop_if(|change| change.update == RowUpdate::Park && change.at_ms == 0);
+        self.save(id, Vec::new(), Vec::new())?;
+        let _saving = self.saving.lock().unwrap_or_else(PoisonError::into_inner);
+        self.guarded(|database| {
+            let saved = database.begin_read()?;
+            let transaction = database.begin_write()?;
+            let mut writer = Writer::new(&transaction)?;
+            let rows = match saved.open_table(ROWS) {
+                Err(TableError::TableDoesNotExist(_)) => return Ok(()),
+                opened => opened?,
+            };
+            for row in rows.range::<&[u8]>(&id.0[..]..)? {
+                let (key, _) = row?;
+                if !key.value().starts_with(&id.0) {
+                    break;
+                }
+                if let Some(path) = path_in(key.value()) {
+                    writer.write(id, &Change::new(path.into(), RowUpdate::Park, 0, 0))?;
+                }
             }
-            unsaved.changes.retain(|_, changes| !changes.is_empty());
-        }
-        parked
+            drop((writer, rows, saved));
+            Ok(transaction.commit()?)
+        })
     }
 
     /// The latest changes at and below a path, newest first.

@@ -58,7 +58,7 @@ fn every_row_of_format_2_is_read_and_written_as_released() {
         (folder.key, &*folder.name, folder.root(), folder.receive_only, folder.added_ms),
         (KEY, "f", bench.path(""), true, 1_000)
     );
-    assert_eq!(opened.index.get("x"), Some(&Row::new(entry(file(b"one")), Some(Stamp(42)))));
+    assert_eq!(opened.index.get("x"), Some(Row::new(entry(file(b"one")), Some(Stamp(42)))));
     assert_eq!(
         (opened.members, opened.paused, opened.state.adopting),
         (vec![NodeId([2; 32])], false, false)
@@ -105,7 +105,7 @@ fn the_trash_and_the_journal_of_format_2_are_taken_over() {
     .unwrap();
     let bench = Bench::at(home);
     let opened = bench.store.recall(&bench.id).unwrap();
-    assert_eq!(opened.index.get("y").map(|row| &row.entry), Some(&entry(file(b"one"))));
+    assert_eq!(opened.index.get("y").map(|row| row.entry), Some(entry(file(b"one"))));
     bench.tidy();
     let page =
         bench.store.history(&bench.id, "d", &Cursor::Past(Text::default(), 0), false).unwrap();

@@ -1,6 +1,7 @@
 //! One thing at a time, with an exact expectation. The seeds vary only the timing.
 
 mod access;
+mod backlog;
 mod causality;
 mod deletions;
 mod greetings;

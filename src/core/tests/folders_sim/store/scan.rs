@@ -65,6 +65,13 @@ impl Store {
             || self.db.anchors.is_unmounted(path)
     }
 
+    /// Whether an ignored directory has taken the place of a file that is not ignored. The file then counts as missing.
+    fn is_replaced_by_ignored(&self, path: &str) -> bool {
+        self.db.rows.get(path).is_some_and(|row| row.entry.kind.has_content())
+            && !self.conditions.filter.ignores(path, false)
+            && !self.db.anchors.is_unmounted(path)
+    }
+
     fn differs(&self, path: &str) -> bool {
         self.present(path).map(|(_, stamp)| stamp) != self.db.known(path)
     }
@@ -101,9 +108,13 @@ impl Store {
         }
         let mut found = Vec::new();
         let mut report = ScanReport::default();
-        for path in paths.into_iter().filter(|path| !self.is_left_out(path)) {
+        for path in paths {
+            let hidden = self.is_left_out(path);
+            if hidden && !self.is_replaced_by_ignored(path) {
+                continue;
+            }
             let path = FolderPath::from(path);
-            let now = self.present(&path);
+            let now = self.present(&path).filter(|_| !hidden);
             let changed = now.as_ref().filter(|_| self.differs(&path));
             let target = Target { path: path.clone(), notice: Notice::default(), force: false };
             match changed.map(|(seen, _)| (seen.kind.bytes(), read())) {

@@ -53,8 +53,8 @@ impl World {
         // Rows that were still waiting for the disk are lost in any case.
         let core = machine.core.take();
         let rows = core.iter().filter_map(|core| core.index(&KEY.id())).flat_map(Index::iter);
-        let waiting = rows.filter(|(path, row)| machine.store.db.rows.get(*path) != Some(row));
-        let mut unsaved: Vec<_> = waiting.map(|(_, row)| row.entry.clone()).collect();
+        let waiting = rows.filter(|(path, row)| machine.store.db.rows.get(path) != Some(row));
+        let mut unsaved: Vec<_> = waiting.map(|(_, row)| row.entry).collect();
         machine.jobs.clear();
         machine.heard_at.clear();
         unsaved.extend(machine.store.crash(lost));
