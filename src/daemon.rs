@@ -26,6 +26,7 @@ use crate::mesh::peers::LocalNode;
 use crate::mesh::record::{Card, Crypto, EPOCH_MAX};
 use crate::mesh::topology::Identity as Said;
 use crate::mesh::view::View;
+use crate::net::cadence::Cadence;
 use crate::net::counters::LinkCounters;
 use crate::net::interfaces::dialable;
 use crate::net::session::{Clock, LinkContext};
@@ -185,11 +186,13 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
     };
     let said = Said { card, epoch: book.epoch, start_ms };
     let tls = Tls::new(&identity).map_err(|e| failed("TLS cannot be set up", &chain(&e), ""))?;
+    let clock = Clock::new();
     let shared = Arc::new(LinkContext {
         tls,
         network: said.card.network.clone(),
         secret: settings.network.secret.expose().as_bytes().to_vec(),
-        clock: Clock::new(),
+        clock,
+        cadence: Cadence::new(clock, settings.network.low_power),
         root: AtomicU64::new(0),
         counters: Arc::default(),
     });

@@ -24,6 +24,7 @@ use kith::mesh::record::Card;
 use kith::mesh::topology::Identity as Said;
 use kith::mesh::view::View;
 use kith::mesh::{ConnId, NodeId};
+use kith::net::cadence::Cadence;
 use kith::net::counters::LinkCounters;
 use kith::net::session::{Clock, LinkContext};
 use kith::net::tls::Tls;
@@ -122,6 +123,7 @@ pub fn start(
         network: said.card.network.clone(),
         secret: Vec::new(),
         clock: Clock::new(),
+        cadence: Cadence::new(Clock::new(), false),
         root: AtomicU64::new(0),
         counters: tally.clone(),
     });

@@ -18,6 +18,7 @@ use crate::mesh::peers::LocalNode;
 use crate::mesh::record::Crypto;
 use crate::mesh::topology::Identity;
 use crate::mesh::view::View;
+use crate::net::cadence::Cadence;
 use crate::net::session::LinkContext;
 use crate::settings::{Loaded, Sources};
 use crate::store::book_db::BookDb;
@@ -36,6 +37,8 @@ pub struct ControlParts {
     pub pieces: watch::Receiver<Arc<PiecesView>>,
     /// The last events about letters.
     pub mail: watch::Receiver<Arc<MailView>>,
+    /// The intervals of periodic checks.
+    pub cadence: Cadence,
     /// Receives a message once Control listens.
     pub answers: Recipient<Answers>,
     /// Reports the end of Control.

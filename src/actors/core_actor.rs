@@ -23,6 +23,8 @@ use crate::wire::Frame;
 
 /// Turns of an actor that take longer than this are logged, because all other actors on the main thread wait meanwhile.
 const LONG: Duration = Duration::from_millis(5);
+/// A timer that would end more than this too early is set again, so that it does not wake an idle machine.
+const EARLY_MAX: Duration = Duration::from_secs(2);
 
 /// An event of a driver's core.
 type Event<D> = <<D as Driver>::Core as Core>::Event;
@@ -156,12 +158,12 @@ impl<D: Driver> CoreActor<D> {
         }
     }
 
-    /// Arms the timer for the next wake of the core. A timer that ends too early is kept, because waking a core before
-    /// its time does no harm.
+    /// Arms the timer for the next wake of the core. A timer that ends a little too early is kept, because waking a
+    /// core before its time does no harm.
     fn arm(&mut self, ctx: &mut Context<Self>) {
         let Some(next) = self.core.next_wake() else { return };
         if let Some((armed, handle)) = self.timer {
-            if armed <= next {
+            if armed <= next && next.since(armed) <= EARLY_MAX {
                 return;
             }
             ctx.cancel_future(handle);

@@ -11,6 +11,7 @@ use super::send::{send_unbounded, to, try_send};
 use crate::mesh::Time;
 use crate::mesh::peers::{Event, LanEvent, NEAR_MAX, Peers};
 use crate::mesh::token_bucket::TokenBucket;
+use crate::net::cadence::Cadence;
 use crate::net::discovery::{
     Announcement, Discovery as Watch, DiscoveryEvent, DiscoveryGuard, WatchEnd,
 };
@@ -28,6 +29,7 @@ const LINES: (u32, u32) = (16, 1);
 pub struct Discovery {
     /// What this node announces.
     told: Announcement,
+    cadence: Cadence,
     sighted: Recipient<Tell<Peers>>,
     running: Option<DiscoveryGuard>,
     /// Number of the current watch. The end of an older watch is ignored.
@@ -41,16 +43,18 @@ impl Discovery {
     /// Makes an actor that announces `told` on the local network, and reports the nodes that it finds to `sighted`.
     pub fn new(
         told: Announcement,
+        cadence: Cadence,
         sighted: Recipient<Tell<Peers>>,
         lifeline: Lifeline,
     ) -> Discovery {
-        Discovery { told, sighted, running: None, watch: 0, warned: false, lifeline }
+        Discovery { told, cadence, sighted, running: None, watch: 0, warned: false, lifeline }
     }
 
     fn begin(&mut self, ctx: &mut Context<Self>) {
         try_send(&self.sighted, Tell::new(Event::Sighted(LanEvent::Afresh)));
         self.watch += 1;
-        let begun = Watch::start(&self.told).map_err(|error| error.to_string());
+        let begun =
+            Watch::start(&self.told, self.cadence.clone()).map_err(|error| error.to_string());
         let begun = begun.and_then(|(watch, running)| {
             let ended = Ending { tell: to(&ctx.address()), watch: self.watch, over: None };
             let sighted = self.sighted.clone();

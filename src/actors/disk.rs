@@ -8,6 +8,7 @@ use actix::{Actor, ActorContext, AsyncContext, Context, Handler};
 use super::lifeline::Lifeline;
 use super::messages::{SaveBook, Stop};
 use crate::alarms::{Alarms, Topic};
+use crate::net::cadence::{self, Cadence};
 use crate::store::book_db::BookDb;
 use crate::store::losses;
 use crate::store::state_dir::check_room;
@@ -20,13 +21,14 @@ pub struct Disk {
     book: BookDb,
     failing: bool,
     alarms: Alarms,
+    cadence: Cadence,
     lifeline: Lifeline,
 }
 
 impl Disk {
     /// An actor that saves the address book in `book`.
-    pub fn new(book: BookDb, alarms: Alarms, lifeline: Lifeline) -> Disk {
-        Disk { book, failing: false, alarms, lifeline }
+    pub fn new(book: BookDb, alarms: Alarms, cadence: Cadence, lifeline: Lifeline) -> Disk {
+        Disk { book, failing: false, alarms, cadence, lifeline }
     }
 
     /// Updates the alarms: about a disk that takes no writes, and about databases that were set aside.
@@ -46,7 +48,7 @@ impl Disk {
         for (topic, loss) in lost.into_iter().zip(losses(dir)) {
             self.set_alarm(topic, loss);
         }
-        ctx.run_later(LOOK_EVERY, Disk::look);
+        ctx.run_later(self.cadence.wait(LOOK_EVERY, cadence::LONG), Disk::look);
     }
 
     fn set_alarm(&self, topic: Topic, text: Option<String>) {

@@ -184,7 +184,10 @@ impl Generation {
         let disk = {
             let (book_db, lifeline) = (config.book_db, lifeline(Child::Disk));
             let alarms = config.alarms.clone();
-            Disk::start_in_arbiter(&disk.handle(), |_| Disk::new(book_db, alarms, lifeline))
+            let cadence = shared.cadence.clone();
+            Disk::start_in_arbiter(&disk.handle(), |_| {
+                Disk::new(book_db, alarms, cadence, lifeline)
+            })
         };
         let mut recalled = config.recalled;
         recalled.acquaintances.extend(config.book.entries.keys());

@@ -9,6 +9,7 @@ use tokio::sync::{oneshot, watch};
 use super::core_actor::{CoreActor, Driver};
 use super::cores::Cores;
 use super::messages::{Probe, Refused};
+use super::policy;
 use crate::mesh::NodeId;
 use crate::mesh::failure_detector::{Effect, Event, FailureDetector};
 use crate::mesh::view::View;
@@ -66,7 +67,7 @@ impl Driver for HeartbeatDriver {
     }
 
     fn configure(actor: &mut Heartbeat, settings: &Settings, ctx: &mut Context<Heartbeat>) {
-        actor.handle_event(Event::Configure(settings.network.controller.peers.heartbeats), ctx);
+        actor.handle_event(Event::Configure(policy::heartbeats(settings)), ctx);
     }
 }
 

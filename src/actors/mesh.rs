@@ -171,8 +171,7 @@ impl Mesh {
         let driver = TopologyDriver::new(&core, ports);
         topology_ctx.run(Topology::new(core, driver, &shared, lifeline(Child::Topology)));
 
-        let core =
-            FailureDetector::new(settings.network.controller.peers.heartbeats, config.seed ^ 1);
+        let core = FailureDetector::new(policy::heartbeats(settings), config.seed ^ 1);
         let driver = HeartbeatDriver::new(cores.clone(), view);
         heartbeat_ctx.run(Heartbeat::new(core, driver, &shared, lifeline(Child::Heartbeat)));
 
@@ -187,7 +186,8 @@ impl Mesh {
             labels: outputs.labels.clone(),
         };
         let save_every = settings.network.controller.peer_file_dump_interval;
-        let driver = RegistryDriver::new(ports, card, config.alarms, save_every);
+        let driver =
+            RegistryDriver::new(ports, card, config.alarms, save_every, shared.cadence.clone());
         registry_ctx.run(PeerRegistry::new(core, driver, &shared, lifeline(Child::Registry)));
         Mesh { registry, heartbeat, topology, members, cores, shared, crypto, outputs }
     }

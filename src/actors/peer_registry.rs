@@ -21,19 +21,22 @@ use super::policy;
 use super::send::send_unbounded;
 use crate::alarms::{Alarms, Topic};
 use crate::mesh::access::Access;
+use crate::mesh::failure_detector;
 use crate::mesh::peers::{CloseReason, ConnectionEnd, DialError, Effect, Event, Peers};
 use crate::mesh::record::{Direction, Record};
 use crate::mesh::{ConnId, NodeId};
+use crate::net::cadence::{self, Cadence};
 use crate::net::interfaces;
 use crate::net::lanes::Link;
 use crate::net::names::look_up;
 use crate::net::session::Origin;
 use crate::net::streams::LinkStream;
 use crate::settings::Settings;
+use crate::store::boot_ms;
 use crate::streams::StreamTarget;
 use crate::wire::bounded::List;
 use crate::wire::{ByeFrame, Frame};
-use crate::wiring;
+use crate::wiring::{self, Signal};
 
 /// Wait before pins and bans are saved, so that several changes share one write.
 const URGENT: Duration = Duration::from_millis(50);
@@ -42,6 +45,8 @@ const INTERFACES_EVERY: Duration = Duration::from_secs(5);
 /// How often, and how many times, they are read after the failure detector has suspected a peer.
 const QUICK_LOOK_EVERY: Duration = Duration::from_millis(500);
 const QUICK_LOOKS: u32 = 20;
+/// If the clock that runs during sleep gains this many milliseconds on the daemon's clock, the machine has slept.
+const SLEPT_MS: u64 = 1000;
 /// Wait before the log mentions a new link to a peer that has refused this node.
 const LASTS: Duration = Duration::from_secs(2);
 /// Maximum number of requested dials whose callers wait for the outcome.
@@ -101,6 +106,9 @@ pub struct RegistryDriver {
     interfaces: Option<BTreeSet<IpAddr>>,
     /// How many more times the addresses are read at the short interval.
     quick_looks: u32,
+    /// How far the clock that runs during sleep was ahead of the daemon's clock at the last check, milliseconds.
+    boot_ahead_ms: u64,
+    cadence: Cadence,
     /// New links to peers that refused this node before. Each is logged once it has lasted [`LASTS`].
     unmentioned: BTreeMap<NodeId, ConnId>,
     notices: Notices,
@@ -109,7 +117,13 @@ pub struct RegistryDriver {
 
 impl RegistryDriver {
     /// Makes the state. `card` is this node's own card.
-    pub fn new(ports: Ports, card: Record, alarms: Alarms, save_every: Duration) -> RegistryDriver {
+    pub fn new(
+        ports: Ports,
+        card: Record,
+        alarms: Alarms,
+        save_every: Duration,
+        cadence: Cadence,
+    ) -> RegistryDriver {
         RegistryDriver {
             ports,
             card,
@@ -125,6 +139,8 @@ impl RegistryDriver {
             labels: BTreeMap::new(),
             interfaces: None,
             quick_looks: 0,
+            boot_ahead_ms: 0,
+            cadence,
             unmentioned: BTreeMap::new(),
             notices: Notices::default(),
             alarms,
@@ -171,10 +187,20 @@ impl PeerRegistry {
         }
     }
 
-    /// Reads this machine's addresses periodically.
+    /// Reads this machine's addresses periodically, and notices whether it has slept.
     fn look_at_interfaces(&mut self, ctx: &mut Context<Self>) {
         self.read_interfaces(ctx);
-        ctx.run_later(INTERFACES_EVERY, Self::look_at_interfaces);
+        let ahead_ms = boot_ms().saturating_sub(self.now().as_ms());
+        if ahead_ms >= std::mem::replace(&mut self.boot_ahead_ms, ahead_ms) + SLEPT_MS {
+            self.check_links();
+        }
+        let wait = self.cadence.wait(INTERFACES_EVERY, cadence::SHORT);
+        ctx.run_later(wait, Self::look_at_interfaces);
+    }
+
+    /// Has low-power links pinged now. If the signal is lost, their next heartbeat finds a broken link.
+    fn check_links(&self) {
+        self.ports.cores.tell([Signal::FailureDetector(failure_detector::Event::CheckLinks)]);
     }
 
     /// Reads this machine's addresses more often while a peer is silent, because the machine may have moved.
@@ -192,6 +218,7 @@ impl PeerRegistry {
             Ok(addrs) if self.interfaces.as_ref() != Some(&addrs) => {
                 self.interfaces = Some(addrs.clone());
                 self.handle_event(Event::Interfaces(addrs), ctx);
+                self.check_links();
             }
             Ok(_) => {}
             // The core keeps using the addresses that were read last.
@@ -446,6 +473,10 @@ impl Handler<Handshaken> for PeerRegistry {
                 let full = || Verdict::Decline(self.last_words(CloseReason::Full));
                 let declined = declined.unwrap_or_else(full);
                 self.greeted.remove(&conn);
+                if matches!(&declined, Verdict::Decline(bye) if bye.why == CloseReason::Duplicate) {
+                    // The peer may have dialled because the link that stays is broken at its end.
+                    self.check_links();
+                }
                 // The dial counts as successful, because another link to the same node stays.
                 self.confirm(conn, None);
                 MessageResult(declined)

@@ -3,7 +3,7 @@
 use super::messages::SettingRow;
 use crate::mail;
 use crate::mesh::trust::TrustRules;
-use crate::mesh::{peers, topology};
+use crate::mesh::{failure_detector, peers, topology};
 use crate::settings::{Loaded, Settings, Trust};
 use crate::store::pieces::Limits;
 use crate::streams::forwarder;
@@ -30,7 +30,14 @@ pub fn peers(settings: &Settings) -> peers::Policy {
         peers: network.controller.peers.known,
         plan: network.topology,
         proxy: network.proxy.get().cloned(),
+        low_power: network.low_power,
     }
+}
+
+/// The policy of the Heartbeat.
+pub fn heartbeats(settings: &Settings) -> failure_detector::Policy {
+    let network = &settings.network;
+    failure_detector::Policy { low_power: network.low_power, ..network.controller.peers.heartbeats }
 }
 
 /// The policy of the Topology.
@@ -43,6 +50,7 @@ pub fn topology(settings: &Settings) -> topology::Policy {
         degree_max: u16::try_from(degree).unwrap_or(u16::MAX),
         plan: network.topology,
         carries: settings.carry.links_max > 0,
+        low_power: network.low_power,
     }
 }
 

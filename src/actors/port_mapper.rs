@@ -12,6 +12,7 @@ use super::lifeline::Lifeline;
 use super::messages::{RefreshRouterPort, Stop, Tell};
 use super::send::try_send;
 use crate::mesh::peers::{Event, Peers, RouterPort};
+use crate::net::cadence::Cadence;
 use crate::net::port_mapping::{PortRequest, Refresh, keep_open};
 use crate::text::escape_to;
 
@@ -23,6 +24,7 @@ const REFRESHES_MAX: usize = 16;
 /// The actor.
 pub struct PortMapper {
     request: PortRequest,
+    cadence: Cadence,
     told: Recipient<Tell<Peers>>,
     /// Set when the actor starts.
     refreshes: Option<mpsc::Sender<Refresh>>,
@@ -37,10 +39,11 @@ impl PortMapper {
     /// Opens the port, and tells `told` what the router says.
     pub fn new(
         request: PortRequest,
+        cadence: Cadence,
         told: Recipient<Tell<Peers>>,
         lifeline: Lifeline,
     ) -> PortMapper {
-        PortMapper { request, told, refreshes: None, open: None, stopping: None, lifeline }
+        PortMapper { request, cadence, told, refreshes: None, open: None, stopping: None, lifeline }
     }
 }
 
@@ -68,6 +71,7 @@ impl Actor for PortMapper {
         let (refresh, refreshes) = mpsc::channel(REFRESHES_MAX);
         self.refreshes = Some(refresh);
         let request = self.request;
+        let cadence = self.cadence.clone();
         let told = self.told.clone();
         let keep = async move {
             let last = std::cell::RefCell::new(None);
@@ -79,7 +83,7 @@ impl Actor for PortMapper {
                 // If this message is lost, the next renewal reports the state again.
                 try_send(&told, Tell::new(Event::Router(port)));
             };
-            keep_open(request, tell, refreshes, closed).await;
+            keep_open(request, cadence, tell, refreshes, closed).await;
         };
         ctx.spawn(keep.into_actor(self).map(|(), _, ctx| ctx.stop()));
     }

@@ -230,6 +230,7 @@ impl Supervisor {
             view: self.boot.view.subscribe(),
             pieces: self.boot.pieces.subscribe(),
             mail: self.boot.mail.subscribe(),
+            cadence: self.boot.shared.cadence.clone(),
             answers: to(&ctx.address()),
             lifeline: Lifeline::new(exited, Child::Control, self.generation),
         };

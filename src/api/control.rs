@@ -17,6 +17,7 @@ use crate::actors::boot::{ControlHandle, ControlParts, StartControl};
 use crate::actors::messages::{Answers, Stop};
 use crate::actors::{Lifeline, send_unbounded, to};
 use crate::mesh::view::View;
+use crate::net::cadence::{self, Cadence};
 use crate::store::runtime;
 use crate::store::state_dir::{Durability, StateDir, StateError, TOKEN};
 
@@ -56,11 +57,12 @@ pub struct ControlConfig {
 
 /// Returns the function with which the Supervisor starts Control.
 pub fn starter(plan: ControlConfig) -> StartControl {
-    Box::new(move |parts, arbiter: &Arbiter| {
+    Box::new(move |parts: ControlParts, arbiter: &Arbiter| {
         let drain = Drain::default();
         let control = Control {
             plan: plan.clone(),
             drain: drain.clone(),
+            cadence: parts.cadence.clone(),
             parts: Some(parts),
             serving: None,
             lifeline: None,
@@ -74,26 +76,28 @@ struct Control {
     plan: ControlConfig,
     drain: Drain,
     parts: Option<ControlParts>,
-    serving: Option<actix_web::dev::ServerHandle>,
+    cadence: Cadence,
+    /// Stops the server.
+    serving: Option<Drain>,
     lifeline: Option<Lifeline>,
 }
 
 impl Control {
     fn begin(&mut self, ctx: &mut Context<Self>) -> Result<(), String> {
         let parts = self.parts.take().ok_or("started twice")?;
-        let ControlParts { services, view, pieces, mail, answers, lifeline } = parts;
+        let ControlParts { services, view, pieces, mail, answers, lifeline, .. } = parts;
         self.lifeline = Some(lifeline);
         let ControlConfig { facts, dir, graph_files, .. } = self.plan.clone();
         let drain = self.drain.clone();
         let serving = self.endpoint().and_then(|endpoint| {
             serve_at(endpoint, services, facts, view.clone(), pieces, mail, drain)
         });
-        let RunningApi { addr, handle, server, context } = serving.map_err(|e| match &e {
+        let RunningApi { addr, stop, server, context } = serving.map_err(|e| match &e {
             ApiError::Listen { source, .. } => format!("{e}: {source}"),
             ApiError::NotLoopback(_) => e.to_string(),
         })?;
         log::info!("control API on {addr}");
-        self.serving = Some(handle);
+        self.serving = Some(stop);
         ctx.spawn(server.into_actor(self).map(|ended, _, ctx| {
             if let Err(error) = ended {
                 log::error!("the control API failed: {error}");
@@ -134,7 +138,8 @@ impl Control {
             log::error!("commands cannot find this daemon: {error}; retrying");
         }
         let failing = written.is_err();
-        ctx.run_later(LOOK_EVERY, move |control, ctx| control.stay_found(addr, failing, ctx));
+        let wait = self.cadence.wait(LOOK_EVERY, cadence::LONG);
+        ctx.run_later(wait, move |control, ctx| control.stay_found(addr, failing, ctx));
     }
 
     fn write_files(&mut self, addr: SocketAddr) -> Result<(), StateError> {
@@ -207,7 +212,8 @@ impl Handler<Stop> for Control {
 
     fn handle(&mut self, _: Stop, ctx: &mut Context<Self>) {
         if let Some(serving) = self.serving.take() {
-            ctx.spawn(serving.stop(true).into_actor(self).map(|(), _, ctx| ctx.stop()));
+            // The end of the server ends this actor.
+            serving.begin();
         } else {
             ctx.stop();
         }

@@ -13,6 +13,7 @@ mod answers;
 mod bodies;
 mod browse;
 mod commands;
+mod connections;
 mod context;
 pub mod control;
 mod conversations;

@@ -18,6 +18,7 @@ use super::shapes::{Graph, Health, HexId, Path, Peers, Router, Shaped, Status, W
 use crate::actors::messages::{ConfigWanted, PeersWanted, StatusWanted, Trace, WhyWanted};
 use crate::alarms::Topic;
 use crate::mesh::NodeId;
+use crate::mesh::low_power::PowerMode;
 use crate::text::program::KITH;
 
 /// How long the status waits for the folders.
@@ -111,6 +112,7 @@ pub(super) async fn status_now(
         counters: registry.counters.into_iter().map(|(name, n)| (name.into(), n)).collect(),
         router: registry.router.as_ref().map(Router::from),
         nat: registry.nat.into(),
+        low_power: context.view().power_mode(&facts.id) == PowerMode::Low,
     })
 }
 

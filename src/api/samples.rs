@@ -91,6 +91,7 @@ pub fn status() -> Status {
         counters: Default::default(),
         router: None,
         nat: NatWord::KeepsPorts,
+        low_power: false,
     }
 }
 

@@ -1,22 +1,23 @@
-//! Starts the HTTP server on a loopback address: one worker, with limits on everything.
+//! Starts the HTTP server on a loopback address: one thread, with limits on everything.
 
 use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::time::Duration;
 
+use actix::Arbiter;
 use actix_web::body::{BoxBody, MessageBody};
-use actix_web::dev::{Server, ServerHandle, ServiceFactory, ServiceRequest, ServiceResponse};
+use actix_web::dev::{ServiceFactory, ServiceRequest, ServiceResponse};
 use actix_web::middleware::{Next, from_fn};
-use actix_web::{App, Error, HttpServer, web};
-use tokio::sync::watch;
+use actix_web::{App, Error, web};
+use futures_util::future::BoxFuture;
+use tokio::sync::{oneshot, watch};
 
 use super::access::AllowedHosts;
 use super::context::{ApiContext, DaemonInfo, Drain};
-use super::guard::{REQUEST_TIMEOUT, guard};
+use super::guard::guard;
 use super::sessions::Sessions;
-use super::{bodies, page, routes, tunnel};
+use super::{bodies, connections, page, routes, tunnel};
 use crate::actors::messages::{MailView, PiecesView};
 use crate::actors::services::Services;
 use crate::mesh::view::View;
@@ -25,10 +26,8 @@ use crate::store::uploads::Uploads;
 
 /// Maximum number of concurrent connections.
 pub const CONNECTIONS_MAX: usize = 128;
-/// Maximum number of connections waiting to be accepted.
-const BACKLOG: u32 = 64;
-/// Timeout of idle connections.
-const KEEP_ALIVE: Duration = Duration::from_secs(15);
+/// Maximum number of threads for the blocking calls of requests.
+const BLOCKING_THREADS_MAX: usize = 2;
 
 /// How many free ports are tried to find one that is free on both loopback addresses.
 const PORT_ATTEMPTS: usize = 8;
@@ -53,10 +52,10 @@ pub enum ApiError {
 pub struct RunningApi {
     /// The address on which the API listens.
     pub addr: SocketAddr,
-    /// Stops the API.
-    pub handle: ServerHandle,
-    /// A future that completes when the API has stopped. The server only runs while this future is polled.
-    pub server: Server,
+    /// Stops the API. Requests under way get a moment to finish.
+    pub stop: Drain,
+    /// A future that completes when the API has stopped. Dropping it ends the API at once.
+    pub server: BoxFuture<'static, std::io::Result<()>>,
     pub(super) context: web::Data<ApiContext>,
 }
 
@@ -155,24 +154,36 @@ pub(super) fn serve_at(
         drain,
         requests: Default::default(),
     });
-    let shared = context.clone();
-    let mut server = HttpServer::new(move || app(shared.clone()))
-        .workers(1)
-        .worker_max_blocking_threads(2)
-        .max_connections(CONNECTIONS_MAX)
-        .backlog(BACKLOG)
-        .keep_alive(KEEP_ALIVE)
-        .client_request_timeout(REQUEST_TIMEOUT)
-        .client_disconnect_timeout(Duration::from_secs(1))
-        .disable_signals()
-        .shutdown_timeout(1)
-        .listen(listener)
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .max_blocking_threads(BLOCKING_THREADS_MAX)
+        .build()
         .map_err(cannot)?;
-    if let Some(twin) = twin {
-        server = server.listen(twin).map_err(cannot)?;
+    let thread = ApiThread(Arbiter::with_tokio_rt(|| runtime));
+    let listeners = [listener].into_iter().chain(twin).collect();
+    let stop = Drain::default();
+    let (done, ended) = oneshot::channel();
+    let (shared, stopping) = (context.clone(), stop.clone());
+    thread.0.spawn_fn(move || {
+        actix::spawn(async move {
+            // Nobody waits for the result if the server's future was dropped.
+            drop(done.send(connections::serve(listeners, shared, stopping).await));
+        });
+    });
+    let server = Box::pin(async move {
+        let _thread = thread;
+        ended.await.map_err(|_| std::io::Error::other("its thread has ended"))?
+    });
+    Ok(RunningApi { addr, stop, server, context })
+}
+
+/// The thread that serves the API. It ends when this value is dropped.
+struct ApiThread(Arbiter);
+
+impl Drop for ApiThread {
+    fn drop(&mut self) {
+        self.0.stop();
     }
-    let server = server.run();
-    Ok(RunningApi { addr, handle: server.handle(), server, context })
 }
 
 /// The application: all routes behind the guard.

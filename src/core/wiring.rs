@@ -47,8 +47,8 @@ impl Signal {
                 )
             }
             Signal::FailureDetector(event) => {
-                use failure_detector::Event::{LinkDown, LinkUp};
-                matches!(event, LinkUp { .. } | LinkDown { .. })
+                use failure_detector::Event::{Cards, LinkDown, LinkUp};
+                matches!(event, LinkUp { .. } | LinkDown { .. } | Cards(_))
             }
             Signal::Topology(event) => {
                 use topology::Event::{
@@ -136,6 +136,7 @@ pub fn peers(effect: peers::Effect) -> Vec<Signal> {
     match effect {
         Effect::Up { peer, dir, rtt_us, addr, card, .. } => vec![
             Signal::FailureDetector(failure_detector::Event::LinkUp { peer, dir, rtt_us }),
+            Signal::FailureDetector(failure_detector::Event::Cards(vec![card.clone()])),
             members_link_up(peer, &card),
             folders_link_up(peer, &card, false),
             Signal::Forwarder(forwarder::Event::LinkUp { peer, card: card.clone(), direct: true }),
@@ -161,6 +162,7 @@ pub fn peers(effect: peers::Effect) -> Vec<Signal> {
         // Topology and the courier are not told, because the graph and letters only use direct links.
         Effect::CarriedUp { peer, dir, card, .. } => vec![
             Signal::FailureDetector(failure_detector::Event::LinkUp { peer, dir, rtt_us: 0 }),
+            Signal::FailureDetector(failure_detector::Event::Cards(vec![card.clone()])),
             Signal::Exchange(exchange::Event::LinkUp { peer, rtt_us: 0 }),
             members_link_up(peer, &card),
             folders_link_up(peer, &card, true),
@@ -231,7 +233,13 @@ pub fn topology(effect: topology::Effect) -> Vec<Signal> {
         Effect::Changed(nodes) | Effect::NodeStates(nodes) if nodes.is_empty() => Vec::new(),
         Effect::Changed(nodes) | Effect::NodeStates(nodes) => {
             let for_tunnels = Signal::Forwarder(forwarder::Event::Nodes(nodes.clone()));
-            vec![Signal::Peers(peers::Event::Graph(nodes)), for_tunnels]
+            let cards = nodes.iter().filter_map(|node| node.card.clone()).collect();
+            let for_heartbeats = Signal::FailureDetector(failure_detector::Event::Cards(cards));
+            vec![Signal::Peers(peers::Event::Graph(nodes)), for_tunnels, for_heartbeats]
+        }
+        // If lost: the rare heartbeats of low-power links reveal a difference later.
+        Effect::CompareGraphs => {
+            vec![Signal::FailureDetector(failure_detector::Event::CompareGraphs)]
         }
         Effect::LinkAdvice(advice) => vec![Signal::Peers(peers::Event::LinkAdvice(advice))],
         // If lost: the failure detector does not check the peer at once, but notices later if the peer has failed.

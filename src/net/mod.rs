@@ -4,6 +4,7 @@
 //! actor, no graph and no settings. Other modules decide by the proven id whether a peer may link.
 
 pub mod buffers;
+pub mod cadence;
 pub mod counted;
 pub mod counters;
 pub mod discovery;

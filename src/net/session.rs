@@ -26,6 +26,7 @@ pub use self::membership::{Newcomer, RedeemError, Sponsor, Welcome};
 use self::shared_stream::SharedStream;
 use self::tuning::configure;
 use super::buffers::Buffer;
+use super::cadence::Cadence;
 use super::counted::Counted;
 use super::counters::LinkCounters;
 use super::goodbye::{read_bye, send_bye};
@@ -74,6 +75,8 @@ pub struct LinkContext {
     pub secret: Vec<u8>,
     /// The clock.
     pub clock: Clock,
+    /// The intervals of periodic checks.
+    pub cadence: Cadence,
     /// Digest of all known records, sent with heartbeats.
     pub root: AtomicU64,
     /// Counters of all links.

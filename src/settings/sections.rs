@@ -59,6 +59,8 @@ pub struct NetworkSettings {
     pub member_list: crate::members::ListSetting,
     /// Time between two pings to each node.
     pub period: Period,
+    /// Whether to save traffic and wake-ups while idle, at the cost of slower failure detection.
+    pub low_power: bool,
     /// Which nodes may link.
     pub trust: Trust,
     /// If not empty, only these ids may link.

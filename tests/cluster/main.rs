@@ -11,6 +11,7 @@ mod inviting;
 mod joining;
 mod lan;
 mod link;
+mod low_power;
 mod members;
 mod programs;
 mod remote_ui;

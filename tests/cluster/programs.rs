@@ -55,7 +55,7 @@ fn the_example_client_shows_sends_and_follows() {
 }
 
 /// A sample from a daemon's metrics; 0 if it is missing.
-fn figure(of: &Node, series: &str) -> f64 {
+pub fn figure(of: &Node, series: &str) -> f64 {
     let read = |name| fs::read_to_string(of.state.join(name)).expect("it is there");
     let url = format!("http://{}/metrics", read("control.addr").trim());
     let token = format!("Bearer {}", read("control.token").trim());

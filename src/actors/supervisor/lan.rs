@@ -39,7 +39,9 @@ impl Supervisor {
                 let lifeline = Lifeline::new(exited, Child::Discovery, self.generation);
                 let sighted = actors.sightings();
                 let arbiter = &self.threads.net[0];
-                let start = |_: &mut Context<Discovery>| Discovery::new(told, sighted, lifeline);
+                let cadence = self.boot.shared.cadence.clone();
+                let start =
+                    |_: &mut Context<Discovery>| Discovery::new(told, cadence, sighted, lifeline);
                 self.discovery = Some(Discovery::start_in_arbiter(&arbiter.handle(), start));
             }
         }
@@ -70,7 +72,9 @@ impl Supervisor {
         let request =
             PortRequest { listen: home.listen, nonce: self.nonce(), previous: self.previous_port };
         let told = actors.sightings();
-        let start = move |_: &mut Context<PortMapper>| PortMapper::new(request, told, lifeline);
+        let cadence = self.boot.shared.cadence.clone();
+        let start =
+            move |_: &mut Context<PortMapper>| PortMapper::new(request, cadence, told, lifeline);
         self.port_mapper = Some(PortMapper::start_in_arbiter(&self.threads.net[0].handle(), start));
     }
 

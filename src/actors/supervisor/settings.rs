@@ -25,6 +25,7 @@ impl Supervisor {
         self.boot.loaded = loaded.map_err(|problems| Refused { why: problems.to_string() })?;
         let log = &self.boot.loaded.settings.log;
         logs::set(&log.levels, log.format);
+        self.boot.shared.cadence.set_low_power(self.boot.loaded.settings.network.low_power);
         if let Some(actors) = &mut self.actors {
             actors.configure(&Arc::new(self.boot.loaded.settings.clone()));
         }

@@ -19,6 +19,7 @@ use sd_notify::NotifyState;
 use super::Supervisor;
 use crate::actors::messages::Answers;
 use crate::mesh::view::View;
+use crate::net::cadence;
 use crate::store::sync::bytes_read;
 use crate::text::size;
 
@@ -38,6 +39,8 @@ pub(super) struct Systemd {
     words: SyncSender<String>,
     watched: bool,
     period: Duration,
+    /// Replaces `period` in low-power mode.
+    slow_period: Duration,
     /// The status that was sent last.
     status: String,
 }
@@ -59,8 +62,16 @@ impl Systemd {
             return None;
         }
         let watchdog = sd_notify::watchdog_enabled();
-        let period = watchdog.map_or(PERIOD, |within| (within / 2).clamp(PERIOD_MIN, PERIOD));
-        Some(Systemd { words, watched: watchdog.is_some(), period, status: String::new() })
+        let at_most = |max| watchdog.map_or(max, |within| (within / 2).clamp(PERIOD_MIN, max));
+        let period = at_most(PERIOD);
+        let slow_period = at_most(cadence::SHORT);
+        Some(Systemd {
+            words,
+            watched: watchdog.is_some(),
+            period,
+            slow_period,
+            status: String::new(),
+        })
     }
 
     fn tell(&self, states: &[NotifyState]) {
@@ -149,7 +160,8 @@ impl Supervisor {
         if !self.stopping {
             systemd.tell_life(status(&self.boot.view.borrow()));
         }
-        ctx.run_later(systemd.period, Supervisor::tell_life);
+        let wait = self.boot.shared.cadence.wait(systemd.period, systemd.slow_period);
+        ctx.run_later(wait, Supervisor::tell_life);
     }
 
     /// Tells systemd that the daemon stops, and why.

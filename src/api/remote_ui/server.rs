@@ -14,6 +14,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
 use crate::actors::messages::{WebUiAccess, WebUiConnection};
+use crate::api::connections::idle;
 use crate::api::context::ApiContext;
 use crate::api::server::app;
 use crate::net::tunnel::pipe::byte_stream;
@@ -35,7 +36,17 @@ pub(in crate::api) async fn serve(context: web::Data<ApiContext>) {
         return log::error!("other nodes cannot open the web UI: {error}");
     }
     // Most nodes grant nothing, and need no second copy of the application.
-    let Some(mut connection) = connections.recv().await else { return };
+    while let Some(first) = connections.recv().await {
+        serve_until_idle(first, &mut connections, context.clone()).await;
+    }
+}
+
+/// Starts a service, and serves `connection` and further ones until none is left.
+async fn serve_until_idle(
+    mut connection: WebUiConnection,
+    connections: &mut mpsc::Receiver<WebUiConnection>,
+    context: web::Data<ApiContext>,
+) {
     let factory = HttpService::build()
         // The link may be interrupted for long. The Forwarder bounds the connections and their wait.
         .client_request_timeout(std::time::Duration::ZERO)
@@ -64,7 +75,11 @@ pub(in crate::api) async fn serve(context: web::Data<ApiContext>) {
             }
         });
         while running.try_join_next().is_some() {}
-        let Some(next) = connections.recv().await else { return };
+        let next = tokio::select! {
+            next = connections.recv() => next,
+            () = idle(&mut running) => None,
+        };
+        let Some(next) = next else { return };
         connection = next;
     }
 }

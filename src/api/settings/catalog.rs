@@ -60,6 +60,8 @@ const ENTRIES: &[Entry] = &[
         "The signed member list that this device enforces."),
     advanced("network.period", NETWORK, "Ping interval", Some(Seconds),
         "How often each device is pinged."),
+    advanced("network.low_power", NETWORK, "Low-power mode", None,
+        "Saves battery and data while idle, but detects failures more slowly."),
     advanced("network.trust", SECURITY, "Trust policy", None,
         "Whether any device of the network may connect, or only pinned ones."),
     advanced("network.allow", SECURITY, "Allowed devices", None,

@@ -166,6 +166,9 @@ pub struct Status {
     /// Whether a router changes the ports of this node's connections.
     #[serde(default)]
     pub nat: NatWord,
+    /// Whether this node is in low-power mode; absent if it is not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub low_power: bool,
 }
 
 /// Response to `GET graph`, and the content of `peers.json`.

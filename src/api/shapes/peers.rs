@@ -10,6 +10,7 @@ use utoipa::openapi::{Object, ObjectBuilder, Type};
 use super::{HexId, NodeState};
 use crate::actors::messages::{LinkPhase, PeerRow};
 use crate::mesh::NodeId;
+use crate::mesh::low_power::PowerMode;
 use crate::mesh::record::Direction;
 use crate::mesh::view::{NodeView, View};
 
@@ -57,6 +58,9 @@ pub struct Peer {
     /// Why there is no direct link, if the node is reached over other nodes.
     #[serde(default)]
     pub indirect: Option<String>,
+    /// Whether it is in low-power mode; absent if it is not.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub low_power: bool,
 }
 
 /// The schema of an optional [`Direction`].
@@ -136,6 +140,7 @@ impl Peer {
             problem: row.problem.clone(),
             over: row.carriers.iter().copied().map(HexId).collect(),
             indirect: row.indirect.clone(),
+            low_power: node.is_some_and(|node| PowerMode::of(&node.card) == PowerMode::Low),
         }
     }
 
@@ -155,6 +160,7 @@ impl Peer {
             problem: None,
             over: Vec::new(),
             indirect: None,
+            low_power: PowerMode::of(&node.card) == PowerMode::Low,
         }
     }
 }

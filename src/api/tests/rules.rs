@@ -201,7 +201,7 @@ async fn the_real_server_answers_on_a_free_port_and_stops() {
         Drain::default(),
     )
     .unwrap();
-    let (addr, handle) = (serving.addr, serving.handle.clone());
+    let (addr, stop) = (serving.addr, serving.stop.clone());
     let server = actix::spawn(serving.server);
     let body = actix_web::web::block(move || {
         ureq::get(format!("http://{addr}/api/v1/status"))
@@ -215,7 +215,7 @@ async fn the_real_server_answers_on_a_free_port_and_stops() {
     .await
     .unwrap();
     assert!(body.starts_with("{\"schema\":1,\"id\":\"1111"), "{body}");
-    handle.stop(true).await;
+    stop.begin();
     server.await.unwrap().unwrap();
 }
 

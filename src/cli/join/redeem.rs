@@ -21,6 +21,7 @@ use crate::members::statement::Name;
 use crate::mesh::invitation::Place;
 use crate::mesh::peers::ConnectionEnd;
 use crate::mesh::proxy::Proxy;
+use crate::net::cadence::Cadence;
 use crate::net::names::look_up;
 use crate::net::session::{Clock, LinkContext, RedeemError, Sponsor, Welcome};
 use crate::net::tls::Tls;
@@ -139,6 +140,7 @@ pub fn redeem(
         network: Text::first_of(&network.name),
         secret: network.secret.expose().as_bytes().to_vec(),
         clock: Clock::new(),
+        cadence: Cadence::new(Clock::new(), false),
         root: Default::default(),
         counters: Default::default(),
     };

@@ -97,6 +97,9 @@ pub fn status(status: &Status, summary: &[(&str, String)], style: TerminalStyle)
     row("listening", join(status.listen.iter().map(ToString::to_string), "nowhere"));
     row("state", status.state_dir.as_deref().map_or("in memory only".into(), sentence));
     row("network", reach(status));
+    if status.low_power {
+        row("power", "low-power mode".into());
+    }
     if let Some(router) = &status.router {
         row("router", router_port(router));
     }
@@ -166,7 +169,8 @@ fn notes(peer: &Peer) -> String {
     let banned = peer.banned.then(|| "banned".to_owned());
     let problem = peer.problem.as_deref().map(sentence).filter(|p| p != "banned");
     let indirect = peer.indirect.as_deref().map(|why| format!("not direct: {}", sentence(why)));
-    join([pinned, banned, problem, indirect].into_iter().flatten(), "")
+    let low_power = peer.low_power.then(|| "low power".to_owned());
+    join([pinned, banned, low_power, problem, indirect].into_iter().flatten(), "")
 }
 
 /// The address of a peer, or the nodes that carry the link to it.

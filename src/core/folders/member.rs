@@ -29,6 +29,8 @@ const BATCH_BYTES: usize = 32 * 1024;
 const LOST_AFTER: Duration = Duration::from_secs(20);
 /// How often members compare their whole indexes.
 const COMPARE_EVERY: Duration = Duration::from_secs(300);
+/// Replaces [`COMPARE_EVERY`] on a low-power link.
+const LOW_POWER_COMPARE_EVERY: Duration = Duration::from_secs(6 * 3600);
 /// Minimum interval of progress reports in which only counts have changed.
 const REPORT_EVERY: Duration = Duration::from_secs(1);
 /// How often a member that has not confirmed everything is asked again, in case a report was lost.
@@ -297,6 +299,15 @@ impl Member {
         let theirs = self.progress?;
         let known = (self.unsent() + self.contested.len()) as u64 + u64::from(theirs.wanted);
         Some(if self.has_answered() && theirs.unsent == 0 { known } else { known.max(1) })
+    }
+
+    /// Skips a periodic digest that is due, because the link is a low-power link. Digests with a cause are still sent.
+    pub fn postpone_digest(&mut self, now: Time) {
+        let is_periodic = self.compare_at.since(self.compared_at) >= COMPARE_EVERY;
+        let is_recent = now.since(self.compared_at) < LOW_POWER_COMPARE_EVERY;
+        if self.compare_at <= now && is_periodic && is_recent && self.modern && self.compared {
+            self.compare_at = now + COMPARE_EVERY;
+        }
     }
 
     /// Sends what is due: a digest, as many waiting entries as are allowed now, and a report.

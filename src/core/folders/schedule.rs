@@ -158,7 +158,8 @@ impl Schedule {
         if self.is_full_running() || now < self.full_at.min(self.mapped_at) {
             return None;
         }
-        self.mapped_at = now + MAPPED_EVERY;
+        // All folders are checked at the same times, so that they share one wake-up.
+        self.mapped_at = now.next_multiple_of(MAPPED_EVERY);
         if now < self.full_at {
             return Some(Scope::Mapped);
         }

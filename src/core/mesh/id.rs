@@ -121,6 +121,12 @@ pub struct Ver {
 pub struct Time(pub u64);
 
 impl Time {
+    /// The first multiple of `period` after this time. Timers that are set to such times share their wake-ups.
+    pub fn next_multiple_of(self, period: Duration) -> Time {
+        let period = u64::try_from(period.as_micros()).unwrap_or(u64::MAX).max(1);
+        Time((self.0 - self.0 % period).saturating_add(period))
+    }
+
     /// The time `ms` milliseconds after the start.
     pub const fn from_ms(ms: u64) -> Time {
         Time(ms * 1000)

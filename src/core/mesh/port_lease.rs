@@ -9,6 +9,8 @@ use super::peers::{ForwardedPort, PortError};
 
 /// Maximum time between two renewals. A router that restarts forgets its mappings and may have a new address.
 const RENEW_EVERY: Duration = Duration::from_secs(120);
+/// Replaces [`RENEW_EVERY`] for an open port in low-power mode.
+const LOW_POWER_RENEW_EVERY: Duration = Duration::from_secs(900);
 /// Minimum time between two requests (RFC 6887, section 11.2.1).
 const REQUEST_GAP: Duration = Duration::from_secs(4);
 /// Maximum wait before an unanswered renewal is repeated.
@@ -39,6 +41,7 @@ pub struct PortLease {
     retry: Duration,
     /// Whether peers may know the mapped address, so that a lost mapping must be restored soon.
     has_worked: bool,
+    low_power: bool,
 }
 
 impl PortLease {
@@ -51,7 +54,13 @@ impl PortLease {
             next_request: Time(0),
             retry: RETRY_MIN,
             has_worked,
+            low_power: false,
         }
+    }
+
+    /// Sets whether this node is in low-power mode. This counts from the next answer of the router on.
+    pub fn set_low_power(&mut self, low_power: bool) {
+        self.low_power = low_power;
     }
 
     /// The open port, or why there is none. `None` before the first request has ended.
@@ -79,7 +88,8 @@ impl PortLease {
                 self.expires = sent + lifetime;
                 self.retry = RETRY_MIN;
                 self.has_worked = true;
-                (self.expires.since(now) / 2).min(RENEW_EVERY)
+                let longest = if self.low_power { LOW_POWER_RENEW_EVERY } else { RENEW_EVERY };
+                (self.expires.since(now) / 2).min(longest)
             }
             Err(PortError::Silent) if is_open => (self.expires.since(now) / 2).min(REPEAT_MAX),
             Err(error) => {
@@ -111,6 +121,14 @@ mod tests {
         let now = lease.next_request();
         lease.record(now, now, result);
         now.as_ms()
+    }
+
+    #[test]
+    fn low_power_mode_renews_rarely_but_within_the_lease() {
+        let mut lease = PortLease::new(false);
+        lease.set_low_power(true);
+        let requests = [3600, 60, 60].map(|seconds| answer(&mut lease, grant(seconds)));
+        assert_eq!(requests, [0, 900_000, 930_000]);
     }
 
     #[test]

@@ -36,8 +36,17 @@ pub const EPOCH_MAX: u64 = 1 << 53;
 
 /// What this version of the program can do beyond version 0.1.0, as words on a node's card. A node closes a link on
 /// which an unknown frame arrives. So newer frames are only sent to nodes whose card has the word for them.
-pub const CAPABILITIES: [&str; 8] =
-    [STREAMS, FOLDERS, WITHDRAWALS, READ_RECEIPTS, HISTORY, TUNNELS, MEMBERS, SHARING];
+pub const CAPABILITIES: [&str; 9] = [
+    STREAMS,
+    FOLDERS,
+    WITHDRAWALS,
+    READ_RECEIPTS,
+    HISTORY,
+    TUNNELS,
+    MEMBERS,
+    SHARING,
+    SLOW_HEARTBEATS,
+];
 /// The key of the tag that names a node's member list and its digest.
 pub const LIST_TAG: &str = "list";
 /// The node supports member lists.
@@ -58,6 +67,10 @@ pub const WITHDRAWALS: &str = "withdrawals";
 pub const READ_RECEIPTS: &str = "read-receipts";
 /// The node carries streams between other nodes.
 pub const CARRIES: &str = "carries";
+/// The node sends heartbeats rarely on links with nodes in low-power mode.
+pub const SLOW_HEARTBEATS: &str = "slow-heartbeats";
+/// The node is in low-power mode.
+pub const LOW_POWER: &str = "low-power";
 
 /// A node's description of itself. The default is empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

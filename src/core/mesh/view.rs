@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::NodeId;
 use super::access::Access;
+use super::low_power::PowerMode;
 use super::record::Card;
 use crate::text::typed::folded;
 use crate::wire::bounded::Text;
@@ -100,6 +101,16 @@ impl View {
     /// The node with this id.
     pub fn node(&self, id: &NodeId) -> Option<&NodeView> {
         self.nodes.binary_search_by(|n| n.id.cmp(id)).ok().map(|i| &self.nodes[i])
+    }
+
+    /// What a node's card says about the low-power mode.
+    pub fn power_mode(&self, id: &NodeId) -> PowerMode {
+        self.node(id).map(|node| PowerMode::of(&node.card)).unwrap_or_default()
+    }
+
+    /// Whether a link between the viewer and this peer is a low-power link.
+    pub fn saves_power_with(&self, peer: &NodeId) -> bool {
+        self.power_mode(&self.me).saves_power_with(self.power_mode(peer))
     }
 
     /// The link that `ends.0` dialled to `ends.1`.

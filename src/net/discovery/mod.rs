@@ -12,12 +12,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use mdns_sd::{
-    DaemonEvent, IfKind, Receiver, RecvTimeoutError, ServiceDaemon, ServiceEvent, ServiceInfo,
+    DaemonEvent, IP_CHECK_INTERVAL_IN_SECS_DEFAULT, IfKind, Receiver, RecvTimeoutError,
+    ServiceDaemon, ServiceEvent, ServiceInfo,
 };
 use socket2::{Domain, Socket, Type};
 
 use crate::mesh::NodeId;
 use crate::mesh::peers::LanEvent;
+use crate::net::cadence::{self, Cadence};
 
 /// The service type in DNS-SD.
 const SERVICE: &str = "_kith._tcp.local.";
@@ -25,6 +27,8 @@ const SERVICE: &str = "_kith._tcp.local.";
 const PORT: u16 = 5353;
 /// At least this often, discovery checks whether the mDNS library holds too many records or timers.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
+/// In low-power mode, the seconds between two reads of this machine's addresses by the library.
+const LOW_POWER_ADDRESS_CHECK_S: u32 = 60;
 /// Wait before discovery reports that no interface has accepted the announcement. Probing alone takes 0.75 s.
 const ANNOUNCED_IN: Duration = Duration::from_secs(5);
 /// Interval at which browsing starts over. The library reports each service only once per browse, and the PeerRegistry
@@ -119,6 +123,7 @@ pub struct Discovery {
     library_events: Receiver<DaemonEvent>,
     me: NodeId,
     network: String,
+    cadence: Cadence,
     /// Whether shutdown was requested while the library's queue was full.
     ending: Arc<AtomicBool>,
 }
@@ -182,7 +187,10 @@ fn shut_down<T>(patience: Duration, mut shutdown: impl FnMut() -> mdns_sd::Resul
 
 impl Discovery {
     /// Starts to announce and to browse.
-    pub fn start(told: &Announcement) -> Result<(Discovery, DiscoveryGuard), DiscoveryError> {
+    pub fn start(
+        told: &Announcement,
+        cadence: Cadence,
+    ) -> Result<(Discovery, DiscoveryGuard), DiscoveryError> {
         try_port(PORT)?;
         let failed = |error: mdns_sd::Error| DiscoveryError::System(error.to_string());
         let library = ServiceDaemon::new().map_err(failed)?;
@@ -203,6 +211,7 @@ impl Discovery {
                 library_events: news,
                 me,
                 network,
+                cadence,
                 ending,
             },
             running,
@@ -222,8 +231,17 @@ impl Discovery {
     fn watch_on(&mut self, mut tell: impl FnMut(DiscoveryEvent)) -> WatchEnd {
         let (begun, mut looked, mut asked) = (Instant::now(), Instant::now(), Instant::now());
         let (mut announced, mut unheard) = (false, false);
+        let mut low_power = false;
         loop {
-            match self.seen.recv_timeout(CHECK_EVERY) {
+            // A request that does not fit into the library's queue is repeated in the next round.
+            let wanted = self.cadence.is_low_power();
+            if wanted != low_power && self.set_address_checks(wanted).is_ok() {
+                low_power = wanted;
+            }
+            let starting = !announced && !unheard;
+            let wait =
+                if starting { CHECK_EVERY } else { self.cadence.wait(CHECK_EVERY, cadence::SHORT) };
+            match self.seen.recv_timeout(wait) {
                 Ok(ServiceEvent::SearchStopped(_)) => return WatchEnd::Stopped,
                 Ok(event) => {
                     if let Some(sighting) = instance::lan_event(event, self.me, &self.network) {
@@ -266,6 +284,13 @@ impl Discovery {
                 }
             }
         }
+    }
+
+    /// Sets how often the library reads the addresses of this machine.
+    fn set_address_checks(&self, low_power: bool) -> mdns_sd::Result<()> {
+        let seconds =
+            if low_power { LOW_POWER_ADDRESS_CHECK_S } else { IP_CHECK_INTERVAL_IN_SECS_DEFAULT };
+        self.library.set_ip_check_interval(seconds)
     }
 
     /// Makes the library report all known services again. If its queue is full, the next round tries again.

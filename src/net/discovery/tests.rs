@@ -2,6 +2,7 @@ use std::net::UdpSocket;
 
 use super::instance::{lan_event, read, tag, txt};
 use super::*;
+use crate::net::session::Clock;
 
 fn id(n: u8) -> NodeId {
     NodeId::of_key(&[n; 32])
@@ -124,8 +125,18 @@ fn watch_of_nothing() -> (Discovery, DiscoveryGuard) {
     let ending = Arc::new(AtomicBool::new(false));
     let running = DiscoveryGuard { library: library.clone(), ending: ending.clone() };
     let (me, network) = (id(1), "home".into());
+    let cadence = Cadence::new(Clock::new(), false);
     (
-        Discovery { library, seen, next_browse: None, library_events: news, me, network, ending },
+        Discovery {
+            library,
+            seen,
+            next_browse: None,
+            library_events: news,
+            me,
+            network,
+            cadence,
+            ending,
+        },
         running,
     )
 }

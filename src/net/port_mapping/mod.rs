@@ -19,6 +19,7 @@ use tokio::time::{sleep, timeout};
 use crate::mesh::Time;
 use crate::mesh::peers::{PortError, RouterPort};
 use crate::mesh::port_lease::PortLease;
+use crate::net::cadence::{self, Cadence};
 use crate::store::boot_ms;
 use gateway::Gateway;
 use mapping::Mapping;
@@ -51,11 +52,12 @@ pub type Refresh = oneshot::Sender<Option<RouterPort>>;
 /// each request, and with `None` at the end or when the router changes.
 pub async fn keep_open(
     request: PortRequest,
+    cadence: Cadence,
     tell: impl Fn(Option<RouterPort>),
     refreshes: mpsc::Receiver<Refresh>,
     stop: oneshot::Receiver<()>,
 ) {
-    let mut keeper = Keeper { request, router: None };
+    let mut keeper = Keeper { request, cadence, router: None };
     // A request under way is cancelled, so that a slow router cannot use up the time for closing the port.
     tokio::select! {
         biased;
@@ -73,6 +75,7 @@ pub async fn keep_open(
 /// The mapping on the current router.
 struct Keeper {
     request: PortRequest,
+    cadence: Cadence,
     router: Option<(Mapping, PortLease)>,
 }
 
@@ -95,9 +98,10 @@ impl Keeper {
                 drop(refresh.send(self.state()));
             }
             let due_in = self.router.as_ref().map(|(_, lease)| lease.next_request().since(now()));
+            let look_in = self.cadence.wait(LOOK_EVERY, cadence::LONG);
             tokio::select! {
                 Some(received) = refreshes.recv() => refresh = Some(received),
-                () = sleep(due_in.map_or(LOOK_EVERY, |wait| wait.min(LOOK_EVERY))) => {}
+                () = sleep(due_in.map_or(look_in, |wait| wait.min(look_in))) => {}
             }
             if let (Some(_), Some((_, lease))) = (&refresh, &mut self.router) {
                 lease.hurry();
@@ -126,6 +130,7 @@ impl Keeper {
             return false;
         }
         let result = timeout(REQUEST_TIMEOUT, mapping.request(self.request.previous)).await;
+        lease.set_low_power(self.cadence.is_low_power());
         lease.record(sent, now(), result.unwrap_or(Err(PortError::Silent)));
         match lease.state() {
             Some(Ok(port)) => self.request.previous = NonZeroU16::new(port.public.port()),

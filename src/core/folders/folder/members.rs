@@ -269,6 +269,9 @@ impl Folder {
         };
         let mut stale = false;
         for (peer, member) in &mut self.members {
+            if turn.graph.saves_power_with(peer) {
+                member.postpone_digest(turn.now);
+            }
             member.send(*peer, &outlook, turn.now, turn.out);
             stale |= self.state.members.get(peer).is_some_and(|record| {
                 record.last_contact_ms.abs_diff(turn.unix_ms) > CONTACT_SAVED_MS

@@ -31,6 +31,8 @@ const ASK_AGAIN: Duration = Duration::from_secs(60);
 const AWAY_MAX: Duration = Duration::from_secs(60 * 60);
 /// How often linked mailboxes are asked for letters, even if they announce none.
 const FETCH_EVERY: Duration = Duration::from_secs(60);
+/// Replaces [`FETCH_EVERY`] on a low-power link.
+const LOW_POWER_FETCH_EVERY: Duration = Duration::from_secs(30 * 60);
 /// How often this node requests a link to a mailbox that it is not linked with. Requests are rare, because in a partial
 /// mesh a mailbox cannot have links with many readers. A mailbox that has a letter for us requests a link itself.
 const VISIT_EVERY: Duration = Duration::from_secs(60 * 60);
@@ -64,6 +66,8 @@ pub(super) struct MailboxClient {
     fetching: BTreeMap<NodeId, Time>,
     /// When all mailboxes are checked again.
     check_at: Time,
+    /// When mailboxes on low-power links are checked again.
+    low_power_check_at: Time,
     /// Letters that came from a mailbox and are not on our disk yet.
     unsaved: BTreeSet<MailboxCopy>,
     /// Letters that cannot be accepted now, and until when they are left in the mailbox.
@@ -289,14 +293,22 @@ impl MailboxClient {
     pub fn check_all(&mut self, cx: &mut Context, network: &Network, partials: &PartialLetters) {
         let now = cx.now;
         self.check_at = now + FETCH_EVERY;
+        let pending = self.left.len() + self.unsaved.len();
         self.left.retain(|_, until| now < *until);
         // Copies that are still not on our disk are fetched again, except fragments of incomplete letters.
         self.unsaved.retain(|copy| partials.contains(copy));
+        let refetches = self.left.len() + self.unsaved.len() < pending;
+        let wakes_all = refetches || now >= self.low_power_check_at;
+        if wakes_all {
+            self.low_power_check_at = now + LOW_POWER_FETCH_EVERY;
+        }
         self.visited.retain(|id, _| self.mailboxes.iter().any(|(ours, _)| ours == id));
         for (mailbox, _) in &self.mailboxes {
             let visited = self.visited.get(mailbox);
             if network.queues.is_linked(mailbox) {
-                self.more.insert(*mailbox);
+                if wakes_all || !network.members.saves_power_with(mailbox) {
+                    self.more.insert(*mailbox);
+                }
             } else if network.members.is_alive(mailbox)
                 && visited.is_none_or(|at| now.since(*at) >= VISIT_EVERY)
             {

@@ -122,6 +122,11 @@ impl MailMembers {
         self.all.iter()
     }
 
+    /// Whether a link with this node is a low-power link.
+    pub fn saves_power_with(&self, id: &NodeId) -> bool {
+        self.view.saves_power_with(id)
+    }
+
     pub fn is_alive(&self, id: &NodeId) -> bool {
         self.all.get(id).is_some_and(|member| member.alive)
     }

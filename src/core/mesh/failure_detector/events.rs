@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::mesh::gossip::HeartbeatMessage;
-use crate::mesh::record::Direction;
+use crate::mesh::record::{Direction, Record};
 use crate::mesh::{NodeId, Time};
 
 /// What the failure detector handles.
@@ -66,6 +66,13 @@ pub enum Event {
         /// The peer.
         peer: NodeId,
     },
+    /// The cards of new peers, or new cards. They say which nodes are in low-power mode.
+    Cards(Vec<Record>),
+    /// Low-power links may have broken unnoticed, for example because this machine has slept or changed its network.
+    /// They are pinged now.
+    CheckLinks,
+    /// Neighbors may lack records. Heartbeats reveal that, so low-power links get the normal ones for a moment.
+    CompareGraphs,
     /// New settings.
     Configure(Policy),
 }
@@ -128,4 +135,7 @@ pub struct Policy {
     /// How long a peer may be silent before the link to it is given up. While this node is slow, it waits longer.
     #[serde(rename = "heartbeat_timeout", with = "crate::seconds")]
     pub timeout: Duration,
+    /// Whether this node is in low-power mode. That is the setting `network.low_power`, in another section.
+    #[serde(skip)]
+    pub low_power: bool,
 }

@@ -4,14 +4,19 @@
 //! makes a peer suspect, and three of its other neighbors are asked whether they hear it. After the timeout the link is
 //! given up; the answers tell whether the peer or only the link is bad. Late timers stretch all waits (after Lifeguard,
 //! Dadgar et al. 2018), because then this node is probably the slow one.
+//!
+//! An idle link of a node in low-power mode is pinged rarely; see `pace`.
 
 mod events;
+mod pace;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use self::pace::{Pace, resting_period};
 use crate::mesh::gossip::HeartbeatMessage;
-use crate::mesh::record::Direction;
+use crate::mesh::low_power::PowerMode;
+use crate::mesh::record::{Direction, Record};
 use crate::mesh::seeded_rng::SeededRng;
 use crate::mesh::{Core, NodeId, Time};
 
@@ -49,6 +54,11 @@ const OUTLIER: u32 = 4;
 const REPORT_EVERY: Duration = Duration::from_secs(5);
 /// Maximum number of neighbors that wait for our answer about one peer.
 const ASKERS_MAX: usize = 16;
+/// Answers on a low-power link may take this many times as long, because a radio or a machine has to wake up first.
+const LOW_POWER_PATIENCE: u32 = 3;
+/// On a resting link, smaller changes of the round trip are not reported. They come from the time that the two machines
+/// need to wake up, and announcing them would wake all nodes.
+const RESTING_NOISE_US: u32 = 20_000;
 
 /// A link, and when its peer was heard.
 #[derive(Debug)]
@@ -77,13 +87,19 @@ struct MonitoredLink {
     askers: Vec<NodeId>,
     /// When a person asked for the round trip.
     probe: Option<Time>,
+    pace: Pace,
 }
 
 impl MonitoredLink {
-    /// Whether the round trip has changed by an eighth, or was not reported for some time.
-    fn has_news(&self, now: Time) -> bool {
+    /// Whether the round trip has changed by an eighth, or was not reported for some time. If the link `rests`, only
+    /// large changes count.
+    fn has_news(&self, now: Time, rests: bool) -> bool {
         self.reported.is_none_or(|(rtt_us, at)| {
-            self.srtt_us.abs_diff(rtt_us) >= rtt_us / 8 || now.since(at) >= REPORT_EVERY
+            let change = self.srtt_us.abs_diff(rtt_us);
+            if rests {
+                return change >= (rtt_us / 2).max(RESTING_NOISE_US);
+            }
+            change >= rtt_us / 8 || now.since(at) >= REPORT_EVERY
         })
     }
 }
@@ -137,13 +153,14 @@ impl FailureDetector {
 
     /// How long a ping may be unanswered before the peer becomes suspect.
     fn suspect_after(&self, now: Time, link: &MonitoredLink) -> Duration {
-        self.patience(match link.accepted {
+        let wait = match link.accepted {
             // A neighbor that has heard the peer within `FRESH` vouches for it. Neighbors are asked after a wait of the
             // same length, so that they have heard the peer after our ping.
             _ if self.is_given_up(now, link) => FRESH,
             true => SUSPECT_AFTER,
-            false => ACCEPT_WITHIN,
-        })
+            false => return self.patience(ACCEPT_WITHIN),
+        };
+        self.patience_with(link, wait)
     }
 
     /// Whether another node has lately given up its link with the peer.
@@ -156,13 +173,69 @@ impl FailureDetector {
         wait * (1 + self.health)
     }
 
+    /// Like [`FailureDetector::patience`], and stretches the wait further on a low-power link.
+    fn patience_with(&self, link: &MonitoredLink, wait: Duration) -> Duration {
+        let factor = if link.pace.is_low_power(&self.policy) { LOW_POWER_PATIENCE } else { 1 };
+        self.patience(wait) * factor
+    }
+
+    /// Moves the next ping on a link forward if the link has stopped resting. `rested` says whether it rested before.
+    fn resume_pings(&mut self, now: Time, peer: &NodeId, rested: bool) {
+        let soon = now + self.period();
+        let Some(link) = self.links.get_mut(peer) else { return };
+        if rested && !link.pace.rests(now, &self.policy) {
+            link.next_ping = link.next_ping.min(soon);
+        }
+    }
+
+    /// Changes the pace of a link, if there is one.
+    fn change_pace(&mut self, now: Time, peer: &NodeId, change: impl FnOnce(&mut Pace, &Policy)) {
+        let Some(link) = self.links.get_mut(peer) else { return };
+        let rested = link.pace.rests(now, &self.policy);
+        change(&mut link.pace, &self.policy);
+        self.resume_pings(now, peer, rested);
+    }
+
+    fn read_card(&mut self, now: Time, record: &Record) {
+        let Some(card) = record.card() else { return };
+        self.change_pace(now, &record.id(), |pace, _| {
+            pace.set_peer_mode(card.ver, PowerMode::of(card));
+        });
+    }
+
+    fn low_power_peers(&self) -> Vec<NodeId> {
+        let low_power = self.links.iter().filter(|(_, link)| link.pace.is_low_power(&self.policy));
+        low_power.map(|(peer, _)| *peer).collect()
+    }
+
+    /// Pings the peers on low-power links, unless a ping is under way.
+    fn check_links(&mut self, now: Time, out: &mut Vec<Effect>) {
+        for peer in self.low_power_peers() {
+            if self.links.get(&peer).is_some_and(|link| link.unanswered.is_none()) {
+                self.ping(now, peer, out);
+            }
+        }
+    }
+
+    fn configure(&mut self, now: Time, policy: Policy) {
+        let low_power = self.low_power_peers();
+        self.policy = policy;
+        for peer in low_power {
+            self.resume_pings(now, &peer, true);
+        }
+    }
+
     fn ping(&mut self, now: Time, peer: NodeId, out: &mut Vec<Effect>) {
-        let wait = self.period();
-        let wait = self.rng.between(wait * 9 / 10, wait);
+        let period = self.period();
+        let wait = self.rng.between(period * 9 / 10, period);
         let Some(link) = self.links.get_mut(&peer) else { return };
         link.unanswered.get_or_insert(now);
         link.pinged = Some(now);
-        link.next_ping = now + wait;
+        link.next_ping = if link.pace.rests(now, &self.policy) {
+            now.next_multiple_of(resting_period(&self.policy).max(period))
+        } else {
+            now + wait
+        };
         out.push(Effect::Send {
             peer,
             beat: HeartbeatMessage::Ping { sent_us: 0, rtt_us: link.srtt_us, root: 0 },
@@ -181,11 +254,17 @@ impl FailureDetector {
         self.heard(peer, at, out);
         let period = self.period();
         let Some(link) = self.links.get_mut(&peer) else { return };
+        let rests = link.pace.rests(now, &self.policy);
         if link.dir == Direction::In {
             // The peer dialled this link, so the peer pings. This node pings only if the peer's next ping is late. A
             // peer with many links pings less often, so the next ping is expected after the same gap as the last one.
             let gap = link.beat_at.map_or(period, |before| now.since(before));
-            link.next_ping = now + gap.clamp(period, period * 3) * 9 / 8;
+            let expected = if rests {
+                resting_period(&self.policy).max(period)
+            } else {
+                gap.clamp(period, period * 3)
+            };
+            link.next_ping = now + expected * 9 / 8;
             link.beat_at = Some(now);
         }
         if let Some(rtt_us) = rtt_us {
@@ -204,7 +283,7 @@ impl FailureDetector {
                 _ => rtt_us,
             };
             link.srtt_us = link.srtt_us.max(1);
-            if link.has_news(now) {
+            if link.has_news(now, rests) {
                 link.reported = Some((link.srtt_us, now));
                 out.push(Effect::Measured { peer, rtt_us: link.srtt_us });
             }
@@ -263,7 +342,8 @@ impl FailureDetector {
 
     /// Records the answer of a neighbor: how long ago the neighbor heard a peer, or none if it does not hear the peer.
     fn answered(&mut self, now: Time, witness: NodeId, target: NodeId, age_ms: Option<u32>) {
-        let hold = self.patience(self.policy.timeout);
+        let Some(link) = self.links.get(&target) else { return };
+        let hold = self.patience_with(link, self.policy.timeout);
         let Some(link) = self.links.get_mut(&target) else { return };
         let (Some(suspicion), Some(sent)) = (&mut link.suspicion, link.unanswered) else { return };
         let age = age_ms.map(|ms| Duration::from_millis(u64::from(ms)));
@@ -288,6 +368,8 @@ impl FailureDetector {
         }
         out.push(Effect::Witnesses { of: peer });
         self.ping(now, peer, out);
+        // This node may be cut off, and resting links would show that only much later.
+        self.check_links(now, out);
     }
 
     /// Asks some of our neighbors whether they hear a suspect peer. `witnesses` are the nodes with links to that peer.
@@ -322,9 +404,9 @@ impl FailureDetector {
         } else if self.is_given_up(now, link) && !vouched {
             // Another node has already waited for the whole timeout. But perhaps only the link of that node is bad, so
             // this node still waits for an answer to its own ping and for the answers of its neighbors.
-            self.patience(SECOND_LOOK).min(cap)
+            self.patience_with(link, SECOND_LOOK).min(cap)
         } else {
-            self.patience(self.policy.timeout).min(cap)
+            self.patience_with(link, self.policy.timeout).min(cap)
         }
     }
 
@@ -431,6 +513,7 @@ impl Core for FailureDetector {
                     given_up: None,
                     askers,
                     probe,
+                    pace: Pace::new(now, &self.policy),
                 };
                 self.links.insert(peer, link);
             }
@@ -447,7 +530,10 @@ impl Core for FailureDetector {
             Event::HeartbeatReceived { peer, at, rtt_us } => {
                 self.heartbeat(now, peer, at, rtt_us, out)
             }
-            Event::Alive { peer, at } => self.heard(peer, at, out),
+            Event::Alive { peer, at } => {
+                self.heard(peer, at, out);
+                self.change_pace(now, &peer, |pace, policy| pace.data_arrived(at, policy));
+            }
             Event::FromPeer { peer, beat: HeartbeatMessage::Ask { target } } => {
                 self.asked(now, peer, target, out);
             }
@@ -468,7 +554,14 @@ impl Core for FailureDetector {
                     out.push(Effect::Probed { peer, rtt_us: None });
                 }
             }
-            Event::Configure(policy) => self.policy = policy,
+            Event::Cards(cards) => cards.iter().for_each(|card| self.read_card(now, card)),
+            Event::CheckLinks => self.check_links(now, out),
+            Event::CompareGraphs => {
+                for peer in self.low_power_peers() {
+                    self.change_pace(now, &peer, |pace, policy| pace.activate(now, policy));
+                }
+            }
+            Event::Configure(policy) => self.configure(now, policy),
         }
         self.plan(now);
     }

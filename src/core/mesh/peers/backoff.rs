@@ -53,7 +53,7 @@ impl Backoff {
         at_least: Duration,
         rng: &mut SeededRng,
     ) -> Duration {
-        let (shortest, longest) = policy.peers.delays();
+        let (shortest, longest) = policy.delays();
         let long_lost = !is_pinned && self.fails > policy.peers.attempts_max;
         let longest = if long_lost { longest * LONG_LOST } else { longest };
         self.next((shortest, longest), rng).max(at_least.min(longest))

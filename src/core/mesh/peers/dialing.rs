@@ -545,7 +545,7 @@ impl Peers {
     /// minute, other nodes take this role.
     pub(super) fn heal(&mut self, now: Time) {
         // In a partial mesh, the core `Topology` advises which lost node to dial.
-        if !self.status.heals(now) || self.status.partial {
+        if !self.status.heals(now, self.policy.low_power) || self.status.partial {
             return;
         }
         let minute = self.known.calendar.unix_ms(now) / 60_000;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::policy::LOW_POWER_DELAY;
 use crate::mesh::Time;
 use crate::mesh::record::Record;
 
@@ -90,10 +91,10 @@ impl LocalStatus {
     }
 
     /// Whether it is time to dial a lost peer. If so, plans the next time.
-    pub(super) fn heals(&mut self, now: Time) -> bool {
+    pub(super) fn heals(&mut self, now: Time, low_power: bool) -> bool {
         let due = self.next_heal().is_some_and(|at| now >= at);
         if due {
-            self.next_heal = now + HEAL_EVERY;
+            self.next_heal = now + if low_power { LOW_POWER_DELAY } else { HEAL_EVERY };
         }
         due
     }

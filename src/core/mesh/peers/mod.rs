@@ -114,7 +114,7 @@ impl Peers {
                 PeerAddresses::recalled(&entry.addrs, |at| book.addr_pins.contains_key(at));
             peer.dials.next = Some(if entry.anchor { Time(0) } else { Time(0) + later });
         }
-        let mut seeds = Seeds::new(&home, policy.peers.delays());
+        let mut seeds = Seeds::new(&home, policy.delays());
         seeds.pin(&book.addr_pins);
         let mut conns = Connections::new(policy.outgoing.dials_per_second);
         conns.set_proxy(policy.proxy.clone());
@@ -275,7 +275,7 @@ impl Core for Peers {
             Event::Configure(policy) => {
                 self.conns.set_dials_per_second(policy.outgoing.dials_per_second);
                 self.conns.set_proxy(policy.proxy.clone());
-                self.seeds.set_delay(policy.peers.delays());
+                self.seeds.set_delay(policy.delays());
                 self.policy = policy;
                 self.enforce_rules(now, out);
                 self.reconsider(now);

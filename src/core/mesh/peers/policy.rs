@@ -9,6 +9,9 @@ use crate::mesh::neighbor_selection::NeighborPolicy;
 use crate::mesh::proxy::Proxy;
 use crate::mesh::trust::TrustRules;
 
+/// In low-power mode, the wait between dials to a node that does not answer grows at least to this.
+pub(super) const LOW_POWER_DELAY: Duration = Duration::from_secs(120);
+
 /// The settings of the core. They may change while it runs.
 #[derive(Clone, Debug)]
 pub struct Policy {
@@ -24,6 +27,16 @@ pub struct Policy {
     pub plan: NeighborPolicy,
     /// The proxy for dials to public addresses, if there is one.
     pub proxy: Option<Arc<Proxy>>,
+    /// Whether this node is in low-power mode. It then dials absent nodes less often.
+    pub low_power: bool,
+}
+
+impl Policy {
+    /// Minimum and maximum wait before a peer is dialled again.
+    pub(super) fn delays(&self) -> (Duration, Duration) {
+        let PeerPolicy { delay, delay_max, .. } = self.peers;
+        (delay, if self.low_power { delay_max.max(LOW_POWER_DELAY) } else { delay_max })
+    }
 }
 
 /// The section `[network.controller.incoming]` of the settings.
@@ -70,11 +83,4 @@ pub struct PeerPolicy {
     /// Maximum number of banned ids.
     #[serde(rename = "max_banned_count")]
     pub banned_max: usize,
-}
-
-impl PeerPolicy {
-    /// Minimum and maximum wait before a peer is dialled again.
-    pub(super) fn delays(&self) -> (Duration, Duration) {
-        (self.delay, self.delay_max)
-    }
 }

@@ -19,6 +19,7 @@ fn policy() -> Policy {
         degree_max: 128,
         plan: FULL,
         carries: true,
+        low_power: false,
     }
 }
 
@@ -332,7 +333,14 @@ fn records_of_unknown_nodes_are_bounded_however_many_links_bring_them() {
         records_per_second: 1,
         forget_after: Duration::from_secs(86_400),
     };
-    let policy = Policy { period: None, limits, degree_max: 128, plan: FULL, carries: true };
+    let policy = Policy {
+        period: None,
+        limits,
+        degree_max: 128,
+        plan: FULL,
+        carries: true,
+        low_power: false,
+    };
     topology.handle(now, Event::Configure(policy), &mut Vec::new());
     let mut dropped = Vec::new();
     for link in 0..3u8 {

@@ -3,9 +3,13 @@ use std::time::Duration;
 use super::*;
 use crate::mesh::failure_detector::{Effect, Event, FailureDetector, Policy};
 use crate::mesh::gossip::HeartbeatMessage;
+use crate::mesh::record::{Card, Record, SLOW_HEARTBEATS};
 use crate::mesh::{Core, Time};
+use crate::wire::bounded::Text;
 
 const MS: u64 = 1000;
+const POLICY: Policy =
+    Policy { period: Duration::from_secs(1), timeout: Duration::from_secs(3), low_power: false };
 
 /// A failure detector in a full mesh, with a clock. This node has dialled a link to each of `peers`.
 struct Bench {
@@ -24,7 +28,7 @@ struct Bench {
 
 impl Bench {
     fn new(peers: &[u8]) -> Bench {
-        let policy = Policy { period: Duration::from_secs(1), timeout: Duration::from_secs(3) };
+        let policy = POLICY;
         let mut bench = Bench {
             pulse: FailureDetector::new(policy, 7),
             now: Time(0),
@@ -297,7 +301,7 @@ fn lateness_stretches_every_wait_and_wears_off() {
 #[test]
 fn the_first_ping_replaces_what_the_handshake_took_and_an_acceptor_believes_the_dialler() {
     let rtt = |dir: Direction, heard: &[u32]| {
-        let policy = Policy { period: Duration::from_secs(1), timeout: Duration::from_secs(3) };
+        let policy = POLICY;
         let mut pulse = FailureDetector::new(policy, 7);
         let (mut out, peer) = (Vec::new(), id(1));
         pulse.handle(Time(0), Event::LinkUp { peer, dir, rtt_us: 5000 }, &mut out);
@@ -329,7 +333,7 @@ fn the_first_ping_replaces_what_the_handshake_took_and_an_acceptor_believes_the_
 
 #[test]
 fn a_round_trip_that_hardly_changes_is_reported_now_and_then() {
-    let policy = Policy { period: Duration::from_secs(1), timeout: Duration::from_secs(3) };
+    let policy = POLICY;
     let (mut pulse, peer) = (FailureDetector::new(policy, 7), id(1));
     pulse.handle(Time(0), Event::LinkUp { peer, dir: Direction::In, rtt_us: 0 }, &mut Vec::new());
     let mut reported = |second: u64, rtt_us: u32| {
@@ -341,4 +345,83 @@ fn a_round_trip_that_hardly_changes_is_reported_now_and_then() {
     assert!((1..5).all(|second| !reported(second, 810)));
     assert!(reported(5, 810));
     assert!(reported(6, 1000), "a change is reported at once");
+}
+
+/// A detector in low-power mode whose links have come to rest. The peers support the mode, except `released`.
+fn low_power(peers: &[u8], released: &[u8]) -> Bench {
+    let mut b = Bench::new(peers);
+    b.tell(Event::Configure(Policy { low_power: true, ..POLICY }));
+    for peer in peers {
+        b.tell(tagged(*peer, 1, if released.contains(peer) { "" } else { SLOW_HEARTBEATS }));
+    }
+    b.run_to(46_000);
+    b.pinged.clear();
+    b
+}
+
+/// A card of a peer with these tags arrives.
+fn tagged(peer: u8, seq: u64, tags: &str) -> Event {
+    let plain = Card::clone(card(peer, seq).card().expect("a card"));
+    let card = Card { tags: Text::first_of(tags), ..plain };
+    Event::Cards(vec![Record::sign(card.into(), &node(peer))])
+}
+
+#[test]
+fn resting_links_share_one_wake_up_and_a_released_peer_keeps_its_heartbeats() {
+    let mut b = low_power(&[1, 2], &[]);
+    assert_eq!(b.pulse.next_wake(), Some(Time(90_000 * MS)));
+    b.run_to(90_000);
+    assert_eq!(b.pinged, [1, 2]);
+    assert_eq!(b.pulse.next_wake(), Some(Time(135_000 * MS)));
+
+    let mut b = low_power(&[1, 2], &[2]);
+    b.run_to(136_000);
+    assert_eq!(b.pings(1), 2);
+    assert!(b.pings(2) >= 90, "{}", b.pings(2));
+}
+
+#[test]
+fn only_the_newest_card_of_a_peer_says_whether_its_link_rests() {
+    let mut b = Bench::new(&[1]);
+    b.tell(tagged(1, 2, "slow-heartbeats low-power"));
+    b.tell(tagged(1, 1, "slow-heartbeats"));
+    b.run_to(46_000);
+    assert!(b.pings(1) <= 8, "{}", b.pings(1));
+    b.pinged.clear();
+    b.tell(tagged(1, 3, "slow-heartbeats"));
+    b.run_to(56_000);
+    assert!(b.pings(1) >= 10, "{}", b.pings(1));
+}
+
+#[test]
+fn a_transfer_wakes_a_resting_link_and_a_single_record_does_not() {
+    let mut b = low_power(&[1], &[]);
+    b.tell(Event::Alive { peer: id(1), at: b.now });
+    b.tell(Event::Alive { peer: id(1), at: b.now });
+    b.run_to(60_000);
+    assert_eq!(b.pings(1), 0);
+    for ms in (60_000..70_000).step_by(250) {
+        b.run_to(ms);
+        b.tell(Event::Alive { peer: id(1), at: b.now });
+    }
+    assert!(b.pings(1) >= 9, "{} pings: the sender hears nothing else of us", b.pings(1));
+    b.run_to(80_000);
+    assert_eq!(b.pulse.next_wake(), Some(Time(90_000 * MS)));
+}
+
+#[test]
+fn after_a_change_of_network_a_resting_link_is_checked_at_once_and_given_more_time() {
+    let mut b = low_power(&[1], &[]);
+    b.answering.clear();
+    b.tell(Event::CheckLinks);
+    b.run_to(80_000);
+    assert_eq!(b.silent, [(1, false, 55_000)]);
+}
+
+#[test]
+fn a_node_that_is_cut_off_loses_its_resting_links_together_with_the_others() {
+    let mut b = low_power(&[1, 2], &[2]);
+    b.answering.clear();
+    b.run_to(60_000);
+    assert_eq!(b.silent.len(), 2, "{:?}", b.silent);
 }

@@ -42,6 +42,7 @@ pub(super) fn core(n: usize, nodes_max: usize) -> Topology {
         degree_max: 128,
         plan: PARTIAL,
         carries: true,
+        low_power: false,
     };
     Topology::new(identity, policy, Arc::new(Hashed(key(n))))
 }

@@ -27,6 +27,7 @@ pub(super) fn policy() -> Policy {
         },
         plan: FULL,
         proxy: None,
+        low_power: false,
     }
 }
 

@@ -125,6 +125,17 @@ impl Announcer {
         }
     }
 
+    pub(super) fn is_low_power(&self) -> bool {
+        self.own.card.low_power
+    }
+
+    /// Puts on our card whether we are in low-power mode.
+    pub(super) fn set_low_power(&mut self, now: Time, low_power: bool, links: &Links) {
+        if low_power != std::mem::replace(&mut self.own.card.low_power, low_power) {
+            self.card_changed(now, COALESCE, links);
+        }
+    }
+
     /// Puts on our card the addresses where we can be dialled.
     pub(super) fn set_addrs(&mut self, now: Time, addrs: Vec<SocketAddr>, links: &Links) -> bool {
         let before = std::mem::replace(&mut self.own.card.addrs, addrs);

@@ -138,6 +138,8 @@ pub enum Effect {
         /// The peer. It may have failed.
         peer: NodeId,
     },
+    /// Records have come that a neighbor on a low-power link may get only by anti-entropy.
+    CompareGraphs,
     /// A ping or shout came in.
     BroadcastReceived(ReceivedBroadcast),
     /// A node that cannot dial us asks us to dial it.
@@ -197,6 +199,8 @@ pub struct Policy {
     pub plan: NeighborPolicy,
     /// Whether we pass streams on between nodes that have no link.
     pub carries: bool,
+    /// Whether this node is in low-power mode. It then sends no periodic pings.
+    pub low_power: bool,
 }
 
 /// The identity of this node for one run of the daemon.

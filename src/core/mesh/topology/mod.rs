@@ -27,6 +27,7 @@ use crate::mesh::dial_back::DialBacks;
 use crate::mesh::gossip::Gossip;
 use crate::mesh::graph::Graph;
 use crate::mesh::links::Links;
+use crate::mesh::low_power::PowerMode;
 use crate::mesh::neighbor_selection::NeighborSelection;
 use crate::mesh::plumtree::{Plumtree, PlumtreeCounters};
 use crate::mesh::record::{CAST_BYTES_MAX, Crypto, Direction, Record, SignedCard, SignedRecord};
@@ -73,6 +74,7 @@ impl Topology {
         let dial_backs = DialBacks::new(crypto.clone(), identity.card.network.clone());
         let mut own = OwnRecords::new(identity, crypto.clone());
         own.card.carries = policy.carries;
+        own.card.low_power = policy.low_power;
         let capacity = selection.capacity(0);
         let announcer = Announcer::new(own, &mut graph, &mut links, capacity, &mut rng);
         let mut topology = Topology {
@@ -201,13 +203,29 @@ impl Topology {
             self.plumtree.publish(now, &record, &self.graph);
             return self.plumtree.keep(record);
         }
-        if shout || !self.pinger.can_wait() {
+        if shout {
             return self.send_all(|| Gossip::Cast(record.signed().clone()), out);
         }
-        out.extend(self.links.peers().map(|peer| {
+        for peer in self.links.peers().copied().filter(|peer| !self.saves_power_with(peer)) {
             let gossip = Gossip::Cast(record.signed().clone());
-            Effect::SendWithHeartbeat { peer: *peer, gossip }
-        }));
+            out.push(if self.pinger.can_wait() {
+                Effect::SendWithHeartbeat { peer, gossip }
+            } else {
+                Effect::Send { peer, gossip }
+            });
+        }
+    }
+
+    /// Whether the link with this neighbor is a low-power link, which carries no periodic pings.
+    fn saves_power_with(&self, peer: &NodeId) -> bool {
+        let card = self.graph.card(peer).and_then(Record::card);
+        let own = PowerMode::own(self.announcer.is_low_power());
+        card.is_some_and(|card| own.saves_power_with(PowerMode::of(card)))
+    }
+
+    /// When to send our next periodic ping.
+    fn next_ping(&self) -> Option<Time> {
+        Some(self.pinger.next_at()).filter(|_| !self.announcer.is_low_power())
     }
 
     fn send_all(&self, gossip: impl Fn() -> Gossip, out: &mut Vec<Effect>) {
@@ -268,7 +286,12 @@ impl Topology {
     fn measured(&mut self, now: Time, peer: &NodeId, rtt_us: u32) {
         self.confirm_link(now, peer);
         self.plumtree.measured(peer, rtt_us);
-        if self.links.measured(now, peer, rtt_us, self.graph.live_count()) {
+        if !self.links.measured(now, peer, rtt_us, self.graph.live_count()) {
+            return;
+        }
+        // A changed round trip is no reason to wake a low-power link. It is announced with the next link state.
+        let is_first = self.links.get(peer).is_some_and(|link| link.rtt_us() == 0);
+        if is_first || !self.links.peers().any(|peer| self.saves_power_with(peer)) {
             self.announcer.links_changed(now, &self.graph);
         }
     }
@@ -307,6 +330,7 @@ impl Topology {
         self.graph.set_limits(policy.limits);
         self.pinger.configure(now, policy.period);
         self.announcer.set_carries(now, policy.carries, &self.links);
+        self.announcer.set_low_power(now, policy.low_power, &self.links);
         self.links.configure(policy.limits);
         self.selection.configure(policy.plan, policy.degree_max);
     }
@@ -388,7 +412,7 @@ impl Core for Topology {
         let timers = [
             self.announcer.next_wake(),
             self.derivations.next_at(),
-            Some(self.pinger.next_at()),
+            self.next_ping(),
             self.next_review(),
             self.plumtree.next_wake(),
             self.router.next_wake(),
@@ -410,7 +434,7 @@ impl Core for Topology {
         if self.derivations.next_at().is_some_and(|at| now >= at) {
             self.derive(now, out);
         }
-        if now >= self.pinger.next_at() {
+        if self.next_ping().is_some_and(|at| now >= at) {
             self.ping(now, out);
         }
         let map = RouteMap { graph: &self.graph, links: &self.links };

@@ -8,7 +8,7 @@ use super::{Effect, Identity};
 use crate::mesh::neighbor_selection::LinkCapacity;
 use crate::mesh::record::{
     ADDRS_MAX, Broadcast, CAPABILITIES, CARD_KEYS_BYTES_MAX, CARRIES, CAST_BYTES_MAX, Card, Crypto,
-    EPOCH_MAX, LINKS_MAX, LOST_MAX, LinkEntry, LinkState, Record, RecordBody,
+    EPOCH_MAX, LINKS_MAX, LOST_MAX, LOW_POWER, LinkEntry, LinkState, Record, RecordBody,
 };
 use crate::mesh::{NodeId, Time, Ver};
 use crate::wire::bounded::{Blob, List, Text};
@@ -31,6 +31,7 @@ pub(super) struct CardContent {
     /// Tags about the member list.
     pub(super) member_tags: Text<1024>,
     pub(super) carries: bool,
+    pub(super) low_power: bool,
     pub(super) leaving: bool,
 }
 
@@ -67,9 +68,11 @@ impl OwnRecords {
     /// Signs our card. `now_ms`: the time of day, Unix milliseconds.
     pub(super) fn sign_card(&mut self, now_ms: u64) -> Record {
         let ver = self.next_ver();
-        let CardContent { addrs, keys, tags, member_tags, carries, leaving } = &self.card;
+        let CardContent { addrs, keys, tags, member_tags, carries, low_power, leaving } =
+            &self.card;
         let carries = carries.then_some(CARRIES);
-        let capabilities = CAPABILITIES.into_iter().chain(carries);
+        let capabilities =
+            CAPABILITIES.into_iter().chain(carries).chain(low_power.then_some(LOW_POWER));
         // If the tags do not fit, the oldest successors are left out.
         let mut words: Vec<&str> = capabilities.chain(member_tags.split_whitespace()).collect();
         let first_successor = words.len();

@@ -68,6 +68,7 @@ impl Topology {
         records: Vec<Arc<SignedRecord>>,
         out: &mut Vec<Effect>,
     ) {
+        let mut may_be_missed = false;
         for signed in records {
             let author = NodeId::of_key(&signed.key);
             let unknown = !self.graph.is_known(&author) && author != peer;
@@ -80,6 +81,7 @@ impl Topology {
             self.plumtree.arrived(now, &record);
             if !self.is_partial() {
                 self.pass_on(&record, out);
+                may_be_missed = may_be_missed || self.low_power_peer_may_miss(&record, &peer);
             } else if record.id() == peer {
                 self.plumtree.relay(now, &record, 1, &peer, &self.graph);
             } else if self.plumtree.may_relay(now, &record) {
@@ -90,6 +92,17 @@ impl Topology {
                 self.plumtree.announce(now, &record, whom);
             }
         }
+        if may_be_missed {
+            out.push(Effect::CompareGraphs);
+        }
+    }
+
+    /// Whether a neighbor on a low-power link may miss a record that came `from` another neighbor, because it has no
+    /// link with the record's author.
+    fn low_power_peer_may_miss(&self, record: &Record, from: &NodeId) -> bool {
+        let author = record.id();
+        let mut others = self.links.peers().filter(|peer| *peer != from && **peer != author);
+        others.any(|peer| !self.graph.lists(&author, peer) && self.saves_power_with(peer))
     }
 
     /// Handles records that a neighbor pushes over the broadcast tree.
@@ -267,7 +280,9 @@ impl Topology {
             return self.plumtree.keep(record);
         }
         for peer in cut_off_from(&from, &self.graph, &self.links) {
-            out.push(Effect::Send { peer, gossip: Gossip::Cast(signed.clone()) });
+            if broadcast.shout || !self.saves_power_with(&peer) {
+                out.push(Effect::Send { peer, gossip: Gossip::Cast(signed.clone()) });
+            }
         }
     }
 

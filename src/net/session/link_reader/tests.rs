@@ -8,6 +8,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::*;
 use crate::mesh::NodeId;
+use crate::net::cadence::Cadence;
 use crate::net::counted::Counted;
 use crate::net::lanes::Lanes;
 use crate::net::session::Clock;
@@ -84,6 +85,7 @@ impl Path {
                 network: Text::default(),
                 secret: Vec::new(),
                 clock: Clock::new(),
+                cadence: Cadence::new(Clock::new(), false),
                 root: AtomicU64::new(0),
                 counters: Arc::default(),
             },

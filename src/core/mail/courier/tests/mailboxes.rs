@@ -3,6 +3,7 @@
 use super::letters::taken;
 use super::world::*;
 use crate::mail::event::Draft;
+use crate::mail::frame::MailFrame;
 use crate::mail::keys::MailKeys;
 use crate::mail::rows::{LetterState, Shards};
 
@@ -328,4 +329,19 @@ fn a_reader_that_dies_while_it_fetches_loses_nothing() {
         w.start(0);
         w.run_until(secs(60), World::all_delivered);
     }
+}
+
+#[test]
+fn a_mailbox_in_low_power_mode_is_polled_twice_an_hour_and_others_every_minute() {
+    let (mut w, _) = with_boxes(3, 2, 1);
+    w.low_power.insert(2);
+    w.news();
+    w.run_for(secs(10));
+    w.nodes[0].frames.clear();
+    w.run_for(secs(3600));
+    let polls = |mailbox: usize| {
+        let sent = w.nodes[0].frames.iter().filter(|(peer, _)| *peer == id(mailbox));
+        sent.filter(|(_, frame)| matches!(frame, MailFrame::Fetch { .. })).count()
+    };
+    assert_eq!((polls(1), polls(2)), (60, 2));
 }

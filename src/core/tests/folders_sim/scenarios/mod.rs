@@ -5,6 +5,7 @@ mod backlog;
 mod causality;
 mod deletions;
 mod greetings;
+mod low_power;
 mod offers;
 mod on_demand;
 mod privacy;

@@ -50,6 +50,8 @@ pub struct Setup {
     pub relay: Option<usize>,
     /// Whether the clocks disagree by up to two hours.
     pub skewed: bool,
+    /// All machines are in low-power mode.
+    pub low_power: bool,
 }
 
 /// A kind of disk operation.

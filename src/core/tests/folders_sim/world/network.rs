@@ -5,7 +5,7 @@ use std::sync::Arc;
 use kith_core::folders::event::Event;
 use kith_core::folders::frame::FolderFrame;
 use kith_core::mesh::Ver;
-use kith_core::mesh::record::{Card, FOLDERS, HISTORY, SHARING};
+use kith_core::mesh::record::{Card, FOLDERS, HISTORY, LOW_POWER, SHARING, SLOW_HEARTBEATS};
 use kith_core::mesh::view::{NodeState, NodeView, View};
 use kith_core::pieces::frame::Reject;
 use kith_core::wire::bounded::Text;
@@ -43,8 +43,11 @@ impl World {
         let nodes = self.all().map(|other| {
             let machine = &self.machines[other];
             let modern = !machine.legacy && !self.machines[i].legacy;
-            let tags =
+            let mut tags =
                 if modern { format!("{FOLDERS} {HISTORY} {SHARING}") } else { FOLDERS.into() };
+            if self.setup.low_power {
+                tags += &format!(" {SLOW_HEARTBEATS} {LOW_POWER}");
+            }
             let ver = Ver { epoch: machine.boot, ..Ver::default() };
             let card = Arc::new(Card { ver, tags: Text::first_of(&tags), ..Card::default() });
             let alive = self.is_reachable(i) && self.is_reachable(other);

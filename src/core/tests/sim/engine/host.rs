@@ -45,6 +45,8 @@ pub struct Host {
     pub plan: NeighborPolicy,
     /// The error of the host's clock, used from the next start on.
     pub skew: Skew,
+    /// Whether the host is in low-power mode from the next start on.
+    pub low_power: bool,
 }
 
 /// The error of a clock.
@@ -90,7 +92,11 @@ impl Default for Policies {
         Policies {
             peers: peers_policy(FULL),
             topology: topology_policy(FULL),
-            pulse: failure_detector::Policy { period: Duration::from_secs(1), timeout },
+            pulse: failure_detector::Policy {
+                period: Duration::from_secs(1),
+                timeout,
+                low_power: false,
+            },
             forwarder: forwarder::Policy { carried_max: 64, ..Default::default() },
         }
     }
@@ -129,6 +135,7 @@ pub fn peers_policy(plan: NeighborPolicy) -> peers::Policy {
         incoming: IncomingPolicy { links_max: 128, pending_max: 64, per_address_max: 16 },
         outgoing: OutgoingPolicy { dials_max: 16, dials_per_second: 64 },
         proxy: None,
+        low_power: false,
         peers: PeerPolicy {
             attempts_max: 4,
             delay: Duration::from_millis(250),
@@ -151,6 +158,7 @@ fn topology_policy(plan: NeighborPolicy) -> topology::Policy {
         degree_max: 128,
         plan,
         carries: true,
+        low_power: false,
     }
 }
 
@@ -171,6 +179,7 @@ impl Host {
             left: false,
             plan: FULL,
             skew: Skew::default(),
+            low_power: false,
         }
     }
 
@@ -214,13 +223,16 @@ impl Host {
         };
         let (mut peers, mut topology) = (policies.peers.clone(), policies.topology);
         (peers.plan, topology.plan) = (self.plan, self.plan);
+        peers.low_power = self.low_power;
+        topology.low_power = self.low_power;
+        let pulse = failure_detector::Policy { low_power: self.low_power, ..policies.pulse };
         self.process.insert(Box::new(Process {
             boot: self.boots,
             started: now,
             skew: self.skew,
             peers: Peers::new(home, peers, self.book.clone(), seed),
             topology: Topology::new(identity, topology, crypto),
-            pulse: FailureDetector::new(policies.pulse, seed ^ 1),
+            pulse: FailureDetector::new(pulse, seed ^ 1),
             forwarder: Forwarder::new(self.id, policies.forwarder.clone()),
             root: 0,
             links: BTreeMap::new(),

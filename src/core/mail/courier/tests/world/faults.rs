@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::kith::mail::courier::{Courier, LocalNode};
 use super::kith::mail::event::Event;
-use super::kith::mesh::record::{CAPABILITIES, Card};
+use super::kith::mesh::record::{CAPABILITIES, Card, LOW_POWER};
 use super::kith::mesh::view::{LinkView, NodeState, NodeView, View};
 use super::kith::wire::bounded::{Blob, List, Text};
 use super::{Due, World, id, ms, pair};
@@ -134,6 +134,7 @@ impl World {
     pub fn view(&self) -> View {
         let there = self.nodes.iter().enumerate().filter(|(_, node)| node.boot > 0);
         let capabilities = CAPABILITIES.join(" ");
+        let low_power = format!("{capabilities} {LOW_POWER}");
         let mut nodes: Vec<NodeView> = there
             .map(|(n, node)| NodeView {
                 id: id(n),
@@ -144,7 +145,13 @@ impl World {
                     relay: node.policy.relay.volunteer,
                     mailbox: node.policy.relay.mailbox,
                     keys: Blob::new(node.published.clone()).expect("keys fit a card"),
-                    tags: Text::first_of(if self.old.contains(&n) { "" } else { &capabilities }),
+                    tags: Text::first_of(if self.old.contains(&n) {
+                        ""
+                    } else if self.low_power.contains(&n) {
+                        &low_power
+                    } else {
+                        &capabilities
+                    }),
                     ..Card::default()
                 }),
             })

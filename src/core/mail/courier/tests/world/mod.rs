@@ -223,6 +223,8 @@ pub struct World {
     pub replay: String,
     /// Nodes of an older version, which knows no withdrawals and does not confirm read receipts.
     pub old: BTreeSet<usize>,
+    /// The nodes that are in low-power mode.
+    pub low_power: BTreeSet<usize>,
     pub links: BTreeMap<(usize, usize), u64>,
     /// When the last message from one node to another arrives.
     frames_until: BTreeMap<(usize, usize), Time>,
@@ -279,6 +281,7 @@ impl World {
             laws: Laws::default(),
             replay: String::new(),
             old: BTreeSet::new(),
+            low_power: BTreeSet::new(),
             links: BTreeMap::new(),
             frames_until: BTreeMap::new(),
             seed,

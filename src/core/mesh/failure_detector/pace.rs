@@ -1,0 +1,74 @@
+//! Decides when a link rests: it is a low-power link and nothing happens on it, so its heartbeats are rare.
+
+use std::time::Duration;
+
+use super::Policy;
+use crate::mesh::low_power::PowerMode;
+use crate::mesh::{Time, Ver};
+
+/// On a resting link, the time between heartbeats is this many times `heartbeat_period`.
+const RESTING_PERIODS: u32 = 45;
+/// A longer `heartbeat_period` does not stretch that time beyond this. Some NATs forget a connection after 4 minutes.
+const RESTING_PERIOD_MAX: Duration = Duration::from_secs(120);
+/// A link keeps the normal heartbeats for this many periods after it was last active.
+const ACTIVE_PERIODS: u32 = 5;
+/// Data that arrives within this time is a single burst, such as one record, and does not make a link active.
+const BURST: Duration = Duration::from_millis(200);
+
+/// Time between heartbeats on a resting link.
+pub(super) fn resting_period(policy: &Policy) -> Duration {
+    (policy.period * RESTING_PERIODS).min(RESTING_PERIOD_MAX)
+}
+
+/// The mode and the activity of one link.
+#[derive(Debug, Default)]
+pub(super) struct Pace {
+    peer_mode: PowerMode,
+    /// The version of the card that `peer_mode` is from.
+    card: Ver,
+    active_until: Time,
+    /// When the last burst of data began.
+    data_at: Option<Time>,
+}
+
+impl Pace {
+    /// The pace of a new link. It is active, so that its round trip is measured and the graphs are compared.
+    pub(super) fn new(now: Time, policy: &Policy) -> Pace {
+        let mut pace = Pace::default();
+        pace.activate(now, policy);
+        pace
+    }
+
+    /// Takes the peer's mode from a card, unless a newer card is known.
+    pub(super) fn set_peer_mode(&mut self, card: Ver, mode: PowerMode) {
+        if card >= self.card {
+            self.card = card;
+            self.peer_mode = mode;
+        }
+    }
+
+    pub(super) fn is_low_power(&self, policy: &Policy) -> bool {
+        PowerMode::own(policy.low_power).saves_power_with(self.peer_mode)
+    }
+
+    pub(super) fn rests(&self, now: Time, policy: &Policy) -> bool {
+        self.is_low_power(policy) && now >= self.active_until
+    }
+
+    pub(super) fn activate(&mut self, now: Time, policy: &Policy) {
+        self.active_until = now + policy.period * ACTIVE_PERIODS;
+    }
+
+    /// Notes that data has arrived. Data that keeps coming makes the link active: the peer's pings may wait behind it
+    /// for a long time, and then only our pings show the peer that this node is alive.
+    pub(super) fn data_arrived(&mut self, now: Time, policy: &Policy) {
+        let gap = self.data_at.map(|at| now.since(at));
+        if gap.is_some_and(|gap| gap < BURST) {
+            return;
+        }
+        self.data_at = Some(now);
+        if gap.is_some_and(|gap| gap <= policy.timeout) {
+            self.activate(now, policy);
+        }
+    }
+}

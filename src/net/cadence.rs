@@ -1,0 +1,62 @@
+//! The intervals of the daemon's periodic checks, which are longer in low-power mode.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use super::session::Clock;
+
+/// In low-power mode, the interval of checks that must not wait long.
+pub const SHORT: Duration = Duration::from_secs(15);
+/// In low-power mode, the interval of all other checks. Like the default time between heartbeats, it is a multiple of
+/// [`SHORT`].
+pub const LONG: Duration = Duration::from_secs(90);
+
+/// Says when a periodic check is due next. Clones share the mode.
+#[derive(Clone)]
+pub struct Cadence {
+    clock: Clock,
+    low_power: Arc<AtomicBool>,
+}
+
+impl Cadence {
+    /// A cadence that counts from the start of `clock`.
+    pub fn new(clock: Clock, low_power: bool) -> Cadence {
+        Cadence { clock, low_power: Arc::new(AtomicBool::new(low_power)) }
+    }
+
+    /// Switches the mode. Waits that have begun keep their length.
+    pub fn set_low_power(&self, low_power: bool) {
+        self.low_power.store(low_power, Ordering::Relaxed);
+    }
+
+    /// Whether the low-power mode is on.
+    pub fn is_low_power(&self) -> bool {
+        self.low_power.load(Ordering::Relaxed)
+    }
+
+    /// The wait before the next check: `normal`, or in low-power mode the time until the next multiple of `slow`. So
+    /// the checks on one thread share their wake-ups.
+    pub fn wait(&self, normal: Duration, slow: Duration) -> Duration {
+        if !self.is_low_power() {
+            return normal;
+        }
+        let now = self.clock.now();
+        now.next_multiple_of(slow).since(now)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn clones_follow_a_change_of_the_mode() {
+        let cadence = Cadence::new(Clock::new(), false);
+        let clone = cadence.clone();
+        let normal = Duration::from_secs(1000);
+        assert_eq!(clone.wait(normal, SHORT), normal);
+        cadence.set_low_power(true);
+        assert!((Duration::from_micros(1)..=SHORT).contains(&clone.wait(normal, SHORT)));
+    }
+}
