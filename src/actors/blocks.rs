@@ -14,6 +14,7 @@ use super::messages::WholeFrom;
 use super::worker::Workers;
 use crate::mesh::{Core, NodeId};
 use crate::net::buffers::{Buffer, BufferPool};
+use crate::net::lanes::{Flow, Payload};
 use crate::net::pending_requests::TooManyRequests;
 use crate::pieces::frame::Reject;
 use crate::wire::{BlockHeader, Frame};
@@ -21,11 +22,11 @@ use crate::wire::{BlockHeader, Frame};
 /// Unused buffers are freed once no buffer was taken for this long.
 const IDLE: Duration = Duration::from_secs(2);
 /// Maximum number of reads under way for one peer, including reads for cancelled requests. For open requests, the
-/// Folders core starts at most 8 reads at once, and the Exchange core at most 4.
-const READS_MAX: u32 = 8;
+/// Folders core starts at most 12 reads at once, and the Exchange core at most 4.
+const READS_MAX: u32 = 12;
 
 /// The result of reading a chunk.
-type Answer = Result<Buffer, Reject>;
+type Answer = Result<Payload, Reject>;
 
 /// A peer, and the number of a request.
 pub(super) type Key = (NodeId, u64);
@@ -171,28 +172,35 @@ impl<D: MovesBlocks> CoreActor<D> {
         Ok(())
     }
 
-    /// Reads a chunk of `bytes` bytes on a worker thread, then puts it into the peer's lane. If the request is
-    /// cancelled meanwhile, the chunk is dropped.
+    /// Reads a chunk of `bytes` bytes and compresses it on a worker thread, then puts it into the peer's lane. If the
+    /// request is cancelled meanwhile, the chunk is dropped.
     pub(super) fn read_block<S: Clone + Send + Sync + Unpin + 'static>(
         &mut self,
         key: Key,
-        (offset, bytes): (u32, u32),
+        (flow, offset, bytes): (Flow, u32, u32),
         workers: &Workers<S>,
         read: impl FnOnce(&S, &mut [u8]) -> Result<(), Reject> + Send + 'static,
         ctx: &mut Context<Self>,
     ) {
         let (peer, request) = key;
-        let Some(conn) = self.links.get(&peer).map(|link| link.conn) else { return };
+        let Some(link) = self.links.get(&peer) else { return };
+        let (conn, compressor) = (link.conn, link.lanes.compressor().clone());
         if !self.blocks().reading.begin(key, offset) {
             return self.later(D::read_failed(peer, request, Reject::Busy), ctx);
         }
         let mut buffer = self.take_buffer(bytes, ctx);
-        let call = move |store: &S| read(store, &mut buffer).map(|()| buffer);
+        let call = move |store: &S| {
+            read(store, &mut buffer)?;
+            Ok(match compressor.compress(&buffer) {
+                Some(compressed) => Payload { bytes: compressed.into(), decompressed: Some(bytes) },
+                None => Payload { bytes: Bytes::from_owner(buffer), decompressed: None },
+            })
+        };
         workers.run(ctx, call, move |actor: &mut Self, answer, ctx| {
             let ready = actor.blocks().reading.end(key, offset, answer);
             if actor.is_current(&peer, conn) {
                 for (offset, answer) in ready {
-                    if !actor.give_block(peer, BlockHeader { request, offset }, answer, ctx) {
+                    if !actor.give_block(peer, flow, BlockHeader { request, offset }, answer, ctx) {
                         return;
                     }
                 }
@@ -205,13 +213,14 @@ impl<D: MovesBlocks> CoreActor<D> {
     fn give_block(
         &mut self,
         peer: NodeId,
+        flow: Flow,
         header: BlockHeader,
         answer: Answer,
         ctx: &mut Context<Self>,
     ) -> bool {
         let request = header.request;
         let Some(link) = self.links.get(&peer) else { return false };
-        let sent = answer.map(|buffer| link.lanes.send_block(header, Bytes::from_owner(buffer)));
+        let sent = answer.map(|payload| link.lanes.send_chunk(flow, header, payload));
         let why = match sent {
             Ok(Ok(())) => return true,
             Ok(Err(error)) => {

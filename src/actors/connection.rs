@@ -29,7 +29,7 @@ use crate::members::Event as MembersEvent;
 use crate::mesh::failure_detector::Event as HeartbeatEvent;
 use crate::mesh::link_usage::LinkUsage;
 use crate::mesh::peers::{CloseReason, ConnectionEnd, Event as PeersEvent};
-use crate::mesh::record::{Crypto, Record};
+use crate::mesh::record::{COMPRESSION, Crypto, Record};
 use crate::mesh::token_bucket::TokenBucket;
 use crate::mesh::topology::Event as TopologyEvent;
 use crate::mesh::{ConnId, Core, Time};
@@ -94,6 +94,8 @@ pub struct Ports {
     pub stalled: Duration,
     /// Limits of the lanes.
     pub lanes: LaneLimits,
+    /// Whether file data is compressed for peers that can read it.
+    pub compression: bool,
 }
 
 /// The actor.
@@ -199,6 +201,9 @@ async fn linked(
         Link { peer: session.peer, conn, lanes: lanes.clone(), requests: Default::default() };
     let (card, rtt_us, local) = (session.card.clone(), session.rtt_us, session.local);
     let carried = local.is_none();
+    if ports.compression && card.card().is_some_and(|card| card.speaks(COMPRESSION)) {
+        lanes.compressor().enable();
+    }
     let asked = Handshaken { card, link: link.clone(), rtt_us, local };
     let verdict = ports.handshaken.send(asked).await;
     match verdict {

@@ -6,6 +6,7 @@ pub(super) mod events;
 mod requests;
 mod scans;
 mod sharing;
+mod staging;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,9 +15,10 @@ use actix::{ActorFutureExt, AsyncContext, Context, fut};
 use tokio::sync::watch;
 
 use self::commands::{Caller, Reply};
-use self::disk::{Batch, ReceivedPart};
+use self::disk::Batch;
 use self::events::Events;
-use super::blocks::{Blocks, MovesBlocks};
+use self::staging::{Answer, NewContent};
+use super::blocks::{Blocks, Key, MovesBlocks};
 use super::core_actor::{CoreActor, Driver};
 use super::cores::Cores;
 use super::gathering::Gathering;
@@ -29,6 +31,7 @@ use crate::hooks::Dispatcher;
 use crate::mesh::NodeId;
 use crate::mesh::peers::CloseReason;
 use crate::mesh::view::View;
+use crate::net::lanes::Flow;
 use crate::pieces::event as exchange;
 use crate::pieces::frame::Reject;
 use crate::settings::Settings;
@@ -40,6 +43,8 @@ use crate::wiring::{self, Signal};
 pub struct Ports {
     /// Reads the parts that peers request, and writes the parts that arrive.
     pub quick: Workers<FolderStore>,
+    /// Copies what large files have in common with files on this disk.
+    pub copying: Workers<FolderStore>,
     /// Writes changes to the disk, one batch after the other.
     pub writer: Workers<FolderStore>,
     /// Scans changed paths, and reads histories.
@@ -66,7 +71,9 @@ pub struct FoldersDriver {
     ports: Ports,
     store: FolderStore,
     blocks: Blocks,
-    gathering: Gathering<ReceivedPart>,
+    gathering: Gathering<Answer>,
+    /// The small files that are prepared after the current turn.
+    preparing: Vec<NewContent>,
     /// Whether the settings limit the speed of transfers. If so, the Exchange must know what folders transfer.
     limited: bool,
     /// What the next batch writes.
@@ -94,6 +101,7 @@ impl FoldersDriver {
             store,
             blocks: Blocks::default(),
             gathering: Gathering::default(),
+            preparing: Vec::new(),
             limited: limits.any(),
             batches: BTreeMap::new(),
             writing: false,
@@ -124,8 +132,13 @@ impl Folders {
     }
 
     /// Reserves a buffer and sends the request.
-    fn request(&mut self, peer: NodeId, frame: FolderFrame, bytes: u32, ctx: &mut Context<Self>) {
-        let FolderFrame::Ask { request, .. } = frame else { return };
+    fn request(
+        &mut self,
+        (peer, request): Key,
+        frame: FolderFrame,
+        bytes: u32,
+        ctx: &mut Context<Self>,
+    ) {
         self.tell_exchange(peer, (bytes, 0));
         let sent = self.request_block((peer, request), bytes, &Frame::Folders(frame), ctx);
         if let Err(too_many) = sent {
@@ -138,15 +151,14 @@ impl Folders {
     fn read(
         &mut self,
         (peer, request): (NodeId, u64),
-        (file, part): (FileState, Part),
-        (offset, bytes): (u32, u32),
+        parts: Arc<[(FileState, Part)]>,
+        (flow, offset, bytes): (Flow, u32, u32),
         ctx: &mut Context<Self>,
     ) {
         self.tell_exchange(peer, (0, bytes));
         let workers = self.ports.quick.clone();
-        let call =
-            move |store: &FolderStore, buffer: &mut [u8]| store.read(&file, part, offset, buffer);
-        self.read_block((peer, request), (offset, bytes), &workers, call, ctx);
+        let call = move |store: &FolderStore, buffer: &mut [u8]| store.read(&parts, offset, buffer);
+        self.read_block((peer, request), (flow, offset, bytes), &workers, call, ctx);
     }
 
     /// Tells the Exchange what folders transfer, because both share the speed limits. If this event is lost, the limits
@@ -213,15 +225,18 @@ impl Driver for FoldersDriver {
             Effect::Send { peer, frame } => {
                 actor.tell_peer(&peer, "folders", &Frame::Folders(frame))
             }
-            Effect::Ask { peer, frame, bytes } => actor.request(peer, frame, bytes, ctx),
+            Effect::Ask { peer, request, frame, bytes } => {
+                actor.request((peer, request), frame, bytes, ctx)
+            }
             Effect::Drop { peer, request } => {
                 actor.blocks.arrived.remove(&(peer, request));
                 if let Some(link) = actor.links.get(&peer) {
                     link.requests.cancel(request);
                 }
             }
-            Effect::Read { peer, request, file, part, offset, bytes } => {
-                actor.read((peer, request), (file, part), (offset, bytes), ctx);
+            Effect::Read { peer, request, parts, offset, bytes, urgent } => {
+                let flow = if urgent { Flow::UrgentFolders } else { Flow::Folders };
+                actor.read((peer, request), parts, (flow, offset, bytes), ctx);
             }
             effect @ Effect::NeedLink { .. } => actor.ports.cores.tell(wiring::folders(effect)),
             Effect::CloseLink { peer } => {
@@ -270,14 +285,12 @@ impl Driver for FoldersDriver {
                 actor.report_warning(folder, &warning, ctx);
             }
             Effect::Prepare { folder, path, content } => {
-                actor.prepare(folder, path, content, ctx);
+                actor.prepare(NewContent { folder, path, content }, ctx);
             }
-            Effect::Store { folder, path, content, part, peer, request } => {
+            Effect::Store { peer, request, bytes, parts } => {
                 match actor.blocks.arrived.remove(&(peer, request)) {
-                    Some(bytes) => {
-                        actor.store(ReceivedPart { folder, path, content, part, peer, bytes }, ctx)
-                    }
-                    None => actor.later(Event::Freed { bytes: content.part_bytes(part) }, ctx),
+                    Some(buffer) => actor.store(Answer { peer, parts, buffer }, ctx),
+                    None => actor.later(Event::Freed { bytes }, ctx),
                 }
             }
         }

@@ -288,6 +288,7 @@ impl Generation {
             |threads| Workers::new(threads, config.folders.clone(), lifelines(Child::Shelf));
         let ports = folders::Ports {
             quick: workers(FILE_THREADS),
+            copying: workers(FILE_THREADS),
             writer: workers(1),
             looks: workers(FILE_THREADS),
             long: workers(2 * FILE_THREADS),

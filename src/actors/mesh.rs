@@ -213,6 +213,7 @@ impl Mesh {
             handshake: settings.network.link.handshake_timeout,
             stalled: settings.network.link.stalled_timeout,
             lanes: settings.network.link.lanes,
+            compression: settings.network.link.compression,
         })
     }
 

@@ -3,6 +3,8 @@
 //! The writer always takes the next frame of the highest lane. So a heartbeat waits only for the rest of one frame and
 //! for the unsent data in the kernel. The link's [`Quantum`] sizes both to the measured rate.
 //!
+//! The bulk lane has a queue for each [`Flow`]. They take turns, one block each.
+//!
 //! Streams have no lane. The bytes of a stream wait in the stream itself, and take turns with the blocks of files.
 //! Interactive streams, which have little to send, go ahead of the normal and bulk lanes.
 
@@ -13,6 +15,7 @@ use std::time::{Duration, Instant};
 use bytes::{Bytes, BytesMut};
 use tokio::sync::Notify;
 
+use super::compressor::Compressor;
 use super::counters::LinkCounters;
 use super::pending_requests::PendingRequests;
 use super::streams::LinkStreams;
@@ -21,6 +24,7 @@ use crate::mesh::peers::CloseReason;
 use crate::mesh::{ConnId, NodeId};
 use crate::streams::pacing::{PriorityBudget, Quantum};
 use crate::streams::{Outgoing, StreamId};
+use crate::wire::compression::{CompressedChunk, compress_frame};
 use crate::wire::{BlockHeader, ByeFrame, Frame, Lane, LaneLimits, encode};
 
 /// Maximum number of bytes in the urgent lane. Its frames, such as heartbeats, are small.
@@ -46,6 +50,31 @@ pub enum SendError {
     TooLarge,
 }
 
+/// The queues of the bulk lane. The chunks of one request all belong to the same flow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Flow {
+    /// Shared files, and the frames of the bulk lane.
+    Files,
+    /// The files of folders.
+    Folders,
+    /// Small changes of folders, which must not wait for large ones.
+    UrgentFolders,
+}
+
+const FLOWS: usize = 3;
+/// The index of the first queue of the bulk lane.
+const BULK: usize = Lane::Bulk as usize;
+const QUEUES: usize = BULK + FLOWS;
+
+/// A part of the answer to a request.
+#[derive(Debug)]
+pub struct Payload {
+    /// What is sent.
+    pub bytes: Bytes,
+    /// The length of the part, if `bytes` is its compressed form.
+    pub decompressed: Option<u32>,
+}
+
 /// An entry of a lane.
 #[derive(Debug)]
 pub(super) enum Item {
@@ -66,8 +95,10 @@ pub(super) struct Chunk {
     pub header: BlockHeader,
     /// The bytes that are not written yet.
     pub bytes: Bytes,
-    /// The size of the whole chunk when it was queued. `None` for each block that is cut off from its beginning.
+    /// The size of the whole chunk, decompressed. `None` for each block that is cut off from its beginning.
     pub total: Option<u32>,
+    /// What must be sent before the first block of a compressed chunk.
+    pub announcement: Option<CompressedChunk>,
 }
 
 impl Item {
@@ -83,8 +114,10 @@ impl Item {
 
 #[derive(Debug)]
 struct Queues {
-    lanes: [VecDeque<Item>; 3],
-    bytes: [usize; 3],
+    lanes: [VecDeque<Item>; QUEUES],
+    bytes: [usize; QUEUES],
+    /// The queue of the bulk lane that had the last turn.
+    last_bulk: usize,
     /// When the link began to close. A closing link accepts no new frames, but still writes the queued frames of the
     /// urgent and normal lanes.
     closing_since: Option<Instant>,
@@ -97,12 +130,24 @@ struct Queues {
     priority: PriorityBudget,
 }
 
+impl Queues {
+    /// The queue of a lane that has the next turn; none if the lane is empty.
+    fn next_of(&self, lane: Lane) -> Option<usize> {
+        let filled = |i: &usize| !self.lanes[*i].is_empty();
+        match lane {
+            Lane::Bulk => (self.last_bulk + 1..QUEUES).chain(BULK..=self.last_bulk).find(filled),
+            lane => Some(lane as usize).filter(filled),
+        }
+    }
+}
+
 /// The lanes of one link, shared by all senders and its writer.
 #[derive(Debug)]
 pub struct Lanes {
     limits: [usize; 3],
     queues: Mutex<Queues>,
     streams: Arc<LinkStreams>,
+    compressor: Arc<Compressor>,
     changed: Arc<Notify>,
     counters: Arc<LinkCounters>,
 }
@@ -115,7 +160,8 @@ impl Lanes {
             limits: [URGENT_BYTES_MAX, limits.normal, limits.bulk],
             queues: Mutex::new(Queues {
                 lanes: Default::default(),
-                bytes: [0; 3],
+                bytes: [0; QUEUES],
+                last_bulk: BULK,
                 closing_since: None,
                 stuck_since: None,
                 streams_first: false,
@@ -123,6 +169,7 @@ impl Lanes {
                 priority: PriorityBudget::default(),
             }),
             streams: Arc::new(LinkStreams::new(dialled, changed.clone())),
+            compressor: Arc::default(),
             changed,
             counters: tally,
         }
@@ -138,6 +185,11 @@ impl Lanes {
         &self.streams
     }
 
+    /// The compressor of the link.
+    pub fn compressor(&self) -> &Arc<Compressor> {
+        &self.compressor
+    }
+
     /// Sets the size of blocks, and of the frames and queues of streams.
     pub(super) fn set_quantum(&self, quantum: Quantum) {
         self.queues().quantum = quantum;
@@ -145,14 +197,13 @@ impl Lanes {
     }
 
     fn push(&self, lane: Lane, item: Item) -> Result<(), SendError> {
-        self.hold(lane, item)?;
+        self.hold(lane, lane as usize, item)?;
         self.changed.notify_one();
         Ok(())
     }
 
-    /// Queues an item without waking the writer.
-    fn hold(&self, lane: Lane, item: Item) -> Result<(), SendError> {
-        let i = lane as usize;
+    /// Adds an item to queue `i` of a lane without waking the writer.
+    fn hold(&self, lane: Lane, i: usize, item: Item) -> Result<(), SendError> {
         let mut queues = self.queues();
         if queues.closing_since.is_some() {
             return Err(SendError::Closed);
@@ -163,7 +214,7 @@ impl Lanes {
             (Lane::Bulk, Item::Bytes(_)) => self.limits[Lane::Normal as usize],
             _ => 0,
         };
-        if queues.bytes[i] + item.len() > self.limits[i] + beyond {
+        if queues.bytes[i] + item.len() > self.limits[lane as usize] + beyond {
             queues.stuck_since.get_or_insert_with(Instant::now);
             self.counters.frames_refused.of(lane).add(1);
             return Err(SendError::Full);
@@ -180,7 +231,12 @@ impl Lanes {
                 self.push(Lane::Urgent, Item::Ping { rtt_us: *rtt_us })
             }
             frame => {
-                let bytes = encode(frame).map_err(|_| SendError::TooLarge)?;
+                let mut bytes = encode(frame).map_err(|_| SendError::TooLarge)?;
+                if self.compressor.is_enabled()
+                    && let Some(compressed) = compress_frame(frame, &bytes)
+                {
+                    bytes = encode(&compressed).map_err(|_| SendError::TooLarge)?;
+                }
                 self.push(frame.lane(), Item::Bytes(bytes))
             }
         }
@@ -190,7 +246,7 @@ impl Lanes {
     /// latest with the next heartbeat.
     pub fn send_with_next(&self, frame: &Frame) -> Result<(), SendError> {
         let bytes = encode(frame).map_err(|_| SendError::TooLarge)?;
-        self.hold(frame.lane(), Item::Bytes(bytes))
+        self.hold(frame.lane(), frame.lane() as usize, Item::Bytes(bytes))
     }
 
     /// Appends small frames from the normal lane to `first`: together they cost one TLS record and one packet.
@@ -214,20 +270,35 @@ impl Lanes {
         if packet.is_empty() { first } else { packet.freeze() }
     }
 
-    /// Queues a part of the answer to a request in the bulk lane. The part starts at `give.offset` of the requested
-    /// range.
+    /// Queues an uncompressed chunk of a shared file.
     pub fn send_block(&self, give: BlockHeader, bytes: Bytes) -> Result<(), SendError> {
-        let ends = Some(u32::try_from(bytes.len()).map_err(|_| SendError::TooLarge)?);
-        self.push(Lane::Bulk, Item::Chunk(Chunk { header: give, bytes, total: ends }))
+        self.send_chunk(Flow::Files, give, Payload { bytes, decompressed: None })
     }
 
-    /// Removes the queued blocks of a request.
+    /// Queues a part of the answer to a request in the bulk lane. The part starts at `header.offset` of the requested
+    /// range.
+    pub fn send_chunk(
+        &self,
+        flow: Flow,
+        header: BlockHeader,
+        Payload { bytes, decompressed }: Payload,
+    ) -> Result<(), SendError> {
+        let len = u32::try_from(bytes.len()).map_err(|_| SendError::TooLarge)?;
+        let BlockHeader { request, offset } = header;
+        let announcement =
+            decompressed.map(|bytes| CompressedChunk { request, offset, bytes, compressed: len });
+        let chunk = Chunk { header, bytes, total: decompressed.or(Some(len)), announcement };
+        self.hold(Lane::Bulk, BULK + flow as usize, Item::Chunk(chunk))?;
+        self.changed.notify_one();
+        Ok(())
+    }
+
+    /// Removes the queued blocks of a request for a shared file.
     pub fn cancel(&self, request: u64) {
-        let bulk = Lane::Bulk as usize;
         let mut queues = self.queues();
         let of_it = |item: &Item| matches!(item, Item::Chunk(c) if c.header.request == request);
-        queues.lanes[bulk].retain(|item| !of_it(item));
-        queues.bytes[bulk] = queues.lanes[bulk].iter().map(Item::len).sum();
+        queues.lanes[BULK].retain(|item| !of_it(item));
+        queues.bytes[BULK] = queues.lanes[BULK].iter().map(Item::len).sum();
     }
 
     /// Queues a goodbye after the urgent and normal frames, drops bulk frames, and refuses new frames.
@@ -236,8 +307,8 @@ impl Lanes {
         let mut queues = self.queues();
         if queues.closing_since.is_none() {
             queues.closing_since = Some(Instant::now());
-            queues.lanes[Lane::Bulk as usize].clear();
-            queues.bytes[Lane::Bulk as usize] = 0;
+            queues.lanes[BULK..].iter_mut().for_each(VecDeque::clear);
+            queues.bytes[BULK..].fill(0);
             queues.lanes[Lane::Normal as usize].extend(goodbye);
         }
         drop(queues);
@@ -275,7 +346,7 @@ impl Lanes {
         let mut queues = self.queues();
         let quantum = queues.quantum;
         for lane in [Lane::Urgent, Lane::Normal, Lane::Bulk] {
-            let i = lane as usize;
+            let next = queues.next_of(lane);
             if lane == Lane::Normal
                 && queues.closing_since.is_none()
                 && queues.priority.allows(quantum)
@@ -287,24 +358,28 @@ impl Lanes {
             }
             if lane == Lane::Bulk
                 && queues.closing_since.is_none()
-                && (queues.streams_first || queues.lanes[i].is_empty())
+                && (queues.streams_first || next.is_none())
                 && let Some(item) = self.pop_stream()
             {
                 queues.streams_first = false;
                 queues.priority.reset();
                 return Some(item);
             }
+            let Some(i) = next else { continue };
+            if lane == Lane::Bulk {
+                queues.last_bulk = i;
+            }
             let item = match queues.lanes[i].front_mut() {
-                None => continue,
                 Some(Item::Chunk(rest))
                     if quantum.next_block(rest.bytes.len()) < rest.bytes.len() =>
                 {
                     let bytes = rest.bytes.split_to(quantum.next_block(rest.bytes.len()));
                     let give = rest.header;
                     rest.header.offset += bytes.len() as u32;
-                    Some(Item::Chunk(Chunk { header: give, bytes, total: None }))
+                    let announcement = rest.announcement.take();
+                    Some(Item::Chunk(Chunk { header: give, bytes, total: None, announcement }))
                 }
-                Some(_) => queues.lanes[i].pop_front(),
+                _ => queues.lanes[i].pop_front(),
             };
             if queues.lanes[i].is_empty() {
                 queues.lanes[i].shrink_to(IDLE_ITEMS);
@@ -380,6 +455,21 @@ mod tests {
     }
 
     const ASK: Frame = Frame::Beat(HeartbeatMessage::Ask { target: NodeId([1; 32]) });
+
+    #[test]
+    fn a_small_change_waits_for_one_block_of_each_large_transfer() {
+        let lanes = lanes(1 << 18);
+        let flows = [(Flow::Files, 1 << 20), (Flow::Folders, 1 << 20), (Flow::UrgentFolders, 10)];
+        for ((flow, bytes), request) in flows.into_iter().zip(0..) {
+            let payload = Payload { bytes: vec![0; bytes].into(), decompressed: None };
+            lanes.send_chunk(flow, BlockHeader { request, offset: 0 }, payload).expect("room");
+        }
+        let next = |_| match lanes.pop() {
+            Some(Some(Item::Chunk(block))) => block.header.request,
+            other => panic!("{other:?}"),
+        };
+        assert_eq!(Vec::from_iter((0..6).map(next)), [1, 2, 0, 1, 0, 1]);
+    }
 
     #[test]
     fn urgent_frames_overtake_and_each_lane_keeps_its_order() {
@@ -482,7 +572,7 @@ mod tests {
         assert!(matches!(lanes.pop(), Some(Some(Item::Bytes(_)))));
         assert_eq!(block(&lanes), (100 + 64_000, FILLING_BYTES, None));
         assert_eq!(block(&lanes), (100 + 128_000, FILLING_BYTES, Some(3 * 64_000)));
-        assert_eq!(lanes.queues().bytes, [0; 3]);
+        assert_eq!(lanes.queues().bytes, [0; QUEUES]);
     }
 
     #[test]
@@ -497,7 +587,7 @@ mod tests {
                 assert!((BLOCK_BYTES_MIN..=FILLING_BYTES).contains(&block.bytes.len()), "{over}");
                 at += block.bytes.len();
             }
-            assert_eq!((at, lanes.queues().bytes), (FILLING_BYTES + over, [0; 3]));
+            assert_eq!((at, lanes.queues().bytes), (FILLING_BYTES + over, [0; QUEUES]));
         }
     }
 
@@ -534,7 +624,7 @@ mod tests {
             shell.write_all(b"x").await.expect("open");
             lanes.pop().expect("an item");
         }
-        assert_eq!(lanes.queues().bytes, [0; 3]);
+        assert_eq!(lanes.queues().bytes, [0; QUEUES]);
     }
 
     #[test]
@@ -546,7 +636,7 @@ mod tests {
         }
         assert!(matches!(lanes.pop(), Some(Some(Item::Chunk(_)))));
         lanes.cancel(1);
-        assert_eq!(lanes.queues().bytes, [0, 0, 100_000]);
+        assert_eq!(lanes.queues().bytes, [0, 0, 100_000, 0, 0]);
         let large = Bytes::from(vec![0; 1 << 20]);
         assert_eq!(
             lanes.send_block(BlockHeader { request: 9, offset: 0 }, large),

@@ -5,6 +5,7 @@
 
 pub mod buffers;
 pub mod cadence;
+pub mod compressor;
 pub mod counted;
 pub mod counters;
 pub mod discovery;

@@ -5,6 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::buffers::Buffer;
+use crate::wire::compression::{
+    COMPRESSED_CHUNK_BYTES_MAX, CompressedChunk, InvalidCompression, decompress,
+};
 use crate::wire::{BLOCK_BYTES_MIN, BlockHeader};
 
 /// Limit for open requests, including cancelled requests that are not answered yet. Only a peer that never answers
@@ -37,6 +40,24 @@ struct Slot {
     canceled: bool,
     filled: usize,
     len: usize,
+    /// The chunk that is arriving, if it is compressed. Its blocks go where the decompressed bytes will be.
+    compressed: Option<Compressed>,
+}
+
+/// The place of a compressed chunk in the buffer.
+#[derive(Clone, Copy, Debug)]
+struct Compressed {
+    start: usize,
+    end: usize,
+    decompressed_end: usize,
+}
+
+impl Compressed {
+    /// Replaces the compressed bytes with the decompressed ones.
+    fn expand(self, buffer: &mut [u8]) -> Result<(), InvalidCompression> {
+        let compressed = buffer[self.start..self.end].to_vec();
+        decompress(&compressed, &mut buffer[self.start..self.decompressed_end])
+    }
 }
 
 /// The open requests of one link.
@@ -52,6 +73,8 @@ pub(super) struct IncomingBlock {
     /// Offset of the next byte in the buffer.
     at: usize,
     end: usize,
+    /// The compressed chunk that this block completes.
+    completes: Option<Compressed>,
     /// The buffer for the answer. `None` if the request is cancelled.
     buffer: Option<Buffer>,
 }
@@ -87,7 +110,8 @@ impl PendingRequests {
             return Err(TooManyRequests);
         }
         let len = buffer.len();
-        slots.insert(request, Slot { buffer: Some(buffer), canceled: false, filled: 0, len });
+        let slot = Slot { buffer: Some(buffer), canceled: false, filled: 0, len, compressed: None };
+        slots.insert(request, slot);
         Ok(())
     }
 
@@ -112,6 +136,25 @@ impl PendingRequests {
         wanted.map(|(request, slot)| (*request, bytes(slot.filled))).collect()
     }
 
+    /// The next blocks of a request are compressed. The chunk must fit into what was requested.
+    pub(super) fn begin_compressed(&self, chunk: CompressedChunk) -> Result<(), UnexpectedBlock> {
+        let mut slots = self.slots();
+        let slot = slots.get_mut(&chunk.request).ok_or(UnexpectedBlock::Request)?;
+        let [start, bytes, compressed] =
+            [chunk.offset, chunk.bytes, chunk.compressed].map(|number| number as usize);
+        let fits = bytes <= (slot.len - slot.filled).min(COMPRESSED_CHUNK_BYTES_MAX);
+        let is_next = start == slot.filled && slot.compressed.is_none();
+        if !fits || !is_next || !(1..bytes).contains(&compressed) {
+            return Err(UnexpectedBlock::Range);
+        }
+        if bytes < BLOCK_BYTES_MIN && start + bytes != slot.len {
+            return Err(UnexpectedBlock::Crumbs);
+        }
+        let (end, decompressed_end) = (start + compressed, start + bytes);
+        slot.compressed = Some(Compressed { start, end, decompressed_end });
+        Ok(())
+    }
+
     /// Starts to read a block of `bytes` bytes.
     pub(super) fn begin_block(
         &self,
@@ -121,29 +164,39 @@ impl PendingRequests {
         let mut slots = self.slots();
         let slot = slots.get_mut(&give.request).ok_or(UnexpectedBlock::Request)?;
         let start = usize::try_from(give.offset).unwrap_or(usize::MAX);
-        if start != slot.filled || bytes > slot.len - slot.filled {
+        let limit = slot.compressed.map_or(slot.len, |chunk| chunk.end);
+        if start != slot.filled || bytes > limit - slot.filled {
             return Err(UnexpectedBlock::Range);
         }
-        if bytes < BLOCK_BYTES_MIN && start + bytes != slot.len {
+        let end = start + bytes;
+        if bytes < BLOCK_BYTES_MIN && end != limit {
             return Err(UnexpectedBlock::Crumbs);
         }
+        let completes = slot.compressed.take_if(|_| end == limit);
         let buffer = slot.buffer.take();
-        Ok(IncomingBlock { request: give.request, at: start, end: start + bytes, buffer })
+        Ok(IncomingBlock { request: give.request, at: start, end, completes, buffer })
     }
 
     /// Finishes a block. Returns the buffer if the answer is complete and the request was not cancelled.
-    pub(super) fn finish_block(&self, landing: IncomingBlock) -> Option<(u64, Buffer)> {
+    pub(super) fn finish_block(
+        &self,
+        mut block: IncomingBlock,
+    ) -> Result<Option<(u64, Buffer)>, InvalidCompression> {
+        if let Some(chunk) = block.completes {
+            block.buffer.as_mut().map_or(Ok(()), |buffer| chunk.expand(buffer))?;
+            block.end = chunk.decompressed_end;
+        }
         let mut slots = self.slots();
-        let slot = slots.get_mut(&landing.request)?;
-        slot.filled = landing.end;
+        let Some(slot) = slots.get_mut(&block.request) else { return Ok(None) };
+        slot.filled = block.end;
         let whole = slot.filled == slot.len;
-        let buffer = if slot.canceled { None } else { landing.buffer };
+        let buffer = if slot.canceled { None } else { block.buffer };
         if whole {
-            slots.remove(&landing.request);
-            return buffer.map(|buffer| (landing.request, buffer));
+            slots.remove(&block.request);
+            return Ok(buffer.map(|buffer| (block.request, buffer)));
         }
         slot.buffer = buffer;
-        None
+        Ok(None)
     }
 }
 
@@ -153,6 +206,7 @@ mod tests {
 
     use super::super::buffers::BufferPool;
     use super::*;
+    use crate::wire::compression::compress;
 
     fn give(request: u64, offset: u32) -> BlockHeader {
         BlockHeader { request, offset }
@@ -162,6 +216,52 @@ mod tests {
         let wanted = PendingRequests::default();
         wanted.expect(request, Arc::new(BufferPool::default()).take(len)).expect("few");
         wanted
+    }
+
+    /// Delivers a compressed chunk in blocks of the minimum length.
+    fn deliver(
+        wanted: &PendingRequests,
+        (offset, bytes): (u32, u32),
+        data: &[u8],
+    ) -> Result<Option<(u64, Buffer)>, Box<dyn std::error::Error>> {
+        let compressed = data.len() as u32;
+        wanted.begin_compressed(CompressedChunk { request: 5, offset, bytes, compressed })?;
+        let mut complete = None;
+        for (data, at) in data.chunks(BLOCK_BYTES_MIN).zip((offset..).step_by(BLOCK_BYTES_MIN)) {
+            let mut block = wanted.begin_block(give(5, at), data.len())?;
+            block.room().into_iter().for_each(|room| room.copy_from_slice(data));
+            complete = wanted.finish_block(block)?;
+        }
+        Ok(complete)
+    }
+
+    #[test]
+    fn compressed_and_plain_chunks_make_up_one_answer() {
+        let text = Vec::from_iter((0..20_000).flat_map(|n| format!("{n}\n").into_bytes()));
+        let (data, bytes) = (compress(&text, 3).unwrap(), text.len() as u32);
+        assert!(data.len() > BLOCK_BYTES_MIN);
+        let wanted = wanted(5, 2 * text.len() + 3);
+        assert!(deliver(&wanted, (0, bytes), &data).unwrap().is_none());
+        assert!(deliver(&wanted, (bytes, bytes), &data).unwrap().is_none());
+        let mut block = wanted.begin_block(give(5, 2 * bytes), 3).unwrap();
+        block.room().unwrap().copy_from_slice(b"end");
+        let (_, buffer) = wanted.finish_block(block).unwrap().unwrap();
+        assert_eq!(*buffer, [&text[..], &text, b"end"].concat());
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn a_chunk_is_taken_only_if_it_is_what_was_announced_and_requested(
+            real in proptest::sample::select(vec![5_000, 8_192, 2 << 20]),
+            announced in proptest::sample::select(vec![0, 5_000, 8_192, 2 << 20, u32::MAX]),
+            requested in proptest::sample::select(vec![5_000, 8_192, 2 << 20]),
+            offset in proptest::sample::select(vec![0, 0, 1, u32::MAX]),
+        ) {
+            let data = compress(&vec![0; real as usize], 1).unwrap();
+            let valid = offset == 0 && real == announced && real <= requested.min(1 << 20);
+            let result = deliver(&wanted(5, requested as usize), (offset, announced), &data);
+            assert_eq!(result.is_ok(), valid);
+        }
     }
 
     #[test]
@@ -174,13 +274,13 @@ mod tests {
             landing.advance(1000);
             assert_eq!(landing.rest(), BLOCK_BYTES_MIN - 1000);
             landing.room().expect("wanted").fill(byte);
-            assert!(wanted.finish_block(landing).is_none());
+            assert!(wanted.finish_block(landing).unwrap().is_none());
         }
         let most = 2 * BLOCK_BYTES_MIN as u32;
         assert_eq!(wanted.progress(), [(5, most)]);
         let mut landing = wanted.begin_block(give(5, most), 2).expect("asked for");
         landing.room().expect("wanted").fill(3);
-        let (request, buffer) = wanted.finish_block(landing).expect("whole");
+        let (request, buffer) = wanted.finish_block(landing).unwrap().expect("whole");
         let bytes = [&[1; BLOCK_BYTES_MIN][..], &[2; BLOCK_BYTES_MIN], &[3, 3]].concat();
         assert_eq!((request, &buffer[..]), (5, &bytes[..]));
         assert_eq!(wanted.begin_block(give(5, 0), 1).err(), Some(UnexpectedBlock::Request));
@@ -195,9 +295,9 @@ mod tests {
             Some(UnexpectedBlock::Crumbs)
         );
         let landing = wanted.begin_block(give(5, 0), BLOCK_BYTES_MIN).expect("long enough");
-        assert!(wanted.finish_block(landing).is_none());
+        assert!(wanted.finish_block(landing).unwrap().is_none());
         let landing = wanted.begin_block(give(5, BLOCK_BYTES_MIN as u32), 1).expect("the end");
-        assert!(wanted.finish_block(landing).is_some());
+        assert!(wanted.finish_block(landing).unwrap().is_some());
     }
 
     #[test]
@@ -216,11 +316,11 @@ mod tests {
         let mut landing = wanted.begin_block(give(5, 0), BLOCK_BYTES_MIN).expect("asked for");
         assert!(landing.room().is_some());
         wanted.cancel(5);
-        assert!(wanted.finish_block(landing).is_none());
+        assert!(wanted.finish_block(landing).unwrap().is_none());
         assert!(wanted.progress().is_empty());
         let mut rest = wanted.begin_block(give(5, BLOCK_BYTES_MIN as u32), 2).expect("still open");
         assert!(rest.room().is_none());
-        assert!(wanted.finish_block(rest).is_none());
+        assert!(wanted.finish_block(rest).unwrap().is_none());
         assert_eq!(wanted.begin_block(give(5, 4), 1).err(), Some(UnexpectedBlock::Request));
     }
 

@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{self, Read};
 use std::os::unix::fs::FileExt;
 
-use rustix::fs::{SeekFrom, seek};
+use rustix::fs::{Advice, SeekFrom, fadvise, ioctl_ficlone, seek};
 use rustix::io::Errno;
 
 use super::access::Access;
@@ -84,6 +84,25 @@ impl File {
         }
         copy.set_len(bytes)?;
         copy.sync()
+    }
+
+    /// Lets an empty file share the disk blocks of this one, until either is written to. Returns false if the file system
+    /// cannot do that; the copy then stays empty.
+    pub fn reflink_to(&self, copy: &File) -> io::Result<bool> {
+        self.faults.check(Op::Write)?;
+        match ioctl_ficlone(&copy.fd, &self.fd) {
+            Ok(()) => Ok(true),
+            // A failure may come after some blocks were shared.
+            Err(_) => copy.fd.set_len(0).map(|()| false),
+        }
+    }
+
+    /// Starts to write cached changes to the disk, without waiting for that. Only [`File::sync`] reports write errors.
+    pub fn begin_write_back(&self) {
+        // Linux starts to write dirty pages when it is told that they are not needed.
+        if let Err(error) = fadvise(&self.fd, 0, None, Advice::DontNeed) {
+            log::debug!("a file will be written when it is synced: {error}");
+        }
     }
 
     /// Syncs the content. After an error, reads return what is on the disk.

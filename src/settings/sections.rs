@@ -174,6 +174,8 @@ pub struct LinkSettings {
     /// Maximum time for which a lane may stay full. After this time the link is closed.
     #[serde(with = "crate::seconds")]
     pub stalled_timeout: Duration,
+    /// Whether this node compresses the file data and folder indexes that it sends.
+    pub compression: bool,
 }
 
 /// `[pieces]`

@@ -96,6 +96,7 @@ pub(super) const ROWS: &[SettingSpec] = &[
     row("network.link.normal_bytes_max", Bytes { least: 65_600, most: 67_108_864 }, Applied),
     row("network.link.bulk_bytes_max", Bytes { least: 1_048_576, most: 1_073_741_824 }, Applied),
     row("network.link.stalled_timeout", seconds(0.1, 300.0), Applied),
+    row("network.link.compression", Flag, Applied),
     row("pieces.dir", Path, Restart),
     row("pieces.buffer_bytes_max", Bytes { least: PIECE_BYTES_MIN as i64, most: 1_073_741_824 }, Applied),
     row("pieces.upload_bytes_per_second", RATE, Applied),

@@ -3,14 +3,13 @@
 use std::time::Duration;
 
 use crate::common::{Node, node, wait_for_full_mesh, wait_or_say, wait_until};
-use crate::programs::figure;
 
 /// An idle link then carries a heartbeat every 4.5 s, which is longer than the peer's heartbeat timeout of 3 s.
 const PERIOD: &str = "network.controller.peers.heartbeat_period=0.1";
 
 /// The number of heartbeats and other urgent frames that a node has received.
 fn heartbeats(node: &Node) -> f64 {
-    figure(node, r#"kith_link_frames_total{direction="in",lane="urgent"}"#)
+    node.metric(r#"kith_link_frames_total{direction="in",lane="urgent"}"#)
 }
 
 #[test]

@@ -55,22 +55,12 @@ fn the_example_client_shows_sends_and_follows() {
 }
 
 /// A sample from a daemon's metrics; 0 if it is missing.
-pub fn figure(of: &Node, series: &str) -> f64 {
-    let read = |name| fs::read_to_string(of.state.join(name)).expect("it is there");
-    let url = format!("http://{}/metrics", read("control.addr").trim());
-    let token = format!("Bearer {}", read("control.token").trim());
-    let answer = ureq::get(url).header("authorization", token).call();
-    let text = answer.expect("answered").body_mut().read_to_string().expect("text");
-    let sample = text.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
-    sample.map_or(0.0, |value| value.parse().expect("a number"))
-}
-
 #[test]
 fn figures_tell_what_has_really_happened() {
     let (alice, bob) = pair();
     let file = alice.home.path().join("file.bin");
     let bytes = 3 << 20;
-    fs::write(&file, vec![7; bytes]).expect("written");
+    fs::write(&file, crate::common::noise(7, bytes)).expect("written");
     let ticket = alice.tell(&["share", "--json", &file.display().to_string()]);
     let ticket: serde_json::Value = serde_json::from_str(&ticket).expect("JSON");
     let out = bob.home.path().join("got.bin").display().to_string();
@@ -92,7 +82,7 @@ fn figures_tell_what_has_really_happened() {
     ];
     for (of, series, value) in wanted {
         // Metrics about files are updated a moment after a transfer has ended.
-        let told = || figure(of, series);
+        let told = || of.metric(series);
         wait_or_say(series, || told() == value, || format!("{} tells {}", of.label, told()));
     }
     let least = [
@@ -102,9 +92,9 @@ fn figures_tell_what_has_really_happened() {
         (&alice, "kith_link_bytes_total{direction=\"out\"}"),
     ];
     for (of, series) in least {
-        let told = || figure(of, series);
+        let told = || of.metric(series);
         wait_or_say(series, || told() >= bytes as f64, || format!("{} tells {}", of.label, told()));
     }
-    assert!(figure(&bob, "kith_link_frames_total{direction=\"in\",lane=\"bulk\"}") >= 48.0);
-    assert!(figure(&alice, "kith_turns_total") > 10.0);
+    assert!(bob.metric("kith_link_frames_total{direction=\"in\",lane=\"bulk\"}") >= 48.0);
+    assert!(alice.metric("kith_turns_total") > 10.0);
 }

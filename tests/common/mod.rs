@@ -325,6 +325,17 @@ impl Node {
         self.peer(id)["link"] == "up"
     }
 
+    /// The value of a series in `/metrics`; 0 if it is missing.
+    pub fn metric(&self, series: &str) -> f64 {
+        let read = |name| std::fs::read_to_string(self.state.join(name)).expect("it is there");
+        let url = format!("http://{}/metrics", read("control.addr").trim());
+        let token = format!("Bearer {}", read("control.token").trim());
+        let answer = ureq::get(url).header("authorization", token).call();
+        let text = answer.expect("answered").body_mut().read_to_string().expect("text");
+        let sample = text.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
+        sample.map_or(0.0, |value| value.parse().expect("a number"))
+    }
+
     pub fn short(&self) -> &str {
         &self.id[..8]
     }
@@ -432,4 +443,18 @@ pub fn wait_for_full_mesh(nodes: &[Node]) {
     wait_or_say(&format!("a full mesh of {}", nodes.len()), full, || {
         nodes.iter().map(|n| format!("{}:\n{}", n.label, n.tell(&["graph"]))).collect()
     });
+}
+
+/// Bytes that do not compress, and share nothing with those of another seed.
+pub fn noise(seed: u64, len: usize) -> Vec<u8> {
+    let mut state = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ 0x2545_f491_4f6c_dd1d;
+    let mut bytes = Vec::with_capacity(len + 8);
+    while bytes.len() < len {
+        state ^= state << 13;
+        state ^= state >> 7;
+        state ^= state << 17;
+        bytes.extend_from_slice(&state.to_le_bytes());
+    }
+    bytes.truncate(len);
+    bytes
 }

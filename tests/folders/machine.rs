@@ -11,6 +11,7 @@ use serde_json::Value;
 use sha2::{Digest, Sha256};
 use tempfile::TempDir;
 
+pub use crate::common::noise;
 use crate::common::{Done, LONG, Node, node, text, wait_or_say};
 
 /// The exit status of `folder wait` after its timeout.
@@ -354,15 +355,4 @@ pub fn texts(files: &Files) -> Vec<&str> {
     let mut texts: Vec<&str> = files.values().map(String::as_str).collect();
     texts.sort_unstable();
     texts
-}
-
-/// Bytes that share no piece with those of another seed.
-pub fn noise(seed: u64, len: usize) -> Vec<u8> {
-    let block = Sha256::digest(seed.to_be_bytes());
-    let mut bytes = block.repeat(len.div_ceil(block.len()));
-    for (n, page) in bytes.chunks_mut(4096).enumerate() {
-        page[..8].copy_from_slice(&(n as u64).to_be_bytes());
-    }
-    bytes.truncate(len);
-    bytes
 }

@@ -7,6 +7,7 @@ mod common;
 mod deletions;
 mod disk_use;
 mod disks;
+mod efficiency;
 mod life;
 mod liveness;
 mod machine;

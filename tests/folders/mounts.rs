@@ -49,17 +49,22 @@ impl Disk {
 
     /// A USB stick with exFAT, like most that are sold. Here exFAT runs over FUSE, which only supports plain renames.
     pub fn stick(path: &Path) -> Option<Disk> {
-        Disk::formatted(path, &["mkfs.exfat"], "mount.exfat-fuse")
+        Disk::formatted(path, &["mkfs.exfat"], "mount.exfat-fuse", 64)
     }
 
     /// A disk whose timestamps are whole seconds.
     pub fn coarse(path: &Path) -> Option<Disk> {
-        Disk::formatted(path, &["mkfs.ext4", "-q", "-I", "128"], "mount")
+        Disk::formatted(path, &["mkfs.ext4", "-q", "-I", "128"], "mount", 64)
     }
 
-    fn formatted(path: &Path, mkfs: &[&str], mount: &str) -> Option<Disk> {
+    /// A disk with reflinks.
+    pub fn xfs(path: &Path) -> Option<Disk> {
+        Disk::formatted(path, &["mkfs.xfs", "-q", "-m", "reflink=1"], "mount", 320)
+    }
+
+    fn formatted(path: &Path, mkfs: &[&str], mount: &str, mib: u64) -> Option<Disk> {
         let image = path.with_extension("image");
-        File::create(&image).expect("made").set_len(64 << 20).expect("long");
+        File::create(&image).expect("made").set_len(mib << 20).expect("long");
         let device = run(mkfs[0], &[&mkfs[1..], &[text(&image)]].concat())
             .and_then(|_| run("losetup", &["--find", "--show", text(&image)]))
             .inspect_err(|why| skipped(&format!("no disk can be made here: {why}")))

@@ -3,15 +3,16 @@
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 
+use kith::folders::delta::Slices;
 use kith::folders::entry::Content;
 use kith::folders::frame::FolderFrame;
 use kith::folders::layout::Part;
 use kith::folders::{FolderId, FolderKey};
 use kith::mesh::NodeId;
 use kith::mesh::gossip::HeartbeatMessage;
-use kith::mesh::record::{CAPABILITIES, Card, Record};
+use kith::mesh::record::{CAPABILITIES, COMPRESSION, Card, DELTAS, Record};
 use kith::pieces::BLOCK_BYTES;
-use kith::wire::bounded::Text;
+use kith::wire::bounded::{List, Text};
 use kith::wire::{BlockHeader, Frame, GIVE_BYTES, Hello, decode, encode, is_block};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -63,7 +64,10 @@ impl FolderPeer {
         let addr = node.addr;
         let life = async move {
             let mut peer = Hostile::tls(addr).await;
-            let tags = Text::first_of(&CAPABILITIES.join(" "));
+            // This peer reads neither compressed data nor bundles. It may still send them.
+            let words =
+                CAPABILITIES.into_iter().filter(|word| ![COMPRESSION, DELTAS].contains(word));
+            let tags = Text::first_of(&Vec::from_iter(words).join(" "));
             let card = Card { tags, ..card(&peer.identity, "", VER) };
             let card = (**Record::sign(card.into(), &peer.identity).signed()).clone();
             peer.send(&Frame::Hello(Box::new(Hello { card, ..peer.hello() })))
@@ -115,7 +119,8 @@ impl FolderPeer {
         self.thread.as_ref().is_none_or(JoinHandle::is_finished)
     }
 
-    /// Requests a part of a file. Returns whatever content the node sends, or none if it refuses.
+    /// Requests a part of a file. Returns whatever content the node sends, or none if it refuses. A bundle
+    /// must get the same answer, and the parts of a delta transfer the same access.
     pub fn ask(
         &mut self,
         folder: FolderId,
@@ -123,10 +128,30 @@ impl FolderPeer {
         content: Content,
         part: Part,
     ) -> Option<Vec<u8>> {
+        let path = Text::first_of(path);
+        let given = self.request(|request| FolderFrame::Ask {
+            request,
+            folder,
+            path: path.clone(),
+            content,
+            part,
+        });
+        let mut bundled = |part| {
+            let parts = List::first_of([(path.clone(), content, part)]);
+            self.request(|request| FolderFrame::AskMany { request, folder, parts })
+        };
+        assert_eq!(bundled(part), given);
+        if let Part::Piece(piece) = part {
+            assert_eq!(bundled(Part::Slices(piece, Slices([u64::MAX; 2]))), given);
+            assert_eq!(bundled(Part::Chunks(piece)).is_some(), given.is_some());
+        }
+        given
+    }
+
+    fn request(&mut self, frame: impl FnOnce(u64) -> FolderFrame) -> Option<Vec<u8>> {
         self.requests += 1;
         let request = self.requests | kith::folders::FOLDER_REQUEST | 1 << 40;
-        let path = Text::first_of(path);
-        self.send(FolderFrame::Ask { request, folder, path, content, part });
+        self.send(frame(request));
         let refuses = |frame: &FolderFrame| matches!(frame, FolderFrame::Nope { request: of, .. } if *of == request);
         let mut given = Vec::new();
         wait_until("an answer", || {

@@ -15,8 +15,9 @@ use kith::folders::ticket::FolderTicket;
 use kith::folders::{Author, FolderId, FolderKey, Version};
 use kith::mesh::NodeId;
 use kith::pieces::frame::Reject;
-use kith::wire::bounded::{List, Text};
-use kith::wire::{LENGTH_BYTES, LINK_BYTES_MAX};
+use kith::wire::bounded::{Blob, List, Text};
+use kith::wire::compression::{CompressedChunk, CompressedFrame, compress};
+use kith::wire::{Frame, LENGTH_BYTES, LINK_BYTES_MAX, encode};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
@@ -136,6 +137,11 @@ impl Shared {
             FolderFrame::Digest { folder, buckets: List::first_of((0..n % 2_000).map(|i| i ^ n)) },
             self.entries([("..", entry(Kind::Directory))]),
             FolderFrame::Taken { folder, number: most - n as u32 },
+            FolderFrame::AskMany {
+                request: n | 1 << 50,
+                folder,
+                parts: List::first_of([(path.clone(), content, Part::Chunks(most))]),
+            },
             FolderFrame::Ask { request: n, folder, path, content, part: Part::Piece(most) },
             FolderFrame::Nope { request: n | 1 << 63, why: Reject::Busy },
             FolderFrame::Members { folder, members: List::default() },
@@ -299,6 +305,35 @@ fn a_truncated_padded_or_oversized_folder_frame_ends_the_link() {
         peer.raw(bytes);
         wait_until(&format!("case {n} ends the link"), || peer.is_closed());
     }
+    shared.assert_unharmed(&[]);
+}
+
+#[test]
+fn a_decompression_bomb_ends_the_link_and_takes_no_memory() {
+    let shared = Shared::start();
+    let bomb = compress(&vec![0; 256 << 20], 1).expect("it shrinks");
+    let encoded = |frame| encode(&Frame::Compressed(frame)).expect("encodes").to_vec();
+    let before = shared.node().memory_kib();
+    for bytes in [1_000, 256 << 20] {
+        let peer = shared.peer(Role::Writer, silent());
+        let data = Blob::new(bomb.clone()).expect("it fits");
+        peer.raw(encoded(CompressedFrame::Folders { bytes, data }));
+        wait_until("the link ends", || peer.is_closed());
+    }
+    for bytes in [100_000, 256 << 20] {
+        let bomb = bomb.clone();
+        let answer = move |frame: &FolderFrame| {
+            let FolderFrame::Ask { request, .. } = *frame else { return Vec::new() };
+            let chunk =
+                CompressedChunk { request, offset: 0, bytes, compressed: bomb.len() as u32 };
+            [encoded(CompressedFrame::Chunk(chunk)), blocks(request, &bomb)].concat()
+        };
+        let peer = shared.peer(Role::Writer, Box::new(answer));
+        let content = content_of(vec![1; 100_000]);
+        peer.send(shared.entries([(format!("bomb{bytes}").as_str(), entry(file(content)))]));
+        wait_until("the link ends", || peer.is_closed());
+    }
+    assert!(shared.node().memory_kib() < before + 32 * 1024);
     shared.assert_unharmed(&[]);
 }
 

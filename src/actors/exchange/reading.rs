@@ -4,6 +4,7 @@ use actix::Context;
 
 use super::Exchange;
 use crate::mesh::NodeId;
+use crate::net::lanes::Flow;
 use crate::pieces::FileId;
 use crate::pieces::frame::{FilePart, Reject};
 use crate::store::pieces::{PieceStore, ReadError};
@@ -21,7 +22,7 @@ impl Exchange {
         let call =
             move |store: &PieceStore, buffer: &mut [u8]| read(store, &file, part, offset, buffer);
         let workers = self.ports.files.quick.clone();
-        self.read_block(key, (offset, bytes), &workers, call, ctx);
+        self.read_block(key, (Flow::Files, offset, bytes), &workers, call, ctx);
         self.tick(ctx);
     }
 }

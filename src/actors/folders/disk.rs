@@ -7,30 +7,15 @@ use actix::{ActorFutureExt, AsyncContext, Context, fut};
 use super::Folders;
 use super::scans::Checkpoint;
 use crate::folders::FolderId;
-use crate::folders::entry::Content;
 use crate::folders::event::{Apply, Event, Reader, RowUpdate, Tidy};
 use crate::folders::history::Cursor;
 use crate::folders::index::FolderPath;
-use crate::folders::layout::Part;
 use crate::folders::state::FolderState;
-use crate::mesh::NodeId;
-use crate::net::buffers::Buffer;
-use crate::store::folders::{FolderStore, Stored, UncheckedPart};
+use crate::store::folders::FolderStore;
 use crate::store::unix_ms;
 
 /// Wait before rows are written again after the disk was full.
 const SAVE_AGAIN_AFTER: Duration = Duration::from_secs(10);
-
-/// A part that is not checked yet.
-pub(super) struct ReceivedPart {
-    pub folder: FolderId,
-    pub path: FolderPath,
-    pub content: Content,
-    pub part: Part,
-    /// The peer that sent the part.
-    pub peer: NodeId,
-    pub bytes: Buffer,
-}
 
 /// What is written for one folder at once, in the order of the fields.
 #[derive(Debug, Default)]
@@ -160,63 +145,5 @@ impl Folders {
                 );
             },
         );
-    }
-
-    /// Reserves space for the new content of a file.
-    pub(super) fn prepare(
-        &mut self,
-        folder: FolderId,
-        path: FolderPath,
-        content: Content,
-        ctx: &mut Context<Self>,
-    ) {
-        let at = path.clone();
-        let call = move |store: &FolderStore| store.prepare(&folder, &at, content);
-        self.ports.quick.run(ctx, call, move |actor, missing, ctx| {
-            let event = match missing {
-                Ok(missing) => Event::Prepared { folder, path, content, missing },
-                Err(error) => Event::NotPrepared { folder, path, content, why: error.to_string() },
-            };
-            actor.handle_event(event, ctx);
-        });
-    }
-
-    /// Checks a received part and writes it, together with the other parts that come in quick succession.
-    pub(super) fn store(&mut self, received: ReceivedPart, ctx: &mut Context<Self>) {
-        let more_come = self.core.is_requesting();
-        if self.gathering.add(received, more_come, ctx, Folders::store_gathered) {
-            self.store_gathered(ctx);
-        }
-    }
-
-    fn store_gathered(&mut self, ctx: &mut Context<Self>) {
-        let parts = self.gathering.take(ctx);
-        let call = move |store: &FolderStore| {
-            let stored = store.store(&Vec::from_iter(parts.iter().map(|received| {
-                let ReceivedPart { folder, path, content, part, bytes, .. } = received;
-                UncheckedPart { folder: *folder, path, content: *content, part: *part, bytes }
-            })));
-            let events = |(received, stored)| ReceivedPart::events(received, stored);
-            Vec::from_iter(parts.into_iter().zip(stored).flat_map(events))
-        };
-        self.ports.quick.run(ctx, call, |actor, events, ctx| {
-            events.into_iter().for_each(|event| actor.handle_event(event, ctx));
-        });
-    }
-}
-
-impl ReceivedPart {
-    /// The events that tell the core how the part was stored.
-    fn events(self, stored: Stored) -> [Event; 2] {
-        let ReceivedPart { folder, path, content, part, peer, .. } = self;
-        let event = match stored {
-            Stored::Missing(missing) => Event::Prepared { folder, path, content, missing },
-            Stored::Failed(why) => Event::NotPrepared { folder, path, content, why },
-            Stored::Good | Stored::Wrong => {
-                let good = matches!(stored, Stored::Good);
-                Event::Stored { folder, path, content, part, peer, good }
-            }
-        };
-        [Event::Freed { bytes: content.part_bytes(part) }, event]
     }
 }

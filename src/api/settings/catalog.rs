@@ -136,6 +136,8 @@ const ENTRIES: &[Entry] = &[
         "The send queue for file data on each connection."),
     advanced("network.link.stalled_timeout", ADVANCED, "Stalled connection timeout", Some(Seconds),
         "A connection is closed when its send queues stay full this long."),
+    advanced("network.link.compression", ADVANCED, "Compress transfers", None,
+        "Compress file data and folder indexes when that makes a transfer faster."),
     basic("pieces.dir", TRANSFERS, "Download directory", None,
         "Where downloads are saved unless you choose another place."),
     advanced("pieces.buffer_bytes_max", TRANSFERS, "Download buffer", Some(Bytes),

@@ -169,6 +169,8 @@ pub enum Event {
         history: bool,
         /// Whether it also understands the frames from [`FolderFrame::BlindJoin`] on.
         sharing: bool,
+        /// Whether it also understands [`FolderFrame::AskMany`], and the parts of delta transfers.
+        deltas: bool,
         /// Whether a relay carries the link.
         relayed: bool,
     },
@@ -354,9 +356,21 @@ pub enum Event {
         /// Whether the hash of the part is correct and the part is written.
         good: bool,
     },
-    /// The buffer of a received part is free again, because the disk has handled the part.
+    /// The disk has handled a part of a delta transfer, and needs another part to finish the piece. This comes instead of
+    /// `Stored`.
+    Needs {
+        /// The folder.
+        folder: FolderId,
+        /// The path of the file.
+        path: FolderPath,
+        /// The new content of the file.
+        content: Content,
+        /// The missing slices, or the whole piece if the delta is of no use.
+        part: Part,
+    },
+    /// The buffer of a request is free again, because the disk has handled its parts.
     Freed {
-        /// Length of the part.
+        /// Length of the buffer.
         bytes: u32,
     },
     /// The new state of a path is on the disk.
@@ -397,9 +411,11 @@ pub enum Effect {
     Ask {
         /// The peer.
         peer: NodeId,
-        /// The [`FolderFrame::Ask`].
+        /// The number of the request.
+        request: u64,
+        /// The [`FolderFrame::Ask`] or [`FolderFrame::AskMany`].
         frame: FolderFrame,
-        /// Bytes of the part.
+        /// Bytes of the answer.
         bytes: u32,
     },
     /// Free the buffer of a request. Bytes that still arrive for this request are discarded.
@@ -416,14 +432,14 @@ pub enum Effect {
         peer: NodeId,
         /// The request of the peer.
         request: u64,
-        /// The file.
-        file: FileState,
-        /// The part of the file.
-        part: Part,
-        /// Where the chunk begins in the part.
+        /// The parts that make up the answer.
+        parts: Arc<[(FileState, Part)]>,
+        /// Where the chunk begins in the answer.
         offset: u32,
         /// Bytes of the chunk.
         bytes: u32,
+        /// Whether the chunk goes ahead of other transfers.
+        urgent: bool,
     },
     /// A link to another member is needed.
     NeedLink {
@@ -546,20 +562,17 @@ pub enum Effect {
         /// The new content of the file.
         content: Content,
     },
-    /// Check a received part and write it. `Stored` or `Prepared` follows.
+    /// Check received parts and write them. `Freed` follows, and for each part `Stored`, `Needs`, `Prepared` or
+    /// `NotPrepared`.
     Store {
-        /// The folder.
-        folder: FolderId,
-        /// The path of the file.
-        path: FolderPath,
-        /// The new content of the file.
-        content: Content,
-        /// The part.
-        part: Part,
-        /// The peer that sent the part.
+        /// The peer that sent the parts.
         peer: NodeId,
-        /// The request that the part answers.
+        /// The request that the parts answer.
         request: u64,
+        /// Bytes of the answer.
+        bytes: u32,
+        /// The parts that are still wanted, each with its offset in the answer.
+        parts: Vec<(u32, FilePart)>,
     },
     /// Bring a path to a new state, and save its row. `Applied` or `NotApplied` follows.
     ///
@@ -567,6 +580,26 @@ pub enum Effect {
     /// deleted goes to the history, or to the path in [`Apply::keep`]. A file with another stamp than
     /// [`Apply::known`] must not be overwritten.
     Apply(Box<Apply>),
+}
+
+/// A part of the new content of a file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FilePart {
+    /// The folder.
+    pub folder: FolderId,
+    /// The path of the file.
+    pub path: FolderPath,
+    /// The new content of the file.
+    pub content: Content,
+    /// The part.
+    pub part: Part,
+}
+
+impl FilePart {
+    /// The length of the part.
+    pub fn bytes(&self) -> u32 {
+        self.content.part_bytes(self.part)
+    }
 }
 
 /// A file, as the index describes it.

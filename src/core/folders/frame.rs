@@ -30,6 +30,12 @@ pub const ENTRIES_MAX: usize = 1_024;
 /// Maximum number of members that a node remembers for one folder.
 pub const MEMBERS_MAX: usize = 256;
 
+/// Maximum number of parts in one request.
+pub const PARTS_MAX: usize = 512;
+
+/// A part of a file: the path, the content that the file should have, and which part.
+pub type NamedPart = (Text<PATH_BYTES_MAX>, Content, Part);
+
 /// An entry and its path.
 pub type NamedEntry = (Text<PATH_BYTES_MAX>, Entry);
 
@@ -77,7 +83,8 @@ pub enum FolderFrame {
         /// The number of the message.
         number: u32,
     },
-    /// Requests a part of a file. The part comes in blocks.
+    /// Requests a part of a file. The part comes in blocks. Between nodes that know [`FolderFrame::AskMany`], this
+    /// request is urgent and is answered first.
     Ask {
         /// The number of the request.
         request: u64,
@@ -179,6 +186,17 @@ pub enum FolderFrame {
         /// What has become of the offer.
         reply: OfferReply,
     },
+    /// Requests several parts. The answer is their bytes, one after the other, so that they are compressed together. If
+    /// any part cannot be given, the whole request is refused. Only for peers whose card says
+    /// [`DELTAS`](crate::mesh::record::DELTAS).
+    AskMany {
+        /// The number of the request.
+        request: u64,
+        /// The folder.
+        folder: FolderId,
+        /// The parts.
+        parts: List<NamedPart, PARTS_MAX>,
+    },
 }
 
 impl FolderFrame {
@@ -198,6 +216,7 @@ impl FolderFrame {
             | FolderFrame::Synced { folder, .. } => Some(*folder),
             // A request always gets an answer.
             FolderFrame::Ask { .. }
+            | FolderFrame::AskMany { .. }
             | FolderFrame::Nope { .. }
             | FolderFrame::Release
             | FolderFrame::BlindJoin { .. }

@@ -3,6 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::delta::{self, Slices};
 use super::entry::Content;
 
 /// Minimum length of a piece (the last one may be shorter), bytes.
@@ -25,6 +26,21 @@ pub enum Part {
     List,
     /// The piece with this number.
     Piece(u32),
+    /// The [chunk list](delta::chunk_list) of a piece. This and `Slices` are only requested from peers whose card says
+    /// [`DELTAS`](crate::mesh::record::DELTAS).
+    Chunks(u32),
+    /// Some slices of a piece, one after the other.
+    Slices(u32, Slices),
+}
+
+impl Part {
+    /// The part that replaces this one in a transfer without deltas.
+    pub fn plain(self) -> Part {
+        match self {
+            Part::Chunks(piece) | Part::Slices(piece, _) => Part::Piece(piece),
+            part => part,
+        }
+    }
 }
 
 impl Content {
@@ -50,8 +66,20 @@ impl Content {
                 let start = u64::from(piece).saturating_mul(self.piece_bytes());
                 self.bytes.saturating_sub(start).min(self.piece_bytes())
             }
+            Part::Chunks(piece) => delta::list_bytes(self, piece) as u64,
+            Part::Slices(_, slices) => slices.bytes(self.part_bytes(part.plain()) as usize) as u64,
         };
         u32::try_from(bytes).unwrap_or(u32::MAX)
+    }
+
+    /// Bytes that the sender of a part reads or sends, whichever is more.
+    pub fn part_cost(&self, part: Part) -> u32 {
+        self.part_bytes(if matches!(part, Part::Chunks(_)) { part.plain() } else { part })
+    }
+
+    /// Where a piece begins in the file.
+    pub fn piece_start(&self, piece: u32) -> u64 {
+        u64::from(piece) * self.piece_bytes()
     }
 
     /// Whether the length is at most [`FILE_BYTES_MAX`].

@@ -11,6 +11,7 @@ pub mod anchors;
 mod burst;
 mod conflict;
 mod contact;
+pub mod delta;
 pub mod entry;
 pub mod event;
 mod farewells;
@@ -35,6 +36,7 @@ pub mod sharing;
 pub mod state;
 pub mod status;
 pub mod ticket;
+mod transfers;
 mod uploads;
 mod version;
 
@@ -43,25 +45,23 @@ use std::sync::Arc;
 
 pub use self::conflict::{conflict_path, is_conflict, winner_of};
 use self::contact::{Sighting, Urgency};
-use self::entry::Content;
-use self::event::{Effect, Event, FileState, Limits, OpenFolder, Reader};
+use self::event::{Effect, Event, FilePart, Limits, OpenFolder, Reader};
 use self::farewells::Farewells;
 pub use self::filter::OWN_DIRECTORY;
 pub use self::folder::{CONFLICT_COPIES_MAX, PATHS_MAX, TOMBSTONES_MAX, WANTS_MAX};
 use self::folder::{Folder, Miss, Turn};
 use self::frame::{Absence, FolderFrame};
 use self::history::Page;
-use self::index::{Index, Row};
+use self::index::Index;
 pub use self::key::{FolderId, FolderKey};
-use self::layout::Part;
 use self::link_budget::LinkBudget;
 use self::peer::{Peer, Peers};
 pub use self::requests::FOLDER_REQUEST;
-use self::requests::{Request, Requests};
+use self::requests::Requests;
 use self::restore::Refusal;
 use self::sharing::{Sharing, Surroundings};
 pub use self::status::FolderRow;
-use self::uploads::{Uploads, nope};
+use self::uploads::Uploads;
 pub use self::version::{Author, Version};
 use crate::mesh::access::{Access, FolderRole};
 use crate::mesh::record::LABEL_BYTES_MAX;
@@ -235,7 +235,7 @@ impl Folders {
 
     fn route(&mut self, event: Event, out: &mut Vec<Effect>) {
         match event {
-            Event::LinkUp { peer, speaks, history, sharing, relayed } => {
+            Event::LinkUp { peer, speaks, history, sharing, deltas, relayed } => {
                 self.link_down(&peer, out);
                 self.links.link_up(peer, speaks && history && relayed, self.now);
                 if !relayed {
@@ -244,7 +244,10 @@ impl Folders {
                     self.links.forget_failures(|_| self.direct.len() == 1);
                 }
                 if speaks {
-                    self.peers.insert(peer, Peer::new(history, sharing));
+                    self.peers.insert(peer, Peer::new(history, sharing, deltas));
+                    if deltas {
+                        self.requests.allow_bundles(peer);
+                    }
                     self.sharing.linked(peer);
                     self.on_all(out, |folder, turn| folder.linked(peer, turn));
                 }
@@ -264,10 +267,9 @@ impl Folders {
             Event::ReleasedInUse { peer } => self.links.released(peer, true, self.now, out),
             Event::LinkDown { peer } => self.link_down(&peer, out),
             Event::FromPeer { peer, frame } => self.handle_frame(peer, frame, out),
-            Event::Received { peer, request: number } => {
-                if let Some(request) = self.requests.received(&peer, number, self.now) {
-                    let Request { folder, path, content, part, .. } = request;
-                    out.push(Effect::Store { folder, path, content, part, peer, request: number });
+            Event::Received { peer, request } => {
+                if let Some(open) = self.requests.received(&peer, request, self.now) {
+                    out.push(Effect::Store { peer, request, bytes: open.bytes, parts: open.parts });
                 }
             }
             Event::Sent { peer, request, bytes } => self.uploads.sent(&peer, request, bytes),
@@ -341,13 +343,15 @@ impl Folders {
                 });
             }
             Event::Stored { folder, path, content, part, peer, good } => {
-                let request = Request { folder, path, content, part, bytes: 0 };
+                let request = FilePart { folder, path, content, part };
                 if good {
                     self.tell(folder, out, |folder, turn| folder.stored(&request, turn));
                 } else {
                     self.missed(&request, &peer, Miss::Lacks);
                 }
             }
+            Event::Needs { folder, path, content, part } => self
+                .tell(folder, out, |open, _| open.needs(&FilePart { folder, path, content, part })),
             Event::Freed { bytes } => self.requests.freed(bytes),
             Event::Applied { folder, path, stamp, kept } => {
                 self.tell(folder, out, |folder, turn| folder.applied(&path, stamp, kept, turn))
@@ -395,12 +399,6 @@ impl Folders {
 
     fn renew_author(&mut self, salt: u64) {
         self.author = Author::new(&self.home.me, self.rng.below(u64::MAX) ^ salt);
-    }
-
-    fn missed(&mut self, request: &Request, peer: &NodeId, miss: Miss) {
-        if let Some(folder) = self.folders.get_mut(&request.folder) {
-            folder.missed(request, peer, miss);
-        }
     }
 
     fn link_down(&mut self, peer: &NodeId, out: &mut Vec<Effect>) {
@@ -495,30 +493,12 @@ impl Folders {
                 member.into_iter().for_each(|member| member.taken(number));
             }
             FolderFrame::Ask { request, folder, path, content, part } => {
-                match self.file_for(&peer, folder, &path, content, part) {
-                    Ok(file) => {
-                        self.uploads.add(peer, request, (file, part, content.part_bytes(part)), out)
-                    }
-                    Err(why) => out.push(nope(peer, request, why)),
-                }
+                self.asked(peer, request, folder, &[(path, content, part)], true, out)
             }
-            FolderFrame::Nope { request: number, why } => {
-                let Some(request) = self.requests.take(&peer, number) else { return };
-                out.push(Effect::Drop { peer, request: number });
-                if why == Reject::Busy {
-                    self.requests.pause(&peer, self.now);
-                }
-                self.missed(
-                    &request,
-                    &peer,
-                    if why == Reject::Busy { Miss::Busy } else { Miss::Lacks },
-                );
-                if why == Reject::Absent {
-                    self.tell(request.folder, out, |folder, turn| {
-                        folder.withdrawn(&request, &peer, turn)
-                    });
-                }
+            FolderFrame::AskMany { request, folder, parts } => {
+                self.asked(peer, request, folder, &parts, false, out)
             }
+            FolderFrame::Nope { request, why } => self.refused(peer, request, why, out),
             FolderFrame::AskHistory { folder, query, path, cursor } => {
                 let Some(writes) =
                     self.shared_with(&peer, &folder).map(|folder| folder.may_write(&peer))
@@ -559,43 +539,6 @@ impl Folders {
         }
     }
 
-    /// The file from which a peer's request is answered. Only members that may change the folder get earlier versions.
-    fn file_for(
-        &self,
-        peer: &NodeId,
-        id: FolderId,
-        path: &str,
-        content: Content,
-        part: Part,
-    ) -> Result<FileState, Reject> {
-        if self.access.is_held(peer) {
-            return Err(Reject::Busy);
-        }
-        let folder = self.shared_with(peer, &id).ok_or(Reject::Absent)?;
-        let row = folder.index.get(path);
-        let row = row.as_ref();
-        let current = row.filter(|row| {
-            row.kind().content() == Some(content) && row.entry.kind.content() == Some(content)
-        });
-        let earlier = row.is_some_and(Row::is_shared)
-            && folder.may_write(peer)
-            && self.peers.get(peer).is_some_and(|peer| peer.history);
-        if current.is_none() && !earlier {
-            // `Absent` withdraws the entry, so it is not the answer to a mere local change.
-            let listed = row.is_some_and(|row| row.entry.kind.content() == Some(content));
-            return Err(if listed { Reject::Changed } else { Reject::Absent });
-        }
-        if content.part_bytes(part) == 0 || !content.is_valid() {
-            return Err(Reject::OutOfRange);
-        }
-        Ok(FileState {
-            folder: id,
-            path: path.into(),
-            content,
-            stamp: current.and_then(|row| row.stamp),
-        })
-    }
-
     /// The disk has read a page of the history, for this node or for a member.
     fn page_read(
         &mut self,
@@ -624,12 +567,12 @@ impl Folders {
     }
 
     fn settle(&mut self, out: &mut Vec<Effect>) {
-        for (peer, number, request) in self.requests.take_overdue(self.now) {
-            out.push(Effect::Drop { peer, request: number });
+        for (peer, request) in self.requests.take_overdue(self.now, out) {
             self.missed(&request, &peer, Miss::Lacks);
         }
         self.sending = self.folders.values().filter(|folder| folder.is_sending()).count();
         self.on_all(out, Folder::settle);
+        self.requests.flush(self.now, out);
         self.uploads.read(self.now, out);
         self.farewells.send(&self.peers, &self.access, self.now, out);
         self.on_sharing(|sharing, around, rng| sharing.settle(around, rng, out));

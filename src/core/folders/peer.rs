@@ -15,13 +15,15 @@ pub(super) struct Peer {
     pub history: bool,
     /// Whether it understands greetings without a folder id, and offers.
     pub sharing: bool,
+    /// Whether it understands requests for several parts, and the parts of delta transfers.
+    pub deltas: bool,
     /// The folder ids that it has sent in greetings on this link. Sending one of them back reveals nothing new.
     named: BTreeSet<FolderId>,
 }
 
 impl Peer {
-    pub fn new(history: bool, sharing: bool) -> Peer {
-        Peer { history, sharing, named: BTreeSet::new() }
+    pub fn new(history: bool, sharing: bool, deltas: bool) -> Peer {
+        Peer { history, sharing, deltas, named: BTreeSet::new() }
     }
 
     /// Notes that the peer knows a folder id.

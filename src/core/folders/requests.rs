@@ -1,15 +1,18 @@
 //! Open requests to other members for parts of files.
+//!
+//! Parts for one peer are collected into bundles, so that small files share a request and compress together. A bundle
+//! is held back only while the peer is busy with earlier requests, and its size follows the speed of the link.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::entry::Content;
-use super::index::FolderPath;
+use super::event::{Effect, FilePart};
+use super::frame::{FolderFrame, PARTS_MAX};
 use super::key::FolderId;
-use super::layout::Part;
 use crate::mesh::{NodeId, Time};
 use crate::pieces::deadline::{PATIENCE, patience_for};
 use crate::pieces::rate_limit::ByteRateLimit;
+use crate::wire::bounded::{List, Text};
 
 /// The bit that marks numbers of requests about folders. The exchange never sets this bit in the numbers of its
 /// requests. Both kinds of requests share the buffers of a link.
@@ -21,27 +24,97 @@ const OPEN_MAX: usize = 64;
 const BYTES_MAX: u64 = 32 << 20;
 /// Pause between a peer's answer that it is busy and the next request to it.
 const PAUSE: Duration = Duration::from_secs(1);
-/// Maximum bytes of open requests to one peer, so that a peer that hangs leaves room for the others.
+/// Maximum cost of open requests to one peer, so that a peer that hangs leaves room for the others.
 const PEER_BYTES_MAX: u64 = BYTES_MAX / 4;
+/// Urgent parts may exceed the limits by this many requests and bytes.
+const URGENT_ROOM: (usize, u64) = (16, 1 << 20);
 /// Each timeout doubles the next deadline of a peer, at most this many times. So a very slow link still makes progress.
 const DOUBLINGS_MAX: u32 = 5;
+/// The size of bundles on a new or slow link. An interruption loses the bundles that are under way.
+const BUNDLE_BYTES_MIN: u64 = 128 << 10;
+/// Maximum cost of a request with several parts.
+pub(super) const BUNDLE_BYTES_MAX: u64 = 512 << 10;
+/// Bundles grow if an answer takes less than the first time, and shrink if it takes more than the second.
+const ANSWER_TIMES: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(2));
+/// The window of a peer holds this many bundles.
+const BUNDLES_OPEN: u64 = PEER_BYTES_MAX / BUNDLE_BYTES_MAX;
+/// Maximum bytes of paths in one request. With the other fields, the request must fit into a frame.
+const PATHS_BYTES_MAX: usize = 24 << 10;
+/// How long a bundle that is not full waits for more parts.
+const FILL_FOR: Duration = Duration::from_millis(20);
 
-/// A part that was asked for.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// How a part is requested.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Manner {
+    /// At once, and ahead of other parts.
+    Urgent,
+    /// In a request of its own, so that a refusal concerns only this part.
+    Alone,
+    Bundled,
+}
+
+/// The parts of one request, all of one folder.
+#[derive(Debug, Default)]
 pub(super) struct Request {
-    pub folder: FolderId,
-    pub path: FolderPath,
-    pub content: Content,
-    pub part: Part,
+    /// The parts that are still wanted, each with its offset in the answer.
+    pub parts: Vec<(u32, FilePart)>,
+    /// Whether several parts were requested.
+    pub is_bundle: bool,
+    /// The length of the answer.
     pub bytes: u32,
+    /// The sum of [`part_cost`](super::entry::Content::part_cost).
+    cost: u64,
+    path_bytes: usize,
+}
+
+fn cost(part: &FilePart) -> u64 {
+    part.content.part_cost(part.part).into()
+}
+
+impl Request {
+    fn push(&mut self, part: FilePart) {
+        let offset = self.bytes;
+        self.bytes += part.bytes();
+        self.cost += cost(&part);
+        self.path_bytes += part.path.len();
+        self.is_bundle = !self.parts.is_empty();
+        self.parts.push((offset, part));
+    }
+
+    fn has_room(&self, part: &FilePart, bundle_bytes: u64) -> bool {
+        self.parts.first().is_none_or(|(_, first)| {
+            first.folder == part.folder
+                && self.parts.len() < PARTS_MAX
+                && self.cost + cost(part) <= bundle_bytes
+                && self.path_bytes + part.path.len() <= PATHS_BYTES_MAX
+        })
+    }
+
+    pub fn into_parts(self) -> impl Iterator<Item = FilePart> {
+        self.parts.into_iter().map(|(_, part)| part)
+    }
+
+    /// `single`: whether to use the frame for one part. None if there are no parts.
+    fn frame(&self, request: u64, single: bool) -> Option<FolderFrame> {
+        let FilePart { folder, ref path, content, part } = self.parts.first()?.1;
+        if single {
+            let path = Text::first_of(path);
+            return Some(FolderFrame::Ask { request, folder, path, content, part });
+        }
+        let named = |(_, one): &(u32, FilePart)| (Text::first_of(&one.path), one.content, one.part);
+        let parts = List::first_of(self.parts.iter().map(named));
+        Some(FolderFrame::AskMany { request, folder, parts })
+    }
 }
 
 /// The open requests to a peer, and the end of its pause.
 #[derive(Debug, Default)]
 struct Peer {
     open: BTreeMap<u64, Request>,
-    /// Bytes of the open requests.
-    bytes: u64,
+    /// The bundle that is being filled, and when it is sent at the latest.
+    filling: Option<(Request, Time)>,
+    /// The size of bundles; none if the peer knows neither bundles nor deltas.
+    bundle_bytes: Option<u64>,
     paused_until: Time,
     /// When the open requests time out, unless an answer comes first.
     deadline: Time,
@@ -58,10 +131,29 @@ impl Peer {
             now + patience_for(u64::from(bytes)) * (1 << self.timeouts.min(DOUBLINGS_MAX));
     }
 
+    fn requests(&self) -> impl Iterator<Item = &Request> {
+        self.open.values().chain(self.filling.iter().map(|(bundle, _)| bundle))
+    }
+
     /// A peer that has timed out gets one request at a time.
-    fn takes_more(&self, now: Time) -> bool {
-        let most = if self.timeouts > 0 { 1 } else { OPEN_MAX };
-        self.open.len() < most && self.bytes < PEER_BYTES_MAX && self.paused_until <= now
+    fn takes_more(&self, now: Time, manner: Manner) -> bool {
+        let (requests, bytes) = if manner == Manner::Urgent { URGENT_ROOM } else { (0, 0) };
+        let most = if self.timeouts > 0 { 1 } else { OPEN_MAX + requests };
+        let window = match self.bundle_bytes {
+            Some(bundle) if manner != Manner::Urgent => bundle * BUNDLES_OPEN,
+            _ => PEER_BYTES_MAX + bytes,
+        };
+        // The bundle that is being filled does not count, so that the end of the window does not cut it short.
+        let cost: u64 = self.open.values().map(|request| request.cost).sum();
+        self.open.len() < most && cost < window && self.paused_until <= now
+    }
+
+    fn resize_bundles(&mut self, waited: Duration) {
+        self.bundle_bytes = self.bundle_bytes.map(|bytes| match waited {
+            _ if waited < ANSWER_TIMES.0 => (bytes * 2).min(BUNDLE_BYTES_MAX),
+            _ if waited > ANSWER_TIMES.1 => (bytes / 2).max(BUNDLE_BYTES_MIN),
+            _ => bytes,
+        });
     }
 }
 
@@ -71,7 +163,7 @@ pub(super) struct Requests {
     /// Bytes a second that may be asked for.
     limit: ByteRateLimit,
     next: u64,
-    /// Bytes of all open requests.
+    /// Bytes of all open requests, and of the bundles that are being filled.
     open: u64,
     /// Bytes of received parts that are not on the disk yet.
     received: u64,
@@ -88,6 +180,11 @@ impl Requests {
         self.limit.configure(now, limit);
     }
 
+    /// A linked peer understands bundles and deltas.
+    pub fn allow_bundles(&mut self, peer: NodeId) {
+        self.peers.entry(peer).or_default().bundle_bytes = Some(BUNDLE_BYTES_MIN);
+    }
+
     /// The exchange has requested bytes. The limit here counts them, too.
     pub fn asked_elsewhere(&mut self, now: Time, bytes: u32) {
         self.limit.take(now, u64::from(bytes));
@@ -95,11 +192,12 @@ impl Requests {
 
     /// The holder with the fewest open requests, among those with the fewest timeouts. None if none of those can take
     /// another request.
-    pub fn least_busy(&self, holders: &[NodeId], now: Time) -> Option<NodeId> {
+    pub fn least_busy(&self, holders: &[NodeId], now: Time, manner: Manner) -> Option<NodeId> {
         let idle = Peer::default();
         let peers = holders.iter().map(|id| (*id, self.peers.get(id).unwrap_or(&idle)));
         let fewest = peers.clone().map(|(_, peer)| peer.timeouts).min()?;
-        let free = peers.filter(|(_, peer)| peer.timeouts == fewest && peer.takes_more(now));
+        let free =
+            peers.filter(|(_, peer)| peer.timeouts == fewest && peer.takes_more(now, manner));
         free.min_by_key(|(_, peer)| peer.open.len()).map(|(id, _)| id)
     }
 
@@ -113,63 +211,107 @@ impl Requests {
         self.peers.get(peer).is_some_and(|peer| !peer.open.is_empty() && peer.timeouts == 0)
     }
 
-    /// Whether nothing more may be requested now, from any peer.
-    pub fn is_full(&self, now: Time) -> bool {
-        self.open + self.received >= BYTES_MAX || !self.limit.ready(now)
+    /// Whether nothing more may be requested in this manner now, from any peer.
+    pub fn is_full(&self, now: Time, manner: Manner) -> bool {
+        let room = if manner == Manner::Urgent { URGENT_ROOM.1 } else { 0 };
+        self.open + self.received >= BYTES_MAX + room || !self.limit.ready(now)
     }
 
-    /// Notes a request and returns its number.
-    pub fn add(&mut self, now: Time, peer: NodeId, request: Request) -> u64 {
-        self.limit.take(now, u64::from(request.bytes));
-        self.next += 1;
-        self.open += u64::from(request.bytes);
-        let number = self.next | FOLDER_REQUEST;
-        let peer = self.peers.entry(peer).or_default();
-        if peer.open.is_empty() {
-            peer.restart_deadline(now, request.bytes);
+    /// Requests a part. A bundled part may wait for [`Requests::flush`].
+    pub fn add(
+        &mut self,
+        now: Time,
+        id: NodeId,
+        mut part: FilePart,
+        manner: Manner,
+        out: &mut Vec<Effect>,
+    ) {
+        let peer = self.peers.entry(id).or_default();
+        let is_older = peer.bundle_bytes.is_none();
+        if is_older {
+            part.part = part.part.plain();
         }
-        peer.bytes += u64::from(request.bytes);
-        peer.open.insert(number, request);
-        number
+        self.limit.take(now, part.bytes().into());
+        self.open += u64::from(part.bytes());
+        let Some(most) =
+            peer.bundle_bytes.filter(|_| manner == Manner::Bundled && peer.timeouts == 0)
+        else {
+            let mut request = Request::default();
+            request.push(part);
+            return self.send(now, id, request, is_older || manner == Manner::Urgent, out);
+        };
+        let full = peer.filling.take_if(|(bundle, _)| !bundle.has_room(&part, most));
+        peer.filling.get_or_insert_with(|| (Request::default(), now + FILL_FOR)).0.push(part);
+        let filled = peer.filling.take_if(|(bundle, _)| bundle.cost >= most);
+        for (bundle, _) in full.into_iter().chain(filled) {
+            self.send(now, id, bundle, false, out);
+        }
+    }
+
+    /// Sends the bundles that have waited long enough, or whose peers have nothing else to do.
+    pub fn flush(&mut self, now: Time, out: &mut Vec<Effect>) {
+        let due = self.peers.iter_mut().filter_map(|(id, peer)| {
+            let is_idle = peer.open.is_empty();
+            Some((*id, peer.filling.take_if(|(_, until)| is_idle || *until <= now)?.0))
+        });
+        for (id, bundle) in Vec::from_iter(due) {
+            self.send(now, id, bundle, false, out);
+        }
+    }
+
+    fn send(&mut self, now: Time, id: NodeId, open: Request, single: bool, out: &mut Vec<Effect>) {
+        self.next += 1;
+        let request = self.next | FOLDER_REQUEST;
+        let Some(frame) = open.frame(request, single) else { return };
+        out.push(Effect::Ask { peer: id, request, frame, bytes: open.bytes });
+        let peer = self.peers.entry(id).or_default();
+        if peer.open.is_empty() {
+            peer.restart_deadline(now, open.bytes);
+        }
+        peer.open.insert(request, open);
     }
 
     /// Removes a request that has ended.
     pub fn take(&mut self, peer: &NodeId, number: u64) -> Option<Request> {
-        let peer = self.peers.get_mut(peer)?;
-        let request = peer.open.remove(&number)?;
-        peer.bytes -= u64::from(request.bytes);
+        let request = self.peers.get_mut(peer)?.open.remove(&number)?;
         self.open -= u64::from(request.bytes);
         Some(request)
     }
 
-    /// Removes a request whose part has arrived. The part counts until [`Requests::freed`].
+    /// Removes a request whose answer has arrived. The answer counts until [`Requests::freed`].
     pub fn received(&mut self, peer: &NodeId, number: u64, now: Time) -> Option<Request> {
         let request = self.take(peer, number)?;
         self.received += u64::from(request.bytes);
         let peer = self.peers.get_mut(peer)?;
-        if now.since(peer.waiting_since) < PATIENCE / 4 {
+        let waited = now.since(peer.waiting_since);
+        if waited < PATIENCE / 4 {
             peer.timeouts = 0;
         }
+        peer.resize_bundles(waited);
         let longest = peer.open.values().map(|open| open.bytes).max();
         peer.restart_deadline(now, longest.unwrap_or(0));
         Some(request)
     }
 
-    /// Removes the requests to peers that have answered nothing before their deadline.
-    pub fn take_overdue(&mut self, now: Time) -> Vec<(NodeId, u64, Request)> {
+    /// Removes the requests to peers that have answered nothing before their deadline. Returns their parts.
+    pub fn take_overdue(&mut self, now: Time, out: &mut Vec<Effect>) -> Vec<(NodeId, FilePart)> {
         let mut overdue = Vec::new();
         for (id, peer) in &mut self.peers {
             if !peer.open.is_empty() && peer.deadline <= now {
                 peer.timeouts = peer.timeouts.saturating_add(1);
-                self.open -= std::mem::take(&mut peer.bytes);
-                let open = std::mem::take(&mut peer.open);
-                overdue.extend(open.into_iter().map(|(number, request)| (*id, number, request)));
+                peer.bundle_bytes = peer.bundle_bytes.and(Some(BUNDLE_BYTES_MIN));
+                out.extend(peer.open.keys().map(|n| Effect::Drop { peer: *id, request: *n }));
+                let unsent = peer.filling.take().map(|(bundle, _)| bundle);
+                for request in std::mem::take(&mut peer.open).into_values().chain(unsent) {
+                    self.open -= u64::from(request.bytes);
+                    overdue.extend(request.into_parts().map(|part| (*id, part)));
+                }
             }
         }
         overdue
     }
 
-    /// The buffer of a received part is free again.
+    /// The buffer of an answer is free again.
     pub fn freed(&mut self, bytes: u32) {
         self.received = self.received.saturating_sub(u64::from(bytes));
     }
@@ -186,83 +328,71 @@ impl Requests {
         }
     }
 
-    /// Removes all requests to a peer, because its link has ended.
-    pub fn take_all(&mut self, peer: &NodeId) -> Vec<Request> {
+    /// Removes all requests to a peer, because its link has ended. Returns their parts.
+    pub fn take_all(&mut self, peer: &NodeId) -> Vec<FilePart> {
         let peer = self.peers.remove(peer).unwrap_or_default();
-        let open: Vec<Request> = peer.open.into_values().collect();
-        self.open -= open.iter().map(|request| u64::from(request.bytes)).sum::<u64>();
-        open
+        self.open -= peer.requests().map(|request| u64::from(request.bytes)).sum::<u64>();
+        let unsent = peer.filling.map(|(bundle, _)| bundle);
+        peer.open.into_values().chain(unsent).flat_map(Request::into_parts).collect()
     }
 
-    /// The requests about one file, or about a whole folder.
-    pub fn of(&self, folder: FolderId, path: Option<&str>) -> Vec<(NodeId, u64)> {
-        let about = |request: &Request| {
-            request.folder == folder && path.is_none_or(|path| *request.path == *path)
-        };
-        let peers = self.peers.iter().flat_map(|(id, peer)| peer.open.iter().map(|one| (*id, one)));
-        peers.filter(|(_, (_, request))| about(request)).map(|(id, (n, _))| (id, *n)).collect()
+    /// Ends the requests to a peer about one folder. Returns their parts.
+    pub fn take_folder(
+        &mut self,
+        id: NodeId,
+        folder: FolderId,
+        out: &mut Vec<Effect>,
+    ) -> Vec<FilePart> {
+        let Some(peer) = self.peers.get_mut(&id) else { return Vec::new() };
+        let is_about =
+            |request: &Request| request.parts.iter().any(|(_, part)| part.folder == folder);
+        let mut ended = Vec::from_iter(
+            peer.filling.take_if(|(bundle, _)| is_about(bundle)).map(|(bundle, _)| bundle),
+        );
+        for (number, request) in std::mem::take(&mut peer.open) {
+            if is_about(&request) {
+                out.push(Effect::Drop { peer: id, request: number });
+                ended.push(request);
+            } else {
+                peer.open.insert(number, request);
+            }
+        }
+        self.open -= ended.iter().map(|request| u64::from(request.bytes)).sum::<u64>();
+        ended.into_iter().flat_map(Request::into_parts).collect()
     }
 
-    /// When the next pause ends, a deadline passes or the limit lets more pass, whichever is first.
+    /// Gives up the parts of a file. A request ends when none of its parts is wanted.
+    pub fn abandon(&mut self, folder: FolderId, path: &str, out: &mut Vec<Effect>) {
+        let is_wanted = |part: &FilePart| part.folder != folder || *part.path != *path;
+        for (id, peer) in &mut self.peers {
+            peer.open.retain(|number, request| {
+                request.parts.retain(|(_, part)| is_wanted(part));
+                if request.parts.is_empty() {
+                    self.open -= u64::from(request.bytes);
+                    out.push(Effect::Drop { peer: *id, request: *number });
+                }
+                !request.parts.is_empty()
+            });
+            if let Some((old, until)) = peer.filling.take() {
+                self.open -= u64::from(old.bytes);
+                let mut bundle = Request::default();
+                old.into_parts().filter(is_wanted).for_each(|part| bundle.push(part));
+                self.open += u64::from(bundle.bytes);
+                peer.filling = (!bundle.parts.is_empty()).then_some((bundle, until));
+            }
+        }
+    }
+
+    /// When the next pause ends, a deadline passes, a bundle is due or the limit lets more pass, whichever is first.
     pub fn next_wake(&self, now: Time) -> Option<Time> {
         let pauses = self.peers.values().map(|peer| peer.paused_until);
         let deadlines =
             self.peers.values().filter(|peer| !peer.open.is_empty()).map(|peer| peer.deadline);
-        pauses.chain([self.limit.next_at()]).filter(|until| *until > now).chain(deadlines).min()
+        let bundles = self.peers.values().filter_map(|peer| Some(peer.filling.as_ref()?.1));
+        let waits = pauses.chain([self.limit.next_at()]).filter(|until| *until > now);
+        waits.chain(deadlines).chain(bundles).min()
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn parts_that_a_slow_disk_has_not_taken_yet_count_like_requested_ones() {
-        let (mut requests, peer, now) = (Requests::new(0), NodeId([1; 32]), Time(0));
-        let bytes = 16 << 20;
-        let request = Request {
-            folder: FolderId([0; 16]),
-            path: "film".into(),
-            content: Content { bytes: 1 << 40, hash: [0; 32] },
-            part: super::Part::Piece(0),
-            bytes,
-        };
-        let mut numbers = Vec::new();
-        while !requests.is_full(now) {
-            numbers.push(requests.add(now, peer, request.clone()));
-        }
-        assert_eq!(numbers.len(), 2);
-        for number in numbers {
-            assert!(requests.received(&peer, number, now).is_some());
-        }
-        assert!(!requests.are_open() && requests.is_full(now), "both wait for the disk");
-        requests.freed(bytes);
-        assert!(!requests.is_full(now));
-    }
-
-    #[test]
-    fn a_hung_peer_leaves_room_for_others_and_loses_its_requests() {
-        let (mut requests, hung, good) = (Requests::new(0), NodeId([1; 32]), NodeId([2; 32]));
-        let request = Request {
-            folder: FolderId([0; 16]),
-            path: "film".into(),
-            content: Content { bytes: 1 << 33, hash: [0; 32] },
-            part: super::Part::Piece(0),
-            bytes: 1 << 20,
-        };
-        while let Some(peer) = requests.least_busy(&[hung], Time(0)) {
-            requests.add(Time(0), peer, request.clone());
-        }
-        assert!(!requests.is_full(Time(0)));
-        let deadline = requests.next_wake(Time(0)).expect("a deadline");
-        assert!(requests.take_overdue(Time(deadline.0 - 1)).is_empty());
-        assert_eq!(requests.take_overdue(deadline).len(), 8);
-        assert!(!requests.are_open());
-        assert_eq!(requests.least_busy(&[hung, good], deadline), Some(good));
-        assert_eq!(
-            requests.least_busy(&[hung], deadline),
-            Some(hung),
-            "the only holder is tried again"
-        );
-    }
-}
+mod tests;

@@ -2,38 +2,49 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
+use std::sync::Arc;
 
 use super::event::{Effect, FileState, Limits};
 use super::frame::FolderFrame;
 use super::key::FolderId;
 use super::layout::Part;
+use super::requests::BUNDLE_BYTES_MAX;
 use crate::mesh::{NodeId, Time};
 use crate::pieces::frame::Reject;
 use crate::pieces::rate_limit::ByteRateLimit;
-use crate::wire::CHUNK_BYTES;
 
 /// Maximum number of waiting requests from one peer. A correct peer has fewer.
 const WAITING_MAX: usize = 256;
-/// Maximum number of requests from one peer that are answered at the same time, one chunk each.
-const READING_MAX: usize = 8;
-/// Once this many bytes are being read for a peer or wait in its lane, nothing more is read for this peer.
-const AHEAD_BYTES: u32 = 512 << 10;
+/// The longest chunk of an ordinary request. A bundle is one chunk, so it is compressed as a whole.
+const CHUNK_BYTES: u32 = BUNDLE_BYTES_MAX as u32;
+/// At most this many bytes of one queue are being read or wait in the peer's lane. The lane holds at least as many.
+const AHEAD_BYTES: u32 = 1 << 20;
 
 /// A request of a peer.
 #[derive(Debug)]
 struct Upload {
-    file: FileState,
-    part: Part,
+    /// All of one folder.
+    parts: Arc<[(FileState, Part)]>,
     offset: u32,
     bytes: u32,
     /// Bytes of the chunk that is being read or waits in the lane; 0 if there is none.
     chunk: u32,
 }
 
+/// Requests that are answered in order.
 #[derive(Debug)]
-struct Peer {
+struct Queue {
     waiting: VecDeque<(u64, Upload)>,
     reading: BTreeMap<u64, Upload>,
+    /// Maximum number of requests that are answered at the same time, one chunk each.
+    reading_max: usize,
+    chunk_bytes: u32,
+}
+
+#[derive(Debug)]
+struct Peer {
+    urgent: Queue,
+    ordinary: Queue,
     limit: ByteRateLimit,
 }
 
@@ -68,35 +79,48 @@ impl Uploads {
         }
     }
 
-    /// A peer asks for a part, which has `bytes` bytes.
+    /// A peer asks for parts. Urgent requests are answered before the others.
     pub fn add(
         &mut self,
         id: NodeId,
         request: u64,
-        (file, part, bytes): (FileState, Part, u32),
+        parts: Vec<(FileState, Part)>,
+        urgent: bool,
         out: &mut Vec<Effect>,
     ) {
+        let cost = parts.iter().map(|(file, part)| u64::from(file.content.part_cost(*part)));
+        if parts.is_empty() || parts.len() > 1 && cost.sum::<u64>() > BUNDLE_BYTES_MAX {
+            return out.push(nope(id, request, Reject::OutOfRange));
+        }
         let limit = ByteRateLimit::new(self.per_peer);
-        let new = || Peer { waiting: VecDeque::new(), reading: BTreeMap::new(), limit };
-        let peer = self.peers.entry(id).or_insert_with(new);
-        if peer.waiting.len() >= WAITING_MAX {
+        let peer = self.peers.entry(id).or_insert_with(|| Peer::new(limit));
+        if peer.urgent.waiting.len() + peer.ordinary.waiting.len() >= WAITING_MAX {
             return out.push(nope(id, request, Reject::Busy));
         }
-        peer.waiting.push_back((request, Upload { file, part, offset: 0, bytes, chunk: 0 }));
+        let bytes = parts.iter().map(|(file, part)| file.content.part_bytes(*part)).sum();
+        let upload = Upload { parts: parts.into(), offset: 0, bytes, chunk: 0 };
+        let queue = if urgent { &mut peer.urgent } else { &mut peer.ordinary };
+        queue.waiting.push_back((request, upload));
+    }
+
+    /// The queue in which a request is being answered.
+    fn answering(&mut self, id: &NodeId, request: u64) -> Option<&mut Queue> {
+        let Peer { urgent, ordinary, .. } = self.peers.get_mut(id)?;
+        [urgent, ordinary].into_iter().find(|queue| queue.reading.contains_key(&request))
     }
 
     /// A chunk has been written to the peer's link.
     pub fn sent(&mut self, id: &NodeId, request: u64, bytes: u32) {
-        let Some(peer) = self.peers.get_mut(id) else { return };
-        let Some(upload) = peer.reading.get_mut(&request) else { return };
+        let Some(queue) = self.answering(id, request) else { return };
+        let Some(upload) = queue.reading.get_mut(&request) else { return };
         upload.offset = upload.offset.saturating_add(bytes);
         upload.chunk = 0;
         if upload.offset >= upload.bytes {
-            peer.reading.remove(&request);
+            queue.reading.remove(&request);
         }
     }
 
-    /// Ends a request early, because its file could not be read. Returns the file.
+    /// Ends a request early, because a file could not be read. Returns the file, unless the request had several parts.
     pub fn fail(
         &mut self,
         id: NodeId,
@@ -104,9 +128,10 @@ impl Uploads {
         why: Reject,
         out: &mut Vec<Effect>,
     ) -> Option<FileState> {
-        let upload = self.peers.get_mut(&id)?.reading.remove(&request)?;
+        let upload = self.answering(&id, request)?.reading.remove(&request)?;
         out.push(nope(id, request, why));
-        Some(upload.file)
+        let [(file, _)] = &*upload.parts else { return None };
+        Some(file.clone())
     }
 
     /// Forgets all requests of a peer, because its link has ended.
@@ -118,14 +143,17 @@ impl Uploads {
     pub fn cancel(&mut self, id: NodeId, folder: &FolderId, out: &mut Vec<Effect>) {
         let Some(peer) = self.peers.get_mut(&id) else { return };
         let mut keep = |request: u64, upload: &Upload| {
+            let concerned = upload.parts.iter().any(|(file, _)| file.folder == *folder);
             // No block may follow a refusal. A request with a chunk on its way times out instead.
-            if upload.file.folder == *folder && upload.chunk == 0 {
+            if concerned && upload.chunk == 0 {
                 out.push(nope(id, request, Reject::Busy));
             }
-            upload.file.folder != *folder
+            !concerned
         };
-        peer.waiting.retain(|(request, upload)| keep(*request, upload));
-        peer.reading.retain(|request, upload| keep(*request, upload));
+        for queue in [&mut peer.urgent, &mut peer.ordinary] {
+            queue.waiting.retain(|(request, upload)| keep(*request, upload));
+            queue.reading.retain(|request, upload| keep(*request, upload));
+        }
     }
 
     /// Reads as much as lanes and limits allow.
@@ -133,16 +161,17 @@ impl Uploads {
         while self.limit.ready(now)
             && let Some(id) = self.next_peer(now)
             && let Some(peer) = self.peers.get_mut(&id)
-            && let Some(request) = peer.next(now)
-            && let Some(upload) = peer.reading.get_mut(&request)
         {
-            let portion = peer.limit.portion(self.limit.portion(CHUNK_BYTES));
+            let urgent = peer.urgent.has_work();
+            let queue = if urgent { &mut peer.urgent } else { &mut peer.ordinary };
+            let portion = peer.limit.portion(self.limit.portion(queue.chunk_bytes));
+            let Some((request, upload)) = queue.next() else { return };
             let bytes = portion.min(upload.bytes - upload.offset);
             upload.chunk = bytes;
             peer.limit.take(now, u64::from(bytes));
             self.limit.take(now, u64::from(bytes));
-            let (file, part, offset) = (upload.file.clone(), upload.part, upload.offset);
-            out.push(Effect::Read { peer: id, request, file, part, offset, bytes });
+            let (parts, offset) = (upload.parts.clone(), upload.offset);
+            out.push(Effect::Read { peer: id, request, parts, offset, bytes, urgent });
             self.last = Some(id);
         }
     }
@@ -164,26 +193,40 @@ impl Uploads {
 }
 
 impl Peer {
+    fn new(limit: ByteRateLimit) -> Peer {
+        Peer { urgent: Queue::new(8, AHEAD_BYTES / 8), ordinary: Queue::new(4, CHUNK_BYTES), limit }
+    }
+
+    fn has_work(&self) -> bool {
+        self.urgent.has_work() || self.ordinary.has_work()
+    }
+}
+
+impl Queue {
+    fn new(reading_max: usize, chunk_bytes: u32) -> Queue {
+        Queue { waiting: VecDeque::new(), reading: BTreeMap::new(), reading_max, chunk_bytes }
+    }
+
     /// Whether a chunk could be read if the limits allowed it.
     fn has_work(&self) -> bool {
         let ahead: u32 = self.reading.values().map(|upload| upload.chunk).sum();
         let begun = self.reading.values().any(|upload| upload.chunk == 0);
-        let can_begin = self.reading.len() < READING_MAX && !self.waiting.is_empty();
-        ahead < AHEAD_BYTES && (begun || can_begin)
+        let can_begin = self.reading.len() < self.reading_max && !self.waiting.is_empty();
+        ahead + self.chunk_bytes <= AHEAD_BYTES && (begun || can_begin)
     }
 
     /// The request whose next chunk is read now. Requests that have begun come first.
-    fn next(&mut self, now: Time) -> Option<u64> {
-        if !self.has_work() || !self.limit.ready(now) {
-            return None;
-        }
+    fn next(&mut self) -> Option<(u64, &mut Upload)> {
         let begun = self.reading.iter().find(|(_, upload)| upload.chunk == 0);
-        if let Some((request, _)) = begun {
-            return Some(*request);
-        }
-        let (request, upload) = self.waiting.pop_front()?;
-        self.reading.insert(request, upload);
-        Some(request)
+        let request = match begun {
+            Some((request, _)) => *request,
+            None => {
+                let (request, upload) = self.waiting.pop_front()?;
+                self.reading.insert(request, upload);
+                request
+            }
+        };
+        Some((request, self.reading.get_mut(&request)?))
     }
 }
 
@@ -197,17 +240,42 @@ mod tests {
     use super::super::entry::Content;
     use super::*;
 
+    /// The first piece of a file of this length.
+    fn piece(bytes: u64) -> (FileState, Part) {
+        let content = Content { bytes, hash: [0; 32] };
+        let file = FileState { folder: FolderId([0; 16]), path: "a".into(), content, stamp: None };
+        (file, Part::Piece(0))
+    }
+
+    #[test]
+    fn an_urgent_request_does_not_wait_for_a_full_lane() {
+        let (mut uploads, peer) = (Uploads::new(&Limits::default()), NodeId([1; 32]));
+        let mut out = Vec::new();
+        (0..10).for_each(|n| uploads.add(peer, n, vec![piece(1 << 40)], false, &mut out));
+        uploads.read(Time(0), &mut out);
+        assert_eq!(out.drain(..).count(), 2);
+        uploads.add(peer, 10, vec![piece(5)], true, &mut out);
+        uploads.read(Time(0), &mut out);
+        assert!(matches!(out[..], [Effect::Read { request: 10, bytes: 5, urgent: true, .. }]));
+    }
+
+    #[test]
+    fn a_short_answer_that_takes_much_reading_is_refused() {
+        let (mut uploads, peer) = (Uploads::new(&Limits::default()), NodeId([1; 32]));
+        for parts in [Vec::new(), vec![(piece(1 << 40).0, Part::Chunks(0)); 2]] {
+            let mut out = Vec::new();
+            uploads.add(peer, 1, parts, false, &mut out);
+            assert_eq!(out, [nope(peer, 1, Reject::OutOfRange)]);
+        }
+    }
+
     #[test]
     fn the_limit_holds_for_all_peers_together_and_counts_what_the_exchange_gives() {
         let rate = 1 << 20;
         let mut uploads = Uploads::new(&Limits { upload: rate, ..Limits::default() });
-        let content = Content { bytes: 1 << 30, hash: [0; 32] };
-        let path = "a".into();
-        let file = FileState { folder: FolderId([0; 16]), path, content, stamp: None };
         let (mut out, mut given) = (Vec::new(), BTreeMap::new());
         for (peer, request) in [(1, 1), (1, 2), (2, 1)] {
-            let part = (file.clone(), Part::Piece(0), 100 << 20);
-            uploads.add(NodeId([peer; 32]), request, part, &mut out);
+            uploads.add(NodeId([peer; 32]), request, vec![piece(1 << 40)], false, &mut out);
         }
         for ms in 0..10_000 {
             let now = Time::from_ms(ms);
@@ -227,6 +295,6 @@ mod tests {
         let half = 5 * rate;
         let [one, two] = given.into_values().collect::<Vec<u64>>()[..] else { panic!("two peers") };
         assert!(one + two > half - rate && one + two < half + rate, "{one} + {two}");
-        assert!(one.abs_diff(two) <= u64::from(CHUNK_BYTES), "peers take turns: {one}, {two}");
+        assert!(one.abs_diff(two) <= rate / 4, "peers take turns: {one}, {two}");
     }
 }

@@ -36,7 +36,7 @@ pub const EPOCH_MAX: u64 = 1 << 53;
 
 /// What this version of the program can do beyond version 0.1.0, as words on a node's card. A node closes a link on
 /// which an unknown frame arrives. So newer frames are only sent to nodes whose card has the word for them.
-pub const CAPABILITIES: [&str; 9] = [
+pub const CAPABILITIES: [&str; 11] = [
     STREAMS,
     FOLDERS,
     WITHDRAWALS,
@@ -46,6 +46,8 @@ pub const CAPABILITIES: [&str; 9] = [
     MEMBERS,
     SHARING,
     SLOW_HEARTBEATS,
+    COMPRESSION,
+    DELTAS,
 ];
 /// The key of the tag that names a node's member list and its digest.
 pub const LIST_TAG: &str = "list";
@@ -61,6 +63,10 @@ pub const FOLDERS: &str = "folders";
 pub const HISTORY: &str = "history";
 /// The node understands folder greetings without a folder id, and offers of folders.
 pub const SHARING: &str = "sharing";
+/// The node reads file data and folder indexes that are compressed with zstd.
+pub const COMPRESSION: &str = "zstd";
+/// The node answers requests for several parts of a folder's files at once, and for the parts of delta transfers.
+pub const DELTAS: &str = "deltas";
 /// The node deletes an unread letter when its sender withdraws it.
 pub const WITHDRAWALS: &str = "withdrawals";
 /// The node confirms read receipts.

@@ -22,6 +22,7 @@ use crate::pieces::BLOCK_BYTES;
 use crate::pieces::frame::PieceFrame;
 use crate::streams::{StreamFrame, StreamId};
 use crate::wire::bounded::{List, Text};
+use crate::wire::compression::CompressedFrame;
 
 /// Version of the protocol spoken here; the other end must speak the same.
 pub const VERSION: u16 = 1;
@@ -101,6 +102,8 @@ pub enum Frame {
     Folders(FolderFrame),
     /// Messages about the member list. Only for nodes whose card says [`MEMBERS`](crate::mesh::record::MEMBERS).
     Members(MemberFrame),
+    /// Compressed data. Only for nodes whose card says [`COMPRESSION`](crate::mesh::record::COMPRESSION).
+    Compressed(CompressedFrame),
 }
 
 /// An onion and its number. A busy receiver sends the number back to refuse the onion.
@@ -195,7 +198,7 @@ pub struct LaneLimits {
     /// Maximum number of bytes queued in the normal lane.
     #[serde(rename = "normal_bytes_max")]
     pub normal: usize,
-    /// Maximum number of bytes of blocks queued in the bulk lane.
+    /// Maximum number of bytes of blocks in each queue of the bulk lane.
     #[serde(rename = "bulk_bytes_max")]
     pub bulk: usize,
 }
@@ -236,6 +239,7 @@ const STREAM_DATA: u8 = 11;
 const ADDRESS: u8 = 13;
 const FOLDERS: u8 = 12;
 const MEMBERS: u8 = 14;
+const COMPRESSED: u8 = 15;
 
 /// Bytes of the number in front of a packet, big-endian.
 const NUMBER_BYTES: usize = 4;
@@ -258,7 +262,9 @@ impl Frame {
             | Frame::Mail(_)
             | Frame::Stream(_)
             | Frame::Members(_)
-            | Frame::Folders(_) => Lane::Normal,
+            | Frame::Folders(_)
+            | Frame::Compressed(CompressedFrame::Folders { .. }) => Lane::Normal,
+            Frame::Compressed(CompressedFrame::Chunk(_)) => Lane::Bulk,
             Frame::Address(_) => Lane::Urgent,
         }
     }
@@ -277,6 +283,7 @@ impl Frame {
             Frame::Folders(_) => FOLDERS,
             Frame::Address(_) => ADDRESS,
             Frame::Members(_) => MEMBERS,
+            Frame::Compressed(_) => COMPRESSED,
         }
     }
 }
@@ -299,6 +306,7 @@ pub fn encode(frame: &Frame) -> Result<Bytes, FrameError> {
         Frame::Folders(folders) => postcard::serialize_with_flavor(folders, writer),
         Frame::Address(address) => postcard::serialize_with_flavor(address, writer),
         Frame::Members(members) => postcard::serialize_with_flavor(members, writer),
+        Frame::Compressed(compressed) => postcard::serialize_with_flavor(compressed, writer),
         Frame::Packet(packet) => {
             let mut buffer = writer.0;
             buffer.put_u32(packet.number);
@@ -344,6 +352,7 @@ pub fn decode(frame: &[u8]) -> Result<Frame, FrameError> {
         FOLDERS => read(*kind, payload).map(Frame::Folders),
         ADDRESS => read(*kind, payload).map(Frame::Address),
         MEMBERS => read(*kind, payload).map(Frame::Members),
+        COMPRESSED => read(*kind, payload).map(Frame::Compressed),
         other => Err(FrameError::UnknownKind(other)),
     }
 }

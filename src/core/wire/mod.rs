@@ -3,6 +3,8 @@
 //! PURE: knows the messages on a link and their encoding, but no socket.
 
 pub mod bounded;
+pub mod compression;
+pub mod compression_tuner;
 mod frame;
 
 pub use frame::{

@@ -21,6 +21,7 @@ use crate::net::pending_requests::IncomingBlock;
 use crate::net::reader::{FrameReader, Head};
 use crate::pieces::frame::PieceFrame;
 use crate::streams::StreamId;
+use crate::wire::compression::{CompressedFrame, decompress_frame};
 use crate::wire::{Frame, LINK_BYTES_MAX, Lane};
 
 /// Minimum interval between two [`Incoming::Alive`] events.
@@ -141,9 +142,21 @@ impl LinkReader {
         let frame = self.reader.frame(len).await?;
         self.accepted = true;
         shared.counters.frames_in.of(frame.lane()).add(1);
-        let Frame::Stream(frame) = frame else { return Ok(Some(Incoming::Frame(frame))) };
-        let opened = link.lanes.streams().received(frame).map_err(broken)?;
-        Ok(opened.map(|(stream, to)| Incoming::Opened { stream, to }))
+        match frame {
+            Frame::Stream(frame) => {
+                let opened = link.lanes.streams().received(frame).map_err(broken)?;
+                Ok(opened.map(|(stream, to)| Incoming::Opened { stream, to }))
+            }
+            Frame::Compressed(CompressedFrame::Chunk(chunk)) => {
+                link.requests.begin_compressed(chunk).map_err(broken)?;
+                Ok(None)
+            }
+            Frame::Compressed(CompressedFrame::Folders { bytes, data }) => {
+                let frame = decompress_frame(bytes, &data).map_err(broken)?;
+                Ok(Some(Incoming::Frame(Frame::Folders(frame))))
+            }
+            frame => Ok(Some(Incoming::Frame(frame))),
+        }
     }
 
     /// Reads a part of the current block.
@@ -154,8 +167,8 @@ impl LinkReader {
             None => self.reader.skip_some(block.rest()).await?,
         };
         block.advance(read);
-        let finished = self.block.take_if(|block| block.rest() == 0);
-        let complete = finished.and_then(|block| link.requests.finish_block(block));
+        let Some(block) = self.block.take_if(|block| block.rest() == 0) else { return Ok(None) };
+        let complete = link.requests.finish_block(block).map_err(broken)?;
         Ok(complete.map(|(request, buffer)| Incoming::Complete { request, buffer }))
     }
 

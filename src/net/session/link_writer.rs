@@ -13,10 +13,11 @@ use super::tuning::limit_unsent;
 use super::{FLUSH, LinkContext};
 use crate::mesh::gossip::HeartbeatMessage;
 use crate::mesh::peers::ConnectionEnd;
-use crate::net::lanes::{Item, Lanes};
+use crate::net::lanes::{Chunk, Item, Lanes};
 use crate::net::transport::Transport;
 use crate::streams::pacing::{DrainRate, Quantum};
-use crate::wire::{Frame, encode, stream_data_head};
+use crate::wire::compression::CompressedFrame;
+use crate::wire::{Frame, FrameError, encode, stream_data_head};
 
 /// The writing half of a link.
 pub struct LinkWriter {
@@ -46,12 +47,15 @@ impl LinkWriter {
         self.adapt(lanes);
         while let Some(item) = lanes.next().await {
             let mut chunk_ends = None;
+            let is_block = matches!(item, Item::Chunk(_));
             let (head, bytes) = match item {
                 Item::Bytes(bytes) => (None, bytes),
                 Item::Chunk(chunk) => {
                     chunk_ends = chunk.total.map(|bytes| (chunk.header.request, bytes));
-                    let head = Bytes::copy_from_slice(&chunk.header.head(chunk.bytes.len()));
-                    (Some(head), chunk.bytes)
+                    match head_of(&chunk) {
+                        Ok(head) => (Some(head), chunk.bytes),
+                        Err(e) => return ConnectionEnd::Broken(e.to_string()),
+                    }
                 }
                 Item::Stream(stream, bytes) => {
                     let head = stream_data_head(stream, bytes.len());
@@ -67,10 +71,15 @@ impl LinkWriter {
                 }
             };
             let bytes = if head.is_none() { lanes.fill_packet(bytes) } else { bytes };
+            let begin = shared.clock.now();
             if let Err(end) = self.write(head.as_deref(), &bytes, lanes, stalled).await {
                 return end;
             }
-            self.rate.record(shared.clock.now(), bytes.len());
+            let end = shared.clock.now();
+            self.rate.record(end, bytes.len());
+            if is_block {
+                lanes.compressor().written(bytes.len(), end.since(begin));
+            }
             self.adapt(lanes);
             if let Some((request, bytes)) = chunk_ends {
                 sent(request, bytes);
@@ -119,6 +128,13 @@ impl LinkWriter {
             Transport::Carried(_) => lanes.set_quantum(quantum.relayed()),
         });
     }
+}
+
+/// What precedes the bytes of a block.
+fn head_of(block: &Chunk) -> Result<Bytes, FrameError> {
+    let announce = |chunk| encode(&Frame::Compressed(CompressedFrame::Chunk(chunk)));
+    let announcement = block.announcement.map(announce).transpose()?.unwrap_or_default();
+    Ok([&announcement[..], &block.header.head(block.bytes.len())].concat().into())
 }
 
 /// Writes both slices, in one call if possible: two calls would cost two TLS records and two system calls.

@@ -6,7 +6,8 @@
 //!
 //! - `guard` and `root` establish that the folder is the indexed one, and what is left out.
 //! - `scanner` finds local changes.
-//! - `staging` collects new content, `sources` reads what is here, and `applier` changes the folder.
+//! - `staging` collects new content in a `partial` file, where possible from a `delta`.
+//! - `sources` reads what is here, and `applier` changes the folder.
 //! - `history` keeps what was replaced.
 //! - `tables` is the database, `site` what all of these share, and `admin` the user's commands.
 //! - `offers` keeps the offers of folders, and `accept` finds a directory for one.
@@ -14,11 +15,13 @@
 mod accept;
 mod admin;
 mod applier;
+mod delta;
 mod guard;
 mod hash;
 mod history;
 mod leftovers;
 mod offers;
+mod partial;
 mod root;
 mod scanner;
 mod site;
@@ -329,8 +332,23 @@ impl FolderStore {
         }
     }
 
-    /// Fills the buffer with bytes of a part, from `offset` on.
+    /// Fills the buffer with the bytes of these parts, one after the other, from `offset` on.
     pub fn read(
+        &self,
+        parts: &[(FileState, Part)],
+        offset: u32,
+        buffer: &mut [u8],
+    ) -> Result<(), Reject> {
+        let sections = parts.iter().map(|part| (part, part.0.content.part_bytes(part.1) as usize));
+        sources::for_each_section(
+            sections,
+            offset as usize,
+            buffer,
+            |(file, part), skip, buffer| self.read_part(file, *part, skip as u32, buffer),
+        )
+    }
+
+    fn read_part(
         &self,
         file: &FileState,
         part: Part,

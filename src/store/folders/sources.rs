@@ -7,6 +7,7 @@ use super::history::History;
 use super::site::{Site, descend};
 use super::stamp::stamp;
 use super::tables::Source;
+use crate::folders::delta::chunk_list;
 use crate::folders::entry::Content;
 use crate::folders::event::FileState;
 use crate::folders::layout::Part;
@@ -91,15 +92,30 @@ pub(super) fn read(
             &site.tables().sources(&site.id, &content.hash).map_err(io::Error::other)?,
         ),
     };
-    let Part::Piece(piece) = part else {
+    let (Part::Piece(piece) | Part::Chunks(piece) | Part::Slices(piece, _)) = part else {
         let list = known_list(site, content)
             .map_or_else(|| make_list(site, &open_file()?, content), Ok)?;
-        let bytes = list.get(offset as usize..).and_then(|rest| rest.get(..buffer.len()));
-        buffer.copy_from_slice(bytes.ok_or_else(changed)?);
-        return Ok(());
+        return copy_range(&list, offset, buffer);
     };
     let file = open_file()?;
-    file.read_at(buffer, u64::from(piece) * content.piece_bytes() + u64::from(offset))?;
+    let start = content.piece_start(piece);
+    let read_piece = || {
+        let mut bytes = vec![0; content.part_bytes(part.plain()) as usize];
+        file.read_at(&mut bytes, start).map(|()| bytes)
+    };
+    match part {
+        Part::Chunks(_) => {
+            copy_range(&chunk_list(&content, piece, &read_piece()?), offset, buffer)?
+        }
+        Part::Slices(_, slices) => {
+            let ranges = slices.ranges(content.part_bytes(part.plain()) as usize);
+            let sections = ranges.map(|range| (start + range.start as u64, range.len()));
+            for_each_section(sections, offset as usize, buffer, |at, skip, buffer| {
+                file.read_at(buffer, at + skip as u64)
+            })?;
+        }
+        _ => file.read_at(buffer, start + u64::from(offset))?,
+    }
     let meta = file.meta()?;
     // A file that has grown may still begin with the content, as a log does. A receive-only folder must not risk that.
     let grown = meta.bytes > content.bytes && !site.folder.receive_only && site.folder.key.writes();
@@ -108,4 +124,28 @@ pub(super) fn read(
     } else {
         Err(changed())
     }
+}
+
+fn copy_range(bytes: &[u8], offset: u32, buffer: &mut [u8]) -> io::Result<()> {
+    let bytes = bytes.get(offset as usize..).and_then(|rest| rest.get(..buffer.len()));
+    buffer.copy_from_slice(bytes.ok_or_else(changed)?);
+    Ok(())
+}
+
+/// Fills a buffer from sections of these lengths, as if they were joined, beginning at `offset`. `fill` gets each
+/// section that the buffer overlaps, the offset within it, and its share of the buffer.
+pub(super) fn for_each_section<T, E>(
+    sections: impl Iterator<Item = (T, usize)>,
+    mut offset: usize,
+    mut buffer: &mut [u8],
+    mut fill: impl FnMut(T, usize, &mut [u8]) -> Result<(), E>,
+) -> Result<(), E> {
+    for (section, len) in sections {
+        let (share, rest) = buffer.split_at_mut(len.saturating_sub(offset).min(buffer.len()));
+        if !share.is_empty() {
+            fill(section, offset, share)?;
+        }
+        (offset, buffer) = (offset.saturating_sub(len), rest);
+    }
+    Ok(())
 }

@@ -1,6 +1,7 @@
 //! Tests of the store on a real disk, without a core.
 
 mod applying;
+mod deltas;
 mod formats;
 mod history;
 mod scanning;
@@ -160,6 +161,8 @@ impl Bench {
         let mut missing = self.store.prepare(&self.id, &path.into(), content).unwrap();
         let mut fetched = 0;
         while let Some(part) = missing.pop() {
+            // As from a peer without deltas.
+            let part = part.plain();
             let Part::Piece(piece) = part else {
                 let Stored::Missing(pieces) = self.store_part(path, content, part, &list) else {
                     panic!("a right list")

@@ -104,13 +104,8 @@ impl Folder {
     /// Ends everything that is under way with a node, because it began under other rights.
     fn break_off(&mut self, id: &NodeId, turn: &mut Turn) {
         self.contacts.remove(id);
-        for (peer, number) in turn.requests.of(self.id, None) {
-            if peer == *id
-                && let Some(request) = turn.requests.take(id, number)
-            {
-                turn.out.push(Effect::Drop { peer, request: number });
-                self.missed(&request, id, Miss::Lacks);
-            }
+        for part in turn.requests.take_folder(*id, self.id, turn.out) {
+            self.missed(&part, id, Miss::Lacks);
         }
         if !self.members.contains_key(id) {
             return;

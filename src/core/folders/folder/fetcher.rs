@@ -1,15 +1,13 @@
 //! Fetches the content of wanted files from the members that have it.
 
-use super::wants::{Origin, Stage, Want};
+use super::wants::{Origin, SMALL_BYTES, Stage, Want};
 use super::{Folder, Turn};
 use crate::folders::entry::Content;
-use crate::folders::event::Effect;
-use crate::folders::frame::FolderFrame;
+use crate::folders::event::FilePart;
 use crate::folders::index::FolderPath;
 use crate::folders::layout::Part;
-use crate::folders::requests::Request;
+use crate::folders::requests::Manner;
 use crate::mesh::NodeId;
-use crate::wire::bounded::Text;
 
 /// Maximum number of files that wait for busy peers. When it is reached, no parts of further files are requested.
 const BUSY_MAX: usize = 16;
@@ -19,6 +17,8 @@ const BUSY_MAX: usize = 16;
 pub(in crate::folders) enum Miss {
     /// The peer is busy. It is asked again.
     Busy,
+    /// The peer has refused a bundle. The cause may be another file, so it is asked again for this one alone.
+    Bundle,
     /// The peer does not have the part, sent a wrong one, or did not answer in time.
     Lacks,
 }
@@ -39,14 +39,15 @@ impl Folder {
         mut missing: Vec<Part>,
         turn: &mut Turn,
     ) {
-        if self.fetching(path, content).is_none() {
-            return;
-        }
+        let Some(want) = self.fetching(path, content) else { return };
+        let bytes: u64 = missing.iter().map(|part| u64::from(content.part_cost(*part))).sum();
+        let manner =
+            if want.fresh && bytes <= SMALL_BYTES { Manner::Urgent } else { Manner::Bundled };
         if missing.is_empty() {
             return self.apply(path, turn);
         }
         missing.reverse();
-        self.wants.set_stage(path, Stage::Fetching { missing, open: 0 });
+        self.wants.set_stage(path, Stage::Fetching { missing, open: 0, manner });
     }
 
     /// The disk cannot write the new content of a file.
@@ -67,8 +68,8 @@ impl Folder {
         let mut busy = 0;
         let mut last = None;
         while busy < BUSY_MAX
-            && !turn.requests.is_full(turn.now)
             && let Some(next) = self.wants.next_hungry(last.as_ref())
+            && !turn.requests.is_full(turn.now, self.wants.manner(&next.1))
         {
             let path = &last.insert(next).1;
             if self.wants.get(path).is_some_and(|want| want.sources().is_empty()) {
@@ -92,7 +93,7 @@ impl Folder {
     fn is_starved(&self, path: &str, turn: &Turn) -> bool {
         self.wants.get(path).is_some_and(|want| {
             matches!(want.stage, Stage::Fetching { open: 0, .. })
-                && !turn.requests.is_full(turn.now)
+                && !turn.requests.is_full(turn.now, self.wants.manner(path))
                 && turn.requests.are_silent(want.sources())
         })
     }
@@ -101,33 +102,30 @@ impl Folder {
     fn request_parts(&mut self, path: &FolderPath, turn: &mut Turn) -> bool {
         let folder = self.id;
         let Some(Want {
-            entry, holders, lacking, stage: Stage::Fetching { missing, open }, ..
+            entry,
+            holders,
+            lacking,
+            stage: Stage::Fetching { missing, open, manner },
+            ..
         }) = self.wants.get_mut(path)
         else {
             return true;
         };
         let Some(content) = entry.kind.content() else { return true };
-        while !turn.requests.is_full(turn.now)
-            && let Some(peer) = turn.requests.least_busy(&holders[*lacking..], turn.now)
+        while !turn.requests.is_full(turn.now, *manner)
+            && let Some(peer) = turn.requests.least_busy(&holders[*lacking..], turn.now, *manner)
             && let Some(part) = missing.pop()
         {
             *open += 1;
-            let bytes = content.part_bytes(part);
-            let request = turn.requests.add(
-                turn.now,
-                peer,
-                Request { folder, path: path.clone(), content, part, bytes },
-            );
-            let frame =
-                FolderFrame::Ask { request, folder, path: Text::first_of(path), content, part };
-            turn.out.push(Effect::Ask { peer, frame, bytes });
+            let part = FilePart { folder, path: path.clone(), content, part };
+            turn.requests.add(turn.now, peer, part, *manner, turn.out);
         }
         missing.is_empty()
     }
 
     /// The disk has written a part.
-    pub fn stored(&mut self, request: &Request, turn: &mut Turn) {
-        let Some(Want { stage: Stage::Fetching { missing, open }, .. }) =
+    pub fn stored(&mut self, request: &FilePart, turn: &mut Turn) {
+        let Some(Want { stage: Stage::Fetching { missing, open, .. }, .. }) =
             self.fetching(&request.path, request.content)
         else {
             return;
@@ -140,7 +138,7 @@ impl Folder {
 
     /// A member has no entry with the requested content any more, for example because it now ignores the path. It offers
     /// the entry again if that changes. Older versions give the same answer for a file that is only being changed.
-    pub fn withdrawn(&mut self, request: &Request, peer: &NodeId, turn: &mut Turn) {
+    pub fn withdrawn(&mut self, request: &FilePart, peer: &NodeId, turn: &mut Turn) {
         let modern = self.members.get(peer).is_some_and(|member| member.modern);
         if let Some(want) = self.fetching(&request.path, request.content)
             && modern
@@ -153,15 +151,30 @@ impl Folder {
         }
     }
 
+    /// A piece of a delta transfer needs this part next.
+    pub fn needs(&mut self, next: &FilePart) {
+        self.request_again(next);
+    }
+
     /// A part did not arrive, and must be requested again.
-    pub fn missed(&mut self, request: &Request, peer: &NodeId, miss: Miss) {
-        let Some(want) = self.fetching(&request.path, request.content) else { return };
-        let Stage::Fetching { missing, open } = &mut want.stage else { return };
-        *open = open.saturating_sub(1);
-        missing.push(request.part);
-        if miss == Miss::Lacks {
-            want.mark_lacking(peer);
+    pub fn missed(&mut self, request: &FilePart, peer: &NodeId, miss: Miss) {
+        let Some(want) = self.request_again(request) else { return };
+        match (miss, &mut want.stage) {
+            (Miss::Bundle, Stage::Fetching { manner: manner @ Manner::Bundled, .. }) => {
+                *manner = Manner::Alone;
+            }
+            (Miss::Lacks, _) => want.mark_lacking(peer),
+            _ => {}
         }
-        self.wants.reindex(&request.path);
+    }
+
+    /// Replaces an open part of a want with one that is requested next.
+    fn request_again(&mut self, next: &FilePart) -> Option<&mut Want> {
+        let want = self.fetching(&next.path, next.content)?;
+        let Stage::Fetching { missing, open, .. } = &mut want.stage else { return None };
+        *open = open.saturating_sub(1);
+        missing.push(next.part);
+        self.wants.reindex(&next.path);
+        self.wants.get_mut(&next.path)
     }
 }

@@ -180,7 +180,8 @@ impl Folder {
         if let Some(member) = self.members.get_mut(peer) {
             member.supplies = true;
         }
-        let room = if entries.len() <= FRESH_MAX { 2 * WANTS_MAX } else { WANTS_MAX };
+        let is_edit = entries.len() <= FRESH_MAX;
+        let room = if is_edit { 2 * WANTS_MAX } else { WANTS_MAX };
         for (path, entry) in entries {
             let full = self.wants_under_way() >= room && &*path != RULES_FILE;
             if full && self.wants.get(&path).is_none() {
@@ -188,6 +189,9 @@ impl Folder {
                 continue;
             }
             self.offered(peer, &path, entry, turn);
+            if is_edit {
+                self.expedite(&path);
+            }
         }
         if self.may_write(peer)
             && let Some(member) = self.members.get_mut(peer)

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use super::wants::{Origin, Stage};
+use super::wants::{Origin, SMALL_BYTES, Stage};
 use super::{Folder, Turn};
 use crate::folders::burst::Burst;
 use crate::folders::entry::{Entry, Kind, Verdict};
@@ -15,8 +15,6 @@ use crate::mesh::NodeId;
 use crate::mesh::access::FolderRole;
 use crate::pieces::names::check_path;
 
-/// Maximum number of changes that are being made at once.
-const ACTIVE_MAX: usize = 256;
 /// After this many attempts, which take about five minutes, a change that is still blocked must be offered again.
 const ATTEMPTS_MAX: u8 = 40;
 
@@ -72,6 +70,14 @@ impl Folder {
                     self.wants.insert(path, entry, vec![*peer], Origin::Remote);
                 }
             }
+        }
+    }
+
+    /// Lets the want of an entry that came almost alone go ahead of a large transfer. New large files do not.
+    pub(super) fn expedite(&mut self, path: &str) {
+        let is_small = self.wants.get(path).is_some_and(|w| w.entry.kind.bytes() <= SMALL_BYTES);
+        if is_small || self.index.get(path).is_some_and(|row| row.kind().has_content()) {
+            self.wants.mark_fresh(path);
         }
     }
 
@@ -156,10 +162,7 @@ impl Folder {
     fn end_attempt(&mut self, path: &FolderPath, turn: &mut Turn) {
         let Some(want) = self.wants.get(path).filter(|want| want.is_prepared()) else { return };
         if matches!(want.stage, Stage::Fetching { open: 1.., .. }) {
-            for (peer, request) in turn.requests.of(self.id, Some(path)) {
-                turn.requests.take(&peer, request);
-                turn.out.push(Effect::Drop { peer, request });
-            }
+            turn.requests.abandon(self.id, path, turn.out);
         }
         turn.out.push(Effect::Release { folder: self.id, path: path.clone() });
         self.upkeep.tidy_soon(turn.now);
@@ -197,9 +200,7 @@ impl Folder {
             }
         }
         self.wants.retry_due(turn.now);
-        while self.wants.active() < ACTIVE_MAX
-            && let Some(path) = self.wants.next_ready()
-        {
+        while let Some(path) = self.wants.next_ready() {
             self.begin(&path, turn);
         }
         self.request(turn);

@@ -9,8 +9,17 @@ use crate::folders::filter::RULES_FILE;
 use crate::folders::index::{FolderPath, above, below};
 use crate::folders::layout::Part;
 use crate::folders::member::Priority;
+use crate::folders::requests::Manner;
 use crate::mesh::{NodeId, Time};
 
+/// Files of up to this size are fetched first, in the order of their paths, in which they compress best.
+pub(super) const SMALL_BYTES: u64 = 1 << 20;
+/// Maximum number of changes that are being made at once. Each batch of them costs several disk syncs.
+const ACTIVE_MAX: usize = 2_048;
+/// Maximum number of larger files among them.
+const LARGE_MAX: usize = 256;
+/// Fresh changes may exceed both limits by this number.
+const FRESH_ROOM: usize = 128;
 /// The wait after the first failure. It doubles with each further one.
 const RETRY_FIRST: Duration = Duration::from_secs(1);
 /// The longest wait while few changes fail.
@@ -31,6 +40,14 @@ pub(super) enum Origin {
     Restore(u64),
 }
 
+/// The order in which the wants of one [`Priority`] begin.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Class {
+    Fresh,
+    Small,
+    Large,
+}
+
 /// A state of a path that is not on this disk yet.
 #[derive(Debug)]
 pub(super) struct Want {
@@ -42,6 +59,8 @@ pub(super) struct Want {
     pub stage: Stage,
     /// Number of failed attempts.
     pub failures: u8,
+    /// Whether this is a single edit and not part of a large change. It then goes ahead of other wants.
+    pub fresh: bool,
 }
 
 /// The progress of a [`Want`].
@@ -57,6 +76,8 @@ pub(super) enum Stage {
         missing: Vec<Part>,
         /// Number of parts that were requested and are not on the disk yet.
         open: usize,
+        /// How the parts are requested. Whether it is urgent never changes.
+        manner: Manner,
     },
     /// The disk is making the change.
     Applying {
@@ -75,6 +96,18 @@ pub(super) enum Stage {
 }
 
 impl Want {
+    fn is_large(&self) -> bool {
+        self.entry.kind.bytes() > SMALL_BYTES
+    }
+
+    fn class(&self) -> Class {
+        match self.is_large() {
+            _ if self.fresh => Class::Fresh,
+            false => Class::Small,
+            true => Class::Large,
+        }
+    }
+
     pub fn is_applying(&self) -> bool {
         matches!(self.stage, Stage::Applying { .. })
     }
@@ -123,14 +156,15 @@ impl Want {
 #[derive(Debug, Default)]
 pub(super) struct Wants {
     all: BTreeMap<FolderPath, Want>,
-    ready: BTreeSet<(Priority, FolderPath)>,
-    /// Wants with parts to request, by size. Small files first, so that a large one delays nothing else.
+    ready: BTreeSet<(Priority, Class, FolderPath)>,
+    /// Wants with parts to request: urgent ones, then small files, then the others by size.
     hungry: BTreeSet<(u64, FolderPath)>,
     waiting: BTreeSet<(Time, FolderPath)>,
     /// The last trouble of each want. It stays while the want is tried again.
     troubles: BTreeMap<FolderPath, Box<str>>,
-    /// Number of wants that use the disk or the network, and of deletions among them.
+    /// Number of wants that use the disk or the network, and of large files and deletions among them.
     active: usize,
+    large: usize,
     deleting: usize,
     reverting: usize,
     /// Entries that came for a path while its want could not be replaced.
@@ -218,7 +252,15 @@ impl Wants {
         self.reverting += usize::from(origin == Origin::Revert);
         self.all.insert(
             path.clone(),
-            Want { entry, holders, lacking: 0, origin, stage: Stage::Ready, failures: 0 },
+            Want {
+                entry,
+                holders,
+                lacking: 0,
+                origin,
+                stage: Stage::Ready,
+                failures: 0,
+                fresh: false,
+            },
         );
         self.index(&path, true);
     }
@@ -229,6 +271,25 @@ impl Wants {
         let want = self.all.remove(path)?;
         self.reverting -= usize::from(want.origin == Origin::Revert);
         Some(want)
+    }
+
+    /// Lets a want go ahead of the others, if it has not begun yet.
+    pub fn mark_fresh(&mut self, path: &str) {
+        let Some((path, Want { stage: Stage::Ready, .. })) = self.all.get_key_value(path) else {
+            return;
+        };
+        let path = path.clone();
+        self.index(&path, false);
+        self.all.entry(path.clone()).and_modify(|want| want.fresh = true);
+        self.index(&path, true);
+    }
+
+    /// How the parts of a want are requested.
+    pub fn manner(&self, path: &str) -> Manner {
+        match self.get(path) {
+            Some(Want { stage: Stage::Fetching { manner, .. }, .. }) => *manner,
+            _ => Manner::Bundled,
+        }
     }
 
     pub fn set_stage(&mut self, path: &FolderPath, stage: Stage) {
@@ -257,17 +318,25 @@ impl Wants {
         let Some(want) = self.all.get(path) else { return };
         let kind = &want.entry.kind;
         match &want.stage {
-            Stage::Ready => toggle(&mut self.ready, (Priority::of(path, kind), path.clone()), add),
+            Stage::Ready => {
+                toggle(&mut self.ready, (Priority::of(path, kind), want.class(), path.clone()), add)
+            }
             Stage::Waiting { until, .. } => toggle(&mut self.waiting, (*until, path.clone()), add),
-            Stage::Fetching { missing, .. } => {
-                toggle(&mut self.hungry, (kind.bytes(), path.clone()), add && !missing.is_empty())
+            Stage::Fetching { missing, manner, .. } => {
+                let rank =
+                    if *manner == Manner::Urgent { 0 } else { kind.bytes().max(SMALL_BYTES) };
+                toggle(&mut self.hungry, (rank, path.clone()), add && !missing.is_empty())
             }
             Stage::Preparing | Stage::Applying { .. } => {}
         }
         if want.is_prepared() {
-            let deleting = usize::from(!kind.is_live());
-            self.active = if add { self.active + 1 } else { self.active - 1 };
-            self.deleting = if add { self.deleting + deleting } else { self.deleting - deleting };
+            let count = |count: &mut usize, counts: bool| {
+                *count =
+                    if add { *count + usize::from(counts) } else { *count - usize::from(counts) };
+            };
+            count(&mut self.active, true);
+            count(&mut self.large, want.is_large());
+            count(&mut self.deleting, !kind.is_live());
         }
     }
 
@@ -315,7 +384,12 @@ impl Wants {
 
     /// The next want that may begin.
     pub fn next_ready(&self) -> Option<FolderPath> {
-        let (priority, path) = self.ready.first()?;
+        let (priority, class, path) = self.ready.first()?;
+        let room = if *class == Class::Fresh { FRESH_ROOM } else { 0 };
+        let is_large = self.all.get(path)?.is_large();
+        if self.active >= ACTIVE_MAX + room || is_large && self.large >= LARGE_MAX + room {
+            return None;
+        }
         let held_back = match priority {
             Priority::Rules => false,
             Priority::Directory | Priority::Deletion => self.awaits_rules(),

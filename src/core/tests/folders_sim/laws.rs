@@ -45,8 +45,13 @@ impl World {
             Effect::Send { frame: FolderFrame::History { page: Some(page), .. }, .. } => {
                 page.records.iter().for_each(|one| check_public(&one.path, &one.record.seen.kind));
             }
-            Effect::Read { file, .. } => {
-                check_public(&file.path, &Kind::File { content: file.content, executable: false });
+            Effect::Read { parts, .. } => {
+                for (file, _) in parts.iter() {
+                    check_public(
+                        &file.path,
+                        &Kind::File { content: file.content, executable: false },
+                    );
+                }
             }
             Effect::Apply(apply) => {
                 let ignored = self.ignores(i, &apply.path, apply.row.kind());

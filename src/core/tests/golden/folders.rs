@@ -1,5 +1,6 @@
 //! Synced folders, as of 0.2.0 and 0.3.0: frames, index rows, digests and what is derived from the key.
 
+use kith_core::folders::delta::Slices;
 use kith_core::folders::entry::{Content, Entry, Kind};
 use kith_core::folders::frame::{Absence, FolderFrame, Progress};
 use kith_core::folders::history::{Cursor, Fate, Listed, Page, Record};
@@ -10,6 +11,8 @@ use kith_core::folders::{FolderId, FolderKey, Version};
 use kith_core::mesh::NodeId;
 use kith_core::pieces::frame::Reject;
 use kith_core::wire::Frame;
+use kith_core::wire::bounded::Blob;
+use kith_core::wire::compression::{CompressedChunk, CompressedFrame};
 
 use crate::{
     ALICE, BOB, NOW_MS, check_bytes, check_frames, check_postcard, from_postcard, list, text,
@@ -61,6 +64,24 @@ fn folder_frames_keep_their_bytes() {
             ("ask-piece", ask(Part::Piece(300))),
             ("nope", FolderFrame::Nope { request, why: Reject::Changed }),
             ("members", FolderFrame::Members { folder, members: list([ALICE, BOB]) }),
+        ],
+    );
+}
+
+#[test]
+fn bundles_deltas_and_compressed_frames_keep_their_bytes() {
+    let (request, folder) = (1 << 63, FolderId([0xf0; 16]));
+    let parts = [Part::Chunks(300), Part::Slices(300, Slices([5, u64::MAX]))];
+    let parts = list(parts.map(|part| (text("a/b"), CONTENT, part)));
+    let chunk = CompressedChunk { request, offset: 300, bytes: 70_000, compressed: 9 };
+    let data = Blob::new(vec![1, 2, 3]).unwrap();
+    check_frames(
+        "folders-efficient",
+        |frame| frame,
+        &[
+            ("ask-many", Frame::Folders(FolderFrame::AskMany { request, folder, parts })),
+            ("chunk", Frame::Compressed(CompressedFrame::Chunk(chunk))),
+            ("frame", Frame::Compressed(CompressedFrame::Folders { bytes: 300, data })),
         ],
     );
 }

@@ -7,8 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use super::super::hash::kind_of;
 use super::super::history::History;
+use super::super::partial::partial_name;
 use super::super::site::{Site, locked};
-use super::super::staging::{NEW, partial_name};
+use super::super::staging::NEW;
 use super::super::stamp::stamp;
 use super::stage::{Role, temporary_name};
 use super::{Applier, Done};

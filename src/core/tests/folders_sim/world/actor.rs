@@ -2,13 +2,17 @@
 
 use std::sync::Arc;
 
-use kith_core::folders::event::{Apply, Command, Effect, Event, Limits, Obstacle, OpenFolder};
+use kith_core::folders::delta::Slices;
+use kith_core::folders::event::{
+    Apply, Command, Effect, Event, FilePart, Limits, Obstacle, OpenFolder,
+};
 use kith_core::folders::filter::RULES_FILE;
 use kith_core::folders::index::Index;
+use kith_core::folders::layout::Part;
 use kith_core::folders::scan::{Notice, ScanReport, Scope};
 use kith_core::folders::status::Stop;
 use kith_core::folders::{Folders, LocalNode};
-use kith_core::mesh::{ClockReading, Core, Time};
+use kith_core::mesh::{ClockReading, Core, NodeId, Time};
 use kith_core::pieces::frame::Reject;
 use kith_core::wire::bounded::Text;
 
@@ -18,6 +22,11 @@ use crate::store::{Reading, Write};
 const IO_ERROR: &str = "input/output error";
 /// How often in a row a core may be due again right after a turn.
 const OVERDUE_MAX: u32 = 2;
+
+fn as_deltas(parts: Vec<Part>) -> Vec<Part> {
+    let delta = |part| if let Part::Piece(piece) = part { Part::Chunks(piece) } else { part };
+    parts.into_iter().map(delta).collect()
+}
 
 impl World {
     pub(super) fn uptime(&self, i: usize) -> Time {
@@ -196,7 +205,9 @@ impl World {
         let machine = &mut self.machines[i];
         match effect {
             Effect::Send { peer, frame } => self.send_frame(i, number_of(&peer), frame),
-            Effect::Ask { peer, frame, .. } => self.send_request(i, number_of(&peer), frame),
+            Effect::Ask { peer, request, frame, .. } => {
+                self.send_request(i, number_of(&peer), request, frame)
+            }
             Effect::Drop { peer, request } => {
                 machine.open.remove(&(number_of(&peer), request));
             }
@@ -313,27 +324,30 @@ impl World {
                 Event::History { folder, reader, page: page.ok_or_else(|| IO_ERROR.into()) }
             }
             Effect::Prepare { folder, path, content } if works => {
+                let replaces = store.db.rows.contains_key(&path);
                 let missing = store.prepare(path.clone(), content);
+                let missing = if replaces { as_deltas(missing) } else { missing };
                 Event::Prepared { folder, path, content, missing }
             }
             Effect::Prepare { folder, path, content } => {
                 Event::NotPrepared { folder, path, content, why: IO_ERROR.into() }
             }
-            Effect::Store { folder, path, content, part, peer, .. } => {
-                self.enqueue(i, Task::Tell(Event::Freed { bytes: content.part_bytes(part) }));
-                let good = works && !self.mishap(50);
-                match good.then(|| self.machines[i].store.store(&path, content, part)).flatten() {
-                    Some(missing) => Event::Prepared { folder, path, content, missing },
-                    None => Event::Stored { folder, path, content, part, peer, good },
+            Effect::Store { peer, bytes, parts, .. } => {
+                self.enqueue(i, Task::Tell(Event::Freed { bytes }));
+                for (_, part) in parts {
+                    let event = self.store_part(i, peer, part, works);
+                    self.enqueue(i, Task::Tell(event));
                 }
+                return;
             }
             Effect::Apply(apply) => self.apply(i, *apply, fails),
-            Effect::Read { peer, request, file, part, offset, bytes } => {
-                if fails || !store.can_read(&file) {
+            Effect::Read { peer, request, parts, offset, bytes, .. } => {
+                let total = parts.iter().map(|(file, part)| file.content.part_bytes(*part)).sum();
+                if fails || !parts.iter().all(|(file, _)| store.can_read(file)) {
                     let why = if fails { Reject::Disk } else { Reject::Changed };
                     Event::ReadFailed { peer, request, why }
                 } else {
-                    if offset + bytes == file.content.part_bytes(part) {
+                    if offset + bytes == total {
                         self.send(i, number_of(&peer), Message::Whole(request));
                     }
                     Event::Sent { peer, request, bytes }
@@ -342,6 +356,24 @@ impl World {
             other => panic!("not for the disk: {other:?}"),
         };
         self.enqueue(i, Task::Tell(event));
+    }
+
+    /// A delta completes its piece, needs slices, or falls back to the whole piece.
+    fn store_part(&mut self, i: usize, peer: NodeId, wanted: FilePart, works: bool) -> Event {
+        let FilePart { folder, path, content, part } = wanted;
+        let next = match (part, self.rng.below(3)) {
+            (Part::Chunks(piece), 0) => Some(Part::Slices(piece, Slices([1, 0]))),
+            (Part::Chunks(_) | Part::Slices(..), 1) => Some(part.plain()),
+            _ => None,
+        };
+        if let Some(part) = next {
+            return Event::Needs { folder, path, content, part };
+        }
+        let good = works && !self.mishap(50);
+        match good.then(|| self.machines[i].store.store(&path, content, part.plain())).flatten() {
+            Some(missing) => Event::Prepared { folder, path, content, missing: as_deltas(missing) },
+            None => Event::Stored { folder, path, content, part, peer, good },
+        }
     }
 
     /// Scans run beside the other work of a disk. The disk may have changed when the core gets the results.

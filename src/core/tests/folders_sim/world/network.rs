@@ -77,7 +77,8 @@ impl World {
             let relayed = self.setup.relay.is_some();
             // A legacy machine greets every peer. `send_frame` adds the folder id.
             let sharing = history || self.machines[i].legacy;
-            let linked = Event::LinkUp { peer, speaks: true, history, sharing, relayed };
+            let linked =
+                Event::LinkUp { peer, speaks: true, history, sharing, deltas: history, relayed };
             self.tell(i, if up { linked } else { Event::LinkDown { peer } });
         }
     }
@@ -105,8 +106,15 @@ impl World {
         }
     }
 
-    pub(super) fn send_request(&mut self, from: usize, to: usize, frame: FolderFrame) {
-        let FolderFrame::Ask { request, .. } = frame else { panic!("not a request: {frame:?}") };
+    pub(super) fn send_request(
+        &mut self,
+        from: usize,
+        to: usize,
+        request: u64,
+        frame: FolderFrame,
+    ) {
+        let is_old = matches!(frame, FolderFrame::Ask { part, .. } if part == part.plain());
+        assert!(is_old || !self.machines[to].legacy, "member {to} does not know {frame:?}");
         self.machines[from].open.insert((to, request));
         if self.mishap(50) {
             self.send(to, from, Message::Frame(FolderFrame::Nope { request, why: Reject::Busy }));

@@ -1,0 +1,140 @@
+//! Calls that collect the new content of files. Work that grows with the size of a file has threads of its own, so that
+//! small changes never wait for it.
+
+use actix::{ActorFutureExt, AsyncContext, Context, fut};
+
+use super::Folders;
+use crate::actors::worker::Workers;
+use crate::folders::FolderId;
+use crate::folders::entry::Content;
+use crate::folders::event::{Event, FilePart};
+use crate::folders::index::FolderPath;
+use crate::folders::layout::Part;
+use crate::mesh::NodeId;
+use crate::net::buffers::Buffer;
+use crate::pieces::sha256::Method;
+use crate::store::folders::{FolderStore, Stored, UncheckedPart};
+
+/// A file of more than this size takes long to copy or to index.
+const LARGE_BYTES: u64 = 1 << 20;
+/// Maximum number of small files that one call prepares.
+const PREPARED_AT_ONCE: usize = 64;
+
+/// The content that a path is to get.
+pub(super) struct NewContent {
+    pub folder: FolderId,
+    pub path: FolderPath,
+    pub content: Content,
+}
+
+/// The answer to a request, not checked yet.
+pub(super) struct Answer {
+    /// The peer that sent it.
+    pub peer: NodeId,
+    /// The wanted parts, each with its offset in the buffer.
+    pub parts: Vec<(u32, FilePart)>,
+    pub buffer: Buffer,
+}
+
+impl NewContent {
+    fn prepare(self, store: &FolderStore) -> Event {
+        let NewContent { folder, path, content } = self;
+        match store.prepare(&folder, &path, content) {
+            Ok(missing) => Event::Prepared { folder, path, content, missing },
+            Err(error) => Event::NotPrepared { folder, path, content, why: error.to_string() },
+        }
+    }
+}
+
+impl Answer {
+    fn unchecked(&self) -> impl Iterator<Item = UncheckedPart<'_>> {
+        self.parts.iter().map(|(offset, wanted)| {
+            let FilePart { folder, ref path, content, part } = *wanted;
+            let bytes = &self.buffer[*offset as usize..][..wanted.bytes() as usize];
+            UncheckedPart { folder, path, content, part, bytes }
+        })
+    }
+
+    /// Whether storing it may read much of a large file.
+    fn takes_long(&self) -> bool {
+        self.parts.iter().any(|(_, wanted)| {
+            wanted.content.bytes > LARGE_BYTES && !matches!(wanted.part, Part::Piece(_))
+        })
+    }
+}
+
+/// Checks and writes the parts of answers. Returns the events that tell the core the results.
+fn store_all(answers: Vec<Answer>, store: &FolderStore) -> Vec<Event> {
+    let parts = Vec::from_iter(answers.iter().flat_map(Answer::unchecked));
+    let mut results = store.store(&parts).into_iter();
+    let mut events = Vec::new();
+    for Answer { peer, parts, buffer } in answers {
+        events.push(Event::Freed { bytes: buffer.len() as u32 });
+        for ((_, wanted), stored) in parts.into_iter().zip(&mut results) {
+            let FilePart { folder, path, content, part } = wanted;
+            events.push(match stored {
+                Stored::Missing(missing) => Event::Prepared { folder, path, content, missing },
+                Stored::Needs(part) => Event::Needs { folder, path, content, part },
+                Stored::Failed(why) => Event::NotPrepared { folder, path, content, why },
+                Stored::Good => Event::Stored { folder, path, content, part, peer, good: true },
+                Stored::Wrong => Event::Stored { folder, path, content, part, peer, good: false },
+            });
+        }
+    }
+    events
+}
+
+/// Makes a call, and hands its events to the core.
+fn run(
+    workers: &Workers<FolderStore>,
+    ctx: &mut Context<Folders>,
+    call: impl FnOnce(&FolderStore) -> Vec<Event> + Send + 'static,
+) {
+    workers.run(ctx, call, |actor, events, ctx| {
+        events.into_iter().for_each(|event| actor.handle_event(event, ctx));
+    });
+}
+
+impl Folders {
+    /// Reserves space for the new content of a file. The small files of one turn share their calls.
+    pub(super) fn prepare(&mut self, new: NewContent, ctx: &mut Context<Self>) {
+        if new.content.bytes > LARGE_BYTES {
+            return run(&self.ports.copying, ctx, |store| vec![new.prepare(store)]);
+        }
+        self.preparing.push(new);
+        match self.preparing.len() {
+            1 => drop(
+                ctx.spawn(fut::ready(()).map(|(), actor, ctx| Self::prepare_small(actor, ctx))),
+            ),
+            PREPARED_AT_ONCE => self.prepare_small(ctx),
+            _ => {}
+        }
+    }
+
+    fn prepare_small(&mut self, ctx: &mut Context<Self>) {
+        let files = std::mem::take(&mut self.preparing);
+        if !files.is_empty() {
+            let call =
+                |store: &FolderStore| files.into_iter().map(|new| new.prepare(store)).collect();
+            run(&self.ports.quick, ctx, call);
+        }
+    }
+
+    /// Checks and writes the parts of an answer. If they are few, they are hashed together with those of the answers that
+    /// come in quick succession.
+    pub(super) fn store(&mut self, answer: Answer, ctx: &mut Context<Self>) {
+        let more_come = self.core.is_requesting();
+        if answer.takes_long() {
+            run(&self.ports.copying, ctx, |store| store_all(vec![answer], store));
+        } else if answer.parts.len() >= Method::best().at_once() {
+            run(&self.ports.quick, ctx, |store| store_all(vec![answer], store));
+        } else if self.gathering.add(answer, more_come, ctx, Folders::store_gathered) {
+            self.store_gathered(ctx);
+        }
+    }
+
+    fn store_gathered(&mut self, ctx: &mut Context<Self>) {
+        let answers = self.gathering.take(ctx);
+        run(&self.ports.quick, ctx, |store| store_all(answers, store));
+    }
+}

@@ -1,0 +1,130 @@
+use super::Manner::{Bundled, Urgent};
+use super::*;
+use crate::folders::delta::Slices;
+use crate::folders::entry::Content;
+use crate::folders::layout::Part;
+use crate::wire::{Frame, encode};
+
+const PEER: NodeId = NodeId([1; 32]);
+const FOLDER: FolderId = FolderId([0; 16]);
+const START: Time = Time(0);
+
+/// The first piece of a file.
+fn piece(path: &str, bytes: u64) -> FilePart {
+    let content = Content { bytes, hash: [0; 32] };
+    FilePart { folder: FOLDER, path: path.into(), content, part: Part::Piece(0) }
+}
+
+fn with_bundles() -> Requests {
+    let mut requests = Requests::new(0);
+    requests.allow_bundles(PEER);
+    requests
+}
+
+/// The number of each request in these effects, and the number of its parts.
+fn asked(out: &mut Vec<Effect>) -> Vec<(u64, usize)> {
+    let of = |effect| match effect {
+        Effect::Ask { request, frame: FolderFrame::AskMany { parts, .. }, .. } => {
+            (request, parts.len())
+        }
+        Effect::Ask { request, .. } => (request, 1),
+        other => panic!("{other:?}"),
+    };
+    out.drain(..).map(of).collect()
+}
+
+#[test]
+fn parts_that_a_slow_disk_has_not_taken_yet_count_like_requested_ones() {
+    let (mut requests, mut out) = (Requests::new(0), Vec::new());
+    while !requests.is_full(START, Bundled) {
+        requests.add(START, PEER, piece("film", 1 << 40), Bundled, &mut out);
+    }
+    assert_eq!(out.len(), 2);
+    for (number, _) in asked(&mut out) {
+        assert!(requests.received(&PEER, number, START).is_some());
+    }
+    assert!(!requests.are_open() && requests.is_full(START, Bundled), "both wait for the disk");
+    requests.freed(16 << 20);
+    assert!(!requests.is_full(START, Bundled));
+}
+
+#[test]
+fn a_hung_peer_leaves_room_for_others_and_loses_its_requests() {
+    let (mut requests, mut out) = (Requests::new(0), Vec::new());
+    let (hung, good) = (PEER, NodeId([2; 32]));
+    while let Some(peer) = requests.least_busy(&[hung], START, Bundled) {
+        requests.add(START, peer, piece("film", 1 << 33), Bundled, &mut out);
+    }
+    assert!(!requests.is_full(START, Bundled));
+    let deadline = requests.next_wake(START).expect("a deadline");
+    assert!(requests.take_overdue(Time(deadline.0 - 1), &mut out).is_empty());
+    assert_eq!(requests.take_overdue(deadline, &mut out).len(), 8);
+    assert!(!requests.are_open());
+    assert_eq!(requests.least_busy(&[hung, good], deadline, Bundled), Some(good));
+    let alone = requests.least_busy(&[hung], deadline, Bundled);
+    assert_eq!(alone, Some(hung), "the only holder is tried again");
+}
+
+#[test]
+fn small_files_share_a_request_only_while_the_peer_is_busy() {
+    let (mut requests, mut out) = (with_bundles(), Vec::new());
+    for name in ["a", "b", "c"] {
+        requests.add(START, PEER, piece(name, 100), Bundled, &mut out);
+        requests.flush(START, &mut out);
+    }
+    assert!(matches!(asked(&mut out)[..], [(_, 1)]));
+    assert_eq!(requests.next_wake(START), Some(START + FILL_FOR));
+    requests.flush(START + FILL_FOR, &mut out);
+    assert!(matches!(asked(&mut out)[..], [(_, 2)]));
+}
+
+#[test]
+fn a_bundle_has_one_folder_and_fits_into_a_frame() {
+    for path in ["p".repeat(PATHS_BYTES_MAX / PARTS_MAX), "p".repeat(4_000)] {
+        let (mut requests, mut out) = (with_bundles(), Vec::new());
+        let part = FilePart { part: Part::Slices(0, Slices([1 << 63; 2])), ..piece(&path, 128) };
+        (0..=PARTS_MAX).for_each(|_| requests.add(START, PEER, part.clone(), Bundled, &mut out));
+        let Some(Effect::Ask { frame, .. }) = out.pop() else { panic!("no request") };
+        assert!(encode(&Frame::Folders(frame)).is_ok());
+    }
+    let (mut requests, mut out) = (with_bundles(), Vec::new());
+    for folder in [FOLDER, FolderId([1; 16])] {
+        requests.add(START, PEER, FilePart { folder, ..piece("a", 1) }, Bundled, &mut out);
+    }
+    assert!(matches!(asked(&mut out)[..], [(_, 1)]));
+}
+
+#[test]
+fn an_older_peer_is_asked_for_whole_pieces_one_by_one() {
+    let (mut requests, mut out) = (Requests::new(0), Vec::new());
+    let part = FilePart { part: Part::Chunks(0), ..piece("a", 100_000) };
+    requests.add(START, PEER, part, Bundled, &mut out);
+    let [Effect::Ask { frame: FolderFrame::Ask { part, .. }, bytes, .. }] = out[..] else {
+        panic!("{out:?}")
+    };
+    assert_eq!((part, bytes), (Part::Piece(0), 100_000));
+}
+
+#[test]
+fn an_abandoned_file_leaves_the_rest_of_its_bundle_in_place() {
+    let (mut requests, mut out) = (with_bundles(), Vec::new());
+    for name in ["a", "b", "c"] {
+        requests.add(START, PEER, piece(name, 100), Bundled, &mut out);
+    }
+    requests.abandon(FOLDER, "a", &mut out);
+    requests.flush(START, &mut out);
+    requests.abandon(FOLDER, "b", &mut out);
+    let [(number, 2)] = asked(&mut out)[..] else { panic!("one request for b and c") };
+    let request = requests.received(&PEER, number, START).unwrap();
+    assert_eq!((request.bytes, request.parts), (200, vec![(100, piece("c", 100))]));
+    assert!(!requests.are_open());
+}
+
+#[test]
+fn a_full_window_has_room_for_urgent_parts() {
+    let (mut requests, mut out) = (with_bundles(), Vec::new());
+    while requests.least_busy(&[PEER], START, Bundled).is_some() {
+        requests.add(START, PEER, piece("film", 1 << 30), Bundled, &mut out);
+    }
+    assert_eq!(requests.least_busy(&[PEER], START, Urgent), Some(PEER));
+}

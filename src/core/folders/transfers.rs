@@ -1,0 +1,109 @@
+//! Handles the requests of peers for parts of files, and their refusals of ours.
+
+use super::Folders;
+use super::entry::Content;
+use super::event::{Effect, FilePart, FileState};
+use super::folder::Miss;
+use super::frame::NamedPart;
+use super::index::Row;
+use super::key::FolderId;
+use super::layout::Part;
+use super::uploads::nope;
+use crate::mesh::NodeId;
+use crate::pieces::frame::Reject;
+
+/// Older peers cannot mark requests as urgent. Those of up to this many bytes count as urgent.
+const SMALL_BYTES: u64 = 64 << 10;
+
+impl Folders {
+    /// A peer asks for parts. `single`: whether it used the frame for one part.
+    pub(super) fn asked(
+        &mut self,
+        peer: NodeId,
+        request: u64,
+        folder: FolderId,
+        parts: &[NamedPart],
+        single: bool,
+        out: &mut Vec<Effect>,
+    ) {
+        let marks_urgency = self.peers.get(&peer).is_some_and(|peer| peer.deltas);
+        let is_small = || parts.iter().all(|(_, content, _)| content.bytes <= SMALL_BYTES);
+        let urgent = single && (marks_urgency || is_small());
+        let file = |(path, content, part): &NamedPart| {
+            Ok((self.file_for(&peer, folder, path, *content, *part)?, *part))
+        };
+        match parts.iter().map(file).collect() {
+            Ok(parts) => self.uploads.add(peer, request, parts, urgent, out),
+            Err(why) => out.push(nope(peer, request, why)),
+        }
+    }
+
+    /// The file from which a peer's request is answered. Only members that may change the folder get earlier versions.
+    fn file_for(
+        &self,
+        peer: &NodeId,
+        id: FolderId,
+        path: &str,
+        content: Content,
+        part: Part,
+    ) -> Result<FileState, Reject> {
+        if self.access.is_held(peer) {
+            return Err(Reject::Busy);
+        }
+        let folder = self.shared_with(peer, &id).ok_or(Reject::Absent)?;
+        let row = folder.index.get(path);
+        let row = row.as_ref();
+        let current = row.filter(|row| {
+            row.kind().content() == Some(content) && row.entry.kind.content() == Some(content)
+        });
+        let earlier = row.is_some_and(Row::is_shared)
+            && folder.may_write(peer)
+            && self.peers.get(peer).is_some_and(|peer| peer.history);
+        if current.is_none() && !earlier {
+            // `Absent` withdraws the entry, so it is not the answer to a mere local change.
+            let listed = row.is_some_and(|row| row.entry.kind.content() == Some(content));
+            return Err(if listed { Reject::Changed } else { Reject::Absent });
+        }
+        if !content.is_valid() || content.part_bytes(part) == 0 {
+            return Err(Reject::OutOfRange);
+        }
+        Ok(FileState {
+            folder: id,
+            path: path.into(),
+            content,
+            stamp: current.and_then(|row| row.stamp),
+        })
+    }
+
+    /// A peer refuses a request.
+    pub(super) fn refused(
+        &mut self,
+        peer: NodeId,
+        number: u64,
+        why: Reject,
+        out: &mut Vec<Effect>,
+    ) {
+        let Some(request) = self.requests.take(&peer, number) else { return };
+        out.push(Effect::Drop { peer, request: number });
+        let miss = match why {
+            Reject::Busy => {
+                self.requests.pause(&peer, self.now);
+                Miss::Busy
+            }
+            _ if request.is_bundle => Miss::Bundle,
+            _ => Miss::Lacks,
+        };
+        for part in request.into_parts() {
+            self.missed(&part, &peer, miss);
+            if why == Reject::Absent && miss == Miss::Lacks {
+                self.tell(part.folder, out, |folder, turn| folder.withdrawn(&part, &peer, turn));
+            }
+        }
+    }
+
+    pub(super) fn missed(&mut self, part: &FilePart, peer: &NodeId, miss: Miss) {
+        if let Some(folder) = self.folders.get_mut(&part.folder) {
+            folder.missed(part, peer, miss);
+        }
+    }
+}

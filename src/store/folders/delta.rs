@@ -1,0 +1,108 @@
+//! The receiver's side of a [delta transfer](crate::folders::delta). The basis is the file that will be replaced. It
+//! may change at any time, because every assembled piece is verified.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+
+use super::hash::share_work;
+use super::partial::{Hash, Pieces};
+use crate::folders::delta::{Basis, Plan, Slices};
+use crate::folders::entry::Content;
+use crate::folders::layout::Part;
+use crate::os::File;
+
+/// A shorter file is sent whole, which saves a round trip.
+const FILE_BYTES_MIN: u64 = 32 << 10;
+/// A basis that is this many times shorter than the missing data is only tried for the pieces that it overlaps.
+const SHORTER_MAX: u64 = 16;
+
+/// The delta transfer of one file.
+#[derive(Debug)]
+pub(super) struct Delta {
+    content: Content,
+    old: Content,
+    /// The pieces of the basis that the new version does not have as they are. Only these are read, so a small change
+    /// of a large file costs little.
+    changed: Vec<u32>,
+    /// Pieces that begin at or after this offset are fetched whole.
+    useful_until: u64,
+    /// Made when the first chunk list comes. An older peer sends none.
+    basis: Option<Basis>,
+    /// The pieces whose slices are requested.
+    plans: BTreeMap<u32, Plan>,
+}
+
+/// What follows from a part.
+pub(super) enum Step {
+    /// These slices of the piece are missing.
+    Fetch(Slices),
+    /// The piece, not verified yet.
+    Assembled(Vec<u8>),
+}
+
+impl Delta {
+    /// Whether a file is long enough to be built from its older version.
+    pub fn suits(content: Content) -> bool {
+        content.bytes >= FILE_BYTES_MIN
+    }
+
+    /// None if the old version has nothing more to give. `old_list`: the hashes of its pieces.
+    pub fn new(content: Content, new: &Pieces, old: Content, old_list: &[Hash]) -> Option<Delta> {
+        let kept: BTreeSet<&Hash> = new.list.iter().collect();
+        let changed = (0..old.pieces()).zip(old_list).filter(|(_, hash)| !kept.contains(hash));
+        let changed = Vec::from_iter(changed.map(|(piece, _)| piece));
+        let available: u64 =
+            changed.iter().map(|piece| u64::from(old.part_bytes(Part::Piece(*piece)))).sum();
+        let missing = new.missing.len() as u64 * content.piece_bytes();
+        let useful_until = if available * SHORTER_MAX >= missing { u64::MAX } else { old.bytes };
+        let (basis, plans) = Default::default();
+        (!changed.is_empty()).then_some(Delta { content, old, changed, useful_until, basis, plans })
+    }
+
+    /// Whether to begin a piece with its chunk list.
+    pub fn may_help(&self, piece: u32) -> bool {
+        self.content.piece_start(piece) < self.useful_until
+    }
+
+    /// Takes a chunk list, or the slices that were missing. None if the piece must be fetched whole.
+    pub fn advance(&mut self, file: &File, part: Part, bytes: &[u8]) -> Option<Step> {
+        let read = |offset, buffer: &mut [u8]| file.read_at(buffer, offset).is_ok();
+        match part {
+            Part::Chunks(piece) => {
+                let len = self.content.part_bytes(part.plain()) as usize;
+                let plan = Plan::new(bytes, len, self.basis(file), read)?;
+                let Some(missing) = plan.missing() else {
+                    return plan.assemble(&[], read).map(Step::Assembled);
+                };
+                self.plans.insert(piece, plan);
+                Some(Step::Fetch(missing))
+            }
+            Part::Slices(piece, _) => {
+                self.plans.remove(&piece)?.assemble(bytes, read).map(Step::Assembled)
+            }
+            Part::List | Part::Piece(_) => None,
+        }
+    }
+
+    fn basis(&mut self, file: &File) -> &Basis {
+        self.basis.get_or_insert_with(|| {
+            let chunks = scan(file, &self.content, self.old, &self.changed);
+            let unreadable =
+                |error: &io::Error| log::debug!("fetching a file without deltas: {error}");
+            Basis::new(chunks.inspect_err(unreadable).unwrap_or_default())
+        })
+    }
+}
+
+/// The chunks in some pieces of the old version.
+fn scan(file: &File, new: &Content, old: Content, pieces: &[u32]) -> io::Result<Vec<(u64, u64)>> {
+    share_work(pieces, 1, |next| {
+        let (mut buffer, mut chunks) = (Vec::new(), Vec::new());
+        while let Some([piece]) = next() {
+            buffer.resize(old.part_bytes(Part::Piece(*piece)) as usize, 0);
+            file.read_at(&mut buffer, old.piece_start(*piece))?;
+            chunks.extend(Basis::scan(new, old.piece_start(*piece), &buffer));
+        }
+        Ok(chunks)
+    })
+}

@@ -1,0 +1,105 @@
+//! Delta transfers from one store to another.
+
+use super::*;
+
+fn noise(seed: u8, bytes: usize) -> Vec<u8> {
+    let block = |n: u32| <[u8; 32]>::from(Sha256::digest([&[seed], &n.to_le_bytes()[..]].concat()));
+    (0..).flat_map(block).take(bytes).collect()
+}
+
+fn with_file(bytes: &[u8]) -> Bench {
+    let bench = Bench::new();
+    fs::write(bench.path("x"), bytes).unwrap();
+    bench.index();
+    bench
+}
+
+/// Replaces the receiver's file with `new`. `meddle` sees each part on its way. Returns the bytes that were sent.
+fn transfer(receiver: &Bench, new: &[u8], mut meddle: impl FnMut(Part, &mut [u8])) -> usize {
+    let (sender, content) = (with_file(new), content(new).0);
+    let stamp = sender.row("x").unwrap().stamp;
+    let state = FileState { folder: sender.id, path: "x".into(), content, stamp };
+    let mut missing = receiver.store.prepare(&receiver.id, &"x".into(), content).unwrap();
+    let mut sent = 0;
+    while let Some(part) = missing.pop() {
+        let mut bytes = vec![0; content.part_bytes(part) as usize];
+        // A speed limit cuts an answer anywhere.
+        for (chunk, offset) in bytes.chunks_mut(5_000).zip((0..).step_by(5_000)) {
+            sender.store.read(&[(state.clone(), part)], offset, chunk).unwrap();
+        }
+        sent += bytes.len();
+        meddle(part, &mut bytes);
+        match receiver.store_part("x", content, part, &bytes) {
+            Stored::Missing(pieces) => missing = pieces,
+            Stored::Needs(next) => missing.push(next),
+            Stored::Good => {}
+            other => panic!("{other:?}"),
+        }
+    }
+    receiver.index();
+    receiver.apply(receiver.change("x", file(new))).unwrap();
+    assert!(fs::read(receiver.path("x")).unwrap() == new);
+    sent
+}
+
+fn edited(old: &[u8]) -> Vec<u8> {
+    [&old[..1_000], b"one more line\n", &old[1_000..]].concat()
+}
+
+#[test]
+fn insertions_appends_and_cuts_send_little() {
+    let old = noise(1, 5 * PIECE + 77);
+    let appended = [&old[..], b"one more line\n"].concat();
+    for new in [edited(&old), appended, old[70_000..].to_vec(), edited(&old[..100_000])] {
+        let sent = transfer(&with_file(&old), &new, |_, _| {});
+        assert!(sent < 20_000, "{sent} of {}", new.len());
+    }
+}
+
+#[test]
+fn a_wrong_chunk_list_or_slice_falls_back_to_the_whole_piece() {
+    let old = noise(1, 2 * PIECE);
+    let spoilers: [fn(Part, &mut [u8]); 3] = [
+        |part, bytes| bytes[0] ^= u8::from(matches!(part, Part::Slices(..))),
+        |part, bytes| bytes[0] ^= u8::from(matches!(part, Part::Chunks(_))),
+        |part, bytes| bytes[..16].rotate_left(if matches!(part, Part::Chunks(_)) { 8 } else { 0 }),
+    ];
+    for spoil in spoilers {
+        assert!(transfer(&with_file(&old), &edited(&old), spoil) > PIECE);
+    }
+}
+
+#[test]
+fn a_basis_that_changes_or_vanishes_meanwhile_spoils_nothing() {
+    let old = noise(1, 3 * PIECE);
+    for replacement in [Some(noise(2, old.len())), Some(Vec::new()), None] {
+        let receiver = with_file(&old);
+        let sent = transfer(&receiver, &edited(&old), |part, _| match (part, &replacement) {
+            (Part::Slices(..), Some(bytes)) => fs::write(receiver.path("x"), bytes).unwrap(),
+            (Part::Slices(..), None) => drop(fs::remove_file(receiver.path("x"))),
+            _ => {}
+        });
+        assert!(sent > PIECE);
+    }
+}
+
+#[test]
+fn zeros_that_replace_data_are_written() {
+    let old = noise(1, 4 * PIECE);
+    let new = [&old[..PIECE / 2], &vec![0; 2 * PIECE], &old[PIECE..], &[0; 100]].concat();
+    assert!(transfer(&with_file(&old), &new, |_, _| {}) < PIECE);
+}
+
+#[test]
+fn a_version_that_was_given_up_no_longer_writes_to_the_partial_file() {
+    let bench = Bench::new();
+    let site = bench.store.site(&bench.id).unwrap();
+    let old = site.partials.begin(&"x".into(), content(b"old").0, Vec::new());
+    old.promise(3).unwrap();
+    bench.fetch("x", b"new");
+    let partial = site.open_own(staging::NEW, false).unwrap().open_writable(&old.name).unwrap();
+    assert!(old.write(&partial, false, 0, b"old").is_err());
+    assert_eq!(site.partials.promised(), 0);
+    bench.apply(bench.change("x", file(b"new"))).unwrap();
+    assert_eq!(bench.read("x").unwrap(), "new");
+}
