@@ -1,6 +1,6 @@
 //! Compresses the file data that one link sends.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -11,8 +11,8 @@ use crate::wire::compression_tuner::CompressionTuner;
 #[derive(Debug, Default)]
 pub struct Compressor {
     enabled: AtomicBool,
-    /// Whether the last chunk did not shrink. The next one is then sampled first.
-    incompressible: AtomicBool,
+    /// How many chunks in a row did not shrink.
+    incompressible: AtomicU32,
     tuner: Mutex<CompressionTuner>,
 }
 
@@ -40,13 +40,15 @@ impl Compressor {
     /// The compressed form of a chunk, if sending that is faster. This takes milliseconds, so actors do not call it.
     pub fn compress(&self, chunk: &[u8]) -> Option<Vec<u8>> {
         let level = self.is_enabled().then(|| self.tuner().level())??;
-        if self.incompressible.load(Ordering::Relaxed) && !looks_compressible(chunk) {
+        // Samples miss repetitions across a chunk, so whole chunks are still tried, at growing intervals.
+        let failures = self.incompressible.fetch_add(1, Ordering::Relaxed);
+        if failures > 0 && !failures.is_power_of_two() && !looks_compressible(chunk) {
             return None;
         }
         let begin = Instant::now();
         let compressed = compress(chunk, level);
-        self.incompressible.store(compressed.is_none(), Ordering::Relaxed);
         if let Some(compressed) = &compressed {
+            self.incompressible.store(0, Ordering::Relaxed);
             self.tuner().compressed(level, chunk.len(), compressed.len(), begin.elapsed());
         }
         compressed

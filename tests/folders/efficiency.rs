@@ -137,7 +137,8 @@ fn a_file_that_cannot_be_read_does_not_hold_back_its_bundle() {
     desk.start();
     nas.start();
     write_similar_files(&desk, 50);
-    share(&[&desk]);
+    desk.add(&[]);
+    desk.until("the files are scanned", |status| status["files"] == 50);
     desk.sh("chmod 0 notes/src/25");
     nas.join(&desk, &[]);
     let arrived = || fs::read_dir(nas.path("src")).map_or(0, Iterator::count);

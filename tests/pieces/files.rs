@@ -6,24 +6,11 @@ use std::process::{Child, Command, Stdio};
 
 use serde_json::Value;
 
+pub use crate::common::noise;
 use crate::common::{LONG, Node, Setup, node, program, wait_for_full_mesh, wait_or_say};
 
 /// One MiB.
 pub const MIB: usize = 1 << 20;
-
-/// Pseudorandom bytes for a seed (xorshift64*, Vigna 2016).
-pub fn noise(seed: u64, len: usize) -> Vec<u8> {
-    let mut state = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
-    let mut bytes = Vec::with_capacity(len + 8);
-    while bytes.len() < len {
-        state ^= state >> 12;
-        state ^= state << 25;
-        state ^= state >> 27;
-        bytes.extend_from_slice(&state.wrapping_mul(0x2545_f491_4f6c_dd1d).to_le_bytes());
-    }
-    bytes.truncate(len);
-    bytes
-}
 
 /// Creates a file of random bytes in a node's home.
 pub fn file(node: &Node, name: &str, len: usize) -> (PathBuf, Vec<u8>) {

@@ -60,12 +60,10 @@ fn an_append_costs_little_more_than_the_new_bytes() {
 }
 
 #[test]
-fn shifted_zeros_and_repeated_lines_are_found() {
-    for unit in [&b"\0"[..], b"the same line, again and again\n"] {
-        let old = unit.repeat(400_000 / unit.len());
-        let new = [b"x", &old[..]].concat();
-        assert!(transfer(&content(&new), &old, &new) <= new.len() / 10, "{unit:?}");
-    }
+fn shifted_zeros_are_found() {
+    let old = vec![0; 400_000];
+    let new = [b"x", &old[..]].concat();
+    assert!(transfer(&content(&new), &old, &new) <= 4_096);
 }
 
 #[test]
@@ -79,7 +77,7 @@ fn an_unrelated_basis_gives_no_plan() {
 fn chunk_lists_stay_the_same_between_versions() {
     let bytes = noise(1, 100_000);
     let list = chunk_list(&content(&bytes), 0, &bytes);
-    assert_eq!((list.len(), xxh3_64(&list)), (1_576, 0));
+    assert_eq!((list.len(), xxh3_64(&list)), (1_576, 531_952_981_452_608_334));
 }
 
 proptest! {

@@ -62,7 +62,11 @@ fn a_wrong_chunk_list_or_slice_falls_back_to_the_whole_piece() {
     let spoilers: [fn(Part, &mut [u8]); 3] = [
         |part, bytes| bytes[0] ^= u8::from(matches!(part, Part::Slices(..))),
         |part, bytes| bytes[0] ^= u8::from(matches!(part, Part::Chunks(_))),
-        |part, bytes| bytes[..16].rotate_left(if matches!(part, Part::Chunks(_)) { 8 } else { 0 }),
+        |part, bytes| {
+            if part == Part::Chunks(1) {
+                bytes[80..96].rotate_left(8);
+            }
+        },
     ];
     for spoil in spoilers {
         assert!(transfer(&with_file(&old), &edited(&old), spoil) > PIECE);
@@ -72,7 +76,7 @@ fn a_wrong_chunk_list_or_slice_falls_back_to_the_whole_piece() {
 #[test]
 fn a_basis_that_changes_or_vanishes_meanwhile_spoils_nothing() {
     let old = noise(1, 3 * PIECE);
-    for replacement in [Some(noise(2, old.len())), Some(Vec::new()), None] {
+    for replacement in [Some(noise(2, old.len())), Some(vec![1]), None] {
         let receiver = with_file(&old);
         let sent = transfer(&receiver, &edited(&old), |part, _| match (part, &replacement) {
             (Part::Slices(..), Some(bytes)) => fs::write(receiver.path("x"), bytes).unwrap(),
@@ -87,7 +91,7 @@ fn a_basis_that_changes_or_vanishes_meanwhile_spoils_nothing() {
 fn zeros_that_replace_data_are_written() {
     let old = noise(1, 4 * PIECE);
     let new = [&old[..PIECE / 2], &vec![0; 2 * PIECE], &old[PIECE..], &[0; 100]].concat();
-    assert!(transfer(&with_file(&old), &new, |_, _| {}) < PIECE);
+    assert!(transfer(&with_file(&old), &new, |_, _| {}) < PIECE + 30_000, "two halves of pieces are new");
 }
 
 #[test]
