@@ -91,7 +91,10 @@ fn a_basis_that_changes_or_vanishes_meanwhile_spoils_nothing() {
 fn zeros_that_replace_data_are_written() {
     let old = noise(1, 4 * PIECE);
     let new = [&old[..PIECE / 2], &vec![0; 2 * PIECE], &old[PIECE..], &[0; 100]].concat();
-    assert!(transfer(&with_file(&old), &new, |_, _| {}) < PIECE + 30_000, "two halves of pieces are new");
+    assert!(
+        transfer(&with_file(&old), &new, |_, _| {}) < PIECE + 30_000,
+        "two halves of pieces are new"
+    );
 }
 
 #[test]
