@@ -638,4 +638,8 @@ pub struct Apply {
     /// A directory outside the folder, and a path in it. If set, the file is written there, and neither the folder nor
     /// its index changes.
     pub export: Option<(String, FolderPath)>,
+    /// The path that the change before this one deletes, if its file is the new state. Nothing is prepared then. The
+    /// disk renames that file, or makes only the deletion. The journal does not need this, because a rename is atomic.
+    #[serde(skip)]
+    pub moved_from: Option<FolderPath>,
 }

@@ -4,6 +4,7 @@ mod applying;
 mod deltas;
 mod formats;
 mod history;
+mod renames;
 mod scanning;
 
 use std::fs;
@@ -190,6 +191,7 @@ impl Bench {
             keep: None,
             at_ms: crate::store::unix_ms(),
             export: None,
+            moved_from: None,
         }
     }
 

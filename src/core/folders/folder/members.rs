@@ -182,6 +182,9 @@ impl Folder {
         }
         let is_edit = entries.len() <= FRESH_MAX;
         let room = if is_edit { 2 * WANTS_MAX } else { WANTS_MAX };
+        if !is_edit {
+            self.moves.expect_more(turn.now);
+        }
         for (path, entry) in entries {
             let full = self.wants_under_way() >= room && &*path != RULES_FILE;
             if full && self.wants.get(&path).is_none() {

@@ -13,6 +13,7 @@ mod conflicts;
 mod contacts;
 mod fetcher;
 mod members;
+mod moves;
 mod publisher;
 mod puller;
 mod restoring;
@@ -29,6 +30,7 @@ use std::time::Duration;
 pub(super) use self::access::{own_role, restriction};
 use self::contacts::News;
 pub(super) use self::fetcher::Miss;
+use self::moves::Moves;
 use self::publisher::Settling;
 use self::restoring::Job;
 use self::scanning::AfterScan;
@@ -175,6 +177,7 @@ pub(super) struct Folder {
     /// Deletions and rewrites on this disk, and those of other members.
     local_burst: Option<Burst>,
     remote_burst: Option<Burst>,
+    moves: Moves,
     /// Whether paths were left out because the index is full.
     limit_reached: bool,
     /// Whether entries were dropped because there were too many wants.
@@ -255,6 +258,7 @@ impl Folder {
             settling: Settling::default(),
             local_burst: None,
             remote_burst: None,
+            moves: Moves::default(),
             limit_reached: false,
             overrun: false,
             members: BTreeMap::new(),
@@ -357,6 +361,7 @@ impl Folder {
                 let others = [
                     self.schedule.next_wake(),
                     self.wants.next_retry(),
+                    self.moves.next_wake(now),
                     self.upkeep.next_wake(),
                     Some(self.join_at),
                     self.next_contact(now),

@@ -9,6 +9,7 @@ use crate::folders::entry::{Entry, Kind, Verdict};
 use crate::folders::event::{Apply, Effect, Obstacle};
 use crate::folders::history::Fate;
 use crate::folders::index::{FolderPath, Row, Seen, Stamp, is_within};
+use crate::folders::member::Priority;
 use crate::folders::status::HoldReason;
 use crate::folders::version::Version;
 use crate::mesh::NodeId;
@@ -67,6 +68,7 @@ impl Folder {
                     !entry.kind.is_live() && Some(entry.modified_ns) <= self.state.horizon_ns;
                 if self.index.get(&path).is_some() || !collected && self.has_room(turn) {
                     self.count_remote_change(&path, &entry, turn);
+                    self.note_move(&path, &entry, turn.now);
                     self.wants.insert(path, entry, vec![*peer], Origin::Remote);
                 }
             }
@@ -200,14 +202,26 @@ impl Folder {
             }
         }
         self.wants.retry_due(turn.now);
-        while let Some(path) = self.wants.next_ready() {
-            self.begin(&path, turn);
+        self.begin_ready(Priority::Directory, turn);
+        if !self.begin_moves(turn) {
+            self.begin_ready(Priority::File, turn);
         }
         self.request(turn);
     }
 
-    /// Begins to make a change on this disk.
-    fn begin(&mut self, path: &FolderPath, turn: &mut Turn) {
+    fn begin_ready(&mut self, last: Priority, turn: &mut Turn) {
+        while let Some(path) = self.wants.next_ready(last) {
+            self.begin(&path, None, turn);
+        }
+    }
+
+    /// Begins to make a change on this disk. `moved_from`: as in [`Apply`].
+    pub(super) fn begin(
+        &mut self,
+        path: &FolderPath,
+        moved_from: Option<FolderPath>,
+        turn: &mut Turn,
+    ) {
         let Some(want) = self.wants.get(path) else {
             return debug_assert!(false, "every ready path is wanted");
         };
@@ -251,11 +265,11 @@ impl Folder {
         }
         let here = self.index.get(path).and_then(|row| row.kind().content()).filter(|_| !export);
         match kind.content().filter(|content| content.bytes > 0 && Some(*content) != here) {
-            Some(content) => {
+            Some(content) if moved_from.is_none() => {
                 self.wants.set_stage(path, Stage::Preparing);
                 turn.out.push(Effect::Prepare { folder: self.id, path: path.clone(), content });
             }
-            None => self.apply(path, turn),
+            _ => self.apply_from(path, moved_from, turn),
         }
     }
 
@@ -297,6 +311,10 @@ impl Folder {
 
     /// Lets the disk make a change. New content is on this disk already.
     pub(super) fn apply(&mut self, path: &FolderPath, turn: &mut Turn) {
+        self.apply_from(path, None, turn);
+    }
+
+    fn apply_from(&mut self, path: &FolderPath, moved_from: Option<FolderPath>, turn: &mut Turn) {
         let Some(want) = self.wants.get(path).filter(|_| !self.is_obsolete(path)) else {
             return self.drop_want(path, turn);
         };
@@ -333,6 +351,7 @@ impl Folder {
             fate,
             at_ms: turn.unix_ms,
             export,
+            moved_from,
         });
         self.wants.set_stage(path, Stage::Applying { change: change.clone(), look: false });
         turn.out.push(Effect::Apply(change));
@@ -351,13 +370,16 @@ impl Folder {
             return;
         };
         let look = *look;
-        let Apply { row, keep, old, export, .. } = *change.clone();
+        let Apply { row, keep, old, export, moved_from, .. } = *change.clone();
         if export.is_some() {
             self.finish_job_item(path, false, turn);
             self.drop_want(path, turn);
         } else {
             if !row.kind().is_live() {
                 self.upkeep.emptied(path, turn.now);
+            }
+            if moved_from.is_some() && self.wants.len() == 1 {
+                self.upkeep.prune_now(turn.now);
             }
             if old.has_content() {
                 self.upkeep.tidy_soon(turn.now);
@@ -411,6 +433,11 @@ impl Folder {
         let look = *look;
         let beside = change.keep.as_ref().map(|(beside, _)| beside.clone());
         match why {
+            // The file could not be renamed directly, so its content is looked for as usual.
+            _ if change.moved_from.is_some() => {
+                self.look(path, turn);
+                self.wants.set_stage(path, Stage::Ready);
+            }
             Obstacle::Changed => {
                 beside.iter().for_each(|beside| self.look(beside, turn));
                 self.look(path, turn);

@@ -64,6 +64,11 @@ impl Upkeep {
         self.prune_at.get_or_insert(now + PRUNE_AFTER);
     }
 
+    /// Ends the wait of the emptied directories, because their files have reached their new paths.
+    pub fn prune_now(&mut self, now: Time) {
+        self.prune_at = self.prune_at.and(Some(now));
+    }
+
     pub fn is_pruning(&self) -> bool {
         !self.emptied.is_empty() || !self.pruning.is_empty()
     }

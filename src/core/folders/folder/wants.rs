@@ -382,9 +382,16 @@ impl Wants {
         }
     }
 
-    /// The next want that may begin.
-    pub fn next_ready(&self) -> Option<FolderPath> {
-        let (priority, class, path) = self.ready.first()?;
+    /// Whether a deletion and a file may begin.
+    pub fn has_room_for_move(&self) -> bool {
+        self.active + 2 <= ACTIVE_MAX
+            && !self.awaits_rules()
+            && self.ready.first().is_none_or(|(priority, ..)| *priority >= Priority::Deletion)
+    }
+
+    /// The next want that may begin, if its priority is `last` or an earlier one.
+    pub fn next_ready(&self, last: Priority) -> Option<FolderPath> {
+        let (priority, class, path) = self.ready.first().filter(|(first, ..)| *first <= last)?;
         let room = if *class == Class::Fresh { FRESH_ROOM } else { 0 };
         let is_large = self.all.get(path)?.is_large();
         if self.active >= ACTIVE_MAX + room || is_large && self.large >= LARGE_MAX + room {

@@ -66,7 +66,7 @@ impl Applier<'_> {
     }
 
     /// Refuses changes that must not be made here, whatever is on the disk.
-    fn admit(&self, change: &Apply) -> Result<(), Failure> {
+    pub(super) fn admit(&self, change: &Apply) -> Result<(), Failure> {
         let kind = change.row.kind();
         if self.root.conditions.filter.ignores(&change.path, *kind == Kind::Directory) {
             return Err(Failure::Refused("it is ignored here"));
@@ -92,7 +92,11 @@ impl Applier<'_> {
     }
 
     /// Opens the directory of a change. None if it is missing and not to be made.
-    fn enter(&mut self, path: &str, make: bool) -> Result<Option<std::sync::Arc<Place>>, Failure> {
+    pub(super) fn enter(
+        &mut self,
+        path: &str,
+        make: bool,
+    ) -> Result<Option<std::sync::Arc<Place>>, Failure> {
         if !make {
             self.root.forget_places();
             return Ok(unless_gone(self.root.place(path))?);

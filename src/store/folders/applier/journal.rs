@@ -148,6 +148,7 @@ impl Applier<'_> {
                 keep: old.keep.map(|(path, row)| (path.into(), row)),
                 at_ms: self.at_ms,
                 export: None,
+                moved_from: None,
             };
             planned.push(Planned { number: old.number, change });
         }

@@ -4,6 +4,7 @@
 mod change;
 mod export;
 mod journal;
+mod rename;
 mod stage;
 
 use std::cell::OnceCell;
@@ -13,11 +14,13 @@ use std::path::PathBuf;
 
 use self::journal::Planned;
 pub(super) use self::journal::Unfinished;
+use self::rename::Route;
 use super::root::Root;
 use super::site::{Site, locked};
 use super::staging::NEW;
 use super::tables::{Change, StoredFile};
 use crate::folders::event::{Apply, Event, Obstacle, RowUpdate};
+use crate::folders::history::Fate;
 use crate::folders::index::{FolderPath, Row, Stamp};
 use crate::folders::status::Stop;
 use crate::os::{Dir, is_gone, unless_gone};
@@ -37,6 +40,8 @@ struct Done {
     stored: Option<StoredFile>,
     /// The record whose file was taken out of the history.
     claimed: Option<(String, u64)>,
+    /// Whether the old file was renamed to the path of the next change.
+    moved: bool,
 }
 
 /// Why a change was not made.
@@ -71,6 +76,7 @@ pub(super) struct Applier<'a> {
     at_ms: u64,
     /// Files in the folder that other programs have open for writing.
     open_files: OnceCell<BTreeSet<PathBuf>>,
+    route: Option<Route>,
 }
 
 impl<'a> Applier<'a> {
@@ -91,6 +97,7 @@ impl<'a> Applier<'a> {
             touched: BTreeSet::new(),
             at_ms,
             open_files: OnceCell::new(),
+            route: None,
         })
     }
 
@@ -127,13 +134,17 @@ impl<'a> Applier<'a> {
         }
         let synced = self.sync_staged(planned);
         let mut results: Vec<Result<Done, Obstacle>> = Vec::with_capacity(planned.len());
-        for (planned, synced) in planned.iter().zip(synced) {
-            results.push(
-                synced
-                    .map_err(Failure::Disk)
-                    .and_then(|()| self.apply(planned))
-                    .map_err(Obstacle::from),
-            );
+        let mut changes = planned.iter().zip(synced).peekable();
+        while let Some((planned, synced)) = changes.next() {
+            if let Some((next, _)) = changes.peek()
+                && let Some(both) = self.rename(&planned.change, &next.change)
+            {
+                results.extend(both.map(Ok));
+                changes.next();
+                continue;
+            }
+            let applied = synced.map_err(Failure::Disk).and_then(|()| self.apply(planned));
+            results.push(applied.map_err(Obstacle::from));
         }
         // The index may name a file only after its directory is synced. Otherwise a loss of power could remove the file,
         // and the next scan would report it as deleted.
@@ -176,7 +187,7 @@ impl<'a> Applier<'a> {
         beside
             .into_iter()
             .chain([Change {
-                fate: Some(change.fate),
+                fate: Some(if done.moved { Fate::Moved } else { change.fate }),
                 stored: done.stored,
                 claimed: done.claimed.clone(),
                 ..here

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use super::super::history::History;
+use super::super::history::{Claim, History};
 use super::super::root::Place;
 use super::journal::Planned;
 use super::{Applier, Done, Failure};
@@ -45,8 +45,8 @@ pub(super) struct Supply {
     dir: Option<Dir>,
     name: Vec<u8>,
     pub file: File,
-    /// Its record, if it is in the history.
-    claimed: Option<(String, u64)>,
+    /// Its place in the history, if it is there.
+    claim: Option<Claim>,
 }
 
 impl Applier<'_> {
@@ -107,7 +107,7 @@ impl Applier<'_> {
         let supply = self.supply(planned, content)?;
         let inherited = place.dir.access_for_new()?;
         // A file that is only moved keeps its permissions.
-        let moved = supply.claimed.as_ref().map(|_| supply.file.access()).transpose()?;
+        let moved = supply.claim.as_ref().map(|_| supply.file.access()).transpose()?;
         let access = replaced.or(moved).unwrap_or_else(|| inherited.clone());
         // A service may not change groups, but a file that is created in a setgid directory gets its group anyway.
         let local = place.submounted
@@ -126,7 +126,7 @@ impl Applier<'_> {
                 &temporary_name(planned.number, Role::New, false),
             )?;
         }
-        done.claimed = supply.claimed;
+        done.claimed = supply.claim.map(|claim| History(self.site).vacated(&claim));
         Ok(local)
     }
 
@@ -138,7 +138,7 @@ impl Applier<'_> {
                 dir: None,
                 file: self.staging.create_file(&name)?,
                 name,
-                claimed: None,
+                claim: None,
             });
         }
         let partial = self
@@ -152,16 +152,11 @@ impl Applier<'_> {
                 dir: None,
                 file: self.staging.open_file(&partial.name)?,
                 name: partial.name.clone(),
-                claimed: None,
+                claim: None,
             });
         };
         let (dir, name) = History(self.site).locate_claim(claim)?.ok_or(Failure::Changed)?;
-        Ok(Supply {
-            file: dir.open_file(&name)?,
-            dir: Some(dir),
-            name,
-            claimed: Some(claim.record()),
-        })
+        Ok(Supply { file: dir.open_file(&name)?, dir: Some(dir), name, claim: Some(claim.clone()) })
     }
 
     /// Removes a supply that was copied, unless it belongs to the history.

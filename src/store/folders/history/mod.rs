@@ -232,6 +232,14 @@ impl History<'_> {
             .map(|(_, dir)| (dir, name)))
     }
 
+    /// A claimed file has left the history. Removes its emptied directories, and returns its record.
+    pub fn vacated(self, claim: &Claim) -> (String, u64) {
+        if let Err(error) = self.remove_empty_above(claim.stored.batch, &claim.path) {
+            log::debug!("an empty directory stays in the history: {error}");
+        }
+        claim.record()
+    }
+
     /// Removes the directories above a stored file that have become empty.
     fn remove_empty_above(self, batch: u64, path: &str) -> io::Result<()> {
         for directory in above(&format!("{batch}/{path}")) {

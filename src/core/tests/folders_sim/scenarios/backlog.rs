@@ -40,6 +40,7 @@ impl Receiver {
             speaks: true,
             history: false,
             sharing: false,
+            deltas: false,
             relayed: false,
         });
         let (proof, writer) = (KEY.proof(&peer, &id_of(0)), KEY.writer_proof(&peer, &id_of(0)));

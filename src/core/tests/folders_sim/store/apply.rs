@@ -93,6 +93,12 @@ impl Store {
         let Apply { path, row, keep, fate, at_ms, .. } = apply.clone();
         let new = row.seen();
         let old = self.tree.nodes.get(&*path).map(|node| node.seen.clone());
+        // A direct rename has the effect of a deletion, and of a new file with the deleted content.
+        if let Some((from, content)) = apply.moved_from.as_ref().zip(new.kind.content())
+            && self.tree.kind(from).is_none()
+        {
+            self.prepare(path.clone(), content);
+        }
         if old.as_ref().and_then(|old| old.kind.content()) != new.kind.content() {
             self.take_partial(&path, &new.kind)?;
         }

@@ -1,0 +1,60 @@
+//! Moves that the core has recognised.
+
+use super::*;
+
+/// The changes of a move of the file `d/x`, which says "text".
+fn prepare() -> (Bench, Vec<Apply>) {
+    let bench = Bench::new();
+    bench.write("d/x", "text");
+    bench.index();
+    let new = Apply { moved_from: Some("d/x".into()), ..bench.change("e/y", file(b"text")) };
+    let changes = vec![bench.change("d/x", Kind::Deleted), new];
+    (bench, changes)
+}
+
+fn applied(bench: &Bench, changes: Vec<Apply>) -> usize {
+    let events = bench.store.apply(&bench.id, changes);
+    events.iter().filter(|event| matches!(event, Event::Applied { .. })).count()
+}
+
+#[test]
+fn a_move_is_one_rename_and_leaves_nothing_in_the_history() {
+    let (bench, changes) = prepare();
+    assert_eq!(applied(&bench, changes), 2);
+    assert_eq!((bench.read("d/x"), bench.read("e/y").unwrap()), (None, "text".into()));
+    assert!(!bench.path(".kith/trash").exists());
+    assert!(bench.scan().iter().all(|found| &*found.path == "d"), "only the emptied directory");
+}
+
+#[test]
+fn a_move_takes_no_changed_file_and_replaces_no_new_one() {
+    let (bench, changes) = prepare();
+    bench.write("d/x", "edited");
+    assert_eq!(applied(&bench, changes), 0);
+    assert_eq!((bench.read("d/x").unwrap(), bench.read("e/y")), ("edited".into(), None));
+
+    let (bench, changes) = prepare();
+    bench.write("e/y", "mine");
+    assert_eq!(applied(&bench, changes), 1);
+    assert_eq!(bench.read("e/y").unwrap(), "mine");
+    assert_eq!(bench.texts(".kith/trash"), ["text"]);
+}
+
+#[test]
+fn the_file_survives_a_failure_of_any_step_and_a_restart() {
+    for failures in [1, i64::MAX] {
+        for succeeding in 0.. {
+            let (bench, changes) = prepare();
+            bench.failures.store(failures, Ordering::Relaxed);
+            bench.countdown.store(succeeding, Ordering::Relaxed);
+            applied(&bench, changes);
+            let undisturbed = bench.countdown.load(Ordering::Relaxed) > 0;
+            let bench = bench.restart();
+            let copies = [bench.texts(""), bench.texts(".kith/trash")].concat();
+            assert_eq!(copies, ["text"], "{failures} failures after {succeeding} steps");
+            if undisturbed {
+                break;
+            }
+        }
+    }
+}
