@@ -36,14 +36,21 @@ pub(super) struct Answer {
     pub buffer: Buffer,
 }
 
-impl NewContent {
-    fn prepare(self, store: &FolderStore) -> Event {
-        let NewContent { folder, path, content } = self;
-        match store.prepare(&folder, &path, content) {
-            Ok(missing) => Event::Prepared { folder, path, content, missing },
-            Err(error) => Event::NotPrepared { folder, path, content, why: error.to_string() },
-        }
+/// Prepares files. Returns the events that tell the core the results.
+fn prepare_all(files: &[NewContent], store: &FolderStore) -> Vec<Event> {
+    let mut events = Vec::new();
+    for files in files.chunk_by(|one, next| one.folder == next.folder) {
+        let folder = files[0].folder;
+        let files = Vec::from_iter(files.iter().map(|new| (new.path.clone(), new.content)));
+        let results = store.prepare(&folder, &files);
+        events.extend(files.into_iter().zip(results).map(
+            |((path, content), result)| match result {
+                Ok(missing) => Event::Prepared { folder, path, content, missing },
+                Err(error) => Event::NotPrepared { folder, path, content, why: error.to_string() },
+            },
+        ));
     }
+    events
 }
 
 impl Answer {
@@ -99,7 +106,7 @@ impl Folders {
     /// Reserves space for the new content of a file. The small files of one turn share their calls.
     pub(super) fn prepare(&mut self, new: NewContent, ctx: &mut Context<Self>) {
         if new.content.bytes > LARGE_BYTES {
-            return run(&self.ports.copying, ctx, |store| vec![new.prepare(store)]);
+            return run(&self.ports.copying, ctx, |store| prepare_all(&[new], store));
         }
         self.preparing.push(new);
         match self.preparing.len() {
@@ -114,9 +121,7 @@ impl Folders {
     fn prepare_small(&mut self, ctx: &mut Context<Self>) {
         let files = std::mem::take(&mut self.preparing);
         if !files.is_empty() {
-            let call =
-                |store: &FolderStore| files.into_iter().map(|new| new.prepare(store)).collect();
-            run(&self.ports.quick, ctx, call);
+            run(&self.ports.quick, ctx, move |store| prepare_all(&files, store));
         }
     }
 

@@ -285,14 +285,17 @@ impl FolderStore {
         self.0.shared.tables.save_error()
     }
 
-    /// Prepares to fetch new content, and returns the parts that are not on this disk.
+    /// Prepares to fetch new content for files of a folder. Returns for each the parts that are not on this disk.
     pub fn prepare(
         &self,
         id: &FolderId,
-        path: &FolderPath,
-        content: Content,
-    ) -> io::Result<Vec<Part>> {
-        Staging(&*self.site_or_error(id)?).prepare(path, content)
+        files: &[(FolderPath, Content)],
+    ) -> Vec<io::Result<Vec<Part>>> {
+        let Some(site) = self.site(id) else {
+            return files.iter().map(|_| Err(io::Error::other("the folder was left"))).collect();
+        };
+        let staging = Staging::new(&site);
+        files.iter().map(|(path, content)| staging.prepare(path, *content)).collect()
     }
 
     /// Forgets what was prepared for a path. This does not block for long.
@@ -305,11 +308,16 @@ impl FolderStore {
     /// Checks received parts, and writes them. This is faster for several parts together than for one by one.
     pub fn store(&self, parts: &[UncheckedPart]) -> Vec<Stored> {
         let bytes = Vec::from_iter(parts.iter().map(|part| part.bytes));
-        let hashes = sha256::digests(Method::best(), &bytes);
-        let store = |(part, hash): (&UncheckedPart, _)| {
-            self.site(&part.folder).map_or(Stored::Wrong, |site| Staging(&site).store(part, hash))
-        };
-        parts.iter().zip(hashes).map(store).collect()
+        let mut hashes = sha256::digests(Method::best(), &bytes).into_iter();
+        let mut results = Vec::new();
+        for parts in parts.chunk_by(|one, next| one.folder == next.folder) {
+            let site = self.site(&parts[0].folder);
+            let staging = site.as_deref().map(Staging::new);
+            results.extend(parts.iter().zip(&mut hashes).map(|(part, hash)| {
+                staging.as_ref().map_or(Stored::Wrong, |staging| staging.store(part, hash))
+            }));
+        }
+        results
     }
 
     /// Applies changes to one folder. Their rows are in the index when this returns.
@@ -372,7 +380,7 @@ impl FolderStore {
         let site = self.site_or_error(id)?;
         Applier::retry(&site);
         let (usage, open) = History(&site).tidy(tidy)?;
-        Staging(&site).collect(tidy.complete)?;
+        Staging::new(&site).collect(tidy.complete)?;
         if tidy.full {
             site.tables().collect_lists(id, &site.partials.hashes()).map_err(io::Error::other)?;
         }

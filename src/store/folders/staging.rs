@@ -1,6 +1,7 @@
 //! Collects the new content of files in the folder's own directory: from this disk where possible, and otherwise from
 //! the parts that members send.
 
+use std::cell::OnceCell;
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
@@ -13,10 +14,10 @@ use super::site::{Site, locked};
 use super::sources;
 use super::stamp::age;
 use super::tables::Source;
-use crate::folders::FolderId;
 use crate::folders::entry::Content;
 use crate::folders::index::FolderPath;
 use crate::folders::layout::Part;
+use crate::folders::{FolderId, OWN_DIRECTORY};
 use crate::os::{Dir, File, unless_gone};
 
 /// The directory in `.kith` with files that are not whole yet, or are being replaced.
@@ -54,14 +55,33 @@ pub enum Stored {
     Needs(Part),
 }
 
-/// Fetches content into the folder's own directory.
-pub(super) struct Staging<'a>(pub &'a Site);
+/// Fetches content into the folder's own directory. It lives for one batch of files or parts.
+pub(super) struct Staging<'a> {
+    site: &'a Site,
+    /// The directory [`NEW`], once it is needed.
+    dir: OnceCell<Dir>,
+}
 
-impl Staging<'_> {
+impl<'a> Staging<'a> {
+    pub fn new(site: &'a Site) -> Staging<'a> {
+        Staging { site, dir: OnceCell::new() }
+    }
+
+    /// Opens the directory, if the folder is there.
+    fn dir(&self) -> io::Result<&Dir> {
+        if let Some(dir) = self.dir.get() {
+            return Ok(dir);
+        }
+        let root =
+            self.site.open_marked().map_err(|_| io::Error::other("the folder is missing"))?;
+        let dir = root.child(OWN_DIRECTORY.as_bytes())?.child_or_new(NEW.as_bytes(), true)?;
+        Ok(self.dir.get_or_init(|| dir))
+    }
+
     /// Prepares to fetch new content, and returns the parts that are not on this disk.
     pub fn prepare(&self, path: &FolderPath, content: Content) -> io::Result<Vec<Part>> {
-        let site = self.0;
-        site.open_marked().map_err(|_| io::Error::other("the folder is missing"))?;
+        let site = self.site;
+        self.dir()?;
         let sources = site.tables().sources(&site.id, &content.hash).map_err(io::Error::other)?;
         let partial = site.partials.begin(path, content, History(site).claims(&sources, content));
         if partial.claim.is_some() {
@@ -87,12 +107,12 @@ impl Staging<'_> {
         list: &[u8],
         sources: &[Source],
     ) -> io::Result<Vec<Part>> {
-        let site = self.0;
+        let site = self.site;
         let content = partial.content;
-        let dir = site.open_own(NEW, true)?;
+        let dir = self.dir()?;
         let mut pieces = locked(&partial.pieces);
-        let (file, was_there) = partial
-            .change(|| open_or_create(&dir, &partial.name, &name_of(path, &content.hash)))?;
+        let (file, was_there) =
+            partial.change(|| open_or_create(dir, &partial.name, &name_of(path, &content.hash)))?;
         // What cannot be read here is fetched from other members.
         let same = sources::open(site, content, sources).ok();
         let old =
@@ -123,7 +143,7 @@ impl Staging<'_> {
         } else {
             missing
         };
-        History(site).make_room(&dir, needed, site.partials.promised())?;
+        History(site).make_room(dir, needed, site.partials.promised())?;
         partial.promise(needed)?;
         if let Some(same) = same {
             let list = pieces.list.clone();
@@ -142,7 +162,7 @@ impl Staging<'_> {
 
     /// The file that will be replaced, with its content and piece list.
     fn old_version(&self, path: &str) -> Option<(File, Content, Vec<u8>)> {
-        let site = self.0;
+        let site = self.site;
         let content = site.tables().row(&site.id, path).ok()??.kind().content()?;
         let file = sources::open_live(site, path).ok()?;
         let list = sources::known_list(site, content)
@@ -152,7 +172,7 @@ impl Staging<'_> {
 
     /// Writes a received part if its hash is right.
     pub fn store(&self, received: &UncheckedPart, hash: Hash) -> Stored {
-        let site = self.0;
+        let site = self.site;
         let UncheckedPart { path, content, part, bytes, .. } = *received;
         let Some(partial) = site.partials.get(path, content) else {
             return Stored::Failed("the download was interrupted".to_owned());
@@ -181,7 +201,7 @@ impl Staging<'_> {
         received: &UncheckedPart,
     ) -> io::Result<Stored> {
         let fallback = Stored::Needs(Part::Piece(piece));
-        let Ok(basis) = sources::open_live(self.0, received.path) else { return Ok(fallback) };
+        let Ok(basis) = sources::open_live(self.site, received.path) else { return Ok(fallback) };
         let step = locked(&partial.pieces)
             .delta
             .as_mut()
@@ -209,7 +229,7 @@ impl Staging<'_> {
         if pieces.list.get(piece as usize) != Some(&hash) {
             return Ok(Stored::Wrong);
         }
-        let dir = self.0.open_own(NEW, false)?;
+        let dir = self.dir()?;
         let file = dir.open_writable(&partial.name)?;
         let written = partial.write(&file, pieces.is_old, piece, bytes);
         if written.as_ref().is_err_and(|error| {
@@ -225,13 +245,13 @@ impl Staging<'_> {
 
     /// Removes partial files that are not in use: all of them if the folder is `complete`, otherwise the old ones.
     pub fn collect(&self, complete: bool) -> io::Result<()> {
-        let Some(dir) = unless_gone(self.0.open_own(NEW, false))? else { return Ok(()) };
+        let Some(dir) = unless_gone(self.site.open_own(NEW, false))? else { return Ok(()) };
         let is_partial =
             |name: &Vec<u8>| name.len() == 32 && name.iter().all(u8::is_ascii_hexdigit);
         let names = dir.list()?;
-        let used = self.0.partials.names();
+        let used = self.site.partials.names();
         for name in names.into_iter().filter(|name| is_partial(name) && !used.contains(name)) {
-            self.0.partials.if_unused(&name, || {
+            self.site.partials.if_unused(&name, || {
                 if let Some(meta) = unless_gone(dir.stat(&name))?
                     && (complete || age(meta.changed_ns()) > KEPT)
                 {

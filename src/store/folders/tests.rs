@@ -150,6 +150,10 @@ impl Bench {
         self.store.0.shared.tables.row(&self.id, path).unwrap()
     }
 
+    fn prepare(&self, path: &str, content: Content) -> io::Result<Vec<Part>> {
+        self.store.prepare(&self.id, &[(path.into(), content)]).remove(0)
+    }
+
     fn store_part(&self, path: &str, content: Content, part: Part, bytes: &[u8]) -> Stored {
         self.store
             .store(&[UncheckedPart { folder: self.id, path: &path.into(), content, part, bytes }])
@@ -159,7 +163,7 @@ impl Bench {
     /// Fetches content for a path. Returns the number of parts that were not on this disk.
     fn fetch(&self, path: &str, bytes: &[u8]) -> usize {
         let (content, list) = content(bytes);
-        let mut missing = self.store.prepare(&self.id, &path.into(), content).unwrap();
+        let mut missing = self.prepare(path, content).unwrap();
         let mut fetched = 0;
         while let Some(part) = missing.pop() {
             // As from a peer without deltas.

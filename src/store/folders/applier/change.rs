@@ -4,6 +4,7 @@
 //! retire the old one. If a step fails after the old file is displaced, the journal finishes the change later.
 
 use std::io::{self, ErrorKind};
+use std::sync::Arc;
 
 use super::super::guard::link_to_rules;
 use super::super::history::{History, surface};
@@ -12,7 +13,7 @@ use super::super::site::locked;
 use super::super::stamp::{DIRECTORY, is_as_it_was, stamp, stamp_of_placed};
 use super::journal::Planned;
 use super::stage::{Role, temporary_name};
-use super::{Applier, Done, Failure};
+use super::{Applier, Done, Failure, USES_MAX};
 use crate::folders::entry::Kind;
 use crate::folders::event::Apply;
 use crate::folders::filter::RULES_FILE;
@@ -92,11 +93,16 @@ impl Applier<'_> {
     }
 
     /// Opens the directory of a change. None if it is missing and not to be made.
-    pub(super) fn enter(
-        &mut self,
-        path: &str,
-        make: bool,
-    ) -> Result<Option<std::sync::Arc<Place>>, Failure> {
+    pub(super) fn enter(&mut self, path: &str, make: bool) -> Result<Option<Arc<Place>>, Failure> {
+        let last = self.entered.take().filter(|(last, uses)| last.path == path && *uses < USES_MAX);
+        self.entered = match last {
+            Some((place, uses)) => Some((place, uses + 1)),
+            None => self.look_up(path, make)?.map(|place| (place, 1)),
+        };
+        Ok(self.entered.as_ref().map(|(place, _)| Arc::clone(place)))
+    }
+
+    fn look_up(&mut self, path: &str, make: bool) -> Result<Option<Arc<Place>>, Failure> {
         if !make {
             self.root.forget_places();
             return Ok(unless_gone(self.root.place(path))?);

@@ -11,11 +11,12 @@ use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::io;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use self::journal::Planned;
 pub(super) use self::journal::Unfinished;
 use self::rename::Route;
-use super::root::Root;
+use super::root::{Place, Root};
 use super::site::{Site, locked};
 use super::staging::NEW;
 use super::tables::{Change, StoredFile};
@@ -29,6 +30,9 @@ use crate::store::pieces::place::split;
 
 /// With at least this many files or directories, one sync of the whole disk is faster than one sync for each.
 const SYNC_ALL: usize = 8;
+/// Consecutive changes share the lookup of their directory. After this many it is looked up again, because the user may
+/// have moved it.
+const USES_MAX: usize = 64;
 
 /// The result of a change.
 #[derive(Debug, Default)]
@@ -76,6 +80,8 @@ pub(super) struct Applier<'a> {
     at_ms: u64,
     /// Files in the folder that other programs have open for writing.
     open_files: OnceCell<BTreeSet<PathBuf>>,
+    /// The directory of the last change, and how many changes have used it.
+    entered: Option<(Arc<Place>, usize)>,
     route: Option<Route>,
 }
 
@@ -97,6 +103,7 @@ impl<'a> Applier<'a> {
             touched: BTreeSet::new(),
             at_ms,
             open_files: OnceCell::new(),
+            entered: None,
             route: None,
         })
     }

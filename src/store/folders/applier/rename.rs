@@ -4,13 +4,10 @@ use std::sync::Arc;
 
 use super::super::root::Place;
 use super::super::stamp::{stamp, stamp_of_placed};
-use super::{Applier, Done, Failure};
+use super::{Applier, Done, Failure, USES_MAX};
 use crate::folders::event::Apply;
 use crate::pieces::names::real;
 use crate::store::pieces::place::split;
-
-/// After this many renames, their directories are looked up again, because they may have been moved themselves.
-const RENAMES_MAX: usize = 64;
 
 /// The directories of the last rename.
 pub(super) struct Route {
@@ -46,7 +43,7 @@ impl Applier<'_> {
         let ((from, old_name), (to, new_name)) = (split(&deletion.path), split(&new.path));
         let mut route = match last {
             Some(last)
-                if last.from.path == from && last.to.path == to && last.renames < RENAMES_MAX =>
+                if last.from.path == from && last.to.path == to && last.renames < USES_MAX =>
             {
                 last
             }

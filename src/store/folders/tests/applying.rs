@@ -22,7 +22,7 @@ fn a_file_that_became_a_program_while_it_was_moved_is_looked_at_again() {
 fn a_new_content_replaces_only_what_the_index_knows() {
     let bench = Bench::new();
     let new = content(b"new").0;
-    assert_eq!(bench.store.prepare(&bench.id, &"d/x".into(), new).unwrap(), [Part::Piece(0)]);
+    assert_eq!(bench.prepare("d/x", new).unwrap(), [Part::Piece(0)]);
     assert!(matches!(bench.store_part("d/x", new, Part::Piece(0), b"bad"), Stored::Wrong));
     assert!(matches!(bench.store_part("d/x", new, Part::Piece(0), b"new"), Stored::Good));
     bench.write("d/x", "saved by a person");
@@ -41,7 +41,7 @@ fn a_partial_file_serves_after_a_restart_and_for_a_newer_version() {
     let bench = Bench::new();
     let mut bytes: Vec<u8> = (0..3 * PIECE + 1).map(|i| 1 + (i / 1_000 % 250) as u8).collect();
     let (content, list) = content(&bytes);
-    assert_eq!(bench.store.prepare(&bench.id, &"x".into(), content).unwrap(), [Part::List]);
+    assert_eq!(bench.prepare("x", content).unwrap(), [Part::List]);
     bench.store_part("x", content, Part::List, &list);
     for piece in [0, 2] {
         let stored = bench.store_part(
@@ -53,10 +53,7 @@ fn a_partial_file_serves_after_a_restart_and_for_a_newer_version() {
         assert!(matches!(stored, Stored::Good));
     }
     let bench = bench.restart();
-    assert_eq!(
-        bench.store.prepare(&bench.id, &"x".into(), content).unwrap(),
-        [Part::Piece(1), Part::Piece(3)]
-    );
+    assert_eq!(bench.prepare("x", content).unwrap(), [Part::Piece(1), Part::Piece(3)]);
     bytes[0] = 0;
     assert_eq!(bench.fetch("x", &bytes), 3);
     bench.apply(bench.change("x", file(&bytes))).unwrap();

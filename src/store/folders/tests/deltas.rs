@@ -19,7 +19,7 @@ fn transfer(receiver: &Bench, new: &[u8], mut meddle: impl FnMut(Part, &mut [u8]
     let (sender, content) = (with_file(new), content(new).0);
     let stamp = sender.row("x").unwrap().stamp;
     let state = FileState { folder: sender.id, path: "x".into(), content, stamp };
-    let mut missing = receiver.store.prepare(&receiver.id, &"x".into(), content).unwrap();
+    let mut missing = receiver.prepare("x", content).unwrap();
     let mut sent = 0;
     while let Some(part) = missing.pop() {
         let mut bytes = vec![0; content.part_bytes(part) as usize];
