@@ -1,13 +1,15 @@
-//! The receiver's side of a [delta transfer](crate::folders::delta). The basis is the file that will be replaced. It
-//! may change at any time, because every assembled piece is verified.
+//! The receiver's side of a [delta transfer](crate::folders::delta). The basis is the file that will be replaced.
+//! Requests reveal which chunks the basis has, so it is used only while it is the version that the members know.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use super::hash::share_work;
 use super::partial::{Hash, Pieces};
+use super::stamp::stamp;
 use crate::folders::delta::{Basis, Plan, Slices};
 use crate::folders::entry::Content;
+use crate::folders::index::{Row, Stamp};
 use crate::folders::layout::Part;
 use crate::os::File;
 
@@ -21,6 +23,7 @@ const SHORTER_MAX: u64 = 16;
 pub(super) struct Delta {
     content: Content,
     old: Content,
+    old_stamp: Stamp,
     /// The pieces of the basis that the new version does not have as they are. Only these are read, so a small change
     /// of a large file costs little.
     changed: Vec<u32>,
@@ -47,7 +50,9 @@ impl Delta {
     }
 
     /// None if the old version has nothing more to give. `old_list`: the hashes of its pieces.
-    pub fn new(content: Content, new: &Pieces, old: Content, old_list: &[Hash]) -> Option<Delta> {
+    pub fn new(content: Content, new: &Pieces, old_row: &Row, old_list: &[Hash]) -> Option<Delta> {
+        let old = old_row.entry.kind.content().filter(|_| old_row.stray.is_none())?;
+        let old_stamp = old_row.stamp?;
         let kept: BTreeSet<&Hash> = new.list.iter().collect();
         let changed = (0..old.pieces()).zip(old_list).filter(|(_, hash)| !kept.contains(hash));
         let changed = Vec::from_iter(changed.map(|(piece, _)| piece));
@@ -56,7 +61,15 @@ impl Delta {
         let missing = new.missing.len() as u64 * content.piece_bytes();
         let useful_until = if available * SHORTER_MAX >= missing { u64::MAX } else { old.bytes };
         let (basis, plans) = Default::default();
-        (!changed.is_empty()).then_some(Delta { content, old, changed, useful_until, basis, plans })
+        (!changed.is_empty()).then_some(Delta {
+            content,
+            old,
+            old_stamp,
+            changed,
+            useful_until,
+            basis,
+            plans,
+        })
     }
 
     /// Whether to begin a piece with its chunk list.
@@ -66,6 +79,7 @@ impl Delta {
 
     /// Takes a chunk list, or the slices that were missing. None if the piece must be fetched whole.
     pub fn advance(&mut self, file: &File, part: Part, bytes: &[u8]) -> Option<Step> {
+        file.meta().ok().filter(|meta| stamp(meta) == self.old_stamp)?;
         let read = |offset, buffer: &mut [u8]| file.read_at(buffer, offset).is_ok();
         match part {
             Part::Chunks(piece) => {

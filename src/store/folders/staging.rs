@@ -15,7 +15,7 @@ use super::sources;
 use super::stamp::age;
 use super::tables::Source;
 use crate::folders::entry::Content;
-use crate::folders::index::FolderPath;
+use crate::folders::index::{FolderPath, Row};
 use crate::folders::layout::Part;
 use crate::folders::{FolderId, OWN_DIRECTORY};
 use crate::os::{Dir, File, unless_gone};
@@ -53,6 +53,15 @@ pub enum Stored {
     Missing(Vec<Part>),
     /// The part belongs to a delta transfer, and its piece needs this part next.
     Needs(Part),
+}
+
+/// The file that will be replaced.
+struct OldVersion {
+    file: File,
+    row: Row,
+    content: Content,
+    /// The hashes of its pieces.
+    list: Vec<u8>,
 }
 
 /// Fetches content into the folder's own directory. It lives for one batch of files or parts.
@@ -117,7 +126,7 @@ impl<'a> Staging<'a> {
         let same = sources::open(site, content, sources).ok();
         let old =
             (same.is_none() && Delta::suits(content)).then(|| self.old_version(path)).flatten();
-        let original = same.as_ref().or(old.as_ref().map(|(file, _, _)| file));
+        let original = same.as_ref().or(old.as_ref().map(|old| &old.file));
         let is_old = partial.change(|| {
             let cloned = match original.filter(|_| !was_there && content.pieces() > 1) {
                 Some(original) => original.reflink_to(&file)?,
@@ -149,9 +158,9 @@ impl<'a> Staging<'a> {
             let list = pieces.list.clone();
             partial.copy_from(&mut pieces, &file, (&same, content), &list)?;
         }
-        if let Some((old, there, list)) = old {
+        if let Some(OldVersion { file: old, row, content: there, list }) = old {
             partial.copy_from(&mut pieces, &file, (&old, there), list.as_chunks().0)?;
-            pieces.delta = Delta::new(content, &pieces, there, list.as_chunks().0);
+            pieces.delta = Delta::new(content, &pieces, &row, list.as_chunks().0);
         }
         let first_part = |piece: &u32| match &pieces.delta {
             Some(delta) if delta.may_help(*piece) => Part::Chunks(*piece),
@@ -160,14 +169,14 @@ impl<'a> Staging<'a> {
         Ok(pieces.missing.iter().map(first_part).collect())
     }
 
-    /// The file that will be replaced, with its content and piece list.
-    fn old_version(&self, path: &str) -> Option<(File, Content, Vec<u8>)> {
+    fn old_version(&self, path: &str) -> Option<OldVersion> {
         let site = self.site;
-        let content = site.tables().row(&site.id, path).ok()??.kind().content()?;
+        let row = site.tables().row(&site.id, path).ok()??;
+        let content = row.kind().content()?;
         let file = sources::open_live(site, path).ok()?;
         let list = sources::known_list(site, content)
             .or_else(|| sources::make_list(site, &file, content).ok())?;
-        Some((file, content, list))
+        Some(OldVersion { file, row, content, list })
     }
 
     /// Writes a received part if its hash is right.

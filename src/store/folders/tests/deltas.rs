@@ -88,6 +88,25 @@ fn a_basis_that_changes_or_vanishes_meanwhile_spoils_nothing() {
 }
 
 #[test]
+fn requests_reveal_nothing_about_an_unpublished_version() {
+    let private = noise(2, PIECE / 2);
+    for scanned in [false, true] {
+        let receiver = with_file(&noise(1, PIECE / 2));
+        fs::write(receiver.path("x"), &private).unwrap();
+        if scanned {
+            let (seen, stamp) = receiver.scan().remove(0).now.unwrap();
+            let row =
+                Row { stamp: Some(stamp), stray: Some(seen.into()), ..receiver.row("x").unwrap() };
+            receiver
+                .store
+                .save(&receiver.id, vec![("x".into(), RowUpdate::Put(row), 10)], None)
+                .unwrap();
+        }
+        assert!(transfer(&receiver, &edited(&private), |_, _| {}) > private.len());
+    }
+}
+
+#[test]
 fn zeros_that_replace_data_are_written() {
     let old = noise(1, 4 * PIECE);
     let new = [&old[..PIECE / 2], &vec![0; 2 * PIECE], &old[PIECE..], &[0; 100]].concat();
