@@ -18,6 +18,8 @@ use crate::mesh::access::FolderRole;
 /// While this many wants are under way, further entries are dropped, and requested again later. Only older versions, or
 /// many members at once, send that many.
 pub const WANTS_MAX: usize = 1 << 17;
+/// A message with at most this many entries is taken for a single edit. Its files go first, and are not bundled.
+const EDIT_MAX: usize = 16;
 /// How often [`Folder::join`] sends a `Join` to peers that are not members yet, and requests links to members.
 const JOIN_EVERY: Duration = Duration::from_secs(300);
 /// How soon that happens after the link to a member was lost.
@@ -180,8 +182,8 @@ impl Folder {
         if let Some(member) = self.members.get_mut(peer) {
             member.supplies = true;
         }
-        let is_edit = entries.len() <= FRESH_MAX;
-        let room = if is_edit { 2 * WANTS_MAX } else { WANTS_MAX };
+        let is_edit = entries.len() <= EDIT_MAX;
+        let room = if entries.len() <= FRESH_MAX { 2 * WANTS_MAX } else { WANTS_MAX };
         if !is_edit {
             self.moves.expect_more(turn.now);
         }
