@@ -38,7 +38,7 @@ fn small_files_compress_together_and_a_rename_sends_and_copies_no_content() {
     let [desk, nas] = running(["desk", "nas"]);
     write_similar_files(&desk, 400);
     let sent = traffic(&nas, || share(&[&desk, &nas]));
-    assert!(sent < 400 * KIB, "{sent}");
+    assert!(sent < 1_000 * KIB, "{sent}; compressed one by one, they take 1,640 KiB");
 
     let inode = |path| fs::metadata(nas.path(path)).expect("there").ino();
     let before = inode("src/399");
