@@ -2,6 +2,7 @@
 
 use kith_core::folders::entry::{Entry, Kind};
 use kith_core::folders::event::{Effect, Event, Limits, OpenFolder};
+use kith_core::folders::filter::RULES_FILE;
 use kith_core::folders::frame::{ENTRIES_MAX, FolderFrame};
 use kith_core::folders::index::{Index, Stamp};
 use kith_core::folders::scan::ScanReport;
@@ -54,9 +55,8 @@ impl Receiver {
         self.core.handle(Time(0), event, &mut self.out);
     }
 
-    fn offer(&mut self, paths: &[String]) {
+    fn offer(&mut self, paths: &[String], kind: Kind) {
         let version = Version::default().changed_by(Author::new(&id_of(1), 0), 2);
-        let kind = Kind::Link { target: Text::first_of("target") };
         let entry = Entry { kind, version, ..Entry::unknown() };
         for paths in paths.chunks(ENTRIES_MAX) {
             let entries =
@@ -66,20 +66,11 @@ impl Receiver {
         }
     }
 
-    /// Makes the changes that have begun. Returns whether a digest was sent before.
-    fn apply(&mut self) -> bool {
-        let mut compared = false;
-        for effect in std::mem::take(&mut self.out) {
-            match effect {
-                Effect::Apply(change) => {
-                    let (folder, path) = (change.folder, change.path);
-                    self.tell(Event::Applied { folder, path, stamp: Some(Stamp(2)), kept: None });
-                }
-                Effect::Send { frame: FolderFrame::Digest { .. }, .. } => compared = true,
-                _ => {}
-            }
-        }
-        compared
+    fn digests(&self) -> usize {
+        let is_digest = |effect: &&Effect| {
+            matches!(effect, Effect::Send { frame: FolderFrame::Digest { .. }, .. })
+        };
+        self.out.iter().filter(is_digest).count()
     }
 
     fn wanted(&self) -> usize {
@@ -91,17 +82,15 @@ impl Receiver {
 fn entries_beyond_the_limit_of_wants_are_requested_again_and_a_fresh_change_is_taken() {
     let paths = Vec::from_iter((0..WANTS_MAX + 5_000).map(|number| format!("d/{number}")));
     let mut receiver = Receiver::new();
-    receiver.offer(&paths);
+    // All other changes wait for the rules.
+    receiver.offer(&[RULES_FILE.into()], Kind::Link { target: Text::first_of("rules") });
+    receiver.offer(&paths, Kind::Deleted);
     assert_eq!(receiver.wanted(), WANTS_MAX);
-    receiver.offer(&["z".to_owned()]);
-    assert_eq!(receiver.wanted(), WANTS_MAX + 1);
-    let mut digests = 0;
-    while !receiver.out.is_empty() {
-        if receiver.apply() {
-            digests += 1;
-            receiver.offer(&paths);
-        }
-    }
-    assert_eq!((digests, receiver.wanted()), (1, 0));
-    assert_eq!(receiver.core.index(&KEY.id()).map(Index::len), Some(paths.len() + 1));
+    receiver.offer(&["fresh".into()], Kind::Deleted);
+    assert_eq!((receiver.wanted(), receiver.digests()), (WANTS_MAX + 1, 0));
+    let (folder, path) = (KEY.id(), RULES_FILE.into());
+    receiver.tell(Event::Applied { folder, path, stamp: Some(Stamp(2)), kept: None });
+    assert_eq!((receiver.wanted(), receiver.digests()), (0, 1));
+    receiver.offer(&paths[WANTS_MAX - 1..], Kind::Deleted);
+    assert_eq!(receiver.core.index(&folder).map(Index::len), Some(paths.len() + 2));
 }
