@@ -36,6 +36,8 @@ pub(super) struct Scanner<'a> {
     epoch: u64,
     /// The stamps that the index has for paths that the walk has not come across yet.
     unseen: Stamps,
+    /// A full scan reads the index just ahead of the walk. This is the last path that it has read; none at the end.
+    loaded: Result<Option<String>, DbError>,
     /// Paths to inspect, because they exist and differ or were asked for.
     changed: Targets,
     verify_all: bool,
@@ -72,6 +74,7 @@ impl<'a> Scanner<'a> {
             send,
             epoch: 0,
             unseen: Stamps::default(),
+            loaded: Ok(None),
             changed: Targets::default(),
             verify_all: scope == Scope::Full { verify: true },
             replaced: replaced.map(|replaced| (replaced, Vec::new())),
@@ -126,10 +129,26 @@ impl<'a> Scanner<'a> {
         loaded.map_err(index_stop)
     }
 
+    /// Lets a full scan read the stamps up to a path, or all that are left.
+    fn load_up_to(&mut self, path: Option<&str>) {
+        let site = self.site();
+        while let Ok(Some(last)) = &self.loaded
+            && path.is_none_or(|path| last.as_str() < path)
+        {
+            self.loaded = site.tables().visit_page(&site.id, last, |path, row| {
+                if let Some(stamp) = walked_stamp(row) {
+                    self.unseen.insert(path, stamp);
+                }
+            });
+        }
+    }
+
     fn survey_all(&mut self) -> Result<(), Stop> {
         self.site().skipped.begin_scan();
-        self.load_stamps("")?;
+        self.loaded = Ok(Some(String::new()));
         self.walk(&self.root.top.clone());
+        self.load_up_to(None);
+        std::mem::replace(&mut self.loaded, Ok(None)).map_err(index_stop)?;
         self.survey_unnoticed();
         Ok(())
     }
@@ -185,6 +204,8 @@ impl<'a> Scanner<'a> {
 
     /// Nothing at or below a path that cannot be read counts as missing.
     fn leave_alone(&mut self, path: &str, error: &io::Error) {
+        // In the order of paths, `0` follows `/`.
+        self.load_up_to((!path.is_empty()).then(|| format!("{path}0")).as_deref());
         self.unseen.remove_within(path);
         if !is_barred(error) {
             self.report.incomplete = true;
@@ -207,7 +228,7 @@ impl<'a> Scanner<'a> {
         if !place.abilities.notifies {
             self.polls(Polling::FileSystem);
         }
-        let names = match place.dir.list() {
+        let mut names = match place.dir.list() {
             Ok(names) => names,
             Err(error) if is_gone(&error) => return,
             Err(error) => return self.leave_alone(&place.path, &error),
@@ -219,8 +240,10 @@ impl<'a> Scanner<'a> {
                 _ => {}
             }
         }
+        names.sort_unstable();
         for name in names {
             let Some(path) = self.path_of(&place.path, &name) else { continue };
+            self.load_up_to(Some(&path));
             let entered = unless_gone(place.dir.stat(&name)).and_then(|meta| match meta {
                 Some(meta) if self.compare(&path, &meta) => {
                     unless_gone(self.root.enter(place, &path))

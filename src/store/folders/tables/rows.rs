@@ -2,6 +2,7 @@
 //! sources of contents, and the change log.
 
 use std::collections::BTreeMap;
+use std::ops::Bound::{Excluded, Unbounded};
 use std::ops::ControlFlow;
 use std::sync::{Arc, MutexGuard, PoisonError};
 
@@ -19,6 +20,8 @@ use crate::folders::index::{FolderPath, Index, Row, is_within};
 use crate::folders::status::{Action, LogEntry};
 use crate::store::database::{DbError, RowChange, commit, decode, encode};
 
+/// Number of saved rows that [`Tables::visit_page`] reads.
+const PAGE_ROWS: usize = 256;
 /// Number of lines in the change log of a folder.
 const LOG_LINES: u64 = 10_000;
 /// Maximum number of unsaved changes of one path. While the database takes no writes, older ones are dropped; their files
@@ -166,6 +169,40 @@ impl Tables {
             row.into_iter().for_each(|row| visit(&path, row));
         }
         Ok(())
+    }
+
+    /// Visits the next rows after the path `after`, in no particular order. Returns the path after which further rows
+    /// follow, if any may.
+    pub fn visit_page(
+        &self,
+        id: &FolderId,
+        after: &str,
+        mut visit: impl FnMut(&str, &Row),
+    ) -> Result<Option<String>, DbError> {
+        // While this is held, no change leaves the unsaved ones.
+        let unsaved = self.unsaved();
+        let (mut count, mut last) = (0, None);
+        self.visit_rows_after(id, "", after, |path, row, _| {
+            if unsaved.changes.is_empty() || !unsaved.changes.contains_key(&(*id, path.into())) {
+                visit(path, &row);
+            }
+            count += 1;
+            last = (count == PAGE_ROWS).then(|| path.to_owned());
+            if last.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        })?;
+        for ((folder, path), changes) in
+            unsaved.changes.range((Excluded((*id, after.into())), Unbounded))
+        {
+            if folder != id || last.as_deref().is_some_and(|last| **path > *last) {
+                break;
+            }
+            changes
+                .last()
+                .and_then(|change| change.row())
+                .into_iter()
+                .for_each(|row| visit(path, row));
+        }
+        Ok(last)
     }
 
     /// Visits the saved rows at and below `scope` in order, after the path `after`.

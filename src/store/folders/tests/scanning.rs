@@ -43,6 +43,25 @@ fn a_scan_finds_what_differs_and_nothing_twice() {
 }
 
 #[test]
+fn a_full_scan_of_many_pages_of_the_index_finds_exactly_the_differences() {
+    let bench = Bench::new();
+    // The walk takes these directories in another order than the index.
+    for directory in ["a", "a b", "a.b/c", "a0", "z"] {
+        (0..300).for_each(|number| bench.write(&format!("{directory}/{number}"), "one"));
+    }
+    assert_eq!(bench.index().len(), 1_500);
+    assert_eq!(bench.scan(), []);
+    fs::remove_file(bench.path("a b/7")).unwrap();
+    fs::remove_dir_all(bench.path("z")).unwrap();
+    bench.write("a/299", "other");
+    let found = bench.scan();
+    let (missing, changed) = found.split_at(301);
+    assert_eq!(&*missing[0].path, "a b/7");
+    assert!(missing.iter().all(|found| found.now.is_none()));
+    assert_eq!(kinds(changed), [("a/299", Some(&file(b"other")))]);
+}
+
+#[test]
 fn no_failed_operation_makes_a_file_count_as_missing() {
     let bench = Bench::new();
     for path in ["a/b/x", "a/y", "z"] {
