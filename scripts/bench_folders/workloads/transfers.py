@@ -99,25 +99,27 @@ def tree(trial: Trial) -> None:
     trial.finish(time.monotonic() - begun, wire)
 
 
-def receiver_disk_mib(pair: Pair) -> float:
-    """The space of the copy, its history and the receiver's state. Hard links count once."""
+def disk_mib(directory: Path) -> float:
+    """The space that a directory takes. Hard links count once."""
     # du fails if a temporary file disappears under it, but its total is still valid.
-    done = subprocess.run(["du", "-skc", str(pair.copy), str(pair.state["b"])], stdout=subprocess.PIPE)
-    return int(done.stdout.split()[-2]) / 1024
+    done = subprocess.run(["du", "-sk", str(directory)], stdout=subprocess.PIPE)
+    return int(done.stdout.split()[0]) / 1024
 
 
 def rename(trial: Trial) -> None:
     pair = trial.pair
     moved = [path.replace("tree", "moved", 1) for path in files_below(pair, "tree")]
     os.sync()
-    before = receiver_disk_mib(pair)
+    places = {"folder and history": pair.copy, "index": pair.state["b"]}
+    before = {name: disk_mib(place) for name, place in places.items()}
     free = [shutil.disk_usage(pair.home).free]
     trial.measure(
         lambda: (pair.source / "tree").rename(pair.source / "moved"),
         ["tree", *moved],
         lambda: free.append(shutil.disk_usage(pair.home).free),
     )
-    trial.record("the same: extra disk space of the receiver", [Figure(receiver_disk_mib(pair) - before, "MiB")])
+    for name, place in places.items():
+        trial.record(f"the same: growth of the receiver's {name}", [Figure(disk_mib(place) - before[name], "MiB")])
     trial.record("the same: at the peak, on the whole disk", [Figure((free[0] - min(free)) / MIB, "MiB")])
 
 

@@ -92,6 +92,8 @@ impl Folders {
             )
         };
         self.ports.writer.run(ctx, call, |actor, events, ctx| {
+            // The disk works on the next batch while the core handles the results of this one.
+            actor.write(ctx);
             events.into_iter().for_each(|event| actor.handle_event(event, ctx));
             pages.into_iter().for_each(|(folder, page)| actor.read_history(folder, page, ctx));
             if actor.store.save_error().is_some()
@@ -99,7 +101,6 @@ impl Folders {
             {
                 ctx.run_later(SAVE_AGAIN_AFTER, Folders::save_again);
             }
-            actor.write(ctx);
         });
     }
 

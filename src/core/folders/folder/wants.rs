@@ -16,6 +16,8 @@ use crate::mesh::{NodeId, Time};
 pub(super) const SMALL_BYTES: u64 = 1 << 20;
 /// Maximum number of changes that are being made at once. Each batch of them costs several disk syncs.
 const ACTIVE_MAX: usize = 2_048;
+/// The same for moves, which are two changes each and need no partial files.
+const MOVING_MAX: usize = 4 * ACTIVE_MAX;
 /// Maximum number of larger files among them.
 const LARGE_MAX: usize = 256;
 /// Fresh changes may exceed both limits by this number.
@@ -384,7 +386,7 @@ impl Wants {
 
     /// Whether a deletion and a file may begin.
     pub fn has_room_for_move(&self) -> bool {
-        self.active + 2 <= ACTIVE_MAX
+        self.active + 2 <= MOVING_MAX
             && !self.awaits_rules()
             && self.ready.first().is_none_or(|(priority, ..)| *priority >= Priority::Deletion)
     }
