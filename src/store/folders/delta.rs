@@ -17,6 +17,8 @@ use crate::os::File;
 const FILE_BYTES_MIN: u64 = 32 << 10;
 /// A basis that is this many times shorter than the missing data is only tried for the pieces that it overlaps.
 const SHORTER_MAX: u64 = 16;
+/// A basis that is this many times longer than the missing data is not worth reading.
+const LONGER_MAX: u64 = 64;
 
 /// The delta transfer of one file.
 #[derive(Debug)]
@@ -49,7 +51,7 @@ impl Delta {
         content.bytes >= FILE_BYTES_MIN
     }
 
-    /// None if the old version has nothing more to give. `old_list`: the hashes of its pieces.
+    /// None if the old version has nothing more to give, or is not worth reading. `old_list`: the hashes of its pieces.
     pub fn new(content: Content, new: &Pieces, old_row: &Row, old_list: &[Hash]) -> Option<Delta> {
         let old = old_row.entry.kind.content().filter(|_| old_row.stray.is_none())?;
         let old_stamp = old_row.stamp?;
@@ -61,7 +63,7 @@ impl Delta {
         let missing = new.missing.len() as u64 * content.piece_bytes();
         let useful_until = if available * SHORTER_MAX >= missing { u64::MAX } else { old.bytes };
         let (basis, plans) = Default::default();
-        (!changed.is_empty()).then_some(Delta {
+        (1..=missing * LONGER_MAX).contains(&available).then_some(Delta {
             content,
             old,
             old_stamp,

@@ -164,6 +164,12 @@ impl Partial {
         self.claim.is_some() || !pieces.list.is_empty() && pieces.missing.is_empty()
     }
 
+    /// Whether the disk may have written parts of the file long ago. A sync of the whole file system need not report
+    /// that those writes failed.
+    pub fn is_written_early(&self) -> bool {
+        self.content.bytes >= WRITE_BACK_BYTES
+    }
+
     /// Changes the file, unless another version may have taken it over.
     pub fn change<T>(&self, change: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
         let owns_file = self.owns_file.read().unwrap_or_else(PoisonError::into_inner);

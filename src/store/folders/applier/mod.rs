@@ -16,6 +16,7 @@ use std::sync::Arc;
 use self::journal::Planned;
 pub(super) use self::journal::Unfinished;
 use self::rename::Route;
+use super::partial::Partial;
 use super::root::{Place, Root};
 use super::site::{Site, locked};
 use super::staging::NEW;
@@ -213,28 +214,38 @@ impl<'a> Applier<'a> {
         };
         let partials: Vec<_> = planned.iter().map(partial).collect();
         let all = if partials.iter().flatten().count() >= SYNC_ALL {
-            self.staging.sync_file_system()
+            self.sync_file_system()
         } else {
             Ok(false)
         };
-        let sync = |name: &[u8]| match &all {
-            Ok(true) => Ok(()),
-            Ok(false) => self.staging.open_file(name)?.sync(),
-            Err(error) => {
-                // The next attempt must check what is really on the disk.
-                self.staging.open_file(name)?.drop_cached();
-                Err(io::Error::new(error.kind(), error.to_string()))
-            }
+        let sync = |partial: &Partial| match &all {
+            Ok(true) if !partial.is_written_early() => Ok(()),
+            Ok(_) => self.staging.open_file(&partial.name)?.sync(),
+            Err(error) => Err(io::Error::new(error.kind(), error.to_string())),
         };
         partials
             .into_iter()
-            .map(|partial| partial.map_or(Ok(()), |partial| sync(&partial.name)))
+            .map(|partial| partial.map_or(Ok(()), |partial| sync(&partial)))
             .collect()
+    }
+
+    /// Returns false if the file system cannot be synced as a whole. A lost write is reported only once, and may be in any
+    /// partial file. So after an error all downloads begin again, from what is really on the disk.
+    fn sync_file_system(&self) -> io::Result<bool> {
+        self.staging.sync_file_system().inspect_err(|_| {
+            for name in self.site.partials.names() {
+                match self.staging.open_file(&name) {
+                    Ok(file) => file.drop_cached(),
+                    Err(error) => log::debug!("a partial file has no cached data to drop: {error}"),
+                }
+            }
+            self.site.partials.release_all();
+        })
     }
 
     fn sync_directories(&mut self) -> io::Result<()> {
         let touched = std::mem::take(&mut self.touched);
-        let all = touched.len() >= SYNC_ALL && self.staging.sync_file_system()?;
+        let all = touched.len() >= SYNC_ALL && self.sync_file_system()?;
         for path in touched {
             // A directory that is gone has nothing to sync.
             if let Some(place) =

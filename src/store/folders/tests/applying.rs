@@ -172,3 +172,27 @@ fn nothing_is_written_through_a_link_or_to_kiths_own_files() {
     bench.receive("x", "new");
     assert_eq!(fs::read_dir(outside).unwrap().count(), 0);
 }
+
+#[test]
+fn a_failed_sync_of_the_file_system_makes_every_download_check_its_file_again() {
+    let refused = (0..200).any(|succeeding| {
+        let bench = Bench::new();
+        bench.fetch("later", b"text");
+        let fetched = |n: u8| {
+            bench.fetch(&n.to_string(), &[n + 1]);
+            bench.change(&n.to_string(), file(&[n + 1]))
+        };
+        let batch = Vec::from_iter((0..8).map(fetched));
+        bench.failures.store(1, Ordering::Relaxed);
+        bench.countdown.store(succeeding, Ordering::Relaxed);
+        bench.store.apply(&bench.id, batch);
+        bench.countdown.store(-1, Ordering::Relaxed);
+        let refused = bench.apply(bench.change("later", file(b"text"))).is_err();
+        if refused {
+            assert_eq!(bench.fetch("later", b"text"), 0, "its content was intact");
+            bench.apply(bench.change("later", file(b"text"))).unwrap();
+        }
+        refused
+    });
+    assert!(refused);
+}
