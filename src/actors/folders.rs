@@ -85,6 +85,8 @@ pub struct FoldersDriver {
     changed_ms: BTreeMap<FolderId, u64>,
     /// Why the index of a folder cannot be read.
     unreadable: BTreeMap<FolderId, String>,
+    /// The folders whose index is being read, each with the commands that wait for that.
+    opening: BTreeMap<FolderId, Vec<Event>>,
     /// Who waits for the answer to each command of the core.
     replies: BTreeMap<u64, Reply>,
     /// Who waits for each change of the offers.
@@ -108,6 +110,7 @@ impl FoldersDriver {
             saving_again: false,
             changed_ms: BTreeMap::new(),
             unreadable: BTreeMap::new(),
+            opening: BTreeMap::new(),
             replies: BTreeMap::new(),
             sharers: BTreeMap::new(),
             last_job: 0,

@@ -49,6 +49,25 @@ fn small_files_compress_together_and_a_rename_sends_and_copies_no_content() {
 }
 
 #[test]
+fn identical_files_that_arrive_together_are_fetched_once() {
+    let [desk, nas] = running(["desk", "nas"]);
+    (0..5).for_each(|n| desk.write(&format!("copy{n}"), noise(1, MIB + 1)));
+    let sent = traffic(&nas, || share(&[&desk, &nas]));
+    assert!(sent < 2 * MIB, "{sent}");
+    assert_eq!(converge(&[&desk, &nas]).len(), 5);
+}
+
+#[test]
+fn a_folder_can_be_waited_for_while_its_index_is_being_read() {
+    let [mut desk, nas] = sharing(["desk", "nas"]);
+    desk.fill("docs", 1_500);
+    desk.wait_for(&[&nas]);
+    desk.stop();
+    desk.start();
+    desk.wait_for(&[&nas]);
+}
+
+#[test]
 fn a_shared_file_is_compressed_unless_the_sender_has_turned_that_off() {
     let text = String::from_iter((0..100_000).map(|line| format!("line {line} of the log\n")));
     for (compression, expected) in [(true, 0..text.len() / 5), (false, text.len()..usize::MAX)] {
@@ -123,11 +142,14 @@ fn a_small_edit_overtakes_many_large_files() {
         file.set_len(9 * 128 * KIB as u64).expect("long");
     }
     desk.sh("mv photos notes/photos");
-    nas.until_downloading();
+    let arrived = || fs::read_dir(nas.path("photos")).map_or(0, Iterator::count);
+    nas.until("all photos are wanted", |status| {
+        status["wanted"].as_u64() > Some(256) && arrived() > 0
+    });
+    let before = arrived();
     desk.write("todo", "milk");
     nas.until_has("todo", "milk");
-    let arrived = fs::read_dir(nas.path("photos")).map_or(0, Iterator::count);
-    assert!(arrived < 30, "{arrived} photos came first");
+    assert!(arrived() < before + 12, "{} photos came first", arrived() - before);
 }
 
 #[test]

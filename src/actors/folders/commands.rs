@@ -75,7 +75,11 @@ impl Folders {
         self.replies.insert(job, Box::new(reply));
         // What the user has just done comes before the command.
         self.take_notices(ctx);
-        self.handle_event(Event::Command { folder, job, command }, ctx);
+        let event = Event::Command { folder, job, command };
+        match self.opening.get_mut(&folder) {
+            Some(waiting) => waiting.push(event),
+            None => self.handle_event(event, ctx),
+        }
     }
 
     pub(super) fn answer(&mut self, job: u64, answer: Result<Answer, Refusal>) {

@@ -76,6 +76,7 @@ impl Folders {
         // Changes that have not begun are dropped, and members offer them again. Earlier ones are on the disk before the
         // index is read, because the same thread does both.
         let mut batch = self.batches.remove(&folder).unwrap_or_default();
+        self.opening.entry(folder).or_default();
         let pages = std::mem::take(&mut batch.pages);
         self.enqueue(folder, ctx, |batch| batch.pages = pages);
         let call = move |store: &FolderStore| {
@@ -103,6 +104,9 @@ impl Folders {
                         }
                     });
                 }
+            }
+            for command in actor.opening.remove(&folder).unwrap_or_default() {
+                actor.handle_event(command, ctx);
             }
             then(actor, ctx);
         });

@@ -16,6 +16,8 @@ const QUIET: Duration = Duration::from_secs(2);
 const MANY: u64 = 100;
 /// This many files are a mass change if they are a quarter of the folder.
 const SOME: u64 = 10;
+/// Maximum number of new files that are remembered in case their old paths are deleted later.
+const EARLY_MAX: usize = 1 << 17;
 
 /// Deletions and rewrites that follow each other closely.
 #[derive(Debug)]
@@ -27,6 +29,9 @@ pub(super) struct Burst {
     counted: BTreeSet<u64>,
     /// How many deleted files had each fingerprint, and have not appeared at another path.
     missing: BTreeMap<u64, u64>,
+    /// The fingerprints and path hashes of files that have appeared without a deletion. If a directory is renamed during
+    /// a scan, its new paths may be seen first.
+    early: BTreeSet<(u64, u64)>,
     last: Time,
     /// When the burst is judged next.
     review_at: Time,
@@ -50,6 +55,7 @@ impl Burst {
             files,
             counted: BTreeSet::new(),
             missing: BTreeMap::new(),
+            early: BTreeSet::new(),
             last: now,
             review_at: now + QUIET,
             reported: false,
@@ -59,12 +65,19 @@ impl Burst {
     /// Counts the change of a file from `old` to `new`. Returns whether it is new to this burst.
     pub fn count(&mut self, path: &str, old: &Kind, new: &Kind, now: Time) -> bool {
         let deleted = !new.has_content();
+        let fingerprint = old.fingerprint();
+        self.early.remove(&(fingerprint, fnv1a(path.bytes())));
+        let elsewhere =
+            self.early.range((fingerprint, 0)..=(fingerprint, u64::MAX)).next().copied();
+        if deleted && elsewhere.is_some_and(|file| self.early.remove(&file)) {
+            return false;
+        }
         if !self.counted.insert(fnv1a(path.bytes().chain([u8::from(deleted)]))) {
             return false;
         }
         if deleted {
             self.change.deleted += 1;
-            *self.missing.entry(old.fingerprint()).or_default() += 1;
+            *self.missing.entry(fingerprint).or_default() += 1;
         } else {
             self.change.rewritten += 1;
         }
@@ -76,11 +89,13 @@ impl Burst {
     }
 
     /// Notes that content has appeared. If a deleted file had it, that file was moved.
-    pub fn arrived(&mut self, kind: &Kind, now: Time) {
+    pub fn arrived(&mut self, path: &str, kind: &Kind, now: Time) {
         if let Some(count) = self.missing.get_mut(&kind.fingerprint()).filter(|count| **count > 0) {
             *count -= 1;
             self.change.deleted -= 1;
             self.postpone_review(now + QUIET);
+        } else if self.early.len() < EARLY_MAX {
+            self.early.insert((kind.fingerprint(), fnv1a(path.bytes())));
         }
     }
 
@@ -132,12 +147,27 @@ mod tests {
     }
 
     #[test]
+    fn a_move_may_show_its_new_path_first_but_a_new_file_is_not_its_own_copy() {
+        let mut burst = Burst::new(Time(0), 5, 1_000, "desk");
+        for number in 0..200 {
+            burst.arrived(&format!("new/{number}"), &file(number), Time(0));
+            burst.count(&format!("old/{number}"), &file(number), &Kind::Deleted, Time(0));
+        }
+        assert!(!burst.is_mass());
+        for number in 0..200 {
+            burst.arrived(&format!("brief/{number}"), &file(number), Time(0));
+            burst.count(&format!("brief/{number}"), &file(number), &Kind::Deleted, Time(0));
+        }
+        assert_eq!(burst.review(Time(0), 6).map(|change| change.deleted), Some(200));
+    }
+
+    #[test]
     fn moved_files_and_repeated_saves_are_no_mass_change() {
         let mut burst = Burst::new(Time(0), 5, 40, "desk");
         for number in 0..200 {
             burst.count("log", &file(number), &file(number + 1), Time(0));
             burst.count(&number.to_string(), &file(number), &Kind::Deleted, Time(0));
-            burst.arrived(&file(number), Time(0));
+            burst.arrived(&format!("moved/{number}"), &file(number), Time(0));
         }
         assert!(!burst.is_mass());
         for number in 0..9 {

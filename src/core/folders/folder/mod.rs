@@ -360,7 +360,7 @@ impl Folder {
                     .filter(|at| *at > now);
                 let others = [
                     self.schedule.next_wake(),
-                    self.wants.next_retry(),
+                    self.wants.next_retry(now),
                     self.moves.next_wake(now),
                     self.upkeep.next_wake(),
                     Some(self.join_at),

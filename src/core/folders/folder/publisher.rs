@@ -93,7 +93,7 @@ impl Folder {
             }
         }
         if let Some(burst) = self.local_burst.as_mut().filter(|_| new.has_content()) {
-            burst.arrived(new, turn.now);
+            burst.arrived(path, new, turn.now);
         }
     }
 

@@ -148,7 +148,7 @@ impl Folder {
             burst.count(path, old, &entry.kind, turn.now);
         }
         if let Some(burst) = self.remote_burst.as_mut().filter(|_| entry.kind.has_content()) {
-            burst.arrived(&entry.kind, turn.now);
+            burst.arrived(path, &entry.kind, turn.now);
         }
     }
 
@@ -266,6 +266,9 @@ impl Folder {
         let here = self.index.get(path).and_then(|row| row.kind().content()).filter(|_| !export);
         match kind.content().filter(|content| content.bytes > 0 && Some(*content) != here) {
             Some(content) if moved_from.is_none() => {
+                if self.wants.wait_for_twin(path, turn.now) {
+                    return;
+                }
                 self.wants.set_stage(path, Stage::Preparing);
                 turn.out.push(Effect::Prepare { folder: self.id, path: path.clone(), content });
             }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::folders::entry::Entry;
+use crate::folders::entry::{Content, Entry};
 use crate::folders::event::Apply;
 use crate::folders::filter::RULES_FILE;
 use crate::folders::index::{FolderPath, above, below};
@@ -12,6 +12,10 @@ use crate::folders::member::Priority;
 use crate::folders::requests::Manner;
 use crate::mesh::{NodeId, Time};
 
+/// A file of at least this size is not fetched while another path is getting the same content. It is copied afterwards.
+const TWIN_BYTES_MIN: u64 = 64 << 10;
+/// It waits for that at most this long.
+const TWIN_WAIT_MAX: Duration = Duration::from_secs(86_400);
 /// Files of up to this size are fetched first, in the order of their paths, in which they compress best.
 pub(super) const SMALL_BYTES: u64 = 1 << 20;
 /// Maximum number of changes that are being made at once. Each batch of them costs several disk syncs.
@@ -63,6 +67,8 @@ pub(super) struct Want {
     pub failures: u8,
     /// Whether this is a single edit and not part of a large change. It then goes ahead of other wants.
     pub fresh: bool,
+    /// Whether it has waited for another want with the same content. It does so only once.
+    waited_for_twin: bool,
 }
 
 /// The progress of a [`Want`].
@@ -169,6 +175,10 @@ pub(super) struct Wants {
     large: usize,
     deleting: usize,
     reverting: usize,
+    /// For the contents that are being fetched: how many wants do so, and the paths that wait for them.
+    twins: BTreeMap<Content, (usize, Vec<FolderPath>)>,
+    /// Contents whose last want may have ended its attempt.
+    twins_ended: Vec<Content>,
     /// Entries that came for a path while its want could not be replaced.
     deferred: BTreeMap<FolderPath, Vec<(NodeId, Entry)>>,
 }
@@ -262,6 +272,7 @@ impl Wants {
                 stage: Stage::Ready,
                 failures: 0,
                 fresh: false,
+                waited_for_twin: false,
             },
         );
         self.index(&path, true);
@@ -339,6 +350,11 @@ impl Wants {
             count(&mut self.active, true);
             count(&mut self.large, want.is_large());
             count(&mut self.deleting, !kind.is_live());
+            if let Some(content) = kind.content().filter(|content| content.bytes >= TWIN_BYTES_MIN)
+            {
+                count(&mut self.twins.entry(content).or_default().0, true);
+                self.twins_ended.extend((!add).then_some(content));
+            }
         }
     }
 
@@ -356,16 +372,45 @@ impl Wants {
         }
     }
 
+    /// Lets a want wait if another one is getting the same content. Returns whether it does.
+    pub fn wait_for_twin(&mut self, path: &FolderPath, now: Time) -> bool {
+        let Some(want) = self.all.get_mut(path).filter(|want| !want.waited_for_twin) else {
+            return false;
+        };
+        let twins = want.entry.kind.content().and_then(|content| self.twins.get_mut(&content));
+        let Some((1.., waiting)) = twins.filter(|_| want.origin == Origin::Remote) else {
+            return false;
+        };
+        want.waited_for_twin = true;
+        waiting.push(path.clone());
+        let why = "a file with the same content is being fetched".into();
+        self.set_stage(path, Stage::Waiting { until: now + TWIN_WAIT_MAX, why, passing: true });
+        true
+    }
+
     /// Lets the wants begin again whose wait is over.
     pub fn retry_due(&mut self, now: Time) {
+        for content in std::mem::take(&mut self.twins_ended) {
+            if self.twins.get(&content).is_some_and(|(fetching, _)| *fetching == 0) {
+                for path in self.twins.remove(&content).unwrap_or_default().1 {
+                    if matches!(self.get(&path), Some(Want { stage: Stage::Waiting { .. }, .. })) {
+                        self.set_stage(&path, Stage::Ready);
+                    }
+                }
+            }
+        }
         while let Some((_, path)) = self.waiting.first().filter(|(until, _)| *until <= now).cloned()
         {
             self.set_stage(&path, Stage::Ready);
         }
     }
 
-    pub fn next_retry(&self) -> Option<Time> {
-        self.waiting.first().map(|(until, _)| *until)
+    pub fn next_retry(&self, now: Time) -> Option<Time> {
+        let is_free = |content| {
+            self.twins.get(content).is_some_and(|(n, waiting)| *n == 0 && !waiting.is_empty())
+        };
+        let twin = self.twins_ended.iter().any(is_free).then_some(now);
+        twin.or(self.waiting.first().map(|(until, _)| *until))
     }
 
     /// Lets blocked changes at, above and below this path begin, because the obstacle may be gone.
