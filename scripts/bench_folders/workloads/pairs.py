@@ -178,7 +178,9 @@ class Syncthing(Pair):
             self.launch(side)
         self.wait(lambda: all(self.ask(side, "system/ping") for side in SIDES))
         for side, other in (SIDES, SIDES[::-1]):
-            device = {"deviceID": self.ids[other], "addresses": [f"tcp://{ADDRESSES[other]}:{PORT}"]}
+            # Only one side dials. Both would use their listening ports, and two TLS clients would meet.
+            address = f"tcp://{ADDRESSES[other]}:{PORT}" if side == "b" else "dynamic"
+            device = {"deviceID": self.ids[other], "addresses": [address]}
             self.post(side, "config/devices", {**device, "compression": self.compression})
         self.wait(self.connected)
 
