@@ -5,6 +5,9 @@
 //! (files by hash), [`folders`] (synced folders), [`mail`] (messages), [`wire`] (frames on a link),
 //! [`settings`], [`os`] (the platform layer), [`store`] (the disk), [`net`] (sockets), [`actors`] (the running daemon), [`api`] (the control API),
 //! [`cli`] (the commands).
+//!
+//! The Rust API is internal to the program and may change in any version. The stable interfaces are the command line,
+//! the settings, the HTTP API and the protocol.
 #![forbid(unsafe_code)]
 #![deny(missing_docs)]
 
@@ -17,13 +20,13 @@ pub mod hooks;
 pub mod link;
 pub mod logs;
 pub mod net;
-pub mod os;
 pub mod settings;
 pub mod store;
 #[cfg(test)]
 mod tests;
 
 pub use kith_core::{folders, mail, members, mesh, pieces, seconds, streams, text, wire, wiring};
+pub use kith_os as os;
 
 /// The main function: runs the daemon or the command on the command line.
 pub fn main() -> std::process::ExitCode {

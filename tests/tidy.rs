@@ -297,7 +297,7 @@ fn what_has_a_better_way_is_not_used() {
         ("dbg!(", "log::debug!"),
         ("println!(", "the StdoutPrinter in the daemon, terminal_style::print in a command"),
         ("thread::sleep(", "a timer of the actor, or a wait with a bound"),
-        ("unsafe ", "a library that has it reviewed"),
+        ("unsafe ", "a library that has it reviewed, or a call in src/os"),
     ];
     let excused = [
         ("src/actors/send.rs", ".do_send("),
@@ -312,7 +312,8 @@ fn what_has_a_better_way_is_not_used() {
     for source in product() {
         for (number, line) in source.lines.iter().enumerate() {
             for (word, instead) in banned.iter().filter(|(word, _)| line.contains(word)) {
-                if !excused.contains(&(source.path.as_str(), word)) {
+                let os_call = *word == "unsafe " && source.room() == "os";
+                if !os_call && !excused.contains(&(source.path.as_str(), word)) {
                     let at = format!("{}:{}", source.path, number + 1);
                     wrong.push(format!("{at}: {word} is not used here; instead: {instead}"));
                 }

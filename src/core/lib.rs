@@ -3,8 +3,9 @@
 //! ([`text`]).
 //!
 //! Nothing here opens a socket, reads a clock, touches a disk or draws randomness of its own: the daemon and the
-//! simulators hand in events and the time, and perform the effects that come out. This crate is a part of the program
-//! `kith`, not a library for other programs.
+//! simulators hand in events and the time, and perform the effects that come out.
+//!
+//! The Rust API is internal to the program `kith` and may change in any version.
 #![forbid(unsafe_code)]
 #![deny(missing_docs)]
 

@@ -1,0 +1,5 @@
+//! The implementation for Linux.
+
+// Files and directories.
+
+// Processes, services and the network.

@@ -1,0 +1,5 @@
+//! What Linux and macOS share.
+
+// Files and directories.
+
+// Processes, services and the network.

@@ -1,0 +1,7 @@
+//! The implementation for Windows 10 and later.
+// Many Windows calls have no safe wrapper.
+#![allow(unsafe_code)]
+
+// Files and directories.
+
+// Processes, services and the network.
