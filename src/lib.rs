@@ -25,7 +25,9 @@ pub mod store;
 #[cfg(test)]
 mod tests;
 
-pub use kith_core::{folders, mail, members, mesh, pieces, seconds, streams, text, wire, wiring};
+pub use kith_core::{
+    backoff, folders, mail, members, mesh, pieces, seconds, streams, text, wire, wiring,
+};
 pub use kith_os as os;
 
 /// The main function: runs the daemon or the command on the command line.

@@ -119,16 +119,17 @@ fn none(wrong: Vec<String>) {
 }
 
 /// The rooms (top-level modules) that each room may use. Rooms that are not listed may use none.
-const MAY_KNOW: [(&str, &[&str]); 24] = [
-    ("mesh", &["mesh", "wire", "text", "streams", "seconds"]),
+const MAY_KNOW: [(&str, &[&str]); 25] = [
+    ("mesh", &["mesh", "wire", "text", "streams", "seconds", "backoff"]),
     ("wire", &["wire", "mesh", "pieces", "mail", "streams", "folders", "members"]),
-    ("members", &["members", "wire", "mesh", "text"]),
+    ("members", &["members", "wire", "mesh", "text", "backoff"]),
     ("streams", &["streams", "wire", "mesh", "text"]),
-    ("pieces", &["pieces", "wire", "mesh", "text"]),
-    ("mail", &["mail", "wire", "mesh", "text", "seconds"]),
-    ("folders", &["folders", "wire", "mesh", "pieces", "text"]),
+    ("pieces", &["pieces", "wire", "mesh", "text", "backoff"]),
+    ("mail", &["mail", "wire", "mesh", "text", "seconds", "backoff"]),
+    ("folders", &["folders", "wire", "mesh", "pieces", "text", "backoff"]),
     ("text", &["text"]),
     ("seconds", &[]),
+    ("backoff", &[]),
     ("wiring", &["mesh", "wire", "pieces", "mail", "streams", "folders", "members"]),
     ("os", &["os"]),
     ("logs", &["logs"]),
@@ -157,7 +158,7 @@ const MAY_KNOW: [(&str, &[&str]); 24] = [
         "actors",
         &[
             "actors", "net", "store", "settings", "logs", "mesh", "wire", "pieces", "mail",
-            "alarms", "folders", "text", "wiring", "streams", "os", "members", "hooks",
+            "alarms", "folders", "text", "wiring", "streams", "os", "members", "hooks", "backoff",
         ],
     ),
     (
@@ -171,7 +172,7 @@ const MAY_KNOW: [(&str, &[&str]); 24] = [
         "cli",
         &[
             "cli", "api", "settings", "store", "mesh", "pieces", "mail", "text", "actors",
-            "streams", "os", "members", "net", "wire", "hooks", "link",
+            "streams", "os", "members", "net", "wire", "hooks", "link", "backoff",
         ],
     ),
     (

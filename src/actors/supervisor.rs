@@ -30,6 +30,7 @@ use super::port_mapper::PortMapper;
 use super::presence;
 use super::send::{send_unbounded, to};
 use super::signals::signals;
+use crate::backoff;
 use crate::hooks::Dispatcher;
 use crate::mesh::ConnId;
 use crate::mesh::peers::{CloseReason, ConnectionEnd};
@@ -243,7 +244,7 @@ impl Supervisor {
             self.leaf_wait = LEAF_WAIT;
         }
         let (wait, generation) = (self.leaf_wait, self.generation);
-        self.leaf_wait = (self.leaf_wait * 2).min(LEAF_WAIT_MAX);
+        self.leaf_wait = backoff::next(self.leaf_wait, LEAF_WAIT_MAX);
         log::warn!("{child:?} ended; restarting it in {} ms", wait.as_millis());
         ctx.run_later(wait, move |supervisor, ctx| {
             if supervisor.stopping || supervisor.generation != generation {

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use super::news::{EventMeaning, News, interpret};
 use crate::api::shapes::{Letters, Peers, Shaped, Status};
+use crate::backoff;
 use crate::cli::client::Client;
 use crate::cli::daemon::Daemon;
 use crate::cli::error::{CliError, Exit};
@@ -102,7 +103,7 @@ fn listen<T>(
         }
         // This may return early, which is harmless.
         thread::park_timeout(pause);
-        pause = (pause * 2).min(PAUSE_MAX);
+        pause = backoff::next(pause, PAUSE_MAX);
     }
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::frame::Progress;
 use super::index::FolderPath;
+use crate::backoff;
 use crate::mesh::record::HISTORY;
 use crate::mesh::view::{NodeState, View};
 use crate::mesh::{NodeId, Time};
@@ -67,11 +68,6 @@ impl Sighting {
             modern: node.card.speaks(HISTORY),
         })
     }
-}
-
-/// `first`, doubled for each earlier failure, and at most `most`.
-pub(super) fn backoff(first: Duration, failures: u32, most: Duration) -> Duration {
-    first.saturating_mul(1 << failures.min(16)).min(most)
 }
 
 /// The schedule for one member.
@@ -197,7 +193,10 @@ impl Contact {
         self.troubles.clear();
         self.failures = 0;
         self.not_before = now;
-        self.plan(Urgency::Routine, now + backoff(CONFIRM_AFTER, self.unconfirmed, RETRY_MAX));
+        self.plan(
+            Urgency::Routine,
+            now + backoff::after(CONFIRM_AFTER, self.unconfirmed, RETRY_MAX),
+        );
         self.unconfirmed = self.unconfirmed.saturating_add(1);
         if confirmed {
             self.confirmed(now);
@@ -262,7 +261,7 @@ impl Contact {
     /// The first failure is retried at once.
     fn fail(&mut self, most: Duration, now: Time) {
         let earlier = self.failures.checked_sub(1);
-        let wait = earlier.map(|earlier| backoff(Duration::from_secs(1), earlier, most));
+        let wait = earlier.map(|earlier| backoff::after(Duration::from_secs(1), earlier, most));
         self.not_before = now + wait.unwrap_or_default();
         self.failures = self.failures.saturating_add(1);
     }

@@ -10,9 +10,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::contact::{Urgency, backoff};
+use super::contact::Urgency;
 use super::event::Effect;
 use super::frame::FolderFrame;
+use crate::backoff;
 use crate::mesh::{NodeId, Time};
 
 /// Maximum number of requested and new links.
@@ -95,7 +96,7 @@ struct Dial {
 
 impl Dial {
     fn again_at(&self) -> Time {
-        self.at + backoff(REQUEST_LASTS, self.failures.saturating_sub(1), REQUEST_EVERY_MAX)
+        self.at + backoff::after(REQUEST_LASTS, self.failures.saturating_sub(1), REQUEST_EVERY_MAX)
     }
 }
 

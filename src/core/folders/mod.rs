@@ -633,7 +633,7 @@ impl Core for Folders {
 
     fn read_clock(&mut self, now: Time, reading: ClockReading) {
         // A virtual machine that is reverted to a snapshot sees its clock jump.
-        if self.calendar.read(now, reading) {
+        if self.calendar.read(now, reading).is_any() {
             self.renew_author(reading.unix_ms);
         }
     }

@@ -9,6 +9,7 @@ use std::time::Duration;
 use super::event::{Effect, FilePart};
 use super::frame::{FolderFrame, PARTS_MAX};
 use super::key::FolderId;
+use crate::backoff;
 use crate::mesh::{NodeId, Time};
 use crate::pieces::deadline::{PATIENCE, patience_for};
 use crate::pieces::rate_limit::ByteRateLimit;
@@ -127,8 +128,8 @@ struct Peer {
 impl Peer {
     fn restart_deadline(&mut self, now: Time, bytes: u32) {
         self.waiting_since = now;
-        self.deadline =
-            now + patience_for(u64::from(bytes)) * (1 << self.timeouts.min(DOUBLINGS_MAX));
+        let patience = patience_for(u64::from(bytes));
+        self.deadline = now + backoff::doubled(patience, self.timeouts.min(DOUBLINGS_MAX));
     }
 
     fn requests(&self) -> impl Iterator<Item = &Request> {

@@ -393,8 +393,6 @@ impl Core for Members {
     }
 
     fn read_clock(&mut self, now: Time, reading: ClockReading) {
-        let slept_ms = self.calendar.slept_ms(now);
-        self.calendar.read(now, reading);
-        self.slept |= self.calendar.slept_ms(now) > slept_ms;
+        self.slept |= self.calendar.read(now, reading).slept;
     }
 }

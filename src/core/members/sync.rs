@@ -10,6 +10,7 @@ use super::presence::list_of;
 use super::saving::Waiter;
 use super::statement::{ListId, Signed, StatementId};
 use super::{Effect, Members, Outcome, Refusal, SOUGHT_MAX};
+use crate::backoff;
 use crate::mesh::{NodeId, Time};
 
 /// First and longest pause between two attempts to even out different lists.
@@ -196,8 +197,8 @@ impl Members {
         let sought = apart.iter().cycle().skip(first).take(SOUGHT_MAX.min(apart.len()));
         out.extend(sought.copied().map(Effect::NeedLink));
         self.repair.attempts = self.repair.attempts.saturating_add(1);
-        let pause = REPAIR_AFTER * (1 << self.repair.attempts.min(8));
-        self.repair.at = Some(self.now + pause.min(REPAIR_PAUSE_MAX));
+        let pause = backoff::after(REPAIR_AFTER, self.repair.attempts, REPAIR_PAUSE_MAX);
+        self.repair.at = Some(self.now + pause);
     }
 
     /// Begins to fetch a list. The list in force stays until the new one is complete and has this node on it.

@@ -36,7 +36,7 @@ pub mod topology;
 pub mod trust;
 pub mod view;
 
-pub use calendar::{Calendar, ClockReading};
+pub use calendar::{Calendar, ClockChange, ClockReading};
 pub use id::{ConnId, NodeId, ParseIdError, Time, Ver};
 
 /// A pure state machine: events in, effects out.

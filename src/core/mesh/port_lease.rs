@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use super::Time;
 use super::peers::{ForwardedPort, PortError};
+use crate::backoff;
 
 /// Maximum time between two renewals. A router that restarts forgets its mappings and may have a new address.
 const RENEW_EVERY: Duration = Duration::from_secs(120);
@@ -96,7 +97,7 @@ impl PortLease {
                 self.state = Some(Err(error));
                 let longest = if self.has_worked { RENEW_EVERY } else { RETRY_MAX };
                 let wait = self.retry;
-                self.retry = (wait * 2).min(longest);
+                self.retry = backoff::next(wait, longest);
                 wait
             }
         };

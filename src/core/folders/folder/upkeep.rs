@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::{Folder, PATHS_MAX, Turn};
+use crate::backoff;
 use crate::folders::event::{Effect, RowUpdate, Tidy};
 use crate::folders::index::{FolderPath, above};
 use crate::folders::status::HistoryUsage;
@@ -159,7 +160,7 @@ impl Folder {
             upkeep.tidy_all_at = turn.now + TIDY_ALL_EVERY;
         }
         upkeep.tidying = true;
-        upkeep.tidy_wait = (upkeep.tidy_wait * 2).min(TIDY_ALL_EVERY);
+        upkeep.tidy_wait = backoff::next(upkeep.tidy_wait, TIDY_ALL_EVERY);
         upkeep.tidy_at = upkeep.tidy_all_at.min(turn.now + upkeep.tidy_wait);
         turn.out.push(Effect::Tidy { folder: self.id, tidy: Tidy { full, complete } });
     }

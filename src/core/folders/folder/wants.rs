@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use crate::backoff;
 use crate::folders::entry::{Content, Entry};
 use crate::folders::event::Apply;
 use crate::folders::filter::RULES_FILE;
@@ -363,7 +364,7 @@ impl Wants {
         let longest =
             RETRY_MAX + Duration::from_secs((self.waiting.len() / RETRIED_A_SECOND) as u64);
         let Some(want) = self.all.get_mut(path) else { return };
-        let until = now + (RETRY_FIRST * (1 << want.failures.min(12))).min(longest);
+        let until = now + backoff::after(RETRY_FIRST, want.failures.into(), longest);
         want.failures = want.failures.saturating_add(1);
         want.lacking = 0;
         self.set_stage(path, Stage::Waiting { until, why: why.into(), passing });

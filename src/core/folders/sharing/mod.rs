@@ -21,13 +21,14 @@ pub use self::book::{Offer, OfferReply, Received, Share, ShareBook, ShareState, 
 pub use self::plan::{Grant, RoleChange, SharePlan};
 pub use self::recipient::{OFFERS_PER_SENDER, OfferRow, directory_name};
 pub use self::sender::ShareRow;
-use super::contact::{Sighting, backoff};
+use super::contact::Sighting;
 use super::event::Effect;
 use super::folder::{Folder, own_role};
 use super::frame::FolderFrame;
 use super::key::FolderId;
 use super::link_budget::Need;
 use super::peer::Peers;
+use crate::backoff;
 use crate::mesh::access::{Access, FolderRole};
 use crate::mesh::record::SHARING;
 use crate::mesh::seeded_rng::SeededRng;
@@ -134,7 +135,7 @@ struct Attempts {
 
 impl Attempts {
     fn due(&self) -> Time {
-        let wait = backoff(ANSWER_TAKES, self.count.saturating_sub(1), RETRY_MAX);
+        let wait = backoff::after(ANSWER_TAKES, self.count.saturating_sub(1), RETRY_MAX);
         self.last.map_or(Time(0), |last| last + wait)
     }
 }

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use chacha20::ChaCha20Rng;
 use chacha20::rand_core::Rng;
 
+use super::clocks::ClockAlarm;
 use super::counters::MailCounters;
 use super::pending_work::{CryptoJob, PendingWork, PendingWrite};
-use super::wall_clock::WallClock;
 use crate::mail::event::{Effect, Policy};
 use crate::mail::frame::MailFrame;
 use crate::mail::keys::KeyRing;
@@ -16,7 +16,7 @@ use crate::mail::rows::{Change, OutLetter};
 use crate::mail::work::{PacketSpec, Payload, PeelInput, PeelJob, SealJob};
 use crate::mesh::access::Access;
 use crate::mesh::seeded_rng::SeededRng;
-use crate::mesh::{NodeId, Time};
+use crate::mesh::{Calendar, NodeId, Time};
 
 pub(super) struct Context {
     /// The id of this node.
@@ -25,7 +25,8 @@ pub(super) struct Context {
     pub now: Time,
     pub policy: Policy,
     pub access: Arc<Access>,
-    pub clock: WallClock,
+    pub clock: Calendar,
+    pub clock_alarm: ClockAlarm,
     /// Random numbers for choices that need no secrecy.
     pub rng: SeededRng,
     /// Random numbers for keys and tokens, which must be secret.
@@ -43,7 +44,8 @@ impl Context {
             now: Time(0),
             policy,
             access: Arc::default(),
-            clock: WallClock::new(start_ms),
+            clock: Calendar::new(start_ms),
+            clock_alarm: ClockAlarm::default(),
             rng: SeededRng::new(secret_rng.next_u64()),
             secret_rng,
             pending: PendingWork::default(),

@@ -2,7 +2,7 @@
 //! out together who writes to whom. Guards protect against that. If a tenth of the relays were bad and each letter took
 //! a random first hop, a sender would get such a path within a hundred letters with a probability of 63 %.
 
-use super::wall_clock::shift;
+use super::clocks::shift;
 use crate::mesh::NodeId;
 use crate::mesh::seeded_rng::SeededRng;
 

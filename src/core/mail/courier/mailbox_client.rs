@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::clocks::shift;
 use super::context::Context;
 use super::mailbox_server::{DAY_MS, GRANT_MS};
 use super::members::MailMembers;
@@ -10,7 +11,6 @@ use super::network::Network;
 use super::own_keys::OwnKeys;
 use super::partial_letters::PartialLetters;
 use super::pending_work::{CryptoJob, PendingWrite};
-use super::wall_clock::shift;
 use crate::mail::event::Effect;
 use crate::mail::frame::{KeptLetterFrame, MailFrame, TOKENS_MAX};
 use crate::mail::work::PeelInput;

@@ -4,10 +4,10 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::clocks::shift;
 use super::context::Context;
 use super::network::Network;
 use super::pending_work::{CryptoJob, PendingWrite};
-use super::wall_clock::shift;
 use crate::mail::event::Effect;
 use crate::mail::frame::{KeptLetterFrame, MailFrame, TOKENS_MAX};
 use crate::mail::rows::{Change, ChangeOutcome, KeptLetter};

@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::clocks::{difference, in_words};
 use super::notices::Subject;
-use super::wall_clock::{difference, in_words};
 use crate::mail::CLOCK_TOLERANCE_MS;
 use crate::mail::keys::MailKeys;
 use crate::mail::onion::OnionHop;

@@ -3,6 +3,7 @@
 //! crypto workers, the disk and links, by means of effects.
 
 mod awaited_replies;
+mod clocks;
 mod context;
 mod counters;
 mod forward_queues;
@@ -26,7 +27,6 @@ mod sent_packets;
 mod status;
 #[cfg(test)]
 mod tests;
-mod wall_clock;
 mod withdrawals;
 
 use std::sync::Arc;
@@ -46,7 +46,6 @@ use self::own_keys::OwnKeys;
 use self::pending_work::{CryptoJob, PendingWrite};
 use self::receipts::ReceiptStatus;
 use self::relay::{Relay, ReplayCheck};
-use self::wall_clock::ClockChange;
 use self::withdrawals::Withdrawals;
 use super::event::{Effect, Event, JobId, Policy, WriteId};
 use super::frame::MailFrame;
@@ -55,7 +54,7 @@ use super::seal::OpenedLetter;
 use super::work::{PeelResult, SealedPacket};
 use crate::mail::LetterId;
 use crate::mesh::view::View;
-use crate::mesh::{Core, NodeId, Time};
+use crate::mesh::{ClockReading, Core, NodeId, Time};
 
 pub use status::{RelayStanding, counted};
 
@@ -361,7 +360,7 @@ impl Courier {
     fn sweep(&mut self) {
         self.next_sweep = self.cx.now + SWEEP_EVERY;
         // Nothing is deleted while the clocks of most neighbors show that ours is wrong.
-        if !self.cx.clock.is_wrong() {
+        if !self.cx.clock_alarm.is_wrong() {
             let now_ms = self.cx.now_ms().min(self.keys.ring().forgotten_ms());
             self.cx.persist(PendingWrite::Other, Change::Sweep { now_ms });
             self.outbox.save_changed_expiries(&mut self.cx);
@@ -408,30 +407,28 @@ impl Courier {
 
     fn read_clock(&mut self, unix_ms: u64, running_ms: u64) {
         let now = self.cx.now;
-        let change = self.cx.clock.read(now, unix_ms, running_ms);
+        let is_first = !self.cx.clock.was_read();
+        let change = self.cx.clock.read(now, ClockReading { unix_ms, running_ms });
         let now_ms = self.cx.now_ms();
-        match change {
-            ClockChange::Steady => {}
-            ClockChange::FirstReading => {
-                self.network.guards.check_times(now_ms);
-                self.mailbox_client.check_times(now_ms);
-                self.mailbox_server.check_times(now_ms);
-                self.outbox.check_times(now_ms);
-            }
-            ClockChange::Set(by_ms) => {
-                let way = if by_ms > 0 { "forward" } else { "back" };
-                let text = format!("the clock was set {way} by {}", wall_clock::in_words(by_ms));
-                self.cx.out.push(Effect::Notice(text));
-                self.network.guards.clock_was_set(by_ms);
-                self.network.members.clock_was_set(by_ms);
-                self.mailbox_client.clock_was_set(by_ms);
-                self.mailbox_server.clock_was_set(by_ms);
-                self.outbox.clock_was_set(by_ms, now_ms);
-                self.keys.clock_was_set(by_ms);
-                self.rotate_keys();
-            }
+        if is_first {
+            self.network.guards.check_times(now_ms);
+            self.mailbox_client.check_times(now_ms);
+            self.mailbox_server.check_times(now_ms);
+            self.outbox.check_times(now_ms);
+        } else if change.is_jump() {
+            let by_ms = change.set_ms;
+            let way = if by_ms > 0 { "forward" } else { "back" };
+            let text = format!("the clock was set {way} by {}", clocks::in_words(by_ms));
+            self.cx.out.push(Effect::Notice(text));
+            self.network.guards.clock_was_set(by_ms);
+            self.network.members.clock_was_set(by_ms);
+            self.mailbox_client.clock_was_set(by_ms);
+            self.mailbox_server.clock_was_set(by_ms);
+            self.outbox.clock_was_set(by_ms, now_ms);
+            self.keys.clock_was_set(by_ms);
+            self.rotate_keys();
         }
-        if change != ClockChange::Steady {
+        if is_first || change.is_jump() {
             // Nothing is deleted until the clock has run steadily for a while.
             self.next_sweep = now + SWEEP_EVERY;
         }
@@ -442,7 +439,7 @@ impl Courier {
     }
 
     fn compare_clocks(&mut self) {
-        self.cx.out.extend(self.cx.clock.compare(self.network.neighbor_clocks()));
+        self.cx.out.extend(self.cx.clock_alarm.compare(self.network.neighbor_clocks()));
     }
 
     /// Begins an event. Its effects are collected in the context until [`Courier::end`].

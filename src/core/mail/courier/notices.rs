@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::context::Context;
 use super::network::Network;
 use super::receipts::{self, Notice, Receipt, ReceiptStatus, SentTo, send_notice};
+use crate::backoff;
 use crate::mail::LetterId;
 use crate::mail::seal::{ContentKind, TTL_S_MAX};
 use crate::mesh::{NodeId, Time};
@@ -106,7 +107,7 @@ impl NoticeQueue {
             }
             let sent = node.tell(self.subject, cx, network, id);
             let wait = match sent {
-                Some(SentTo::Reader) => (AGAIN * (1 << (node.tries - 1).min(6))).min(AGAIN_MAX),
+                Some(SentTo::Reader) => backoff::after(AGAIN, node.tries - 1, AGAIN_MAX),
                 Some(SentTo::Mailbox) => AGAIN_AT_MAILBOX,
                 None => AGAIN_NO_WAY,
             };

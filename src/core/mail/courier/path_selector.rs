@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use super::members::{MailMembers, Subnet};
+use crate::backoff;
 use crate::mail::onion::HOPS_MAX;
 use crate::mesh::seeded_rng::SeededRng;
 use crate::mesh::{NodeId, Time};
@@ -281,8 +282,8 @@ impl PathSelector {
             record.suspicion = record.suspicion.saturating_add(1);
             // A single path without an answer says little about each of its relays.
             if record.suspicion > 1 {
-                let seconds = Duration::from_secs(1 << record.suspicion.min(10));
-                record.quarantined_until = now + seconds.min(QUARANTINE_MAX);
+                let wait = backoff::after(Duration::from_secs(1), record.suspicion, QUARANTINE_MAX);
+                record.quarantined_until = now + wait;
             }
         }
     }

@@ -459,7 +459,7 @@ impl Graph {
 
     /// Takes a reading of the clock. Returns whether the view may have changed by it.
     pub(in crate::mesh) fn read_clock(&mut self, now: Time, reading: ClockReading) -> bool {
-        let changed = self.calendar.read(now, reading);
+        let changed = self.calendar.read(now, reading).is_any();
         self.touched |= changed;
         changed
     }

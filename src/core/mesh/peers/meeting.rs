@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::addresses::is_dialable;
 use super::known_peers::LinkState;
 use super::{Effect, Nat, Peers};
+use crate::backoff;
 use crate::mesh::neighbor_selection::prefix;
 use crate::mesh::record::Direction;
 use crate::mesh::{ConnId, NodeId, Time};
@@ -260,7 +261,8 @@ impl Peers {
         if meeting.attempts >= ATTEMPTS_MAX {
             self.give_up_meeting(now, id, "hole punching failed");
         } else if asks {
-            meeting.phase = Phase::Planned(now + AGAIN_AFTER * (1 << (meeting.attempts - 1)));
+            meeting.phase =
+                Phase::Planned(now + backoff::doubled(AGAIN_AFTER, meeting.attempts - 1));
         } else {
             meeting.phase = Phase::Resting(now + REST);
         }

@@ -9,6 +9,7 @@ use super::race::NEXT_AFTER;
 use super::reasons::in_words;
 use super::seed_names::SeedNames;
 use super::{CloseReason, ConnectionEnd, Effect, LocalNode};
+use crate::backoff;
 use crate::mesh::record::Card;
 use crate::mesh::seeded_rng::SeededRng;
 use crate::mesh::{ConnId, NodeId, Time};
@@ -110,7 +111,7 @@ impl Seed {
         rng: &mut SeededRng,
     ) {
         self.refusals = self.refusals.saturating_add(1);
-        let wait = shortest.saturating_mul(1 << self.refusals.min(16)).min(longest);
+        let wait = backoff::after(shortest, self.refusals, longest);
         self.next_dial = self.next_dial.max(now + rng.between(wait / 2, wait));
     }
 

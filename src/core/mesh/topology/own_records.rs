@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Effect, Identity};
+use crate::backoff;
 use crate::mesh::neighbor_selection::LinkCapacity;
 use crate::mesh::record::{
     ADDRS_MAX, Broadcast, CAPABILITIES, CARD_KEYS_BYTES_MAX, CARRIES, CAST_BYTES_MAX, Card, Crypto,
@@ -133,7 +134,7 @@ impl OwnRecords {
         }
         // The first newer record may be from before our disk was restored. If more of them come, two daemons with our
         // key outbid each other. In each round all nodes lose their link with us, so the time between rounds grows.
-        self.yield_until = now + YIELD * (1 << self.copies.min(YIELD_DOUBLINGS_MAX));
+        self.yield_until = now + backoff::doubled(YIELD, self.copies.min(YIELD_DOUBLINGS_MAX));
         self.ver = Ver { epoch: (record.ver().epoch + 1).min(EPOCH_MAX), seq: 0 };
         self.copies += 1;
         out.push(Effect::Epoch(self.ver.epoch));

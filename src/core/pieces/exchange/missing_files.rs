@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use crate::backoff;
 use crate::mesh::Time;
 use crate::pieces::FileId;
 
@@ -35,7 +36,7 @@ impl MissingFiles {
     /// Notes that a file cannot be served. Returns whether this is news.
     pub(super) fn insert(&mut self, now: Time, file: FileId) -> bool {
         let before = self.take(&file);
-        let wait = before.as_ref().map_or(FIRST, |check| (check.wait * 2).min(LAST));
+        let wait = before.as_ref().map_or(FIRST, |check| backoff::next(check.wait, LAST));
         self.due.insert((now + wait, file));
         self.files.insert(file, ScheduledCheck { at: Some(now + wait), last: now, wait });
         before.is_none()

@@ -14,6 +14,7 @@ use super::own_keys::OwnKeys;
 use super::pending_work::CryptoJob;
 use super::receipt_timer::ReceiptTimer;
 use super::sent_packets::SentPackets;
+use crate::backoff;
 use crate::mail::LetterId;
 use crate::mail::event::Effect;
 use crate::mail::onion::OnionHop;
@@ -336,7 +337,7 @@ fn final_denial(cx: &Context, entry: &OutboxEntry) -> Option<DenialReason> {
 /// How long a letter pauses after this many tries; None if it is tried again at once.
 fn pause_after(attempts: u32) -> Option<Duration> {
     let paused = attempts.checked_sub(TRIES)?;
-    Some((PAUSE * (1 << paused.min(5))).min(PAUSE_MAX))
+    Some(backoff::after(PAUSE, paused, PAUSE_MAX))
 }
 
 /// The relays of a packet. A mailbox counts as a relay, the reader does not.

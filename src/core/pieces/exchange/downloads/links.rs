@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::rate_meter::RateMeter;
+use crate::backoff;
 use crate::mesh::{NodeId, Time};
 use crate::pieces::event::TransferId;
 use crate::pieces::frame::FilePart;
@@ -294,7 +295,8 @@ impl Links {
     pub(super) fn strike(&mut self, now: Time, peer: &NodeId) {
         let Some(link) = self.peers.get_mut(peer) else { return };
         if now >= link.struck_until {
-            link.struck_until = now + REST * (1 << link.strikes.min(DOUBLINGS_MAX));
+            link.struck_until =
+                now + backoff::doubled(REST, link.strikes.min(DOUBLINGS_MAX).into());
             link.strikes = link.strikes.saturating_add(1);
         }
         self.struck.insert(*peer);

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::Downloads;
 use super::links::{PeerLink, PieceRequest};
+use crate::backoff;
 use crate::mesh::{NodeId, Time};
 use crate::pieces::deadline::{MANIFEST_RATE, PATIENCE};
 use crate::pieces::event::{Effect, TransferId};
@@ -223,5 +224,5 @@ fn is_slow_manifest(now: Time, request: &PieceRequest, strikes: u8) -> bool {
         return false;
     };
     let fair = SILENCE + Duration::from_secs(u64::from(request.received) / MANIFEST_RATE);
-    now.since(begun_at) >= fair * (1 << strikes.min(6))
+    now.since(begun_at) >= backoff::doubled(fair, strikes.min(6).into())
 }

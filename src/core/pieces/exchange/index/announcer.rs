@@ -8,6 +8,7 @@ use std::time::Duration;
 use super::super::local_files::{LocalFile, LocalFiles};
 use super::super::peer::Peer;
 use super::placement::IndexPlacement;
+use crate::backoff;
 use crate::mesh::record::Crypto;
 use crate::mesh::{NodeId, Time};
 use crate::pieces::FileId;
@@ -213,7 +214,7 @@ impl Announcer {
             if peers.contains_key(&keeper) || !placement.is_member(&keeper) {
                 self.unlinked.remove(&keeper);
             } else {
-                self.unlinked.insert(keeper, now + wait, (wait * 2).min(UNLINKED_MAX));
+                self.unlinked.insert(keeper, now + wait, backoff::next(wait, UNLINKED_MAX));
                 out.push(Effect::NeedLink { peer: keeper, addrs: Vec::new() });
             }
         }

@@ -4,7 +4,6 @@
 mod announcer;
 mod holders;
 mod placement;
-mod wall_clock;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +15,7 @@ use super::peer::Peer;
 use crate::mesh::record::Crypto;
 use crate::mesh::seeded_rng::SeededRng;
 use crate::mesh::view::View;
-use crate::mesh::{NodeId, Time};
+use crate::mesh::{Calendar, NodeId, Time};
 use crate::pieces::FileId;
 use crate::pieces::event::Effect;
 use crate::pieces::frame::PieceFrame;
@@ -27,7 +26,6 @@ use announcer::Announcer;
 pub use holders::FoundHolder;
 use holders::HolderIndex;
 use placement::IndexPlacement;
-use wall_clock::WallClock;
 
 /// When a peer asks for holders, our own signed holding in the answer is at most this old. An older one is signed
 /// again.
@@ -36,7 +34,7 @@ const OWN_AGE: Duration = Duration::from_millis(HOLDING_MS / 2);
 /// This node's part in the index: the holdings that it keeps for other nodes, and the announcements of its own files.
 pub(super) struct Index {
     crypto: Arc<dyn Crypto + Send + Sync>,
-    clock: WallClock,
+    clock: Calendar,
     placement: IndexPlacement,
     holders: HolderIndex,
     announcer: Announcer,
@@ -52,7 +50,7 @@ impl Index {
     ) -> Index {
         Index {
             crypto: crypto.clone(),
-            clock: WallClock::new(home.start_ms),
+            clock: Calendar::new(home.start_ms),
             placement: IndexPlacement::new(home.me),
             holders: HolderIndex::default(),
             announcer: Announcer::new(crypto),
@@ -70,7 +68,7 @@ impl Index {
 
     /// Notes that the wall clock shows `unix_ms`.
     pub(super) fn set_clock(&mut self, now: Time, unix_ms: u64) {
-        if self.clock.set(now, unix_ms) {
+        if self.clock.set(now, unix_ms).is_jump() {
             self.announcer.clock_jumped(now);
         }
     }
