@@ -122,7 +122,7 @@ class EmulatedMachine(Machine):
     def join(self, invitation: str) -> None:
         with (self.home / "kith.log").open("ab") as log:
             self.daemon = subprocess.Popen(
-                [*self.command, "join", invitation, "--port", "0"],
+                [*self.command, "--port", "0", "join", invitation],
                 cwd=self.home,
                 env=self.env,
                 stdin=subprocess.DEVNULL,
