@@ -3,6 +3,8 @@
 # shellcheck disable=SC2034 # the variables are used by other scripts
 
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
+TARGET_DIR=${CARGO_TARGET_DIR:-target}
+[[ $TARGET_DIR == /* ]] || TARGET_DIR=$ROOT/$TARGET_DIR # the scripts run cargo in $ROOT
 NODE=${KITH_NODE:-${CARGO_TARGET_DIR:-$ROOT/target}/release/node}
 PROFILES=(alice bob carol dave erin)
 

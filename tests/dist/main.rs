@@ -2,6 +2,8 @@
 
 #[path = "../common/mod.rs"]
 mod common;
+mod installing;
 mod manual;
 mod notifying;
 mod packaging;
+mod packing;

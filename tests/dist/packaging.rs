@@ -49,19 +49,6 @@ fn value(unit: &str, key: &str) -> String {
     line.unwrap_or_else(|| panic!("no {key} in {unit}")).to_owned()
 }
 
-fn deb() -> toml::Table {
-    let manifest: toml::Table = read("Cargo.toml").parse().expect("TOML");
-    manifest["package"]["metadata"]["deb"].as_table().expect("a table").clone()
-}
-
-/// The files of the package: source and target.
-fn assets() -> Vec<(String, String)> {
-    let text = |value: &toml::Value| value.as_str().expect("a text").to_owned();
-    let deb = deb();
-    let rows = deb["assets"].as_array().expect("a list").iter();
-    rows.map(|row| (text(&row[0]), text(&row[1]))).collect()
-}
-
 #[test]
 fn the_unit_is_one() {
     let text = read(UNIT);
@@ -146,12 +133,8 @@ fn a_users_unit_is_taken_by_a_users_systemd() {
 /// The unit, the package, the verbs and the maintainer scripts must use the same paths.
 #[test]
 fn everybody_means_the_same_places() {
-    let to = |from: &str| {
-        let row = assets().into_iter().find(|(source, _)| source == from);
-        format!("/{}", row.unwrap_or_else(|| panic!("{from} is not packaged")).1)
-    };
-    assert_eq!(unit("ExecStart"), format!("{} -c /etc/kith", to("target/release/kith")));
-    assert_eq!(to("dist/debian/default.toml"), "/etc/kith/network/default.toml");
+    // packing.rs checks that the package puts the binary and the configuration there.
+    assert_eq!(unit("ExecStart"), "/usr/bin/kith -c /etc/kith");
     assert_eq!(unit("EnvironmentFile"), "-/etc/kith/environment");
     let state = format!("/var/lib/{}", unit("StateDirectory"));
     assert_eq!(unit("WorkingDirectory"), state);
@@ -171,31 +154,15 @@ fn everybody_means_the_same_places() {
 }
 
 #[test]
-fn all_that_is_packaged_is_there_or_made() {
-    let makes = read("scripts/package.sh");
-    for (source, _) in assets() {
-        if let Some(made) = source.strip_prefix("target/package/") {
-            assert!(makes.contains(&format!("$made/{made}\"")), "nobody makes {source}");
-        } else if let Some((dir, pattern)) = source.rsplit_once("/*.") {
-            let mut names = fs::read_dir(root().join(dir)).expect(dir).flatten();
-            let fits = |name: &str| name.ends_with(&format!(".{pattern}"));
-            assert!(names.any(|entry| entry.file_name().to_str().is_some_and(fits)), "{source}");
-        } else if source != "target/release/kith" {
-            assert!(root().join(&source).is_file(), "{source} is not there");
-        }
-    }
-    let deb = deb();
-    for path in [deb["changelog"].as_str(), deb["license-file"][0].as_str()] {
-        assert!(root().join(path.expect("a text")).is_file(), "{path:?}");
-    }
+fn the_changelog_and_the_maintainer_scripts_are_valid() {
     let version = format!("kith ({}-", env!("CARGO_PKG_VERSION"));
     assert!(read("dist/debian/changelog").starts_with(&version), "{version}");
-    let scripts = deb["maintainer-scripts"].as_str().expect("a text");
-    for name in ["postinst", "prerm", "postrm"] {
-        let path = root().join(scripts).join(name);
+    for (name, action) in [("postinst", "enable"), ("prerm", "stop"), ("postrm", "purge")] {
+        let path = root().join("dist/debian").join(name);
         let parsed = done("sh", &["-n", &path.to_string_lossy()]).expect("sh is always there");
         assert_eq!((parsed.code, parsed.stderr.as_str()), (Some(0), ""), "{name}");
-        assert!(read(&format!("{scripts}/{name}")).contains("\n#DEBHELPER#\n"), "{name}");
+        let script = read(&format!("dist/debian/{name}"));
+        assert!(script.contains(&format!(" {action} kith.service ")), "{name}");
     }
 }
 

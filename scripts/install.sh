@@ -1,0 +1,181 @@
+#!/bin/sh
+# Installs kith from a release. Needs only a POSIX shell and common tools, such as those of BusyBox, and no root.
+set -eu
+
+usage() {
+    cat <<'END'
+usage: sh install.sh [--dir DIR] [--target TARGET] LOCATION
+
+Installs the kith binary for this machine, after verifying its checksum.
+
+  LOCATION         the directory or URL that has SHA256SUMS and the archives of a release
+  --dir DIR        where to install it (default: ~/.local/bin, or /usr/local/bin for root)
+  --target TARGET  linux-x86_64, linux-aarch64 or linux-armv7 (default: detected)
+END
+}
+
+say() { printf '%s\n' "$*"; }
+warn() { printf 'install.sh: %s\n' "$*" >&2; }
+die() {
+    warn "$@"
+    exit 1
+}
+usage_error() {
+    warn "$@"
+    usage >&2
+    exit 2
+}
+has() { command -v "$1" >/dev/null 2>&1; }
+
+# A 64-bit kernel may run a 32-bit system, as on many Raspberry Pis.
+is_32_bit() {
+    if bits=$(getconf LONG_BIT 2>/dev/null); then
+        [ "$bits" = 32 ]
+    else
+        # The fifth byte of an ELF file is 1 in a 32-bit program.
+        [ "$(dd if=/bin/sh bs=1 skip=4 count=1 2>/dev/null)" = "$(printf '\001')" ]
+    fi
+}
+
+detect_target() {
+    system=$(uname -s)
+    case $system in
+    Linux) ;;
+    MINGW* | MSYS* | CYGWIN*) die 'on Windows, unpack the zip archive instead' ;;
+    *) die "there is no binary for $system; build kith from source" ;;
+    esac
+    machine=$(uname -m)
+    case $machine in
+    x86_64 | amd64)
+        ! is_32_bit || die 'there is no binary for 32-bit x86 systems; build kith from source'
+        say linux-x86_64
+        ;;
+    aarch64 | arm64) if is_32_bit; then say linux-armv7; else say linux-aarch64; fi ;;
+    armv7l | armv8l) say linux-armv7 ;;
+    armv[456]*) die "this processor ($machine) is too old: kith needs ARMv7 or newer" ;;
+    *) die "there is no binary for $machine processors; build kith from source" ;;
+    esac
+}
+
+# Copies a file of the release to the working directory.
+fetch() { # NAME
+    case $location in
+    http://* | https://*)
+        if has curl; then
+            # An https location must not redirect to plain http.
+            curl --fail --silent --show-error --location --proto-redir "=https,${location%%:*}" \
+                --connect-timeout 30 --speed-limit 1 --speed-time 60 --output "$work/$1" "$location/$1"
+        elif has wget; then
+            # Without -T, which crashes some builds of BusyBox.
+            wget -q -O "$work/$1" "$location/$1"
+        else
+            die 'downloading needs curl or wget; or download the files yourself, and pass their directory'
+        fi
+        ;;
+    *) cat -- "$location/$1" >"$work/$1" ;;
+    esac || die "cannot get $location/$1; LOCATION must be the directory or URL of a release's files"
+}
+
+sha256() { # < FILE
+    if has sha256sum; then
+        sha256sum
+    elif has shasum; then
+        shasum -a 256
+    elif has openssl; then
+        openssl dgst -sha256 -r
+    else
+        die 'verifying the archive needs sha256sum, shasum or openssl'
+    fi
+}
+
+# Sets $archive and $checksum from SHA256SUMS.
+select_archive() {
+    entries=$(tr -d '\r' <"$work/SHA256SUMS" |
+        sed -n "s/^\([0-9a-f]\{64\}\) [ *]\(kith-[0-9][0-9A-Za-z.+-]*-$target\.tar\.gz\)\$/\1 \2/p")
+    [ -n "$entries" ] || die "$location/SHA256SUMS lists no archive for $target"
+    [ "$(say "$entries" | wc -l)" -eq 1 ] ||
+        die "$location/SHA256SUMS lists several archives for $target; keep each release in its own directory"
+    checksum=${entries% *}
+    archive=${entries#* }
+}
+
+# Sets $version, and fails if the new binary does not run here.
+try_binary() {
+    version=$("$work/kith" --version 2>&1 </dev/null) && return
+    warn "the binary for $target does not run on this machine: ${version:-no output}"
+    [ "$target" = linux-aarch64 ] || warn 'it needs glibc 2.17 or newer; otherwise, build kith from source'
+    die "if $dir is mounted with noexec, choose another directory with --dir"
+}
+
+main() {
+    location='' dir='' target=''
+    while [ $# -gt 0 ]; do
+        case $1 in
+        --dir | --target)
+            [ -n "${2:-}" ] || usage_error "$1 needs a value"
+            if [ "$1" = --dir ]; then dir=$2; else target=$2; fi
+            shift
+            ;;
+        -h | --help) usage && exit ;;
+        -*) usage_error "unknown option $1" ;;
+        *)
+            [ -z "$location" ] || usage_error 'more than one LOCATION'
+            location=$1
+            ;;
+        esac
+        shift
+    done
+    [ -n "$location" ] || usage_error 'LOCATION is missing'
+    location=${location%/}
+    location=${location#file://}
+    case $target in
+    '') target=$(detect_target) ;;
+    linux-x86_64 | linux-aarch64 | linux-armv7) ;;
+    *) usage_error "unknown target $target" ;;
+    esac
+    if [ -z "$dir" ] && [ "$(id -u)" = 0 ]; then
+        dir=/usr/local/bin
+    elif [ -z "$dir" ]; then
+        [ -n "${HOME:-}" ] || die 'HOME is not set; choose a directory with --dir'
+        dir=$HOME/.local/bin
+    fi
+    case $dir in /*) ;; *) dir=$PWD/$dir ;; esac
+    dir=${dir%/}
+    [ ! -d "$dir/kith" ] || die "$dir/kith is a directory; choose another place with --dir"
+    case $location in http://*) warn 'http is not secure: anyone on the network path can replace the files' ;; esac
+
+    # Beside the destination, so that the final rename is atomic. On a NAS, /tmp is often small or noexec.
+    work=''
+    trap '[ -z "$work" ] || rm -rf "$work"' EXIT
+    trap 'exit 1' HUP INT TERM
+    { mkdir -p "$dir" && work=$(mktemp -d "$dir/.kith-install.XXXXXX"); } ||
+        die "cannot write to $dir; choose another directory with --dir"
+
+    fetch SHA256SUMS
+    select_archive
+    fetch "$archive"
+    actual=$(sha256 <"$work/$archive")
+    [ "${actual%% *}" = "$checksum" ] || die "the checksum of $archive is wrong; download it again"
+    tar -xzOf "$work/$archive" "${archive%.tar.gz}/kith" >"$work/kith" || die "cannot extract kith from $archive"
+    chmod 755 "$work/kith"
+    try_binary
+    # After a power failure, the name must not point to an empty file.
+    sync "$work/kith" 2>/dev/null || sync
+
+    next='kith up'
+    [ ! -e "$dir/kith" ] || next='kith up, which restarts a running daemon with the new binary'
+    mv -f "$work/kith" "$dir/kith" || die "cannot replace $dir/kith"
+    say "installed $version as $dir/kith"
+    case :$PATH: in
+    *:"$dir":* | *:"$dir"/:*)
+        found=$(command -v kith)
+        [ "${found%/kith}" = "$dir" ] || [ "${found%/kith}" = "$dir/" ] ||
+            warn "$found comes first on your PATH; remove it, or run $dir/kith"
+        ;;
+    *) say "$dir is not on your PATH; add this to your shell's profile: export PATH=\"$dir:\$PATH\"" ;;
+    esac
+    say "next: $next"
+}
+
+# Called last, so that a truncated download does nothing.
+main "$@"
