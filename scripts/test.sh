@@ -1,8 +1,11 @@
 #!/usr/bin/env bash
 # Runs all checks of CI in the same order: installs missing tools, checks, tests, and starts the five nodes.
+# With arguments, runs only the steps of those names, such as: scripts/test.sh macOS 'Windows build'
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+source "$ROOT/scripts/toolchain.sh"
+source "$ROOT/scripts/platform-checks.sh"
 cd "$ROOT"
 
 # command:Debian package
@@ -11,6 +14,9 @@ NEEDS=(cc:gcc openssl:openssl ip:iproute2 nft:nftables iptables:iptables curl:cu
     bindfs:bindfs faketime:faketime setfacl:acl groff:groff-base mandoc:mandoc zsh:zsh fish:fish
     ssh:openssh-client /usr/sbin/sshd:openssh-server
     systemd-analyze:systemd) # not systemd-sysv: nothing is started or replaced
+# Without these, some tests or steps are skipped.
+OPTIONAL_NEEDS=(busybox:busybox dpkg-deb:dpkg zip:zip)
+[[ $(uname -m) != x86_64 ]] || OPTIONAL_NEEDS+=("${MINGW_NEEDS[@]}" "${WINE_NEEDS[@]}")
 
 has_browser() {
     local name
@@ -27,11 +33,9 @@ has_yaml() {
 }
 
 install_needs() {
-    local need missing=() lack version how='' as_root=''
-    ((EUID == 0)) && command -v apt-get >/dev/null && as_root=1
-    for need in "${NEEDS[@]}"; do
-        command -v "${need%%:*}" >/dev/null || missing+=("${need##*:}")
-    done
+    local missing lack version how='' as_root='' needs=("${NEEDS[@]}")
+    can_install_packages && as_root=1 && needs+=("${OPTIONAL_NEEDS[@]}")
+    mapfile -t missing < <(missing_packages "${needs[@]}")
     # Chromium needs a font to draw text.
     has_browser || missing+=(chromium fonts-dejavu-core)
     has_yaml || missing+=(python3-yaml)
@@ -53,7 +57,7 @@ install_needs() {
         apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
 }
 
-results=() left_out=''
+selected=("$@") results=() left_out=''
 summary() {
     say ''
     say 'step                    seconds  result'
@@ -61,11 +65,20 @@ summary() {
     [[ -z $left_out ]] || say "$left_out"
 }
 
+is_selected() { # NAME
+    local name
+    for name in "${selected[@]}"; do [[ $name == "$1" ]] && return; done
+    ((${#selected[@]} == 0))
+}
+
 step() { # NAME COMMAND...
     local name=$1 begin=$SECONDS result=ok code=0
     shift
+    is_selected "$name" || return 0
     say "== $name"
+    : >"$skip_reason"
     "$@" || code=$?
+    [[ ! -s $skip_reason ]] || result="SKIPPED: $(<"$skip_reason")"
     ((code == 0)) || result="FAILED (exit status $code)"
     results+=("$(printf '%-22s  %7d  %s' "$name" $((SECONDS - begin)) "$result")")
     ((code == 0)) && return
@@ -73,20 +86,22 @@ step() { # NAME COMMAND...
     exit 1
 }
 
-lint_scripts() {
-    shellcheck -x scripts/*.sh tests/cluster/setup/*.sh .ci/run dist/debian/p*
+# Ends a step, which must be a subshell, as skipped. Where everything can be installed, the step fails instead.
+skip() { # REASON
+    if can_install_packages && all_can_be_tested && [[ $(uname -m) == x86_64 ]]; then
+        die "nothing may be skipped as root on Debian, but $1"
+    fi
+    say "SKIPPED: $1"
+    say "$1" >"$skip_reason"
+    exit 0
 }
 
-# Older Python files predate these checks.
-lint_python() {
-    local venv=${CARGO_TARGET_DIR:-$ROOT/target}/lint-venv
-    local checked=(scripts/bench_members scripts/bench_folders/workloads scripts/bench_pieces/syncthing_setup.py)
-    [[ -x $venv/bin/mypy ]] ||
-        { python3 -m venv "$venv" && "$venv/bin/pip" install --quiet ruff==0.14.0 mypy==1.18.2; } || return
-    "$venv/bin/ruff" check --quiet --no-cache --line-length 120 "${checked[@]}" &&
-        MYPYPATH=scripts/bench_pieces:scripts/bench_tunnels "$venv/bin/mypy" --strict --no-error-summary \
-            --follow-imports silent --untyped-calls-exclude procs --cache-dir "$venv/cache" "${checked[@]}"
-}
+dependencies() (
+    # Compiling it takes minutes, which only a complete run is worth.
+    use_cargo_deny || { can_install_packages && compile_cargo_deny; } ||
+        skip 'cargo-deny is missing: cargo install --locked cargo-deny'
+    cargo-deny --locked check licenses sources bans
+)
 
 all_can_be_tested() {
     ((EUID == 0)) && unshare --net --mount mount -t tmpfs tmpfs /tmp 2>/dev/null
@@ -127,13 +142,22 @@ export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$((2 * $(nproc)))}
 # CI builds everything once, so incremental data would only cost time.
 [[ -z ${CI:-} ]] || export CARGO_INCREMENTAL=0
 
+skip_reason=$(mktemp)
+trap 'rm -f "$skip_reason"' EXIT
+for name in "${selected[@]}"; do
+    grep -qF "step '$name' " "$ROOT/scripts/test.sh" || die "there is no step '$name'"
+done
+((${#selected[@]} == 0)) || selected+=('what tests need' 'rustup fmt' 'rustup clippy')
+
 step 'what tests need' install_needs
 for component in fmt clippy; do
     cargo "$component" --version >/dev/null 2>&1 || step "rustup $component" \
         rustup component add "${component/fmt/rustfmt}"
 done
-step 'scripts' lint_scripts
-step 'python' lint_python
+step 'scripts' scripts/lint.sh shell
+step 'python' scripts/lint.sh python
+step 'javascript' scripts/lint.sh javascript
+step 'cargo deny' dependencies
 step 'cargo fmt' cargo fmt --check
 step 'cargo clippy' cargo clippy --quiet --locked --all-targets -- -D warnings
 step 'cargo doc' env RUSTDOCFLAGS='-D warnings' cargo doc --quiet --locked --no-deps --document-private-items
@@ -142,4 +166,8 @@ step 'page' page
 export KITH_NODE=${CARGO_TARGET_DIR:-$ROOT/target}/debug/kith # as the tests have built it
 step 'browser' browser
 step 'five nodes' scripts/start.sh --fresh --for 5
+step 'macOS' check_macos
+step 'Windows build' build_windows
+step 'Wine unit tests' test_under_wine
+step 'Wine smoke test' smoke_test_under_wine
 summary

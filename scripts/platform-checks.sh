@@ -1,0 +1,64 @@
+# shellcheck shell=bash
+# The steps of test.sh for macOS and Windows. Sourced by it, never executed.
+
+MACOS=aarch64-apple-darwin
+# command:Debian package
+WINE_NEEDS=(wine:wine /usr/lib/wine/wine64:wine64)
+LAB=$ROOT/scripts/platforms/lab.py
+
+need_rust_target() { use_rust_target "$1" || skip "Rust has no standard library for $1: rustup target add $1"; }
+
+need_packages() { # COMMAND:PACKAGE...
+    local missing
+    missing=$(missing_packages "$@" | xargs)
+    [[ -z $missing ]] || skip "these packages are missing: $missing"
+}
+
+# A type check needs no C libraries, so their build scripts, which need Apple's SDK, are overridden.
+check_macos() (
+    local aws_lc override overrides=()
+    need_rust_target "$MACOS"
+    aws_lc=aws_lc_$(cargo pkgid --locked aws-lc-sys | sed 's/.*@//; s/\./_/g')
+    for override in "$aws_lc.rustc-cfg=['universal']" "$aws_lc.root=''" "$aws_lc.include=''" \
+        "$aws_lc.libcrypto='crypto'" "zstd.root=''"; do
+        overrides+=(--config "target.$MACOS.$override")
+    done
+    cargo clippy --quiet --locked --target "$MACOS" "${overrides[@]}" --package kith --package kith-os -- -D warnings &&
+        cargo clippy --quiet --locked --target "$MACOS" --package kith-os --all-targets -- -D warnings
+)
+
+need_windows_tools() {
+    need_packages "${MINGW_NEEDS[@]}"
+    need_rust_target "$WINDOWS"
+}
+
+need_wine() {
+    need_packages "${WINE_NEEDS[@]}"
+    all_can_be_tested || skip 'Wine runs in its own network namespace, which needs root'
+    need_windows_tools
+}
+
+# Warnings are errors, so that the build is also the type check. Only the simulators need an optimised kith-core.
+cargo_for_windows() { # COMMAND ARGUMENT...
+    cargo "$1" --quiet --locked --target "$WINDOWS" --config profile.dev.package.kith-core.opt-level=0 \
+        --config "target.$WINDOWS.rustflags=['-Dwarnings']" \
+        --config "target.$WINDOWS.runner=['python3', '''$LAB''', 'wine']" "${@:2}"
+}
+
+build_windows() (
+    need_windows_tools
+    cargo_for_windows clippy --package kith-os --all-targets && cargo_for_windows build --package kith
+)
+
+test_under_wine() (
+    need_wine
+    cargo_for_windows test --package kith-os --tests
+)
+
+smoke_test_under_wine() (
+    local linux=${KITH_NODE:-$TARGET_DIR/debug/kith}
+    need_wine
+    [[ -x $linux ]] || cargo build --quiet --locked --package kith || return
+    cargo_for_windows build --package kith &&
+        python3 "$LAB" smoke --linux "$linux" --windows "$TARGET_DIR/$WINDOWS/debug/kith.exe"
+)
