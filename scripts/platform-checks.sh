@@ -33,7 +33,7 @@ need_windows_tools() {
 }
 
 need_wine() {
-    need_packages "${WINE_NEEDS[@]}"
+    need_packages wine:wine
     all_can_be_tested || skip 'Wine runs in its own network namespace, which needs root'
     need_windows_tools
 }
