@@ -5,6 +5,7 @@
 #![allow(dead_code)] // Each test binary uses a part.
 
 pub mod namespace;
+pub mod wine;
 
 use std::ffi::OsStr;
 use std::fs;
@@ -113,6 +114,7 @@ pub struct Setup {
     open_files: Option<u64>,
     within: Vec<String>,
     stdin: Option<String>,
+    windows: Option<PathBuf>,
 }
 
 /// A node called `label`, on a free port of 127.0.0.1.
@@ -126,6 +128,7 @@ pub fn node(label: &str) -> Setup {
         open_files: None,
         within: Vec::new(),
         stdin: None,
+        windows: None,
     }
 }
 
@@ -177,13 +180,22 @@ impl Setup {
         self
     }
 
+    /// Runs the node and its commands from this Windows executable, under Wine.
+    pub fn under_wine(mut self, exe: &Path) -> Setup {
+        self.windows = Some(exe.into());
+        self
+    }
+
     /// Starts the node without waiting for it.
     pub fn spawn(self) -> Node {
         let home = self.home.unwrap_or_else(|| Arc::new(TempDir::new().expect("a directory")));
-        let mut command = program_within(&self.within, home.path());
         let state = home.path().join("state");
+        let (mut command, state_dir) = match &self.windows {
+            Some(exe) => (wine::program(exe, home.path()), wine::path(&state)),
+            None => (program_within(&self.within, home.path()), state.display().to_string()),
+        };
         if !self.memory {
-            command.arg("-s").arg(format!("state.dir={}", state.display()));
+            command.arg("-s").arg(format!("state.dir={state_dir}"));
         }
         command.args(["-s", "network.controller.listen.addr=127.0.0.1"]);
         command.args(["-s", "network.controller.listen.port=0"]);
@@ -210,7 +222,7 @@ impl Setup {
             if self.memory { home.path().join(format!("run/kith/node-{pid}")) } else { state };
         let addr = SocketAddr::from(([0, 0, 0, 0], 0));
         let (label, within, id) = (self.label, self.within, String::new());
-        Node { child, home, state, label, addr, id, within, stdout, stderr }
+        Node { child, home, state, label, addr, id, within, windows: self.windows, stdout, stderr }
     }
 
     /// Starts the node and waits until it answers.
@@ -249,6 +261,7 @@ pub struct Node {
     /// The id: 64 hex digits.
     pub id: String,
     within: Vec<String>,
+    windows: Option<PathBuf>,
     stdout: Text,
     stderr: Text,
 }
@@ -291,8 +304,11 @@ impl Node {
 
     /// Runs a verb with this daemon.
     pub fn ask(&self, args: &[&str]) -> Done {
-        let mut command = program_within(&self.within, self.home.path());
-        Done::of(command.env("KITH_STATE", &self.state).args(args).output().expect("starts"))
+        let (mut command, state) = match &self.windows {
+            Some(exe) => (wine::program(exe, self.home.path()), wine::path(&self.state).into()),
+            None => (program_within(&self.within, self.home.path()), self.state.clone()),
+        };
+        Done::of(command.env("KITH_STATE", state).args(args).output().expect("starts"))
     }
 
     /// Runs a verb that must succeed, and returns its output.

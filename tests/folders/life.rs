@@ -3,10 +3,12 @@
 //! checks the six invariants.
 //!
 //! `KITH_LIFE_SECONDS` sets the duration (default 15), `KITH_LIFE_SEED` the seed of the random changes. With
-//! `KITH_LIFE_KEEP` a failed run leaves its files.
+//! `KITH_LIFE_KEEP` a failed run leaves its files. `KITH_LIFE_WINDOWS` names a Windows executable for one of the
+//! machines; `scripts/platforms/lab.py life` sets it.
 
 mod judge;
 mod people;
+mod windows;
 
 use std::fs;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -26,6 +28,8 @@ const FAULTS: [&str; 10] =
 /// The machine that has a submount, and its mount point in the folder.
 const NAS: usize = 1;
 const VOLUME: &str = "volume";
+/// The machine that may run Windows.
+const LAP: usize = 2;
 
 /// Something that is wrong with a machine for a while.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,11 +47,14 @@ struct Life {
     /// The current trouble of each machine, and when it ends.
     troubles: [Option<(Trouble, Instant)>; 3],
     people: People,
+    /// With a Windows machine: a file whose attributes that machine cannot store.
+    script: Option<windows::Script>,
 }
 
 impl Life {
     fn new(seed: u64) -> Life {
         let mut machines = stopped(["desk", "nas", "lap"]);
+        machines[LAP].windows = std::env::var_os("KITH_LIFE_WINDOWS").map(Into::into);
         let nas = &machines[NAS];
         let volume = Disk::bound(&nas.path(VOLUME), &nas.at(VOLUME));
         for machine in &mut machines {
@@ -60,7 +67,10 @@ impl Life {
         for machine in &machines {
             machine.folder(&["set", "notes", "--history-max", "8MiB"]);
         }
-        let mut life = Life { volume, machines, troubles: [None; 3], people: People::new(seed) };
+        let mut people = People::new(seed);
+        let script =
+            machines[LAP].windows.is_some().then(|| windows::save_script(&machines, &mut people));
+        let mut life = Life { volume, machines, troubles: [None; 3], people, script };
         (0..3).for_each(|i| life.back_up(i));
         life
     }
@@ -115,6 +125,7 @@ impl Life {
             33 => self.roll_back(i, true, true),
             34 => self.roll_back(i, false, true),
             35 => self.swap_in_backup(i),
+            37..43 if self.machines[i].windows.is_some() => self.kill_and_restart(i),
             _ => {}
         }
     }
@@ -153,6 +164,12 @@ impl Life {
                 self.excuse_only_copies(i, hidden);
             }
         }
+    }
+
+    fn kill_and_restart(&mut self, i: usize) {
+        self.say(i, "is killed");
+        self.machines[i].crash();
+        self.machines[i].start();
     }
 
     fn unmount(&mut self) {

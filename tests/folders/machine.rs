@@ -12,7 +12,7 @@ use sha2::{Digest, Sha256};
 use tempfile::TempDir;
 
 pub use crate::common::noise;
-use crate::common::{Done, LONG, Node, node, text, wait_or_say};
+use crate::common::{Done, LONG, Node, node, text, wait_or_say, wine};
 
 /// The exit status of `folder wait` after its timeout.
 pub const TIMED_OUT: Option<i32> = Some(4);
@@ -33,6 +33,8 @@ pub struct Machine {
     pub settings: Vec<String>,
     pub env: Vec<(&'static str, String)>,
     pub within: Vec<&'static str>,
+    /// The executable of a Windows machine, which runs under Wine.
+    pub windows: Option<PathBuf>,
 }
 
 /// Machines whose daemons have not started yet.
@@ -48,6 +50,7 @@ pub fn stopped<const N: usize>(labels: [&str; N]) -> [Machine; N] {
         settings: Vec::new(),
         env: Vec::new(),
         within: Vec::new(),
+        windows: None,
     })
 }
 
@@ -101,7 +104,11 @@ impl Machine {
     pub fn start(&mut self) {
         assert!(self.node.is_none(), "{} is running", self.label);
         let mut setup = node(&self.label).at(self.home.clone()).within(&self.within);
-        setup = setup.env("KITH_TEST_FAULTS", &self.at("faults").to_string_lossy());
+        let faults = self.at("faults");
+        setup = match &self.windows {
+            Some(exe) => setup.under_wine(exe).env("KITH_TEST_FAULTS", &wine::path(&faults)),
+            None => setup.env("KITH_TEST_FAULTS", &faults.to_string_lossy()),
+        };
         for setting in &self.settings {
             setup = setup.set(setting);
         }
@@ -117,7 +124,11 @@ impl Machine {
 
     pub fn stop(&mut self) {
         let node = self.node.as_mut().expect("it is running");
-        node.signal("TERM");
+        if self.windows.is_some() {
+            node.tell(&["stop"]);
+        } else {
+            node.signal("TERM");
+        }
         node.end();
         self.crash();
     }

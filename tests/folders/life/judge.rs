@@ -9,14 +9,14 @@ use std::time::{Duration, Instant};
 use kith::folders::CONFLICT_COPIES_MAX;
 
 use super::people::{Id, People, Stage, claimed_id, conflict_copies, content, places};
-use super::{Life, set_rules};
+use super::{LAP, Life, set_rules, windows};
 use crate::contents;
 use crate::machine::{Machine, disk_use, walk};
 
 /// How long the folders may take to become equal after the last change.
-const REST: Duration = Duration::from_secs(150);
+pub const REST: Duration = Duration::from_secs(150);
 /// How long people wait for a revert before they accept that nobody has the files.
-const REVERT_AWAITED: Duration = Duration::from_secs(10);
+pub const REVERT_AWAITED: Duration = Duration::from_secs(10);
 
 /// The content of a file that must never leave its machine.
 pub fn secret(machine: &Machine) -> String {
@@ -24,8 +24,14 @@ pub fn secret(machine: &Machine) -> String {
 }
 
 pub(super) fn judge(life: &mut Life) {
+    if life.machines[LAP].windows.is_some() {
+        windows::check_misfits(life);
+    }
     come_to_rest(life);
-    let Life { machines, people, .. } = life;
+    let Life { machines, people, script, .. } = life;
+    if let Some(script) = script {
+        script.check(machines);
+    }
     check_equal(machines);
     check_nothing_is_lost(&machines[0], people);
     check_nothing_is_invented(&machines[0], people);
@@ -68,10 +74,18 @@ fn check_equal(machines: &[Machine; 3]) {
             |line: &String| !line.starts_with(".kithignore ") && !line.contains(".secret ");
         lines.filter(shared).collect::<BTreeSet<String>>()
     });
-    let common: BTreeSet<&String> =
-        all[0].iter().filter(|line| all[1].contains(*line) && all[2].contains(*line)).collect();
-    let extra = all.each_ref().map(|one| one.iter().filter(|line| !common.contains(line)));
-    let extra = extra.map(Vec::from_iter);
+    if machines[LAP].windows.is_some() {
+        check_same(&all[..LAP]);
+        check_same(&all.map(|lines| lines.iter().map(|line| windows::storable(line)).collect()));
+    } else {
+        check_same(&all);
+    }
+}
+
+fn check_same(all: &[BTreeSet<String>]) {
+    let is_common = |line: &String| all.iter().all(|one| one.contains(line));
+    let extra = all.iter().map(|one| one.iter().filter(|line| !is_common(line)).collect());
+    let extra: Vec<Vec<&String>> = extra.collect();
     assert!(extra.iter().all(Vec::is_empty), "desk, nas and lap differ: {extra:#?}");
 }
 
@@ -117,7 +131,9 @@ fn check_privacy(machine: &Machine) {
         let meta = path.symlink_metadata();
         let mode = meta.ok().filter(fs::Metadata::is_file).map_or(0, |meta| meta.mode());
         let is_content = || claimed_id(&fs::read(&path).unwrap_or_default()).is_some();
-        assert!(mode & 0o77 == 0 || !is_content(), "{} has mode {mode:o}", path.display());
+        // On Windows, files inherit the folder's ACL, and Wine makes up their modes.
+        let is_private = mode & 0o77 == 0 || machine.windows.is_some();
+        assert!(is_private || !is_content(), "{} has mode {mode:o}", path.display());
     }
     let outside: Vec<_> = fs::read_dir(machine.at("outside")).expect("there").collect();
     assert!(outside.is_empty(), "{} has followed a link: {outside:?}", machine.label);

@@ -119,8 +119,9 @@ impl People {
 
     pub fn summary(&self) -> String {
         let buried = self.doomed.values().filter(|stage| **stage == Stage::Buried).count();
+        let kills = self.said.iter().filter(|line| line.ends_with("is killed")).count();
         format!(
-            "{} events, {} contents, {} removed by people, {} excused, {} keepsakes, {buried} buried",
+            "{} events, {kills} instant restarts, {} contents, {} removed by people, {} excused, {} keepsakes, {buried} buried",
             self.said.len(),
             self.saved.len(),
             self.removed.len(),
@@ -165,7 +166,7 @@ impl People {
         ids
     }
 
-    fn delete(&mut self, machine: &Machine, path: &str) -> bool {
+    pub fn delete(&mut self, machine: &Machine, path: &str) -> bool {
         let away = machine.at(&format!("away/{}", self.new_id()));
         let gone = fs::rename(machine.path(path), away).is_ok();
         if gone {
@@ -316,6 +317,8 @@ impl People {
                     self.save(machine, if was_dir { name } else { &inside });
                 }
             }
+            // Windows has no modes, and its users make no links.
+            84..89 | 93..96 if machine.windows.is_some() => {}
             84..89 => {
                 let mode = [0o600, 0o700][self.rng.index(2)];
                 if let Ok(file) = open(&path) {
