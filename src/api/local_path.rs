@@ -1,12 +1,10 @@
 //! Paths of the daemon's machine as they appear in requests and responses.
 
 use std::borrow::Cow;
-use std::ffi::OsString;
-use std::os::unix::ffi::{OsStrExt, OsStringExt};
-use std::path::{Path, PathBuf};
+use std::path::{Path, PathBuf, is_separator};
 
 use super::failure::Failure;
-use crate::pieces::names;
+use crate::store::paths;
 
 /// Maximum length of a path in bytes: Linux's PATH_MAX.
 const PATH_BYTES_MAX: usize = 4096;
@@ -22,27 +20,31 @@ pub(super) fn expand_home(text: &str) -> Result<Cow<'_, str>, Failure> {
 }
 
 fn expand_with(text: &str, home: fn() -> Option<PathBuf>) -> Result<Cow<'_, str>, Failure> {
-    let rest = text.strip_prefix('~').filter(|rest| rest.is_empty() || rest.starts_with('/'));
+    let rest =
+        text.strip_prefix('~').filter(|rest| rest.is_empty() || rest.starts_with(is_separator));
     let Some(rest) = rest else { return Ok(text.into()) };
     let Some(home) = home() else {
         return Err(Failure::usage("kith has no home directory", "use an absolute path"));
     };
-    let expanded = format!("{}{rest}", portable(&home).trim_end_matches('/'));
+    let expanded = format!("{}{rest}", portable(&home).trim_end_matches(is_separator));
     Ok(if expanded.is_empty() { "/".into() } else { expanded.into() })
 }
 
 /// Parses a path that is absolute or starts with `~`. Bytes that are not UTF-8 are encoded as in manifests.
 pub(super) fn absolute(text: &str) -> Result<PathBuf, Failure> {
-    let remedy = "use a path that starts with / or ~/";
+    let remedy = if Path::new("/").is_absolute() {
+        "use a path that starts with / or ~/"
+    } else {
+        "use a path that starts with a drive letter or ~/"
+    };
     let text = expand_home(text)?;
     if text.len() > PATH_BYTES_MAX || text.contains('\0') {
         return Err(Failure::usage("invalid path: it is too long or contains a NUL byte", remedy));
     }
     let mut path = PathBuf::from(&*text);
-    if let Cow::Owned(bytes) = names::real_path(&text)
-        && path.symlink_metadata().is_err()
-    {
-        path = OsString::from_vec(bytes).into();
+    let decoded = paths::from_text(&text);
+    if decoded != path && path.symlink_metadata().is_err() {
+        path = decoded;
     }
     if !path.is_absolute() {
         return Err(Failure::usage(format!("the path \"{text}\" is not absolute"), remedy));
@@ -52,8 +54,7 @@ pub(super) fn absolute(text: &str) -> Result<PathBuf, Failure> {
 
 /// Converts a path to text. [`absolute`] converts the text back to the same path.
 pub(super) fn portable(path: &Path) -> String {
-    let text = names::portable_path(path.as_os_str().as_bytes());
-    text.unwrap_or_else(|_| path.display().to_string())
+    paths::to_text(path).unwrap_or_else(|_| path.display().to_string())
 }
 
 #[cfg(test)]

@@ -4,11 +4,8 @@
 //! session's cookie but no page key, so the link contains a secret of its own.
 
 use std::collections::VecDeque;
-use std::fs::File;
 use std::io;
 use std::ops::Range;
-use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -34,6 +31,7 @@ use super::route_group::routes;
 use super::sessions::{fits, random_text};
 use super::shapes::Shaped;
 use crate::actors::messages::{FoldersWanted, Refused};
+use crate::os::File;
 use crate::store::archive::Archive;
 use crate::store::local_files;
 use crate::store::local_files::range::{self, BehindEnd};
@@ -198,10 +196,10 @@ async fn saved(
     answer.insert_header((ACCEPT_RANGES, "bytes")).insert_header((ETAG, mark));
     let name = path.file_name().unwrap_or_default();
     answer
-        .insert_header(attachment(name.as_bytes().to_vec()))
+        .insert_header(attachment(name.as_encoded_bytes().to_vec()))
         .content_type("application/octet-stream");
     let part = part.unwrap_or(0..bytes);
-    Ok(answer.body(SizedStream::new(part.end - part.start, read(file, part))))
+    Ok(answer.body(SizedStream::new(part.end - part.start, read(file.into(), part))))
 }
 
 /// Answers with a directory as a zip archive.
@@ -212,7 +210,7 @@ async fn saved_directory(links: &SaveLinks, path: PathBuf) -> Result<HttpRespons
             format!("{ARCHIVES_MAX} archives are already being downloaded; wait for one to finish");
         return Err(cannot_read(&shown, &io::Error::other(why)));
     }
-    let name = [path.file_name().unwrap_or_default().as_bytes(), b".zip"].concat();
+    let name = [path.file_name().unwrap_or_default().as_encoded_bytes(), b".zip"].concat();
     let archive = on_disk(move || Archive::of(&path)).await;
     let archive = archive.map_err(|error| cannot_read(&shown, &error))?;
     let bytes = archive.bytes();
@@ -266,7 +264,7 @@ fn read(file: File, part: Range<u64>) -> impl Stream<Item = io::Result<Bytes>> {
         let (reader, size) = (Arc::clone(&file), usize::try_from(next - start).unwrap_or(0));
         let read = on_disk(move || {
             let mut chunk = vec![0; size];
-            reader.read_exact_at(&mut chunk, start).map(|()| Bytes::from(chunk))
+            reader.read_at(&mut chunk, start).map(|()| Bytes::from(chunk))
         });
         let read = read.await;
         let next = if read.is_ok() { next } else { end };

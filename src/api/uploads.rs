@@ -110,7 +110,9 @@ async fn on_disk<T: Send + 'static>(
                 remedy,
             )
         }
-        UploadError::Name(_) => Failure::usage(error.to_string(), "give the file another name"),
+        UploadError::Name(_) | UploadError::Unsupported(_) => {
+            Failure::usage(error.to_string(), "give the file another name")
+        }
         error => Failure::refused("cannot upload the file", Refused { why: error.to_string() }),
     })
 }

@@ -1,8 +1,7 @@
 //! Reads and replaces a node's configuration file.
 
-use std::fs::{self, DirBuilder, OpenOptions, Permissions};
-use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt, chown};
+use std::fs;
+use std::io::{self, ErrorKind};
 use std::path::Path;
 
 use toml::Value;
@@ -12,6 +11,7 @@ use super::error::{CliError, Exit};
 use super::letters::print_note;
 use super::own_node::OwnNode;
 use crate::os::program::host_name;
+use crate::os::{File, Meta, access, canonical, private, rename};
 use crate::settings::{Loaded, Sources, edit, load};
 use crate::store::book_db::BOOK_FILE;
 use crate::text::escape_to;
@@ -110,32 +110,36 @@ pub fn content(path: &Path) -> Result<Option<String>, CliError> {
 pub fn replace(path: &Path, text: &str, secret: bool) -> Result<(), CliError> {
     let write = || -> io::Result<()> {
         // Follows a symbolic link instead of replacing it.
-        let path = fs::canonicalize(path).unwrap_or_else(|_| path.into());
+        let path = canonical(path).unwrap_or_else(|_| path.into());
         let dir = path.parent().unwrap_or(Path::new("."));
         let closed = if secret { 0o700 } else { 0o755 };
-        DirBuilder::new().recursive(true).mode(closed).create(dir)?;
-        let old = fs::metadata(&path).ok();
-        let mode = old.as_ref().map_or(0o644, |old| old.mode() & 0o777);
+        access::create_dir_all(dir, closed)?;
+        let old = Meta::of_target(&path).ok();
+        let mode = old.as_ref().map_or(0o644, |old| old.mode & 0o777);
         let mode = if secret && mode & 0o007 != 0 { 0o600 } else { mode };
         let new = path.with_extension("new");
         match fs::remove_file(&new) {
             Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
             _ => {}
         }
-        let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new)?;
-        file.write_all(text.as_bytes())?;
+        let file = File::from(private::create_new(&new)?);
+        file.write_at(text.as_bytes(), 0)?;
         if let Some(old) = old {
-            chown(&new, Some(old.uid()), Some(old.gid()))?;
+            file.set_owner(&old)?;
         }
-        file.set_permissions(Permissions::from_mode(mode))?;
+        file.set_mode(mode)?;
         file.sync_all()?;
-        fs::rename(&new, &path)
+        drop(file);
+        rename::replace(&new, &path)
     };
     write().map_err(|error| unwritten(path, &error))
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs::Permissions;
+    use std::os::unix::fs::{MetadataExt, PermissionsExt};
+
     use super::*;
 
     #[test]

@@ -20,8 +20,9 @@ use super::terminal_style::print;
 use super::{daemon, interrupt, table};
 use crate::api::requests::{AskGet, AskShare, Begun, ShareBegun};
 use crate::api::shapes::{HexFile, Kind, Phase, Shaped, Transfer};
+use crate::os::{canonical, names_directory};
+use crate::pieces::FileId;
 use crate::pieces::ticket::{PASTED_BYTES_MAX, Ticket};
-use crate::pieces::{FileId, names};
 use crate::text::program::KITH;
 use crate::text::typed::decode;
 use crate::text::{escape_to, in_shell};
@@ -432,9 +433,7 @@ fn too_long(now: &Transfer) -> CliError {
 /// slash, the target of the link is shared, as with cp and rsync.
 pub(super) fn existing(path: &Path) -> Result<String, CliError> {
     let what = format!("cannot share {}", path.display());
-    let bytes = path.as_os_str().as_encoded_bytes();
-    let through = bytes.ends_with(b"/") || bytes.ends_with(b"/.");
-    let whole = if through { fs::canonicalize(path) } else { whole(path) };
+    let whole = if names_directory(path) { canonical(path) } else { whole(path) };
     let whole = whole.and_then(|whole| fs::symlink_metadata(&whole).map(|_| whole));
     let whole = whole.map_err(|error| {
         CliError::usage(&what, &error.to_string(), "give an existing file or directory")
@@ -447,11 +446,11 @@ pub(super) fn target(out: Option<&Path>) -> Result<String, CliError> {
     let out = out.unwrap_or(Path::new("."));
     let what = format!("cannot download to {}", out.display());
     if out.is_dir() {
-        let here = fs::canonicalize(out);
+        let here = canonical(out);
         let here = here.map_err(|error| CliError::usage(&what, &error.to_string(), ""))?;
         return text(here, &what);
     }
-    let named_as_directory = out.as_os_str().as_encoded_bytes().ends_with(b"/");
+    let named_as_directory = names_directory(out);
     let missing = if named_as_directory { out } else { parent(out) };
     if named_as_directory || !missing.is_dir() {
         let why = format!("the directory {} does not exist", missing.display());
@@ -469,15 +468,15 @@ fn parent(path: &Path) -> &Path {
 /// The absolute path. If the last part is a link, it is not followed.
 fn whole(path: &Path) -> io::Result<PathBuf> {
     match path.file_name() {
-        Some(name) => Ok(fs::canonicalize(parent(path))?.join(name)),
-        None => fs::canonicalize(path),
+        Some(name) => Ok(canonical(parent(path))?.join(name)),
+        None => canonical(path),
     }
 }
 
 /// The path as text for JSON. JSON only supports Unicode, so bytes that are not UTF-8 are encoded.
 fn text(path: PathBuf, what: &str) -> Result<String, CliError> {
     path.into_os_string().into_string().or_else(|path| {
-        names::portable_path(path.as_encoded_bytes()).map_err(|error| {
+        crate::store::paths::to_text(path.as_ref()).map_err(|error| {
             let why = format!("{} is not valid UTF-8, and {error}", path.display());
             CliError::usage(what, &why, "rename it")
         })

@@ -1,8 +1,7 @@
 //! The verbs `check`, `config` and `init`, which need no daemon.
 
-use std::fs::{self, OpenOptions};
+use std::fs;
 use std::io::Write;
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use data_encoding::HEXLOWER;
@@ -18,6 +17,7 @@ use super::terminal_style::{TerminalStyle, print};
 use crate::actors::messages::SettingRow;
 use crate::api::requests::{Checked, Config, Wrong};
 use crate::api::shapes::Shaped;
+use crate::os::{access, canonical};
 use crate::settings::{Problems, Sources, config_home, in_settings, ports, process_environment};
 use crate::store;
 use crate::text::{escape_to, in_shell, tame};
@@ -161,7 +161,7 @@ fn write_profile(
             return Err(cannot(&why, &remedy));
         }
     }
-    let made = fs::create_dir_all(dir).and_then(|()| dir.canonicalize());
+    let made = fs::create_dir_all(dir).and_then(|()| canonical(dir));
     let dir = made.map_err(|error| cannot(&format!("{}: {error}", dir.display()), ""))?;
     let [settings, peers] = files.map(|file| dir.join(file));
     let env = process_environment();
@@ -254,8 +254,7 @@ fn starter(
 fn write_new(path: &Path, content: &str, mode: u32) -> Result<(), CliError> {
     let write = || {
         fs::create_dir_all(path.parent().unwrap_or(Path::new(".")))?;
-        let mut new = OpenOptions::new();
-        new.write(true).create_new(true).mode(mode).open(path)?.write_all(content.as_bytes())
+        access::create_new(path, mode)?.write_all(content.as_bytes())
     };
     write().map_err(|error| cannot(&format!("{}: {error}", path.display()), ""))
 }

@@ -183,8 +183,12 @@ impl Event {
     pub fn folder_conflict(folder: &FolderRef, file: &str, copy: &str) -> Event {
         let summary = format!("folder {}: conflict in {file}", folder.name);
         Event {
-            file_path: Some(folder.path.join(file).display().to_string()),
-            conflict_path: Some(folder.path.join(copy).display().to_string()),
+            file_path: Some(
+                crate::os::name::join(&folder.path, file.as_bytes()).display().to_string(),
+            ),
+            conflict_path: Some(
+                crate::os::name::join(&folder.path, copy.as_bytes()).display().to_string(),
+            ),
             ..Event::new(EventKind::FolderConflict, &summary).with_folder(folder)
         }
     }

@@ -4,8 +4,6 @@ use std::fmt;
 use std::io;
 use std::sync::Arc;
 
-use rustix::io::Errno;
-
 /// A kind of file-system operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Op {
@@ -66,9 +64,9 @@ impl Faults {
         })
     }
 
-    pub(super) fn check(&self, op: Op) -> io::Result<()> {
+    pub(crate) fn check(&self, op: Op) -> io::Result<()> {
         match &self.0 {
-            Some(fails) if fails(op) => Err(Errno::IO.into()),
+            Some(fails) if fails(op) => Err(crate::sys::fs::error::disk_failure()),
             _ => Ok(()),
         }
     }

@@ -2,17 +2,36 @@
 
 use std::fs;
 use std::io::{self, Read};
-use std::os::unix::fs::FileExt;
+use std::path::Path;
 
-use rustix::fs::{Advice, SeekFrom, fadvise, ioctl_ficlone, seek};
-use rustix::io::Errno;
-
-use super::access::Access;
-use super::sync::{drop_cached, sync_data};
-use super::{Faults, Meta, Op};
+use crate::access::Access;
+use crate::error::not_regular;
+use crate::sync::{drop_cached, sync_data};
+use crate::sys::fs::{access, cache, dir, file as sys};
+use crate::{Faults, Meta, Op};
 
 /// Bytes that are copied at once. A block of zeros of this size stays a hole.
 const COPY_BYTES: usize = 128 << 10;
+
+/// How a file is opened.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Open {
+    /// For reading.
+    Read,
+    /// For reading and writing.
+    Write,
+    /// As `Write`. A missing file is created.
+    Make,
+    /// As `Make`, but the file must not exist.
+    MakeNew,
+}
+
+impl Open {
+    /// Whether a missing file is created.
+    pub fn creates(self) -> bool {
+        matches!(self, Open::Make | Open::MakeNew)
+    }
+}
 
 /// An open regular file.
 #[derive(Debug)]
@@ -21,21 +40,43 @@ pub struct File {
     faults: Faults,
 }
 
+impl From<fs::File> for File {
+    fn from(file: fs::File) -> File {
+        File::new(file, Faults::default())
+    }
+}
+
 impl File {
-    pub(super) fn new(fd: fs::File, faults: Faults) -> File {
+    pub(crate) fn new(fd: fs::File, faults: Faults) -> File {
         File { fd, faults }
+    }
+
+    pub(crate) fn regular(fd: fs::File, faults: Faults) -> io::Result<File> {
+        if Meta::of_file(&fd)?.is_file() { Ok(File { fd, faults }) } else { Err(not_regular()) }
+    }
+
+    /// As [`crate::Dir::open_as`], for a path. It may not end in a symbolic link.
+    pub fn open(path: &Path, how: Open) -> io::Result<File> {
+        File::regular(dir::open_path(path, how)?, Faults::default())
     }
 
     /// Its metadata.
     pub fn meta(&self) -> io::Result<Meta> {
         self.faults.check(Op::Stat)?;
-        Meta::at(&self.fd, b"")
+        Meta::of_file(&self.fd)
     }
 
     /// Fills the buffer from this offset on.
     pub fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         self.faults.check(Op::Read)?;
-        self.fd.read_exact_at(buffer, offset)
+        sys::read_at(&self.fd, buffer, offset)
+    }
+
+    /// Tells the system that a range will be read soon.
+    pub fn read_ahead(&self, offset: u64, bytes: u64) {
+        if let Err(error) = cache::read_ahead(&self.fd, offset, bytes) {
+            log::trace!("a file is read without read-ahead: {error}");
+        }
     }
 
     /// Reads a file that was just opened, up to `most` bytes.
@@ -49,22 +90,25 @@ impl File {
     /// Writes all bytes at this offset.
     pub fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         self.faults.check(Op::Write)?;
-        self.fd.write_all_at(bytes, offset)
+        sys::write_at(&self.fd, bytes, offset)
     }
 
-    /// Cuts or extends the file.
+    /// Cuts the file, or extends it with a hole.
     pub fn set_len(&self, bytes: u64) -> io::Result<()> {
         self.faults.check(Op::Write)?;
-        self.fd.set_len(bytes)
+        sys::set_len(&self.fd, bytes)
+    }
+
+    /// Undoes what [`File::set_len`] has changed for the download, once the file is complete.
+    pub fn seal(&self) {
+        if let Err(error) = sys::seal(&self.fd) {
+            log::debug!("a file stays marked as sparse: {error}");
+        }
     }
 
     /// Whether a range is certainly a hole.
     pub fn is_hole(&self, start: u64, end: u64) -> bool {
-        match seek(&self.fd, SeekFrom::Data(start)) {
-            Ok(data) => data >= end,
-            // `NXIO`: there is only a hole from here to the end. Other errors: the disk cannot tell where holes are.
-            Err(error) => error == Errno::NXIO,
-        }
+        sys::is_hole(&self.fd, start, end)
     }
 
     /// Copies this file into an empty one, and syncs the copy. Holes stay holes.
@@ -90,17 +134,12 @@ impl File {
     /// cannot do that; the copy then stays empty.
     pub fn reflink_to(&self, copy: &File) -> io::Result<bool> {
         self.faults.check(Op::Write)?;
-        match ioctl_ficlone(&copy.fd, &self.fd) {
-            Ok(()) => Ok(true),
-            // A failure may come after some blocks were shared.
-            Err(_) => copy.fd.set_len(0).map(|()| false),
-        }
+        cache::reflink(&self.fd, &copy.fd)
     }
 
     /// Starts to write cached changes to the disk, without waiting for that. Only [`File::sync`] reports write errors.
     pub fn begin_write_back(&self) {
-        // Linux starts to write dirty pages when it is told that they are not needed.
-        if let Err(error) = fadvise(&self.fd, 0, None, Advice::DontNeed) {
+        if let Err(error) = cache::begin_write_back(&self.fd) {
             log::debug!("a file will be written when it is synced: {error}");
         }
     }
@@ -111,7 +150,19 @@ impl File {
         sync_data(&self.fd)
     }
 
-    /// Makes reads return what is on the disk, after a sync of the whole file system has failed.
+    /// As [`File::sync`], while other threads may write. After an error, stop them and call [`File::drop_cached`].
+    pub fn sync_concurrently(&self) -> io::Result<()> {
+        self.faults.check(Op::Sync)?;
+        sys::sync_data(&self.fd)
+    }
+
+    /// Syncs the content and the metadata.
+    pub fn sync_all(&self) -> io::Result<()> {
+        self.faults.check(Op::Sync)?;
+        sys::sync_all(&self.fd)
+    }
+
+    /// Makes reads return what is on the disk, after a sync has failed.
     pub fn drop_cached(&self) {
         drop_cached(&self.fd);
     }
@@ -119,24 +170,54 @@ impl File {
     /// Its owner, group and permissions.
     pub fn access(&self) -> io::Result<Access> {
         self.faults.check(Op::Stat)?;
-        Access::of(&self.fd)
+        access::Access::of(&self.fd).map(Access)
     }
 
     /// Gives the file the group of `access`, and its owner if possible. Returns whether it has that group now.
     pub fn take_group(&self, access: &Access) -> io::Result<bool> {
         self.faults.check(Op::Attributes)?;
-        access.give_group(&self.fd)
+        access.0.give_group(&self.fd)
     }
 
     /// Gives the file these permissions, as far as the disk keeps any.
     pub fn set_access(&self, access: &Access, executable: bool) -> io::Result<()> {
         self.faults.check(Op::Attributes)?;
-        access.give(&self.fd, executable)
+        access.0.give(&self.fd, executable)
     }
 
     /// Changes only whether the file may be run, as far as the disk keeps that.
     pub fn set_executable(&self, executable: bool) -> io::Result<()> {
         self.faults.check(Op::Attributes)?;
-        super::access::set_executable(&self.fd, executable)
+        access::set_executable(&self.fd, executable)
+    }
+
+    /// Sets the permission bits. Windows only keeps whether the owner may write to a file.
+    pub fn set_mode(&self, mode: u32) -> io::Result<()> {
+        self.faults.check(Op::Attributes)?;
+        access::set_mode(&self.fd, mode)
+    }
+
+    /// Gives the file the owner and group of another one, on systems that have these in [`Meta`].
+    pub fn set_owner(&self, like: &Meta) -> io::Result<()> {
+        self.faults.check(Op::Attributes)?;
+        access::set_owner(&self.fd, like)
+    }
+
+    /// Sets the time of the last write, in Unix nanoseconds.
+    pub fn set_modified(&self, modified_ns: i64) -> io::Result<()> {
+        self.faults.check(Op::Attributes)?;
+        sys::set_modified(&self.fd, modified_ns)
+    }
+
+    /// Attaches a value to the file, as an extended attribute or an alternate data stream.
+    pub fn set_attribute(&self, name: &str, value: &[u8]) -> io::Result<()> {
+        self.faults.check(Op::Attributes)?;
+        sys::set_attribute(&self.fd, name, value)
+    }
+
+    /// Reads an attached value into a buffer, and returns its length.
+    pub fn attribute(&self, name: &str, buffer: &mut [u8]) -> io::Result<usize> {
+        self.faults.check(Op::Read)?;
+        sys::attribute(&self.fd, name, buffer)
     }
 }

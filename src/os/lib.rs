@@ -19,23 +19,24 @@ mod sys;
 mod unix;
 
 // Files and directories.
-#[cfg(target_os = "linux")]
 pub mod access;
-#[cfg(target_os = "linux")]
 mod dir;
-#[cfg(target_os = "linux")]
+mod error;
 mod faults;
-#[cfg(target_os = "linux")]
 mod file;
-#[cfg(target_os = "linux")]
+pub mod lock;
 mod meta;
-#[cfg(target_os = "linux")]
+pub mod name;
 pub mod ownership;
-#[cfg(target_os = "linux")]
+mod path;
+pub mod private;
+#[cfg(not(target_os = "linux"))]
+mod recursive_watch;
+pub mod rename;
 pub mod space;
-#[cfg(target_os = "linux")]
 pub mod sync;
-#[cfg(target_os = "linux")]
+#[cfg(test)]
+mod tests;
 pub mod watch;
 
 // Processes, services and the network.
@@ -52,60 +53,27 @@ pub mod service;
 #[cfg(target_os = "linux")]
 pub mod stdio;
 
-#[cfg(target_os = "linux")]
 pub use self::dir::{Dir, FileSystem};
-#[cfg(target_os = "linux")]
+pub use self::error::{
+    is_bad_name, is_gone, is_link, is_refused, is_unreachable, is_unsupported, unless_gone,
+};
 pub use self::faults::{Faults, Op};
-#[cfg(target_os = "linux")]
-pub use self::file::File;
-#[cfg(target_os = "linux")]
+pub use self::file::{File, Open};
 pub use self::meta::{FileType, Meta};
+pub use self::path::{canonical, is_writable, names_directory, path_bytes, path_from};
 
-#[cfg(target_os = "linux")]
-use std::ffi::OsStr;
-#[cfg(target_os = "linux")]
-use std::io::{self, ErrorKind};
-#[cfg(target_os = "linux")]
-use std::os::unix::ffi::OsStrExt;
-#[cfg(target_os = "linux")]
-use std::path::Path;
-
-#[cfg(target_os = "linux")]
-use rustix::io::Errno;
-
-/// Whether an error means that nothing is at a path: it is missing, or a file or link is where a directory should be.
-#[cfg(target_os = "linux")]
-pub fn is_gone(error: &io::Error) -> bool {
-    Errno::from_io_error(error) == Some(Errno::LOOP)
-        || matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory)
+/// What files can be like on an operating system, whatever the file system.
+#[derive(Clone, Copy, Debug)]
+pub struct Capabilities {
+    /// Whether files have Unix permission bits.
+    pub modes: bool,
+    /// Whether kith reads and creates symbolic links.
+    pub links: bool,
+    /// Whether a file may be reachable by other spellings of its name even on a case-sensitive file system.
+    pub aliases: bool,
+    /// The resolution of timestamps in nanoseconds.
+    pub time_step_ns: u64,
 }
 
-/// Turns "nothing is there" into `None`.
-#[cfg(target_os = "linux")]
-pub fn unless_gone<T>(result: io::Result<T>) -> io::Result<Option<T>> {
-    match result {
-        Err(error) if is_gone(&error) => Ok(None),
-        result => result.map(Some),
-    }
-}
-
-/// Whether an error means that the file system does not support an operation, or does not allow it to this user.
-#[cfg(target_os = "linux")]
-pub fn is_refused(error: &io::Error) -> bool {
-    matches!(
-        Errno::from_io_error(error),
-        Some(Errno::PERM | Errno::ACCESS | Errno::NOSYS | Errno::NOTSUP | Errno::INVAL)
-    )
-}
-
-/// The bytes of a path.
-#[cfg(target_os = "linux")]
-pub fn path_bytes(path: &Path) -> &[u8] {
-    path.as_os_str().as_bytes()
-}
-
-/// The path with these bytes.
-#[cfg(target_os = "linux")]
-pub fn path_from(bytes: &[u8]) -> &Path {
-    Path::new(OsStr::from_bytes(bytes))
-}
+/// The capabilities of this operating system.
+pub const CAPABILITIES: Capabilities = sys::fs::CAPABILITIES;

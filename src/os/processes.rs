@@ -1,11 +1,11 @@
 //! Files that other programs are writing to. Only processes that this user may inspect are seen.
 
 use std::collections::BTreeSet;
+use std::ffi::OsStr;
 use std::fs;
+use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-
-use super::path_from;
 
 /// The user that this process runs as.
 pub fn user_id() -> u32 {
@@ -51,7 +51,10 @@ pub fn mapped_for_writing(directory: &Path) -> BTreeSet<PathBuf> {
 fn shared_writable_file(line: &[u8]) -> Option<&Path> {
     let mut fields = line.splitn(6, |byte| *byte == b' ');
     let shared_writable = matches!(fields.nth(1)?, [_, b'w', _, b's']);
-    shared_writable.then(|| fields.nth(3)).flatten().map(|file| path_from(file.trim_ascii_start()))
+    shared_writable
+        .then(|| fields.nth(3))
+        .flatten()
+        .map(|file| Path::new(OsStr::from_bytes(file.trim_ascii_start())))
 }
 
 #[cfg(test)]

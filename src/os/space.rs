@@ -3,7 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use rustix::fs::StatVfs;
+use crate::sys::fs::volume;
 
 /// The usual limit of the reserve.
 pub const RESERVE_BYTES: u64 = 64 << 20;
@@ -17,39 +17,39 @@ pub struct Space {
     pub size: Option<u64>,
     /// Free bytes.
     pub free: u64,
+    /// How many bytes must stay free.
+    pub reserve: u64,
+    /// Whether it is mounted read-only.
+    pub read_only: bool,
 }
 
 impl Space {
-    /// The space of the file system that a path is on.
-    pub fn at(path: &Path) -> io::Result<Space> {
-        Ok(space_of(&rustix::fs::statvfs(path)?))
+    /// The space of the file system that a directory is on, with the usual reserve.
+    pub fn at(dir: &Path) -> io::Result<Space> {
+        volume::space_at(dir)
     }
 
-    fn new(blocks: u64, free: u64, unit: u64) -> Space {
-        if blocks == 0 {
-            // Some network and FUSE disks do not report their size. That does not mean that they are full.
-            return Space { size: None, free: u64::MAX };
-        }
-        Space { size: Some(blocks.saturating_mul(unit)), free: free.saturating_mul(unit) }
+    pub(crate) fn new(size: u64, free: u64, read_only: bool) -> Space {
+        // Some network and FUSE disks do not report their size. That does not mean that they are full.
+        let size = Some(size).filter(|size| *size > 0);
+        let free = if size.is_some() { free } else { u64::MAX };
+        Space { size, free, reserve: 0, read_only }.reserving_at_most(RESERVE_BYTES)
     }
 
-    /// How many bytes must stay free; at most `limit`.
-    pub fn reserve(&self, limit: u64) -> u64 {
-        limit.min(self.size.unwrap_or(0) / RESERVE_SHARE)
+    /// The same space with another limit of the reserve.
+    pub fn reserving_at_most(self, limit: u64) -> Space {
+        Space { reserve: limit.min(self.size.unwrap_or(0) / RESERVE_SHARE), ..self }
     }
 
-    /// How many bytes must be freed before `bytes` fit beside the usual reserve.
+    /// Free bytes beyond the reserve.
+    pub fn usable(&self) -> u64 {
+        self.free.saturating_sub(self.reserve)
+    }
+
+    /// How many bytes must be freed before `bytes` fit beside the reserve.
     pub fn shortfall(&self, bytes: u64) -> u64 {
-        bytes.saturating_add(self.reserve(RESERVE_BYTES)).saturating_sub(self.free)
+        bytes.saturating_add(self.reserve).saturating_sub(self.free)
     }
-}
-
-pub(super) fn space_of(disk: &StatVfs) -> Space {
-    Space::new(
-        disk.f_blocks,
-        disk.f_bavail,
-        if disk.f_frsize == 0 { disk.f_bsize } else { disk.f_frsize },
-    )
 }
 
 #[cfg(test)]
@@ -60,8 +60,8 @@ mod tests {
     fn the_reserve_fits_the_disk() {
         let mib = |count: u64| count << 20;
         let room = |size: u64, free: u64| {
-            let space = Space::new(size / 4096, free / 4096, 4096);
-            (space.free, space.reserve(RESERVE_BYTES), space.shortfall(mib(58)))
+            let space = Space::new(size, free, false);
+            (space.free, space.reserve, space.shortfall(mib(58)))
         };
         assert_eq!(room(mib(100_000), mib(100)), (mib(100), mib(64), mib(22)));
         assert_eq!(room(mib(60), mib(60)), (mib(60), mib(3), mib(1)));

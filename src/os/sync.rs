@@ -10,55 +10,43 @@ use std::io;
 use std::path::Path;
 use std::sync::Once;
 
-use rustix::fs::{Advice, fadvise, fstatfs, syncfs};
-use rustix::io::Errno;
-use rustix::system::uname;
+use crate::error::has_code;
+use crate::path::parent;
+use crate::sys::fs::{cache, dir, error, file};
 
 /// Syncs the content of a file. After an error, reads return what is on the disk. No thread may write to the file
 /// during this call.
 pub fn sync_data(file: &File) -> io::Result<()> {
-    let synced = file.sync_data();
+    let synced = file::sync_data(file);
     if synced.is_err() {
         drop_cached(file);
     }
     synced
 }
 
-/// Drops the cached pages of a file.
+/// Drops the cached pages of a file, on systems that have a call for that.
 pub fn drop_cached(file: &File) {
-    for last in [false, true] {
-        if let Err(error) = fadvise(file, 0, None, Advice::DontNeed) {
-            log::error!("cannot drop cached data that the system failed to write: {error}");
-        }
-        if !last {
-            // Pages that are being written cannot be dropped. This sync waits for them. Its result does not matter,
-            // because later reads show what is on the disk.
-            let _ = file.sync_data();
-        }
-    }
+    cache::drop_cached(file);
+}
+
+/// Turns a block into a hole if a failed sync has left it unreadable, as a restart would.
+pub fn clear_if_unreadable(file: &File, offset: u64, block: &mut [u8]) -> io::Result<()> {
+    cache::clear_if_unreadable(file, offset, block)
 }
 
 /// A disk that is synced as a whole. This is faster than syncing many small files one by one.
 #[derive(Debug)]
 pub struct Disk(File);
 
-/// File systems whose `syncfs` reports every write that was lost since the directory was opened: ext2 to ext4, XFS,
-/// Btrfs, F2FS, tmpfs. An overlay does not report lost writes, and a FUSE program is not asked to sync.
-const REPORTING: [u64; 5] = [0xef53, 0x5846_5342, 0x9123_683e, 0xf2f5_2010, 0x0102_1994];
-/// The first version of Linux whose `syncfs` reports lost writes.
-const REPORTS_SINCE: (u32, u32) = (5, 8);
-
 impl Disk {
-    /// The disk of this directory. None if `syncfs` does not report lost writes there. Files must then be synced one by
+    /// The disk of this directory. None if such a sync does not report lost writes there. Files must then be synced one by
     /// one.
     pub fn of(dir: &Path) -> Option<Disk> {
-        Disk::of_open(&File::open(dir).ok()?)
+        Disk::of_open(&dir::open(dir, true).ok()?)
     }
 
-    pub(super) fn of_open(dir: &File) -> Option<Disk> {
-        let kind = u64::try_from(fstatfs(dir).ok()?.f_type).ok()?;
-        let known = REPORTING.contains(&kind) && linux_version()? >= REPORTS_SINCE;
-        if known { dir.try_clone().ok().map(Disk) } else { None }
+    pub(crate) fn of_open(dir: &File) -> Option<Disk> {
+        if cache::can_sync_disk(dir) { dir.try_clone().ok().map(Disk) } else { None }
     }
 
     /// Syncs everything that was written to the disk.
@@ -66,29 +54,21 @@ impl Disk {
     /// # Errors
     /// If a write since [`Disk::of`] or the last sync is lost. This includes writes of other programs.
     pub fn sync(&self) -> io::Result<()> {
-        Ok(syncfs(&self.0)?)
+        cache::sync_disk(&self.0)
     }
-}
-
-fn linux_version() -> Option<(u32, u32)> {
-    let name = uname();
-    let mut numbers = name.release().to_str().ok()?.split(|c: char| !c.is_ascii_digit());
-    Some((numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?))
 }
 
 /// Syncs the directory that contains `path`.
 pub fn sync_dir_of(path: &Path) -> io::Result<()> {
-    let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty());
-    sync_dir(&File::open(dir.unwrap_or(Path::new(".")))?)
+    sync_dir(&dir::open(parent(path), true)?)
 }
 
 /// Syncs a directory. Some file systems (FUSE, network shares) do not support this. For them, the function only logs a
 /// warning.
-pub fn sync_dir(dir: &File) -> io::Result<()> {
+pub(crate) fn sync_dir(dir: &File) -> io::Result<()> {
     static TOLD: Once = Once::new();
-    let synced = dir.sync_all();
-    match synced.as_ref().map_err(Errno::from_io_error) {
-        Err(Some(Errno::INVAL | Errno::BADF | Errno::NOSYS | Errno::NOTSUP | Errno::ISDIR)) => {
+    match file::sync_all(dir) {
+        Err(error) if has_code(&error, &error::NO_DIRECTORY_SYNC) => {
             TOLD.call_once(|| {
                 log::warn!(
                     "this file system cannot sync directories: a file created just before a power loss may be lost"
@@ -96,6 +76,6 @@ pub fn sync_dir(dir: &File) -> io::Result<()> {
             });
             Ok(())
         }
-        _ => synced,
+        synced => synced,
     }
 }

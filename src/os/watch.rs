@@ -2,28 +2,22 @@
 //! missed: it is in the list, or the system reports it.
 
 use std::collections::BTreeMap;
-use std::ffi::OsStr;
 use std::io;
-use std::mem::{MaybeUninit, take};
-use std::os::fd::OwnedFd;
-use std::os::unix::ffi::OsStrExt;
+use std::mem::take;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
-use std::thread;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use rustix::fs::inotify::{self, CreateFlags, ReadFlags, WatchFlags};
-use rustix::io::Errno;
 use tokio::sync::Notify;
+
+use crate::sys::fs::watch::Backend;
 
 /// Maximum number of changed paths that are noted. If more have changed, all folders are scanned instead.
 const PATHS_MAX: usize = 65_536;
-/// Bytes of notices that are read at once.
-const READ_BYTES: usize = 64 << 10;
 
 /// What has happened to a path.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Change {
-    /// A program that had the file open for writing has closed it.
+    /// A program that had the file open for writing has closed it. Only Linux reports this.
     pub closed: bool,
     /// The file was created or written to, and not closed since.
     pub open: bool,
@@ -38,184 +32,78 @@ pub struct Notices {
     pub lost: bool,
 }
 
+/// Collects the notices of a backend.
 #[derive(Debug, Default)]
-struct State {
-    /// Watched directories, by the number that the system has given to the watch.
-    directories: BTreeMap<i32, Arc<Path>>,
-    /// The reverse of `directories`.
-    numbers: BTreeMap<Arc<Path>, i32>,
-    notices: Notices,
-    /// Whether a thread reads notices.
-    reads: bool,
-    ended: bool,
-}
-
-#[derive(Debug, Default)]
-struct Shared {
-    /// The connection to inotify. It is created with the first watch, because the system allows each user only a few
-    /// connections.
-    inotify: OnceLock<OwnedFd>,
-    state: Mutex<State>,
+pub(crate) struct Inbox {
+    notices: Mutex<Notices>,
     changed: Notify,
 }
 
+impl Inbox {
+    fn lock(&self) -> MutexGuard<'_, Notices> {
+        self.notices.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Notes that a path has changed.
+    pub(crate) fn note(&self, path: PathBuf, update: impl FnOnce(&mut Change)) {
+        let mut notices = self.lock();
+        update(notices.paths.entry(path).or_default());
+        if notices.paths.len() > PATHS_MAX {
+            *notices = Notices { lost: true, ..Notices::default() };
+        }
+        drop(notices);
+        self.changed.notify_one();
+    }
+
+    /// Notes that changes were missed.
+    pub(crate) fn lose(&self) {
+        self.lock().lost = true;
+        self.changed.notify_one();
+    }
+}
+
 /// Watches directories.
-#[derive(Debug, Default)]
-pub struct Watcher(Arc<Shared>);
+#[derive(Debug)]
+pub struct Watcher {
+    inbox: Arc<Inbox>,
+    backend: Backend,
+}
+
+impl Default for Watcher {
+    fn default() -> Watcher {
+        let inbox = Arc::default();
+        Watcher { backend: Backend::new(Arc::clone(&inbox)), inbox }
+    }
+}
 
 impl Watcher {
-    /// Watches a directory, but not the directories in it. `follow`: whether the path may end in a symbolic link.
-    pub fn watch(&self, directory: &Path, follow: bool) -> io::Result<()> {
-        let wanted = WatchFlags::ATTRIB
-            | WatchFlags::CLOSE_WRITE
-            | WatchFlags::CREATE
-            | WatchFlags::DELETE
-            | WatchFlags::DELETE_SELF
-            | WatchFlags::MODIFY
-            | WatchFlags::MOVE
-            | WatchFlags::MOVE_SELF;
-        let mut how = WatchFlags::EXCL_UNLINK | WatchFlags::ONLYDIR;
-        how.set(WatchFlags::DONT_FOLLOW, !follow);
-        // The lock makes the reader wait until the new directory is in the map.
-        let mut state = self.0.lock();
-        let inotify = self.0.inotify()?;
-        let number = inotify::add_watch(inotify, directory, wanted | how)?;
-        // A moved directory keeps its watch, and the directory that had this path before loses its own.
-        state.remove(number);
-        let directory = Arc::<Path>::from(directory);
-        if let Some(replaced) = state.numbers.insert(Arc::clone(&directory), number) {
-            state.directories.remove(&replaced);
-            remove_watch(inotify, replaced);
-        }
-        state.directories.insert(number, directory);
-        if !state.reads {
-            let shared = Arc::clone(&self.0);
-            thread::Builder::new().name("notices".into()).spawn(move || shared.read())?;
-            state.reads = true;
-        }
-        Ok(())
+    /// Watches a directory, but not the directories in it. It must be the `root` of a tree, or be below one that is
+    /// watched. Only the path of a root may end in a symbolic link.
+    pub fn watch(&self, directory: &Path, root: bool) -> io::Result<()> {
+        self.backend.watch(directory, root)
     }
 
     /// Forgets a directory and all below it.
     pub fn forget(&self, root: &Path) {
-        let mut state = self.0.lock();
-        let Some(inotify) = self.0.inotify.get() else { return };
-        let below =
-            state.numbers.range(Arc::from(root)..).take_while(|(path, _)| path.starts_with(root));
-        for number in below.map(|(_, number)| *number).collect::<Vec<i32>>() {
-            state.remove(number);
-            remove_watch(inotify, number);
-        }
+        self.backend.forget(root);
     }
 
     /// Takes all notices.
     pub fn take(&self) -> Notices {
-        take(&mut self.0.lock().notices)
+        take(&mut self.inbox.lock())
     }
 
     /// Whether [`Watcher::take`] has notices about a directory, or about anything below it.
     pub fn has_notices(&self, root: &Path) -> bool {
-        let Notices { paths, lost } = &self.0.lock().notices;
+        let Notices { paths, lost } = &*self.inbox.lock();
         *lost
             || paths.range(root.to_owned()..).next().is_some_and(|(path, _)| path.starts_with(root))
     }
 
     /// Waits until there are notices.
     pub fn changed(&self) -> impl Future<Output = ()> + use<> {
-        let shared = Arc::clone(&self.0);
-        async move { shared.changed.notified().await }
-    }
-}
-
-impl Drop for Watcher {
-    fn drop(&mut self) {
-        self.0.lock().ended = true;
-        let Some(inotify) = self.0.inotify.get() else { return };
-        // Adds a watch and removes it at once. The removal causes a notice, which wakes the reader, and the reader then
-        // ends.
-        if let Ok(number) = inotify::add_watch(inotify, "/", WatchFlags::DELETE_SELF) {
-            let _ = inotify::remove_watch(inotify, number);
-        }
-    }
-}
-
-impl Shared {
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn inotify(&self) -> io::Result<&OwnedFd> {
-        if let Some(made) = self.inotify.get() {
-            return Ok(made);
-        }
-        let made = inotify::init(CreateFlags::CLOEXEC)?;
-        Ok(self.inotify.get_or_init(|| made))
-    }
-
-    fn read(&self) {
-        let Some(inotify) = self.inotify.get() else { return };
-        let mut buffer = vec![MaybeUninit::uninit(); READ_BYTES];
-        let mut reader = inotify::Reader::new(inotify, &mut buffer);
-        loop {
-            match reader.next() {
-                Ok(event) => {
-                    let name = event.file_name().map(|name| OsStr::from_bytes(name.to_bytes()));
-                    let mut state = self.lock();
-                    if state.ended {
-                        return;
-                    }
-                    state.note(event.wd(), event.events(), name);
-                }
-                Err(Errno::INTR) => continue,
-                Err(error) => {
-                    log::error!("the file watcher has stopped: {error}");
-                    self.lock().notices.lost = true;
-                    return self.changed.notify_one();
-                }
-            }
-            self.changed.notify_one();
-        }
-    }
-}
-
-fn remove_watch(inotify: &OwnedFd, number: i32) {
-    // The watch is gone already if its directory was deleted.
-    let _ = inotify::remove_watch(inotify, number);
-}
-
-impl State {
-    fn remove(&mut self, number: i32) {
-        if let Some(path) = self.directories.remove(&number) {
-            self.numbers.remove(&path);
-        }
-    }
-
-    fn note(&mut self, number: i32, events: ReadFlags, name: Option<&OsStr>) {
-        if events.contains(ReadFlags::QUEUE_OVERFLOW) {
-            self.notices.lost = true;
-        }
-        let Some(directory) = self.directories.get(&number) else { return };
-        let path = name.map_or_else(|| directory.to_path_buf(), |name| directory.join(name));
-        if events.contains(ReadFlags::IGNORED) {
-            self.remove(number);
-        }
-        let change = self.notices.paths.entry(path).or_default();
-        change.closed |= events.contains(ReadFlags::CLOSE_WRITE);
-        if events.intersects(
-            ReadFlags::CLOSE_WRITE
-                | ReadFlags::MOVED_FROM
-                | ReadFlags::MOVED_TO
-                | ReadFlags::DELETE,
-        ) {
-            change.open = false;
-        } else if events.intersects(ReadFlags::CREATE | ReadFlags::MODIFY)
-            && !events.contains(ReadFlags::ISDIR)
-        {
-            change.open = true;
-        }
-        if self.notices.paths.len() > PATHS_MAX {
-            self.notices = Notices { lost: true, ..Notices::default() };
-        }
+        let inbox = Arc::clone(&self.inbox);
+        async move { inbox.changed.notified().await }
     }
 }
 
@@ -223,7 +111,6 @@ impl State {
 mod tests {
     use std::collections::BTreeSet;
     use std::fs;
-    use std::io::Write;
 
     use super::*;
 
@@ -233,6 +120,7 @@ mod tests {
         let (dir, moved) = (home.path().join("a"), home.path().join("b"));
         fs::create_dir(&dir).expect("made");
         let watcher = Watcher::default();
+        watcher.watch(home.path(), true).expect("watched");
         watcher.watch(&dir, false).expect("watched");
         let mut seen = BTreeSet::new();
         fs::write(dir.join("x"), "one").expect("written");
@@ -261,7 +149,7 @@ mod tests {
         let watcher = Watcher::default();
         for dir in [&changed, &quiet] {
             fs::create_dir(dir).expect("made");
-            watcher.watch(dir, false).expect("watched");
+            watcher.watch(dir, true).expect("watched");
         }
         fs::write(changed.join("x"), "one").expect("written");
         while !watcher.has_notices(&changed) {
@@ -271,7 +159,31 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn only_changes_in_watched_directories_of_a_tree_are_noticed() {
+        let home = tempfile::tempdir().expect("a directory");
+        let [deep, ignored] =
+            ["a/b", "ignored"].map(|path| crate::name::join(home.path(), path.as_bytes()));
+        fs::create_dir_all(&deep).expect("made");
+        fs::create_dir(&ignored).expect("made");
+        let watcher = Watcher::default();
+        watcher.watch(home.path(), true).expect("watched");
+        for dir in [deep.parent().expect("a parent"), &deep] {
+            watcher.watch(dir, false).expect("watched");
+            crate::Dir::open_no_follow(dir).expect("opened, as by a scan");
+        }
+        fs::write(ignored.join("x"), "one").expect("written");
+        fs::write(deep.join("x"), "two").expect("written");
+        while !watcher.has_notices(&deep) {
+            watcher.changed().await;
+        }
+        assert_eq!(Vec::from_iter(watcher.take().paths.into_keys()), [deep.join("x")]);
+    }
+
+    #[cfg(target_os = "linux")]
+    #[tokio::test]
     async fn a_file_is_finished_once_its_program_has_closed_it() {
+        use std::io::Write;
+
         let home = tempfile::tempdir().expect("a directory");
         let path = |name| home.path().join(name);
         let watcher = Watcher::default();
@@ -279,7 +191,7 @@ mod tests {
         let mut open = fs::File::create(path("open")).expect("made");
         open.write_all(b"one").expect("written");
         fs::write(path("closed"), "two").expect("written");
-        let change = |name| watcher.0.lock().notices.paths.get(&path(name)).copied();
+        let change = |name| watcher.inbox.lock().paths.get(&path(name)).copied();
         while change("closed") != Some(Change { closed: true, open: false }) {
             watcher.changed().await;
         }

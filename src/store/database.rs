@@ -5,7 +5,6 @@ mod overlay;
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
 use std::io::ErrorKind::{InvalidData, InvalidInput, NotFound, UnexpectedEof};
-use std::os::unix::fs::OpenOptionsExt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -19,8 +18,10 @@ use serde::de::DeserializeOwned;
 
 use self::overlay::Overlay;
 use super::state_dir::StateError;
-use super::sync::{DatabaseFile, sync_dir_of};
+use super::sync::DatabaseFile;
 use super::unix_ms;
+use crate::os::sync::sync_dir_of;
+use crate::os::{private, rename};
 use crate::text::size;
 
 /// Size of redb's cache for each table, in bytes. A commit touches pages of most tables. A page that does not fit into
@@ -158,7 +159,7 @@ impl<T> DatabaseSpec<T> {
         let now_ms = unix_ms();
         let file = path.file_name().unwrap_or_default().to_string_lossy();
         let aside = path.with_file_name(format!("{file}{SET_ASIDE}{now_ms}"));
-        fs::rename(path, &aside).map_err(|e| StateError::at(path, e))?;
+        rename::replace(path, &aside).map_err(|e| StateError::at(path, e))?;
         let opened = self.open(path, check);
         let (database, content) = opened.map_err(|why| self.failed(path, why))?;
         let message = format!(
@@ -224,11 +225,12 @@ impl<T> DatabaseSpec<T> {
                 _ => {}
             }
             // The file is created without redb, because redb would let other users read it.
-            let mut options = OpenOptions::new();
-            options.read(true).write(true).create_new(true).mode(0o600);
-            let made =
-                self.open_file(options.open(&new).map_err(Unreadable::from_redb)?, false, 0)?;
-            fs::rename(&new, path).map_err(Unreadable::from_redb)?;
+            let made = self.open_file(
+                private::create_new(&new).map_err(Unreadable::from_redb)?,
+                false,
+                0,
+            )?;
+            rename::replace(&new, path).map_err(Unreadable::from_redb)?;
             sync_dir_of(path).map_err(Unreadable::from_redb)?;
             Ok(made)
         };
@@ -250,9 +252,7 @@ impl<T> DatabaseSpec<T> {
                 Err(error) if error.kind() != NotFound => return Err(Unreadable::from_redb(error)),
                 _ => {}
             }
-            let mut options = OpenOptions::new();
-            options.read(true).write(true).create_new(true).mode(0o600);
-            let file = options.open(&new).map_err(Unreadable::from_redb)?;
+            let file = private::create_new(&new).map_err(Unreadable::from_redb)?;
             let file = DatabaseFile::new(file).map_err(Unreadable::from_redb)?;
             let database =
                 self.builder().create_with_backend(file).map_err(Unreadable::from_redb)?;

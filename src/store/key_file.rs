@@ -2,7 +2,6 @@
 
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use aws_lc_rs::signature::Ed25519KeyPair;
@@ -10,6 +9,7 @@ use zeroize::Zeroizing;
 
 use super::certificate::BadCertificate;
 use super::state_dir::StateError;
+use crate::os::private;
 use crate::text::typed::{NotText, decode};
 
 /// Maximum size of a key or certificate file.
@@ -30,7 +30,7 @@ pub enum IdentityError {
         source: io::Error,
     },
     /// Other users may read or change the key file. ssh refuses such keys too.
-    #[error("{} is accessible to other users (mode {mode:04o}); run: chmod 600 {}", path.display(), crate::text::in_shell(path.display()))]
+    #[error("{} is accessible to other users (mode {mode:04o}); run: {}", path.display(), protect_command(path))]
     Exposed {
         /// The file.
         path: PathBuf,
@@ -217,6 +217,10 @@ pub(super) enum FileAccess {
     Anyone,
 }
 
+fn protect_command(path: &Path) -> String {
+    Vec::from_iter(private::protect_command(path).iter().map(crate::text::in_shell)).join(" ")
+}
+
 fn sections(
     path: &Path,
     guard: FileAccess,
@@ -228,8 +232,9 @@ fn sections(
     };
     let file = File::open(path).map_err(unreadable)?;
     // Checks the open file, so that nobody can replace the file between the check and the read.
-    let mode = file.metadata().map_err(unreadable)?.permissions().mode() & 0o7777;
-    if guard == FileAccess::OwnerOnly && mode & 0o077 != 0 {
+    if guard == FileAccess::OwnerOnly
+        && let Some(mode) = private::exposed_mode(&file).map_err(unreadable)?
+    {
         return Err(IdentityError::Exposed { path: path.to_owned(), mode });
     }
     let mut bytes = Zeroizing::new(Vec::new());

@@ -8,6 +8,8 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
+use crate::os::{Meta, canonical};
+
 /// Maximum number of entries of a directory that are listed.
 pub const LISTED_MAX: usize = 10_000;
 
@@ -62,8 +64,8 @@ pub fn list(dir: &Path) -> io::Result<Listing> {
 /// The canonical path of a file or directory. Fails if this path is outside of `roots`, so links cannot lead out of
 /// them.
 pub fn find_below(roots: &[PathBuf], path: &Path) -> io::Result<PathBuf> {
-    let path = path.canonicalize()?;
-    let is_below = |root: &PathBuf| root.canonicalize().is_ok_and(|root| path.starts_with(root));
+    let path = canonical(path)?;
+    let is_below = |root: &PathBuf| canonical(root).is_ok_and(|root| path.starts_with(root));
     match roots.iter().any(is_below) {
         true => Ok(path),
         false => Err(io::Error::new(
@@ -80,13 +82,14 @@ pub fn open(path: &Path) -> io::Result<(File, u64, String)> {
     if !meta.is_file() {
         return Err(io::Error::new(ErrorKind::IsADirectory, "it is not a regular file"));
     }
-    Ok((file, meta.len(), version(&meta)))
+    let version = version(&file)?;
+    Ok((file, meta.len(), version))
 }
 
 /// A text that changes with the content of a file.
-pub fn version(meta: &fs::Metadata) -> String {
-    use std::os::unix::fs::MetadataExt;
-    format!("{:x}-{:x}-{:x}.{:x}", meta.ino(), meta.len(), meta.mtime(), meta.mtime_nsec())
+pub fn version(file: &File) -> io::Result<String> {
+    let Meta { inode, bytes, modified: (seconds, nanoseconds), .. } = Meta::of_file(file)?;
+    Ok(format!("{inode:x}-{bytes:x}-{seconds:x}.{nanoseconds:x}"))
 }
 
 #[cfg(test)]

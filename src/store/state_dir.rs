@@ -1,14 +1,13 @@
 //! The state directory: the files of a daemon, locked by one daemon at a time.
 
-use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
+use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Read, Write};
-use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
-use rustix::fs::StatVfsMountFlags;
-
-use super::sync::sync_dir;
+use crate::os::space::Space;
+use crate::os::sync::sync_dir_of;
+use crate::os::{self, access, private, rename};
 
 /// The lock file. It contains the pid of the daemon.
 pub const LOCK: &str = "lock";
@@ -104,11 +103,11 @@ const ROOM_MIN: u64 = 1024 * 1024;
 
 /// Checks that this many bytes can be written to a file in the state directory.
 pub fn check_room(path: &Path, bytes: u64) -> Result<(), StateError> {
-    let Ok(disk) = rustix::fs::statvfs(path.parent().unwrap_or(path)) else { return Ok(()) };
-    if disk.f_flag.contains(StatVfsMountFlags::RDONLY) {
+    let Ok(disk) = Space::at(path.parent().unwrap_or(path)) else { return Ok(()) };
+    if disk.read_only {
         return Err(StateError::ReadOnly(path.to_owned()));
     }
-    match disk.f_bavail.saturating_mul(disk.f_frsize) < ROOM_MIN.saturating_add(bytes) {
+    match (Space { reserve: ROOM_MIN, ..disk }).shortfall(bytes) > 0 {
         true => Err(StateError::at(path, ErrorKind::StorageFull.into())),
         false => Ok(()),
     }
@@ -137,11 +136,7 @@ impl StateDir {
     /// Creates the directory (mode 0700, with parents) if it is missing, and locks it.
     pub fn open(path: impl Into<PathBuf>) -> Result<StateDir, StateError> {
         let path = path.into();
-        DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(&path)
-            .map_err(|e| StateError::at(&path, e))?;
+        private::create_dir_all(&path).map_err(|e| StateError::at(&path, e))?;
         let lock = take_lock(&path)?;
         Ok(StateDir { path, _lock: lock, writing: Mutex::new(()) })
     }
@@ -163,7 +158,7 @@ impl StateDir {
         let _one_at_a_time = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
         let target = self.path.join(name);
         let temporary = self.path.join(format!(".{name}.new"));
-        let result = replace(&self.path, &temporary, &target, bytes, mode, durability);
+        let result = replace(&temporary, &target, bytes, mode, durability);
         result.map_err(|e| {
             // Only the first error matters. If the file cannot be removed, the next write removes it.
             let _ = fs::remove_file(&temporary);
@@ -219,20 +214,17 @@ impl StateDir {
 /// permissions. Creates an empty file to find out. `true` if this file cannot be created.
 pub fn keeps_modes(dir: &Path) -> bool {
     let path = dir.join(format!(".{PROBE}-{}", std::process::id()));
-    let probe = || -> io::Result<u32> {
-        let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path)?;
-        let mode = file.metadata().map(|about| about.permissions().mode());
+    let probe = || -> io::Result<Option<u32>> {
+        let mode = private::exposed_mode(&private::create_new(&path)?);
         fs::remove_file(&path)?;
         mode
     };
-    probe().map_or(true, |mode| mode & 0o077 == 0)
+    !matches!(probe(), Ok(Some(_)))
 }
 
 fn take_lock(dir: &Path) -> Result<File, StateError> {
     let path = dir.join(LOCK);
-    let mut options = OpenOptions::new();
-    options.read(true).write(true).create(true).truncate(false).mode(0o600);
-    let opened = options.open(&path).map_err(|e| StateError::at(&path, e));
+    let opened = private::open_or_create(&path).map_err(|e| StateError::at(&path, e));
     let (mut file, writable) = match opened {
         // Locking needs no write access and works on any file or directory.
         Err(StateError::ReadOnly(_)) => {
@@ -241,7 +233,7 @@ fn take_lock(dir: &Path) -> Result<File, StateError> {
         }
         opened => (opened?, true),
     };
-    match file.try_lock() {
+    match os::lock::try_lock(&file) {
         Ok(()) => {}
         Err(TryLockError::WouldBlock) => {
             return Err(StateError::Held { path: dir.to_owned(), pid: pid_in(&mut file) });
@@ -252,7 +244,7 @@ fn take_lock(dir: &Path) -> Result<File, StateError> {
         // The pid is for the error message above. `runtime` also uses it to tell which daemons are dead. The old text
         // is overwritten, because this works even on a full disk.
         let pid = format!("{}\n", std::process::id());
-        let written = file.write_all_at(pid.as_bytes(), 0);
+        let written = file.write_all(pid.as_bytes());
         match written.and_then(|()| file.set_len(pid.len() as u64)) {
             Err(e) if !StateError::at(&path, e.kind().into()).takes_no_writes() => {
                 return Err(StateError::at(&path, e));
@@ -270,7 +262,6 @@ fn pid_in(file: &mut File) -> Option<u32> {
 }
 
 fn replace(
-    dir: &Path,
     temporary: &Path,
     target: &Path,
     bytes: &[u8],
@@ -282,20 +273,23 @@ fn replace(
         Err(e) if e.kind() != ErrorKind::NotFound => return Err(e),
         _ => {}
     }
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(temporary)?;
+    let mut file = access::create_new(temporary, mode)?;
     file.write_all(bytes)?;
     if durability == Durability::Synced {
         file.sync_all()?;
     }
-    fs::rename(temporary, target)?;
+    drop(file);
+    rename::replace(temporary, target)?;
     if durability == Durability::Synced {
-        sync_dir(&File::open(dir)?)?;
+        sync_dir_of(target)?;
     }
     Ok(())
 }
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::PermissionsExt;
+
     use super::*;
     use crate::store::tests::SmallDisk;
 

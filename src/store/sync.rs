@@ -4,16 +4,13 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
 use std::ops::Bound;
-use std::os::unix::fs::FileExt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use redb::backends::FileBackend;
 use redb::{BackendError, DatabaseError, StorageBackend};
-use rustix::fs::{FallocateFlags, fallocate};
-use rustix::io::Errno;
 
-pub(super) use crate::os::sync::{Disk, drop_cached, sync_data, sync_dir, sync_dir_of};
+use crate::os::sync::{clear_if_unreadable, sync_data};
 
 /// Bytes that this process has read from databases.
 static BYTES_READ: AtomicU64 = AtomicU64::new(0);
@@ -51,22 +48,13 @@ impl DatabaseFile {
     }
 }
 
-/// Makes a file readable again after a failed sync. Linux 7.3 has no content for blocks that ext4 could not allocate, and
-/// reads of them fail until the disk is mounted again. Here such blocks become holes, as after a restart. `writes`: the
-/// writes that the sync was for. Other blocks are left alone, and so is the first one, because it was there before.
+/// Makes a file readable again after a failed sync. `writes`: the writes that the sync was for. Other blocks are left alone,
+/// and so is the first one, because it was there before.
 fn make_readable(file: &File, writes: &BTreeMap<u64, u64>) {
     let mut content = [0; BLOCK as usize];
     for (offset, bytes) in writes {
         for block in (offset / BLOCK).max(1)..(offset + bytes).div_ceil(BLOCK) {
-            let read = file.read_at(&mut content, block * BLOCK);
-            if read.is_err_and(|error| Errno::from_io_error(&error) == Some(Errno::IO))
-                && let Err(error) = fallocate(
-                    file,
-                    FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE,
-                    block * BLOCK,
-                    BLOCK,
-                )
-            {
+            if let Err(error) = clear_if_unreadable(file, block * BLOCK, &mut content) {
                 return log::error!(
                     "cannot repair an unreadable block after a failed write: {error}"
                 );

@@ -1,25 +1,21 @@
 //! Files that a browser uploads in parts. They are in a hidden directory until they are complete.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, OpenOptions};
 use std::io::{self, ErrorKind};
-use std::os::unix::ffi::OsStringExt;
-use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use rustix::fs::{XattrFlags, fsetxattr, getxattr};
-
-use super::pieces::{Room, room};
+use crate::os::space::Space;
+use crate::os::sync::sync_dir_of;
+use crate::os::{File, Meta, Open, canonical, name, path_from, rename};
 use crate::pieces::names::{BadName, NAME_BYTES_MAX, portable, real};
 
 /// Maximum number of uploads at once.
 pub const UPLOADS_MAX: usize = 64;
 /// How long an upload may wait for its next part. After this time the upload is removed.
 pub const IDLE: Duration = Duration::from_secs(1_800);
-/// Bytes that stay free on the disk, as for downloads.
-const RESERVE_BYTES: u64 = 64 << 20;
 /// Maximum number of names that are tried for a file whose own name is taken.
 const NAMES_MAX: u32 = 10_000;
 /// An extended attribute of each uploaded file. It tells an untouched file from one that a person has changed, moved or
@@ -36,6 +32,9 @@ pub enum UploadError {
     /// The file cannot have this name on this machine.
     #[error("its name cannot be used here: {0}")]
     Name(#[from] BadName),
+    /// This operating system does not allow the name.
+    #[error("its name cannot be used here: {0}")]
+    Unsupported(#[from] name::Unsupported),
     /// There are too many uploads.
     #[error("the limit of {UPLOADS_MAX} concurrent uploads is reached")]
     TooMany,
@@ -129,25 +128,24 @@ impl Uploads {
     pub fn begin(&self, name: &str, bytes: u64, now: Instant) -> Result<UploadId, UploadError> {
         let dir = self.dir.as_ref().ok_or(UploadError::NoPlace)?;
         // The file must have a name with which it can be shared.
-        let name = PathBuf::from(std::ffi::OsString::from_vec(
-            real(&portable(name.as_bytes())?).into_owned(),
-        ));
+        let name = real(&portable(name.as_bytes())?).into_owned();
+        name::check(&name)?;
+        let name = path_from(&name).into_owned();
         fs::create_dir_all(&self.hidden).map_err(|source| disk(&self.hidden, source))?;
         let mut table = self.table();
         if table.running.len() >= UPLOADS_MAX {
             return Err(UploadError::TooMany);
         }
-        let Room { free, reserve } =
-            room(dir, RESERVE_BYTES).map_err(|source| disk(dir, source))?;
+        let space = Space::at(dir).map_err(|source| disk(dir, source))?;
         let promised = table.running.values().map(|other| other.bytes - other.received);
-        let free = free.saturating_sub(reserve).saturating_sub(promised.sum());
+        let free = space.usable().saturating_sub(promised.sum());
         if bytes > free {
             return Err(UploadError::NoRoom { bytes, free, dir: dir.clone() });
         }
         table.last += 1;
         let (id, part) = (table.last, self.part(table.last));
         let file = OpenOptions::new().write(true).create_new(true).open(&part);
-        let file = Arc::new(file.map_err(|source| disk(&part, source))?);
+        let file = Arc::new(File::from(file.map_err(|source| disk(&part, source))?));
         table.running.insert(id, Upload { file, name, bytes, received: 0, used: now });
         Ok(id)
     }
@@ -172,7 +170,7 @@ impl Uploads {
             upload.used = now;
             Arc::clone(&upload.file)
         };
-        file.write_all_at(part, at).map_err(|source| disk(&self.part(id), source))?;
+        file.write_at(part, at).map_err(|source| disk(&self.part(id), source))?;
         let mut table = self.table();
         let upload = table.running.get_mut(&id).ok_or(UploadError::Gone)?;
         upload.received = upload.received.max(end);
@@ -194,12 +192,12 @@ impl Uploads {
         let part = self.part(id);
         file.sync_all().map_err(|source| disk(&part, source))?;
         let path = free_name(dir, &name).map_err(|source| disk(&dir.join(&name), source))?;
-        let marked = mark_of(&path, &file)
-            .and_then(|mark| Ok(fsetxattr(&*file, MARK, mark.as_bytes(), XattrFlags::empty())?));
+        let marked =
+            mark_of(&path, &file).and_then(|mark| file.set_attribute(MARK, mark.as_bytes()));
         if let Err(error) = marked {
             log::debug!("{} will not be deleted when it is forgotten: {error}", path.display());
         }
-        if let Err(source) = fs::rename(&part, &path) {
+        if let Err(source) = rename::replace(&part, &path) {
             // The name was reserved with an empty file.
             if let Err(error) = fs::remove_file(&path) {
                 log::warn!("cannot remove the empty file {}: {error}", path.display());
@@ -207,8 +205,7 @@ impl Uploads {
             return Err(disk(&path, source));
         }
         self.table().running.remove(&id);
-        let synced = File::open(dir).and_then(|dir| dir.sync_all());
-        synced.map_err(|source| disk(&path, source))?;
+        sync_dir_of(&path).map_err(|source| disk(&path, source))?;
         Ok(path)
     }
 
@@ -217,12 +214,10 @@ impl Uploads {
     pub fn is_untouched(&self, path: &Path) -> bool {
         let same = |dir: &Path, parent: &Path| {
             let mut mark = [0; MARK_BYTES_MAX];
-            let found = getxattr(path, MARK, &mut mark)?;
-            let in_place = fs::symlink_metadata(path)?.is_file()
-                && parent.canonicalize()? == dir.canonicalize()?;
-            io::Result::Ok(
-                in_place && mark[..found] == *mark_of(path, &File::open(path)?)?.as_bytes(),
-            )
+            let file = File::open(path, Open::Read)?;
+            let found = file.attribute(MARK, &mut mark)?;
+            let in_place = canonical(parent)? == canonical(dir)?;
+            io::Result::Ok(in_place && mark[..found] == *mark_of(path, &file)?.as_bytes())
         };
         let places = self.dir.as_deref().zip(path.parent());
         places.is_some_and(|(dir, parent)| same(dir, parent).unwrap_or(false))
@@ -256,8 +251,8 @@ impl Uploads {
 
 /// A text that identifies an untouched file: its name, its inode, and the time of the last write.
 fn mark_of(path: &Path, file: &File) -> io::Result<String> {
-    let (meta, name) = (file.metadata()?, path.file_name().unwrap_or_default());
-    let (inode, at, ns) = (meta.ino(), meta.mtime(), meta.mtime_nsec());
+    let Meta { inode, modified: (at, ns), .. } = file.meta()?;
+    let name = path.file_name().unwrap_or_default();
     Ok(format!("{inode} {at}.{ns} {}", name.display()))
 }
 
@@ -292,6 +287,8 @@ fn free_name(dir: &Path, name: &Path) -> io::Result<PathBuf> {
 
 #[cfg(test)]
 mod tests {
+    use rustix::fs::{XattrFlags, fsetxattr, getxattr};
+
     use super::*;
 
     fn names(dir: &Path) -> Vec<String> {
@@ -340,11 +337,11 @@ mod tests {
         }
         assert!([&same, &changed, &renamed, &moved].iter().all(|path| uploads.is_untouched(path)));
         let (copy, mark) =
-            (dir.path().join("copy/same"), mark_of(&same, &File::open(&same).unwrap()));
+            (dir.path().join("copy/same"), mark_of(&same, &File::open(&same, Open::Read).unwrap()));
         fs::create_dir(dir.path().join("copy")).unwrap();
         fs::copy(&same, &copy).unwrap();
         // `cp -a` copies the mark, too.
-        let of = File::open(&copy).unwrap();
+        let of = fs::File::open(&copy).unwrap();
         fsetxattr(&of, MARK, mark.unwrap().as_bytes(), XattrFlags::empty()).unwrap();
         fs::write(&changed, "abd").unwrap();
         fs::rename(&renamed, dir.path().join("mine")).unwrap();

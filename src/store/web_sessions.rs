@@ -7,7 +7,7 @@ use std::io::{self, ErrorKind, Read};
 use serde::{Deserialize, Serialize};
 
 use super::state_dir::{Durability, StateDir, StateError};
-use super::sync::sync_dir;
+use crate::os::sync::sync_dir_of;
 
 /// The name of the file in the state directory.
 pub const WEB_SESSIONS_FILE: &str = "web-sessions.json";
@@ -82,6 +82,6 @@ impl WebSessions {
             return Ok(());
         }
         let removed = std::fs::remove_file(&path);
-        removed.and_then(|()| sync_dir(&File::open(state.path())?)).map_err(|_| error)
+        removed.and_then(|()| sync_dir_of(&path)).map_err(|_| error)
     }
 }

@@ -1,13 +1,13 @@
 //! Converts the folder names and paths that users type to those of the API.
 
 use std::io::ErrorKind;
-use std::os::unix::ffi::OsStrExt;
-use std::path::{Component, Path, PathBuf};
+use std::path::{Component, Path, PathBuf, is_separator};
 
 use crate::api::folders::{Folder, FolderLookupError, Folders, find};
 use crate::cli::client::Client;
 use crate::cli::error::CliError;
-use crate::pieces::names::portable_path;
+use crate::os::canonical;
+use crate::store::paths::to_text;
 use crate::text::program::KITH;
 
 /// The reason to give when the daemon has changed a directory and this process does not see the change.
@@ -49,7 +49,7 @@ pub fn name_or_path(client: &Client, text: &str) -> Result<String, CliError> {
 
 /// The API's text for a path, which need not exist. A folder's name stands for its root, unless the path is in a folder.
 pub fn path_or_name(client: &Client, path: &Path) -> Result<String, CliError> {
-    let Some(name) = path.to_str().filter(|text| !text.contains('/')) else {
+    let Some(name) = path.to_str().filter(|text| !text.contains(is_separator)) else {
         return absolute(path);
     };
     let folders = list(client)?;
@@ -87,7 +87,7 @@ fn spellings(path: &Path) -> Vec<PathBuf> {
     let Ok(typed) = std::path::absolute(path) else { return Vec::new() };
     let resolved = typed
         .ancestors()
-        .find_map(|above| Some(above.canonicalize().ok()?.join(typed.strip_prefix(above).ok()?)));
+        .find_map(|above| Some(canonical(above).ok()?.join(typed.strip_prefix(above).ok()?)));
     let mut all: Vec<PathBuf> = resolved.into_iter().chain([typed.clone()]).collect();
     all.retain(|path| path.components().all(|part| part != Component::ParentDir));
     all
@@ -110,8 +110,9 @@ pub fn absolute(path: &Path) -> Result<String, CliError> {
         .map_err(|error| CliError::usage(what, &error.to_string(), "give a directory"))?;
     match whole.to_str() {
         Some(text) => Ok(text.to_owned()),
-        None => portable_path(whole.as_os_str().as_bytes())
-            .map_err(|error| CliError::usage(what, &error.to_string(), "rename it")),
+        None => {
+            to_text(&whole).map_err(|error| CliError::usage(what, &error.to_string(), "rename it"))
+        }
     }
 }
 

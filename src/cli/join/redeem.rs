@@ -1,8 +1,6 @@
 //! Redeems an invitation to a network with a member list. The invitation is checked before anything is written. The
 //! node's key is saved before the invitation is used, so an interrupted join can be repeated.
 
-use std::fs;
-use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -106,8 +104,7 @@ impl NodeKey {
     }
 
     fn owns_state_dir(&self) -> bool {
-        let owner = self.state_dir.as_ref().and_then(|dir| fs::metadata(dir).ok());
-        owner.is_some_and(|owner| owner.uid() == crate::os::processes::user_id())
+        self.state_dir.as_deref().is_some_and(crate::os::ownership::is_mine)
     }
 
     fn save(&self) -> Result<(), CliError> {

@@ -1,5 +1,6 @@
 //! The implementation for Linux.
 
 // Files and directories.
+pub(crate) mod fs;
 
 // Processes, services and the network.

@@ -3,5 +3,6 @@
 #![allow(unsafe_code)]
 
 // Files and directories.
+pub(crate) mod fs;
 
 // Processes, services and the network.

@@ -5,16 +5,14 @@
 
 mod zip;
 
-use std::fs::{self, File, Metadata, OpenOptions};
-use std::io::{self, ErrorKind, Read};
-use std::os::unix::ffi::{OsStrExt, OsStringExt};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use crc32fast::Hasher;
-use rustix::fs::{Access, OFlags, access};
 
 use crate::folders::OWN_DIRECTORY;
+use crate::os::{File, FileType, Meta, Open, name, path_bytes};
 
 /// Maximum number of files and directories in an archive, and maximum length of all their paths in bytes. Both are
 /// limited because the paths are kept in memory.
@@ -42,12 +40,8 @@ struct Stamp {
 }
 
 impl Stamp {
-    fn of(meta: &Metadata) -> Stamp {
-        Stamp {
-            inode: (meta.dev(), meta.ino()),
-            bytes: meta.len(),
-            modified: (meta.mtime(), meta.mtime_nsec()),
-        }
+    fn of(meta: &Meta) -> Stamp {
+        Stamp { inode: meta.id(), bytes: meta.bytes, modified: meta.modified }
     }
 }
 
@@ -64,6 +58,7 @@ struct Member {
 #[derive(Debug)]
 struct Reading {
     file: File,
+    offset: u64,
     left: u64,
     checksum: Hasher,
 }
@@ -177,10 +172,9 @@ impl Reading {
         self.left -= u64::from(bytes);
         chunk.extend(zip::block_header(bytes, self.left == 0));
         let begin = chunk.len();
-        let read = (&mut self.file).take(bytes.into()).read_to_end(chunk)?;
-        if read < usize::from(bytes) {
-            return Err(ErrorKind::UnexpectedEof.into());
-        }
+        chunk.resize(begin + usize::from(bytes), 0);
+        self.file.read_at(&mut chunk[begin..], self.offset)?;
+        self.offset += u64::from(bytes);
         self.checksum.update(&chunk[begin..]);
         Ok(self.left == 0)
     }
@@ -189,17 +183,14 @@ impl Reading {
 impl Member {
     /// Opens the file. Fails if the file has changed since the archive began.
     fn open(&self, parent: &Path) -> io::Result<Reading> {
-        // If a pipe has replaced the file, opening it must not wait for the pipe's other end.
-        let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed();
-        let path = parent.join(std::ffi::OsStr::from_bytes(&self.entry.name));
-        let file = OpenOptions::new().read(true).custom_flags(flags).open(path);
+        let file = File::open(&name::join(parent, &self.entry.name), Open::Read);
         let file = file.map_err(|error| self.broken(&error))?;
         self.check(&file)?;
-        Ok(Reading { file, left: self.entry.bytes, checksum: Hasher::new() })
+        Ok(Reading { file, offset: 0, left: self.entry.bytes, checksum: Hasher::new() })
     }
 
     fn check(&self, file: &File) -> io::Result<()> {
-        let stamp = Stamp::of(&file.metadata().map_err(|error| self.broken(&error))?);
+        let stamp = Stamp::of(&file.meta().map_err(|error| self.broken(&error))?);
         match self.content {
             Content::File(before) if before == stamp => Ok(()),
             _ => Err(self.broken(&io::Error::other("the file changed during the download"))),
@@ -216,17 +207,17 @@ impl Member {
 /// The directory and everything in it, sorted by name. Links are not followed.
 fn members_of(dir: &Path) -> io::Result<Vec<Member>> {
     let (mut members, mut paths_bytes) = (Vec::new(), 0);
-    let name = dir.file_name().unwrap_or_default().as_bytes().to_vec();
+    let name = path_bytes(dir.file_name().unwrap_or_default().as_ref()).to_vec();
     let mut waiting = vec![(dir.to_path_buf(), name)];
     while let Some((path, name)) = waiting.pop() {
         let named =
             |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
-        let meta = fs::symlink_metadata(&path).map_err(named)?;
+        let meta = Meta::of_path(&path).map_err(named)?;
         let Some(member) = member(&path, &meta, name.clone()).map_err(named)? else { continue };
         if meta.is_dir() {
             let inside = |entry: io::Result<fs::DirEntry>| {
                 let file = entry?.file_name();
-                let name = [&name, b"/".as_slice(), file.as_bytes()].concat();
+                let name = [&name, b"/".as_slice(), file.as_encoded_bytes()].concat();
                 Ok((path.join(file), name))
             };
             let entries = fs::read_dir(&path).map_err(named)?.take(ENTRIES_MAX + 1).map(inside);
@@ -248,30 +239,36 @@ fn members_of(dir: &Path) -> io::Result<Vec<Member>> {
     Ok(members)
 }
 
-fn member(path: &Path, meta: &Metadata, mut name: Vec<u8>) -> io::Result<Option<Member>> {
+fn member(path: &Path, meta: &Meta, mut name: Vec<u8>) -> io::Result<Option<Member>> {
     let (content, bytes) = if meta.is_dir() {
         name.push(b'/');
         (Content::Directory, 0)
-    } else if meta.is_symlink() {
-        let target = fs::read_link(path)?.into_os_string().into_vec();
+    } else if meta.is_link() {
+        let target = fs::read_link(path)?.into_os_string().into_encoded_bytes();
         let bytes = target.len() as u64;
         (Content::Link(target), bytes)
     } else if meta.is_file() {
         // An unreadable file causes an error here, before the archive begins.
-        access(path, Access::READ_OK)?;
-        (Content::File(Stamp::of(meta)), meta.len())
+        File::open(path, Open::Read)?;
+        (Content::File(Stamp::of(meta)), meta.bytes)
     } else {
         return Ok(None);
     };
     // Removes setuid, setgid and the sticky bit, which must not take effect on another machine.
-    let mode = meta.mode() & !0o7000;
-    let entry = zip::Entry { name, bytes, modified_s: meta.mtime(), mode };
+    let mode = meta.mode & 0o777
+        | match meta.kind {
+            FileType::Directory => zip::DIRECTORY,
+            FileType::Link => zip::LINK,
+            FileType::File | FileType::Special => zip::REGULAR,
+        };
+    let entry = zip::Entry { name, bytes, modified_s: meta.modified.0, mode };
     Ok(Some(Member { entry, content, offset: 0, checksum: 0 }))
 }
 
 #[cfg(test)]
 mod tests {
-    use std::os::unix::fs::{PermissionsExt, symlink};
+    use std::fs::File;
+    use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
     use std::process::Command;
 
     use super::*;

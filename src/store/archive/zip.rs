@@ -5,8 +5,13 @@
 //! written as uncompressed deflate blocks (RFC 1951, section 3.2.4). That keeps the archive's length known in advance.
 //! The `zip` crate cannot write these: it has no deflate level 0, and its streamed stored entries have that trailer.
 
-use rustix::fs::FileType;
 use time::OffsetDateTime;
+
+/// The types of entries in [`Entry::mode`], as on Unix.
+pub(super) const DIRECTORY: u32 = 0o040_000;
+pub(super) const REGULAR: u32 = 0o100_000;
+pub(super) const LINK: u32 = 0o120_000;
+const TYPE_BITS: u32 = 0o170_000;
 
 /// The version of the format that a reader must support, without and with zip64. Large files and large archives need
 /// zip64.
@@ -92,7 +97,7 @@ impl Entry {
     /// Whether the content is written as deflate blocks and followed by a trailer. Otherwise it is stored, and its
     /// checksum is in the header.
     pub(super) fn is_streamed(&self) -> bool {
-        self.bytes > 0 && FileType::from_raw_mode(self.mode) == FileType::RegularFile
+        self.bytes > 0 && self.mode & TYPE_BITS == REGULAR
     }
 
     /// The length of the content in the archive.

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use redb::StorageBackend;
@@ -17,7 +16,7 @@ pub(super) struct Overlay(Mutex<Layers>);
 
 #[derive(Debug)]
 struct Layers {
-    file: Option<File>,
+    file: Option<crate::os::File>,
     /// Only this many bytes at the beginning of the file are still read. Truncating the overlay can lower this number.
     file_len: u64,
     len: u64,
@@ -29,7 +28,12 @@ impl Overlay {
     /// An overlay over a file. Without a file, the overlay is empty.
     pub fn new(file: Option<File>) -> io::Result<Overlay> {
         let len = file.as_ref().map_or(Ok(0), |file| file.metadata().map(|about| about.len()))?;
-        Ok(Overlay(Mutex::new(Layers { file, file_len: len, len, blocks: BTreeMap::new() })))
+        Ok(Overlay(Mutex::new(Layers {
+            file: file.map(Into::into),
+            file_len: len,
+            len,
+            blocks: BTreeMap::new(),
+        })))
     }
 
     fn layers(&self) -> MutexGuard<'_, Layers> {
@@ -47,7 +51,7 @@ impl Layers {
         let start = number * BLOCK;
         let there = self.file_len.saturating_sub(start).min(BLOCK) as usize;
         if let Some(file) = &self.file {
-            file.read_exact_at(&mut block[..there], start)?;
+            file.read_at(&mut block[..there], start)?;
         }
         Ok(block)
     }
@@ -126,6 +130,8 @@ impl StorageBackend for Overlay {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::FileExt;
+
     use super::*;
 
     #[test]

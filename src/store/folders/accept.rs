@@ -7,9 +7,9 @@ use super::admin::unusable;
 use super::guard::{marker_text, read_marker};
 use super::tables::{Folder, Item};
 use super::{AddError, FolderStore, NewFolder};
-use crate::folders::sharing::{Offer, directory_name};
+use crate::folders::sharing::{FALLBACK_NAME, Offer, directory_name};
 use crate::folders::{FolderId, FolderKey};
-use crate::os::{Dir, unless_gone};
+use crate::os::{Dir, name, unless_gone};
 use crate::store::database::encode;
 
 /// Maximum number of names that are tried for a new directory.
@@ -39,7 +39,9 @@ impl FolderStore {
     ) -> Result<Folder, AddError> {
         let path = match to {
             Destination::Below(parent) => {
-                self.free_directory(parent, directory_name(&offer.name))?
+                let name = directory_name(&offer.name);
+                let usable = name::check(name.as_bytes()).is_ok();
+                self.free_directory(parent, if usable { name } else { FALLBACK_NAME })?
             }
             Destination::At { path, merge } => {
                 if !merge

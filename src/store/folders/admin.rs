@@ -14,9 +14,10 @@ use crate::folders::scan::Conditions;
 use crate::folders::state::FolderState;
 use crate::folders::status::Stop;
 use crate::folders::{FOLDERS_MAX, FolderId, FolderKey};
-use crate::os::{Dir, path_bytes, unless_gone};
-use crate::pieces::names::{check_path, portable_path};
+use crate::os::{Dir, canonical, path_bytes, rename, unless_gone};
+use crate::pieces::names::check_path;
 use crate::store::database::{DbError, encode};
+use crate::store::paths;
 use crate::store::unix_ms;
 
 /// Maximum number of excluded paths of a folder.
@@ -134,7 +135,7 @@ impl FolderStore {
         if new.create {
             std::fs::create_dir_all(&path).map_err(unusable(&path))?;
         }
-        let path = path.canonicalize().map_err(|error| {
+        let path = canonical(&path).map_err(|error| {
             if error.kind() == ErrorKind::NotFound {
                 AddError::Missing(path.clone())
             } else {
@@ -248,7 +249,7 @@ impl FolderStore {
             }
         }
         let (root, site) = containing(&path).ok_or_else(unknown)?;
-        let inside = portable_path(path_bytes(path.strip_prefix(root).map_err(|_| unknown())?))
+        let inside = paths::shared(path.strip_prefix(root).map_err(|_| unknown())?)
             .map_err(|_| AddError::BadPath)?;
         if !inside.is_empty()
             && (check_path(&inside).is_err()
@@ -272,17 +273,15 @@ impl FolderStore {
         let from = resolved(&site.root);
         let target = unless_gone(Dir::open(&to, &self.0.shared.faults)).map_err(unusable(&to))?;
         let marker = target.as_ref().map(read_marker).transpose().map_err(unusable(&to))?.flatten();
+        let exists = target.is_some();
+        drop(target);
         let renames = marker != Some(marker_text(id));
         if renames {
             if site.open_marked().is_err() {
-                return Err(if target.is_some() {
-                    AddError::Occupied(to)
-                } else {
-                    AddError::Missing(to)
-                });
+                return Err(if exists { AddError::Occupied(to) } else { AddError::Missing(to) });
             }
             // This replaces an empty directory, and fails for anything else.
-            std::fs::rename(&from, &to).map_err(|error| match error.kind() {
+            rename::replace(&from, &to).map_err(|error| match error.kind() {
                 ErrorKind::CrossesDevices => AddError::OtherDisk,
                 ErrorKind::DirectoryNotEmpty
                 | ErrorKind::AlreadyExists
@@ -296,7 +295,7 @@ impl FolderStore {
             site.tables().put_folder(&folder, &[(Item::Age, encode(&site.age_ms()))])
         {
             if renames {
-                std::fs::rename(&to, &from).map_err(unusable(&from))?;
+                rename::replace(&to, &from).map_err(unusable(&from))?;
             }
             return Err(error.into());
         }

@@ -16,9 +16,10 @@ use crate::folders::filter::{Filter, RULES_BYTES_MAX, RULES_FILE, Rules};
 use crate::folders::scan::Conditions;
 use crate::folders::status::{PATHS_SHOWN, Stop};
 use crate::folders::{FolderId, OWN_DIRECTORY};
-use crate::os::{Dir, FileSystem, FileType, Meta, is_gone, path_bytes, unless_gone};
+use crate::os::{Dir, FileSystem, FileType, Meta, canonical, is_gone, unless_gone};
 use crate::pieces::names::{check_path, portable_path, real};
 use crate::store::database::DbError;
+use crate::store::paths;
 use crate::store::pieces::place::split;
 use crate::store::unix_ms;
 
@@ -232,7 +233,7 @@ pub(super) fn link_to_rules(target: &[u8]) -> Option<String> {
 pub(super) fn resolved(path: &Path) -> PathBuf {
     let existing = path
         .ancestors()
-        .find_map(|above| Some((above.canonicalize().ok()?, path.strip_prefix(above).ok()?)));
+        .find_map(|above| Some((canonical(above).ok()?, path.strip_prefix(above).ok()?)));
     existing.map_or_else(
         || path.to_owned(),
         |(above, rest)| above.components().chain(rest.components()).collect(),
@@ -367,7 +368,7 @@ impl Site {
         let inside = forms.flatten().flat_map(|path| {
             roots
                 .iter()
-                .filter_map(|root| portable_path(path_bytes(path.strip_prefix(root).ok()?)).ok())
+                .filter_map(|root| paths::shared(path.strip_prefix(root).ok()?).ok())
                 .collect::<Vec<String>>()
         });
         inside.map(|path| path.to_ascii_lowercase()).collect()

@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 
 use crate::folders::entry::{Content, Kind};
 use crate::folders::layout::{HASH_BYTES, Part};
-use crate::os::{Dir, File, FileType, Meta};
+use crate::os::{CAPABILITIES, Dir, File, FileType, Meta};
 use crate::pieces::sha256::{Hasher, Method};
 use crate::wire::bounded::Text;
 
@@ -90,6 +90,7 @@ pub(super) fn content(file: &File, bytes: u64) -> io::Result<(Content, Vec<u8>)>
 pub(super) fn kind_of(dir: &Dir, name: &[u8], meta: &Meta) -> io::Result<Option<Kind>> {
     Ok(match meta.kind {
         FileType::Directory => Some(Kind::Directory),
+        FileType::Link if !CAPABILITIES.links => None,
         FileType::Link => {
             let target = String::from_utf8(dir.read_link(name)?)
                 .ok()

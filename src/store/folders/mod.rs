@@ -63,15 +63,16 @@ use crate::folders::{FolderId, OWN_DIRECTORY};
 use crate::mesh::NodeId;
 pub use crate::os::watch::Notices;
 use crate::os::watch::Watcher;
-use crate::os::{Faults, is_gone, path_bytes, path_from};
+use crate::os::{Faults, is_gone, path_from};
 use crate::pieces::frame::Reject;
-use crate::pieces::names::{check_path, portable_path};
+use crate::pieces::names::check_path;
 use crate::pieces::sha256::{self, Method};
+use crate::store::paths;
 
 impl Folder {
     /// The directory of the folder.
     pub fn root(&self) -> PathBuf {
-        path_from(&self.root).to_owned()
+        path_from(&self.root).into_owned()
     }
 }
 
@@ -200,15 +201,15 @@ impl FolderStore {
 
     /// The changes that the system has reported since the last call, as events for the core. This does not block.
     pub fn take_notices(&self) -> Vec<Event> {
-        let Notices { paths, lost } = self.0.shared.watcher.take();
+        let Notices { paths: changed, lost } = self.0.shared.watcher.take();
         let noticed = |site: Arc<Site>| {
             let mut found = Vec::new();
             let mut rescan = lost;
-            for (file, change) in paths
+            for (file, change) in changed
                 .range(site.root.clone()..)
                 .take_while(|(file, _)| file.starts_with(&site.root))
             {
-                let inside = portable_path(path_bytes(file.strip_prefix(&site.root).ok()?)).ok();
+                let inside = paths::shared(file.strip_prefix(&site.root).ok()?).ok();
                 match inside.filter(|path| check_path(path).is_ok() && path != OWN_DIRECTORY) {
                     Some(path) => found.push((
                         path.into(),

@@ -11,7 +11,7 @@ use crate::folders::OWN_DIRECTORY;
 use crate::folders::index::is_within;
 use crate::folders::scan::Conditions;
 use crate::folders::status::{HoldReason, Stop};
-use crate::os::{Dir, FileSystem, is_gone, unless_gone};
+use crate::os::{CAPABILITIES, Dir, FileSystem, is_gone, unless_gone};
 use crate::pieces::names::real;
 use crate::store::book_db::BOOK_FILE;
 use crate::store::identity::KEY_FILE;
@@ -23,7 +23,7 @@ pub(super) struct Abilities {
     pub modes: bool,
     /// Whether it stores dates as they are set.
     pub dates: bool,
-    /// Whether it distinguishes names that differ only in case.
+    /// Whether a file only answers to its exact name, and not to another case, Unicode form or 8.3 alias.
     pub case: bool,
     /// Whether all changes on it cause notifications.
     pub notifies: bool,
@@ -34,9 +34,9 @@ impl Abilities {
     fn of(file_system: FileSystem) -> Abilities {
         let native = file_system == FileSystem::Native;
         Abilities {
-            modes: native,
+            modes: native && CAPABILITIES.modes,
             dates: native,
-            case: native,
+            case: native && !CAPABILITIES.aliases,
             notifies: file_system != FileSystem::Remote,
         }
     }
@@ -46,7 +46,8 @@ impl Abilities {
     fn test(root: &Dir, file_system: FileSystem) -> io::Result<Abilities> {
         const DATE_NS: i64 = 1_234_567_890_123_456_789;
         let own = root.child(OWN_DIRECTORY.as_bytes())?;
-        let case = unless_gone(own.stat(&MARKER.to_ascii_uppercase()))?.is_none();
+        let case =
+            !CAPABILITIES.aliases && unless_gone(own.stat(&MARKER.to_ascii_uppercase()))?.is_none();
         let assumed = Abilities { case, ..Abilities::of(file_system) };
         if file_system == FileSystem::Native {
             return Ok(assumed);
@@ -107,8 +108,9 @@ pub(super) fn holds_state(dir: &Dir) -> io::Result<bool> {
     Ok(has(BOOK_FILE)? && (has(KEY_FILE)? || has("control.token")?))
 }
 
-pub(super) const CASE_CLASH: &str =
-    "its name differs only in case from another, and this file system is case-insensitive";
+pub(super) const CASE_CLASH: &str = "its name differs only in case from another, or is its 8.3 short name, and this file system is case-insensitive";
+pub(super) const NO_LINKS: &str =
+    "symbolic links and junctions are not synced on this operating system";
 
 impl<'a> Root<'a> {
     pub fn open(site: &'a Site) -> Result<Root<'a>, Stop> {

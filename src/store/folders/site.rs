@@ -17,10 +17,11 @@ use super::tables::{Change, Folder, Item, Tables};
 use crate::folders::state::FolderState;
 use crate::folders::{FolderId, OWN_DIRECTORY};
 use crate::os::watch::Watcher;
-use crate::os::{Dir, Faults, path_from};
-use crate::pieces::names::{real, real_path};
+use crate::os::{Dir, Faults};
+use crate::pieces::names::real;
 use crate::store::boot_ms;
 use crate::store::database::{DbError, encode};
+use crate::store::paths;
 
 /// The user's choices for a folder on this machine.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -121,11 +122,7 @@ impl Site {
 
     /// The absolute path of a path in the folder.
     pub fn path(&self, path: &str) -> PathBuf {
-        if path.is_empty() {
-            self.root.clone()
-        } else {
-            self.root.join(path_from(&real_path(path)))
-        }
+        paths::below(&self.root, path)
     }
 
     /// Opens the root, without checking that it is this folder.

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use crate::os::name;
+
 /// Maximum number of files in the list.
 const NAMED_MAX: usize = 100;
 
@@ -51,8 +53,10 @@ impl Skipped {
 
     /// The path of each file, relative to the root, and why the file is not shared.
     pub fn all(&self, root: &Path) -> Vec<(String, String)> {
-        let below =
-            |path: &PathBuf| path.strip_prefix(root).unwrap_or(path).to_string_lossy().into_owned();
+        let below = |path: &PathBuf| {
+            String::from_utf8_lossy(&name::of_relative(path.strip_prefix(root).unwrap_or(path)))
+                .into_owned()
+        };
         self.table().files.iter().map(|(path, (why, _))| (below(path), why.clone())).collect()
     }
 }

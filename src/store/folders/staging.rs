@@ -19,6 +19,7 @@ use crate::folders::index::{FolderPath, Row};
 use crate::folders::layout::Part;
 use crate::folders::{FolderId, OWN_DIRECTORY};
 use crate::os::{Dir, File, unless_gone};
+use crate::store::paths;
 
 /// The directory in `.kith` with files that are not whole yet, or are being replaced.
 pub(super) const NEW: &str = "new";
@@ -90,6 +91,7 @@ impl<'a> Staging<'a> {
     /// Prepares to fetch new content, and returns the parts that are not on this disk.
     pub fn prepare(&self, path: &FolderPath, content: Content) -> io::Result<Vec<Part>> {
         let site = self.site;
+        paths::check_creatable(path)?;
         self.dir()?;
         let sources = site.tables().sources(&site.id, &content.hash).map_err(io::Error::other)?;
         let partial = site.partials.begin(path, content, History(site).claims(&sources, content));
@@ -146,11 +148,12 @@ impl<'a> Staging<'a> {
             .iter()
             .map(|piece| u64::from(content.part_bytes(Part::Piece(*piece))))
             .sum();
-        // Overwriting what an earlier attempt wrote takes no space. Overwriting a reflink does.
-        let needed = if was_there {
-            missing.min(content.bytes.saturating_sub(file.meta()?.allocated))
-        } else {
+        // Overwriting what an earlier attempt wrote, or what the disk has allocated at once, takes no space. Overwriting a
+        // reflink does.
+        let needed = if is_old && !was_there {
             missing
+        } else {
+            missing.min(content.bytes.saturating_sub(file.meta()?.allocated))
         };
         History(site).make_room(dir, needed, site.partials.promised())?;
         partial.promise(needed)?;

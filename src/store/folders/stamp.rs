@@ -1,9 +1,10 @@
 //! Tells from metadata whether a file has changed.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use crate::folders::index::{Stamp, fnv1a};
-use crate::os::Meta;
+use crate::os::{CAPABILITIES, Meta};
 
 /// The stamp of every directory.
 pub(super) const DIRECTORY: Stamp = Stamp(1);
@@ -36,11 +37,12 @@ pub(super) fn stamp_of_placed(before: &Meta, now: Option<Meta>) -> Stamp {
     now.filter(|now| is_as_it_was(before, now)).map_or(CHANGED, |now| stamp(&now))
 }
 
-/// Whether a date on the disk may be `exact_ns`, rounded to whole seconds.
-pub(super) fn is_rounded(meta: &Meta, exact_ns: i64) -> bool {
-    meta.modified.1 == 0
-        && meta.changed.1 == 0
-        && u128::from(meta.modified_ns().abs_diff(exact_ns)) < COARSE_STEP.as_nanos()
+/// The exact dates that the disk may have rounded to the date of this file.
+pub(super) fn unrounded(meta: &Meta) -> RangeInclusive<i64> {
+    let coarse = meta.modified.1 == 0 && meta.changed.1 == 0;
+    let step = if coarse { COARSE_STEP.as_nanos() as u64 } else { CAPABILITIES.time_step_ns };
+    meta.modified_ns().saturating_sub_unsigned(step - 1)
+        ..=meta.modified_ns().saturating_add_unsigned(step - 1)
 }
 
 /// How long ago a time was. A time in the future comes from another clock and counts as long ago.

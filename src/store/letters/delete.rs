@@ -15,9 +15,9 @@ use super::tables::{IN_LETTERS, IN_NAMES, OUT_IDS, OUT_ROWS, RedbResult, number,
 use super::{LETTERS, LetterStore};
 use crate::mail::LetterId;
 use crate::mesh::NodeId;
+use crate::os::sync::sync_dir_of;
 use crate::store::database::DbError;
 use crate::store::state_dir::{StateError, check_room};
-use crate::store::sync::sync_dir_of;
 
 /// Maximum number of letters of one conversation that are deleted in one transaction.
 const DELETED_MAX: usize = 4096;
@@ -103,7 +103,7 @@ impl LetterStore {
         // Waits until nobody reads the old file. The next use opens the new one.
         let mut current = self.0.database.write().unwrap_or_else(PoisonError::into_inner);
         current.database = None;
-        let replaced = fs::rename(&new, path).and_then(|()| sync_dir_of(path));
+        let replaced = crate::os::rename::replace(&new, path).and_then(|()| sync_dir_of(path));
         replaced.map_err(|error| StateError::at(path, error))?;
         match fs::remove_file(&mark) {
             Err(error) if error.kind() != NotFound => Err(StateError::at(&mark, error).into()),

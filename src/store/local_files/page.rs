@@ -10,7 +10,7 @@ use data_encoding::HEXLOWER;
 
 use crate::folders::OWN_DIRECTORY;
 use crate::folders::filter::TEMPORARY_PREFIX;
-use crate::os::{Dir, Faults, FileType, Meta, path_bytes, path_from, unless_gone};
+use crate::os::{Dir, Faults, FileType, Meta, name, unless_gone};
 use crate::pieces::names;
 
 /// An entry's place in the listing: directories first, then by name, ignoring case.
@@ -105,7 +105,7 @@ pub fn read(root: &Path, parts: &[String], selection: &Selection) -> io::Result<
     for entry in fs::read_dir(&path)? {
         let entry = entry?;
         let Some(kind) = unless_gone(entry.file_type())? else { continue };
-        let name = path_bytes(entry.file_name().as_ref()).to_vec();
+        let name = name::of_relative(entry.file_name().as_ref()).into_owned();
         if is_internal(&name) || !(kind.is_file() || kind.is_dir() || kind.is_symlink()) {
             continue;
         }
@@ -127,7 +127,7 @@ pub fn read(root: &Path, parts: &[String], selection: &Selection) -> io::Result<
     for position in first.into_sorted_vec() {
         // Asks the open directory, so a link that has replaced `path` meanwhile reveals no entry outside the folder.
         if let Some(meta) = unless_gone(dir.stat(&position.name))? {
-            entries.extend(Entry::new(path.join(path_from(&position.name)), &meta));
+            entries.extend(Entry::new(name::join(&path, &position.name), &meta));
         }
     }
     Ok(Page { entries, total, next })
@@ -143,7 +143,7 @@ fn open(root: &Path, parts: &[String]) -> io::Result<(Dir, PathBuf)> {
             return Err(ErrorKind::NotFound.into());
         }
         dir = dir.child(&name)?;
-        path.push(path_from(&name));
+        path = name::join(&path, &name);
     }
     Ok((dir, path))
 }

@@ -1,20 +1,16 @@
 //! Reads the dates, permissions and symbolic links of a shared path, and gives them to a download.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File, Permissions};
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
-use std::sync::LazyLock;
 
-use rustix::fs::{readlinkat, symlinkat};
-use rustix::io::Errno;
-
-use super::place::{Place, Use, split};
+use super::place::{Place, split};
+use crate::os::access::umask;
+use crate::os::name::Unsupported;
+use crate::os::{File, Meta, Open, is_bad_name, is_link, is_unsupported};
 use crate::pieces::attributes::{Attribute, Attributes, AttributesId, Link, PERMISSIONS};
 use crate::pieces::manifest::Manifest;
 use crate::pieces::names;
-use crate::store::dates::{modified_ns, set_modified, set_modified_at};
 
 /// Permissions that the owner always has for the files of an unfinished download.
 const OWNER_FILE: u32 = 0o600;
@@ -23,11 +19,9 @@ const OWNER_DIRECTORY: u32 = 0o700;
 
 fn attribute(path: &Path) -> Attribute {
     // These defaults are for a file that was just deleted. They do no harm, because a missing file is not served.
-    fs::symlink_metadata(path).map_or(Attribute { modified_ns: 0, permissions: 0o600 }, |meta| {
-        Attribute {
-            modified_ns: modified_ns(&meta),
-            permissions: u16::try_from(meta.mode() & u32::from(PERMISSIONS)).expect("nine bits"),
-        }
+    Meta::of_path(path).map_or(Attribute { modified_ns: 0, permissions: 0o600 }, |meta| Attribute {
+        modified_ns: meta.modified_ns(),
+        permissions: u16::try_from(meta.mode & u32::from(PERMISSIONS)).expect("nine bits"),
     })
 }
 
@@ -58,26 +52,19 @@ pub(super) fn read(
     if AttributesId::of(&bytes).is_some() { bytes } else { Vec::new() }
 }
 
-/// The umask: permissions that new files of this process do not get.
-static UMASK: LazyLock<u32> = LazyLock::new(|| {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let line = status.lines().find_map(|line| line.strip_prefix("Umask:"));
-    line.and_then(|octal| u32::from_str_radix(octal.trim(), 8).ok()).unwrap_or(0o077)
-});
-
 /// Gives an open file or directory its date and permissions. `always`: permissions that it gets in any case.
 fn give(file: &File, attribute: &Attribute, always: u32) -> io::Result<()> {
-    let meta = file.metadata()?;
+    let meta = file.meta()?;
     let wanted = u32::from(attribute.permissions);
     // The file keeps the permissions with which it was created. They depend on the setgid bit and the default access
     // list of the parent directory.
-    let mut folder = meta.mode() & if meta.is_dir() { 0o777 } else { 0o666 };
+    let mut folder = meta.mode & if meta.is_dir() { 0o777 } else { 0o666 };
     if wanted & 0o100 != 0 {
         folder |= (folder & 0o444) >> 2;
     }
-    let mode = meta.mode() & 0o7000 | wanted & !*UMASK | folder | always;
-    ignore_unsupported(file.set_permissions(Permissions::from_mode(mode)))?;
-    ignore_unsupported(set_modified(file, attribute.modified_ns))
+    let mode = meta.mode & 0o7000 | wanted & !umask() | folder | always;
+    ignore_unsupported(file.set_mode(mode))?;
+    ignore_unsupported(file.set_modified(attribute.modified_ns))
 }
 
 /// Ignores the errors of a disk that cannot store permissions or this date. `PermissionDenied` is such an error,
@@ -111,16 +98,16 @@ impl Place {
         for (_, (entry, attribute)) in entries.filter(|(at, _)| here(*at)) {
             match entry.directory {
                 true => {
-                    let dir = self.open_dir(&entry.path, Use::Read)?;
+                    let dir = self.open_dir(&entry.path, Open::Read)?;
                     give(&dir.into(), attribute, OWNER_DIRECTORY)?;
                 }
-                false => give(&self.open(&entry.path, Use::Read)?, attribute, OWNER_FILE)?,
+                false => give(&self.open(&entry.path, Open::Read)?, attribute, OWNER_FILE)?,
             }
         }
         if whole {
             // Inner directories come first, because the date of a directory changes with its content.
             for (path, attribute) in attributes.directories.iter().rev() {
-                match self.open_dir(path, Use::Read) {
+                match self.open_dir(path, Open::Read) {
                     Ok(dir) => give(&dir.into(), attribute, OWNER_DIRECTORY)?,
                     Err(error) if error.kind() == ErrorKind::NotFound => {}
                     Err(error) => return Err(error),
@@ -143,9 +130,9 @@ impl Place {
             if entry.directory || attribute.permissions & 0o200 != 0 {
                 continue;
             }
-            let file = self.open(&entry.path, Use::Read)?;
-            let mode = file.metadata()?.mode() & 0o7777 & !0o222;
-            ignore_unsupported(file.set_permissions(Permissions::from_mode(mode)))?;
+            let file = self.open(&entry.path, Open::Read)?;
+            let mode = file.meta()?.mode & 0o7777 & !0o222;
+            ignore_unsupported(file.set_mode(mode))?;
         }
         Ok(())
     }
@@ -156,26 +143,25 @@ impl Place {
         for link in links {
             let (above, name) = split(&link.path);
             let name = names::real(name);
-            let made = self.open_dir(above, Use::Make).map_err(|e| Errno::from_io_error(&e));
-            let made = made
-                .and_then(|dir| symlinkat(&*link.target, &dir, &*name).map(|()| dir).map_err(Some));
-            let why = match made {
+            let made = self.open_dir(above, Open::Make);
+            let made =
+                made.and_then(|dir| dir.make_link(&name, link.target.as_bytes()).map(|()| dir));
+            let error = match made {
                 Ok(dir) => {
-                    ignore_unsupported(set_modified_at(&dir, &name, link.modified_ns))?;
+                    dir.set_modified(&name, link.modified_ns)?;
                     continue;
                 }
-                Err(Some(Errno::EXIST)) if self.has_link(link) => continue,
-                Err(Some(Errno::EXIST | Errno::NOTDIR | Errno::LOOP)) => {
-                    "another file has the name of this symbolic link"
-                }
-                Err(Some(Errno::PERM | Errno::NOSYS | Errno::NOTSUP)) => {
-                    "this file system does not support symbolic links"
-                }
-                Err(Some(Errno::INVAL | Errno::ILSEQ | Errno::NAMETOOLONG)) => {
-                    "the file system rejects the name of this symbolic link"
-                }
-                Err(Some(errno)) => return Err(errno.into()),
-                Err(None) => return Err(ErrorKind::Other.into()),
+                Err(error) => error,
+            };
+            let taken = "another file has the name of this symbolic link";
+            let why = match error.kind() {
+                ErrorKind::AlreadyExists if self.has_link(link) => continue,
+                ErrorKind::AlreadyExists | ErrorKind::NotADirectory => taken,
+                _ if is_link(&error) => taken,
+                _ if is_unsupported(&error) => "this file system does not support symbolic links",
+                _ if is_bad_name(&error) => Unsupported::cause_of(&error)
+                    .map_or("the file system rejects the name of this symbolic link", |why| why.0),
+                _ => return Err(error),
             };
             missing
                 .push(format!("{}: {why}", String::from_utf8_lossy(&names::real_path(&link.path))));
@@ -185,8 +171,7 @@ impl Place {
 
     fn has_link(&self, link: &Link) -> bool {
         let (above, name) = split(&link.path);
-        let Ok(dir) = self.open_dir(above, Use::Read) else { return false };
-        let target = readlinkat(dir, &*names::real(name), Vec::new());
-        target.is_ok_and(|target| target.as_bytes() == link.target.as_bytes())
+        let Ok(dir) = self.open_dir(above, Open::Read) else { return false };
+        dir.read_link(&names::real(name)).is_ok_and(|target| target == link.target.as_bytes())
     }
 }

@@ -1,11 +1,11 @@
 //! Open files and manifests that are kept for the next read.
 
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::catalog::Loaded;
+use crate::os::File;
 use crate::pieces::FileId;
 
 /// Maximum number of files kept open for reading.
@@ -103,7 +103,7 @@ mod tests {
     #[test]
     fn few_files_stay_open_and_those_used_last() {
         let mut files = Files::default();
-        let open = Arc::new(File::open("/dev/null").unwrap());
+        let open = Arc::new(File::from(tempfile::tempfile().unwrap()));
         for entry in 0..500 {
             files.insert(FileId([1; 32]), entry, Arc::clone(&open));
             assert!(files.get(&FileId([1; 32]), 0).is_some() && files.open.len() <= FILES_MAX);
@@ -116,7 +116,7 @@ mod tests {
     #[test]
     fn what_is_not_read_any_more_is_closed() {
         let mut files = Files::default();
-        files.insert(FileId([1; 32]), 0, Arc::new(File::open("/dev/null").unwrap()));
+        files.insert(FileId([1; 32]), 0, Arc::new(File::from(tempfile::tempfile().unwrap())));
         let now = Instant::now();
         assert!(files.take_idle(now).is_empty());
         assert_eq!(files.take_idle(now + IDLE + Duration::from_secs(1)).len(), 1);

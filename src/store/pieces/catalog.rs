@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
-use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,6 +12,7 @@ use redb::{
 use serde::{Deserialize, Serialize};
 
 use super::place::{FileIdentity, Place, Stamp};
+use crate::os::{path_bytes, path_from};
 use crate::pieces::attributes::{Attributes, AttributesId};
 use crate::pieces::names::{NAME_BYTES_MAX, UNFINISHED};
 use crate::pieces::{Audience, Bitmap, FileId};
@@ -84,7 +84,7 @@ pub(super) struct Row {
 
 impl Row {
     pub fn at(mut self, root: &Path) -> Row {
-        root.as_os_str().as_bytes().clone_into(&mut self.root);
+        path_bytes(root).clone_into(&mut self.root);
         self
     }
 
@@ -109,7 +109,7 @@ impl Row {
 
     /// The shared path, or the final path of the download.
     pub fn root(&self) -> PathBuf {
-        PathBuf::from(std::ffi::OsString::from_vec(self.root.clone()))
+        path_from(&self.root).into_owned()
     }
 
     /// The place of the complete file.
@@ -120,13 +120,14 @@ impl Row {
     /// The place of the unfinished download: `NAME.part`.
     pub fn part(&self, file: &FileId) -> Place {
         let root = self.root();
-        let mut name = root.file_name().unwrap_or(OsStr::new("download")).as_bytes().to_vec();
+        let mut name =
+            root.file_name().unwrap_or(OsStr::new("download")).as_encoded_bytes().to_vec();
         if name.len() + UNFINISHED.len() > NAME_BYTES_MAX {
             // Two files with long names must not get the same shortened name.
             name = tagged(&name, file);
         }
         name.extend_from_slice(UNFINISHED.as_bytes());
-        let root = root.with_file_name(OsStr::from_bytes(&name));
+        let root = root.with_file_name(&*path_from(&name));
         Place { root, directory: self.directory }
     }
 }

@@ -4,9 +4,7 @@
 //! people are told its name. So the read ends even if files come and go. This module divides the content into pieces
 //! while it reads the files. For other shares, the sizes of all files are fixed before the first file is read.
 
-use std::fs::File;
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use sha2::{Digest, Sha256};
@@ -14,9 +12,10 @@ use sha2::{Digest, Sha256};
 use super::attributes;
 use super::catalog::Loaded;
 use super::hash::{Progress, READ_BYTES};
-use super::place::{Place, Stamp, Use};
+use super::place::{Place, Stamp};
 use super::share::{FILE_ROUNDS, Missed, ShareError, after_a_tick, described, unsettled};
 use super::walk::{Walked, cannot_read};
+use crate::os::{File, Open};
 use crate::pieces::manifest::{Entry, piece_bytes_for};
 
 /// Reads a directory. Also returns lines that tell people which files were left out.
@@ -90,8 +89,8 @@ impl Reader<'_> {
             let look = || self.place.stamp(entry).map(|stamp| vec![stamp]);
             let stamps = after_a_tick(Vec::new(), look).map_err(Missed::of)?;
             let Some(stamp) = stamps.first().copied() else { continue };
-            let file = self.place.open(entry, Use::Read).map_err(Missed::of)?;
-            let is_same = || file.metadata().is_ok_and(|about| Stamp::of(&about) == stamp);
+            let file = self.place.open(entry, Open::Read).map_err(Missed::of)?;
+            let is_same = || file.meta().is_ok_and(|about| Stamp::of(&about) == stamp);
             if !unsettled(&stamps).is_zero() || !is_same() {
                 continue;
             }
@@ -119,7 +118,7 @@ impl Reader<'_> {
             }
             let len = usize::try_from(bytes - offset).unwrap_or(usize::MAX).min(self.buffer.len());
             let now = &mut self.buffer[..len];
-            file.read_exact_at(now, offset)?;
+            file.read_at(now, offset)?;
             self.pieces.take(now);
             offset += len as u64;
         }

@@ -1,9 +1,7 @@
 //! Handles a `get` of a file that is complete on this machine. The file is copied, unless the target is the file
 //! itself.
 
-use std::fs::{self, File};
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -12,12 +10,13 @@ use super::download::Download;
 use super::finish::FinishError;
 use super::hash::Progress;
 use super::layout::Layout;
-use super::place::{Place, Use};
+use super::place::Place;
 use super::prepare::{PrepareError, Target, check_free, clear, make_root};
 use super::read::each_part;
 use super::resume::{holds_some, is_directory, is_whole};
 use super::zeros::bytes_without_zeros;
 use super::{Item, PieceStore, Rehashed, known};
+use crate::os::{File, Meta, Open};
 use crate::pieces::event::{KnownFile, StoreOutcome};
 use crate::pieces::{Bitmap, FileId};
 use crate::store::unix_ms;
@@ -71,14 +70,14 @@ impl PieceStore {
         }
         self.check_room(file, &target.root, bytes_without_zeros(manifest))?;
         let into = into.then_some((&target, row.force));
-        let layout = match fs::symlink_metadata(&part.root) {
+        let layout = match Meta::of_path(&part.root) {
             Err(e) if e.kind() == ErrorKind::NotFound => {
                 make_root(&part)?;
-                Layout::make(&part, manifest, Use::MakeNew, into).inspect_err(|_| clear(&part))?
+                Layout::make(&part, manifest, Open::MakeNew, into).inspect_err(|_| clear(&part))?
             }
             // An earlier run ended while it copied the file.
             _ if holds_some(&part, manifest, &Bitmap::none(manifest.pieces())) => {
-                Layout::make(&part, manifest, Use::Make, into)?
+                Layout::make(&part, manifest, Open::Make, into)?
             }
             _ => return Err(PrepareError::PartExists(part.root).into()),
         };
@@ -117,9 +116,9 @@ fn copy_pieces(
             let disk = |source| FinishError::Disk { path: from.path(path), source };
             let file = match open.take() {
                 Some((entry, file)) if entry == extent.entry => file,
-                _ => from.open(path, Use::Read).map_err(disk)?,
+                _ => from.open(path, Open::Read).map_err(disk)?,
             };
-            file.read_exact_at(out, extent.offset).map_err(disk)?;
+            file.read_at(out, extent.offset).map_err(disk)?;
             open = Some((extent.entry, file));
             Ok::<_, FinishError>(())
         })?;
@@ -139,6 +138,6 @@ fn copy_pieces(
 
 /// Whether both paths lead to the same file or directory.
 fn is_same(one: &Path, other: &Path) -> bool {
-    let id = |path| fs::symlink_metadata(path).ok().map(|meta| (meta.dev(), meta.ino()));
+    let id = |path| Meta::of_path(path).ok().map(|meta| meta.id());
     one == other || id(one).is_some_and(|one| id(other) == Some(one))
 }

@@ -5,31 +5,28 @@
 //! This includes pieces that can still be read correctly, since they may only be in memory.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, Weak};
 
-use rustix::fs::{SeekFrom, seek};
-use rustix::io::Errno;
 use sha2::{Digest, Sha256};
 
 use super::catalog::Loaded;
 use super::layout::{DIFFERS, Layout, OutsidePart};
-use super::place::{Place, Use, parent};
-use super::prepare::{Room, is_full};
+use super::place::{Place, parent};
+use super::prepare::is_full;
 use super::read::{ReadError, each_part, extents, manifest_bytes};
 use super::zeros::hold_holes;
 use super::{Item, PieceStore, known, locked};
+use crate::os::sync::Disk;
+use crate::os::{File, Open};
 use crate::pieces::event::{DownloadError, KnownFile, StoreOutcome};
 use crate::pieces::frame::FilePart;
 use crate::pieces::manifest::Extent;
 use crate::pieces::sha256::{self, Method};
 use crate::pieces::{Bitmap, FileId};
 use crate::store::database::DbError;
-use crate::store::sync::{Disk, drop_cached, sync_data};
 use crate::text::size;
 
 /// Maximum number of files of a download open at once.
@@ -279,7 +276,7 @@ impl Download {
 
     /// Opens a file that the target had already.
     pub(super) fn open_there(&self, entry: usize) -> io::Result<File> {
-        self.item.row.place().open(&self.loaded.manifest.entries[entry].path, Use::Read)
+        self.item.row.place().open(&self.loaded.manifest.entries[entry].path, Open::Read)
     }
 
     /// Compares a part of a file in the target with the received bytes. If they differ, the file in the target stays,
@@ -287,7 +284,7 @@ impl Download {
     fn compare(&self, extent: Extent, wanted: &[u8]) {
         let mut found = vec![0; wanted.len()];
         let opened = self.open_there(extent.entry);
-        let read = opened.and_then(|file| file.read_exact_at(&mut found, extent.offset));
+        let read = opened.and_then(|file| file.read_at(&mut found, extent.offset));
         if read.is_err() || found != wanted {
             self.keep_existing(extent.entry);
         }
@@ -316,10 +313,9 @@ impl Download {
         {
             let entry = &manifest.entries[at];
             let copy = || {
-                let to = part.open(&entry.path, Use::MakeNew)?;
-                io::copy(&mut &self.open_there(at)?, &mut &to)?;
-                to.set_len(entry.bytes)?;
-                sync_data(&to)
+                let to = part.open(&entry.path, Open::MakeNew)?;
+                self.open_there(at)?.copy_to(&to)?;
+                to.set_len(entry.bytes)
             };
             copy().map_err(|e| (part.path(&entry.path), e))?;
             locked(&self.layout).outside_part.remove(&at);
@@ -337,9 +333,9 @@ impl Download {
     pub fn commit(&self) -> Result<(), CommitError> {
         self.make_safe()?;
         let path = parent(&self.path()).to_owned();
-        match self.store.room(&path) {
-            Ok(Room { free, reserve }) if free < reserve && self.missing_bytes() > 0 => {
-                Err(CommitError::LowRoom { path, free, reserve })
+        match self.store.space(&path) {
+            Ok(space) if space.shortfall(0) > 0 && self.missing_bytes() > 0 => {
+                Err(CommitError::LowRoom { path, free: space.free, reserve: space.reserve })
             }
             _ => Ok(()),
         }
@@ -407,7 +403,7 @@ impl Download {
             if let Err(source) = disk.sync() {
                 let _nobody_writes = self.gate.write().unwrap_or_else(PoisonError::into_inner);
                 self.one_by_one.store(true, Ordering::Relaxed);
-                open.iter().for_each(|(_, handle)| drop_cached(&handle.file));
+                open.iter().for_each(|(_, handle)| handle.file.drop_cached());
                 return Err(self.lose_fresh(self.item.row.part(&self.file).root, source));
             }
         }
@@ -415,11 +411,11 @@ impl Download {
             if !handle.dirty.swap(false, Ordering::AcqRel) {
                 continue;
             }
-            if let Err(source) = handle.file.sync_data() {
+            if let Err(source) = handle.file.sync_concurrently() {
                 // No thread may write until the cached pages are dropped. Otherwise newly written bytes could be lost
                 // as well.
                 let _nobody_writes = self.gate.write().unwrap_or_else(PoisonError::into_inner);
-                drop_cached(&handle.file);
+                handle.file.drop_cached();
                 return Err(self.lose_fresh(self.path_of(*entry), source));
             }
         }
@@ -459,7 +455,7 @@ impl Download {
                     Some(handle) => Some(Arc::clone(handle)),
                     None if handles.len() >= HANDLES_MAX => None,
                     None => {
-                        let file = gate.place.open(path, Use::Write).map_err(failed)?;
+                        let file = gate.place.open(path, Open::Write).map_err(failed)?;
                         let (dirty, used) = Default::default();
                         let handle = Arc::new(Handle { file, dirty, used });
                         handles.insert(entry, Arc::clone(&handle));
@@ -470,7 +466,7 @@ impl Download {
             let Some(handle) = handle else {
                 if !write {
                     // A read does not wait for a sync.
-                    let file = gate.place.open(path, Use::Read).map_err(failed)?;
+                    let file = gate.place.open(path, Open::Read).map_err(failed)?;
                     return run(&file).map_err(failed);
                 }
                 drop(gate);
@@ -536,7 +532,7 @@ impl Download {
             }
         }
         each_part(extents, out, |extent, out| {
-            let mut read = |file: &File| file.read_exact_at(out, extent.offset);
+            let mut read = |file: &File| file.read_at(out, extent.offset);
             match self.outside_part(extent.entry) {
                 None => self.with_file(extent.entry, false, read).map_err(Failed::read),
                 // Another program may change or remove this file at any time.
@@ -552,13 +548,18 @@ impl Download {
     /// Ends the download. Waits for pieces that are being written; none is written afterwards.
     pub(super) fn end(&self) {
         self.gate.write().unwrap_or_else(PoisonError::into_inner).ended = true;
-        locked(&self.handles).clear();
+        self.close_files();
         // A new download of the file may begin.
         let mut running = locked(&self.item.running);
         if running.ptr_eq(&self.me) {
             *running = Weak::new();
             self.item.busy.store(false, Ordering::Release);
         }
+    }
+
+    /// Closes the files, which must be synced. Windows cannot rename a directory while a file in it is open.
+    pub(super) fn close_files(&self) {
+        locked(&self.handles).clear();
     }
 
     /// Whether the download is at its final path, even if the list of files does not say so yet.
@@ -585,15 +586,12 @@ fn write(file: &File, bytes: &[u8], offset: u64) -> io::Result<()> {
     if is_hole(file, offset, bytes.len()) && zeros() {
         return Ok(());
     }
-    file.write_all_at(bytes, offset)
+    file.write_at(bytes, offset)
 }
 
 /// Whether nothing was ever written to this part of a file. Some file systems cannot tell. The result is then false.
 pub(super) fn is_hole(file: &File, offset: u64, bytes: usize) -> bool {
-    match seek(file, SeekFrom::Data(offset)) {
-        Ok(data) => data >= offset.saturating_add(bytes as u64),
-        Err(e) => e == Errno::NXIO,
-    }
+    file.is_hole(offset, offset.saturating_add(bytes as u64))
 }
 
 /// Marks a piece as held if it has only parts of files that are left out.

@@ -1,25 +1,22 @@
 //! Moves a complete download to its final place.
 
 use std::collections::BTreeSet;
-use std::fs::{self, File, Permissions};
+use std::fs;
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::PoisonError;
-
-use rustix::fs::{CWD, RenameFlags, renameat_with};
-use rustix::io::Errno;
 
 use super::catalog::Kind;
 use super::download::{CommitError, Download};
 use super::layout::{Layout, OutsidePart};
-use super::place::{FileIdentity, Place, Use, drop_first_name, split};
+use super::place::{FileIdentity, Place, drop_first_name, split};
 use super::prepare::{PrepareError, check_free, is_full};
 use super::share::after_a_tick;
 use super::{Item, locked};
+use crate::os::access::copy_readers;
+use crate::os::{File, Meta, Open, rename};
 use crate::pieces::event::DownloadError;
 use crate::store::database::DbError;
-use crate::store::sync::{sync_data, sync_dir};
 
 /// Why a download is not finished. Its pieces stay on disk, so finishing can be tried again.
 #[derive(Debug, thiserror::Error)]
@@ -116,22 +113,22 @@ impl Download {
             if gate.place != target {
                 let disk = |source| FinishError::Disk { path: target.root.clone(), source };
                 if !drop_first_name(&gate.place.root, &target.root).map_err(disk)? {
-                    let there =
-                        fs::symlink_metadata(&gate.place.root).map_err(|e| match e.kind() {
-                            ErrorKind::NotFound => FinishError::Gone(gate.place.root.clone()),
-                            _ => disk(e),
-                        })?;
+                    let there = Meta::of_path(&gate.place.root).map_err(|e| match e.kind() {
+                        ErrorKind::NotFound => FinishError::Gone(gate.place.root.clone()),
+                        _ => disk(e),
+                    })?;
                     let made = self.store.0.catalog.part(&self.file)?;
                     if made.is_some_and(|made| made.differs_from(&FileIdentity::of(&there))) {
                         return Err(FinishError::Tampered(gate.place.root.clone()));
                     }
                     let layout = locked(&self.layout).clone();
+                    self.close_files();
                     self.complete_files(&gate.place, &layout)?;
                     if layout.into {
                         self.merge(&gate.place, &target, &layout)?;
                     } else {
                         check_free(&target.root, row.directory, row.force)?;
-                        put(&gate.place.root, &target.root, row.force, row.directory)?;
+                        put(&gate.place.root, &target.root, row.force)?;
                     }
                 }
                 gate.place = target.clone();
@@ -197,8 +194,11 @@ impl Download {
             if part.stamp(&entry.path).map_err(disk)?.bytes != entry.bytes {
                 return Err(FinishError::Tampered(path()));
             }
+            if entry.bytes >= u64::from(manifest.piece_bytes) {
+                part.open(&entry.path, Open::Read).map_err(disk)?.seal();
+            }
             if entry.executable && attributes.is_none() {
-                let file = part.open(&entry.path, Use::Write).map_err(disk)?;
+                let file = part.open(&entry.path, Open::Write).map_err(disk)?;
                 make_executable(&file).map_err(disk)?;
             }
         }
@@ -220,9 +220,9 @@ impl Download {
             return disk.sync().map_err(|source| FinishError::Disk { path, source });
         }
         for dir in dirs {
-            let disk = |source| FinishError::Disk { path: place.root.join(dir), source };
-            let open = place.open_dir(dir, Use::Read).map_err(disk)?;
-            sync_dir(&File::from(open)).map_err(disk)?;
+            let disk = |source| FinishError::Disk { path: place.path(dir), source };
+            let open = place.open_dir(dir, Open::Read).map_err(disk)?;
+            open.sync().map_err(disk)?;
         }
         Ok(())
     }
@@ -238,11 +238,11 @@ impl Download {
                 Some(OutsidePart::NoPlace(_)) => continue,
                 Some(OutsidePart::InTarget) if entry.directory => continue,
                 Some(OutsidePart::InTarget) => {
-                    let there = target.open(&entry.path, Use::Read);
-                    let len = there.as_ref().ok().and_then(|file| file.metadata().ok());
+                    let there = target.open(&entry.path, Open::Read);
+                    let len = there.as_ref().ok().and_then(|file| file.meta().ok());
                     match there {
-                        Ok(there) if len.is_some_and(|meta| meta.len() == entry.bytes) => {
-                            sync_data(&there).map_err(disk)?;
+                        Ok(there) if len.is_some_and(|meta| meta.bytes == entry.bytes) => {
+                            there.sync().map_err(disk)?;
                         }
                         _ => return Err(FinishError::Tampered(to)),
                     }
@@ -251,12 +251,12 @@ impl Download {
                 None => {}
             }
             let above = if entry.directory { entry.path.as_str() } else { split(&entry.path).0 };
-            target.open_dir(above, Use::Make).map_err(disk)?;
+            target.open_dir(above, Open::Make).map_err(disk)?;
             dirs.extend(above.match_indices('/').map(|(end, _)| &above[..end]).chain([above]));
             if entry.directory {
                 continue;
             }
-            match put(&from, &to, self.item().row.force, false) {
+            match put(&from, &to, self.item().row.force) {
                 // Another program has created a file with this name.
                 Err(FinishError::Name(_)) => {
                     self.keep_existing(at);
@@ -289,22 +289,10 @@ fn remove_empty(dir: &Path) -> io::Result<()> {
     fs::remove_dir(dir)
 }
 
-/// Gives a `.part` the read and write permissions of the file that it will overwrite, because a person has chosen them.
-fn keep_readers(part: &Path, target: &Path) -> io::Result<()> {
-    let Ok(old) = fs::symlink_metadata(target) else { return Ok(()) };
-    if !old.is_file() {
-        return Ok(());
-    }
-    let runs = fs::symlink_metadata(part)?.permissions().mode() & 0o100 != 0;
-    let mode = old.permissions().mode() & 0o666;
-    let mode = if runs { mode | (mode & 0o444) >> 2 } else { mode };
-    fs::set_permissions(part, Permissions::from_mode(mode))
-}
-
 /// Makes a file executable for everybody who can read it.
 fn make_executable(file: &File) -> io::Result<()> {
-    let mode = file.metadata()?.permissions().mode() & 0o777;
-    match file.set_permissions(Permissions::from_mode(mode | (mode & 0o444) >> 2)) {
+    let mode = file.meta()?.mode & 0o777;
+    match file.set_mode(mode | (mode & 0o444) >> 2) {
         // This user owns the file, so the error means that the disk stores no permission bits.
         Err(e) if matches!(e.kind(), ErrorKind::PermissionDenied | ErrorKind::Unsupported) => {
             log::info!("this file system does not keep the executable bit: {e}");
@@ -314,32 +302,19 @@ fn make_executable(file: &File) -> io::Result<()> {
     }
 }
 
-fn put(part: &Path, target: &Path, force: bool, directory: bool) -> Result<(), FinishError> {
+fn put(part: &Path, target: &Path, force: bool) -> Result<(), FinishError> {
     let disk = |source| FinishError::Disk { path: target.to_owned(), source };
     if force {
-        if let Err(error) = keep_readers(part, target) {
+        // A person has chosen the permissions of the file that is overwritten.
+        if Meta::of_path(target).is_ok_and(|old| old.is_file())
+            && let Err(error) = copy_readers(target, part)
+        {
             log::info!("cannot preserve the permissions of {}: {error}", target.display());
         }
-        // This never overwrites a directory, because the system refuses such a rename.
-        return fs::rename(part, target).map_err(disk);
+        // A file never overwrites a directory, because the system refuses such a rename.
+        return rename::replace(part, target).map_err(disk);
     }
-    let renamed = match renameat_with(CWD, part, CWD, target, RenameFlags::NOREPLACE) {
-        // This file system cannot rename without overwriting. A hard link is created instead, which fails if the name
-        // exists.
-        Err(Errno::INVAL | Errno::NOSYS | Errno::NOTSUP) if !directory => {
-            match fs::hard_link(part, target) {
-                Ok(()) => fs::remove_file(part),
-                Err(e) if e.kind() == ErrorKind::AlreadyExists => Err(e),
-                // The file system has no hard links either. The name was free a moment ago, so this rename can only
-                // overwrite a file that was just created.
-                Err(_) => fs::rename(part, target),
-            }
-        }
-        // This rename can replace only an empty directory.
-        Err(Errno::INVAL | Errno::NOSYS | Errno::NOTSUP) => fs::rename(part, target),
-        renamed => renamed.map_err(io::Error::from),
-    };
-    renamed.map_err(|e| match e.kind() {
+    rename::without_replacing(part, target).map_err(|e| match e.kind() {
         ErrorKind::AlreadyExists => PrepareError::Exists(target.to_owned()).into(),
         _ => disk(e),
     })

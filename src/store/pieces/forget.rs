@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use super::place::Place;
 use super::{Item, PieceStore, locked};
+use crate::os::Meta;
 use crate::pieces::FileId;
 use crate::store::database::DbError;
 
@@ -46,7 +47,7 @@ impl PieceStore {
             // The list keeps the download until its `.part` is removed. So after a crash, each remaining `.part` is
             // still in the list.
             let part = item.row.part(file);
-            let removed = match fs::symlink_metadata(&part.root) {
+            let removed = match Meta::of_path(&part.root) {
                 Ok(there) => match self.our_part(file, &part, &there) {
                     Ok(Some(_)) => remove(&part),
                     Ok(None) => {
@@ -82,7 +83,7 @@ impl PieceStore {
 
 /// Removes the files of an unfinished download. Links in it are removed and not followed.
 pub(super) fn remove(part: &Place) -> io::Result<()> {
-    let removed = match fs::symlink_metadata(&part.root) {
+    let removed = match Meta::of_path(&part.root) {
         Ok(meta) if meta.is_dir() && part.directory => fs::remove_dir_all(&part.root),
         Ok(meta) if meta.is_file() && !part.directory => fs::remove_file(&part.root),
         // Something else has this name.

@@ -1,17 +1,13 @@
 //! Reads and hashes content on two threads.
 
-use std::fs::File;
 use std::io;
-use std::num::NonZeroU64;
-use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::thread;
 
-use rustix::fs::{Advice, fadvise};
-
-use super::place::{Place, Use};
+use super::place::Place;
 use super::read::each_part;
+use crate::os::{File, Open};
 use crate::pieces::manifest::Manifest;
 use crate::pieces::sha256::{Hasher, Method};
 
@@ -143,15 +139,14 @@ impl Reader<'_> {
             let failed = |e| (self.place.path(path), e);
             let file = match self.open.take() {
                 Some((entry, file)) if entry == extent.entry => file,
-                _ => self.place.open(path, Use::Read).map_err(failed)?,
+                _ => self.place.open(path, Open::Read).map_err(failed)?,
             };
             if offset == 0 {
                 // Asks the system to read the whole piece ahead. Otherwise a disk would go back and forth between
                 // pieces.
-                let rest = NonZeroU64::new(self.manifest.piece_len(piece).into());
-                let _ = fadvise(&file, extent.offset, rest, Advice::WillNeed);
+                file.read_ahead(extent.offset, self.manifest.piece_len(piece).into());
             }
-            file.read_exact_at(out, extent.offset).map_err(failed)?;
+            file.read_at(out, extent.offset).map_err(failed)?;
             self.open = Some((extent.entry, file));
             Ok(())
         })

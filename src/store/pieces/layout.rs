@@ -4,14 +4,12 @@
 //! these files out.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::io;
-use std::os::unix::fs::MetadataExt;
+use std::io::{self, ErrorKind};
 
-use rustix::io::Errno;
-
-use super::place::{Place, Use, split};
+use super::place::{Place, split};
 use super::prepare::PrepareError;
+use crate::os::name::Unsupported;
+use crate::os::{Meta, Open, is_bad_name};
 use crate::pieces::manifest::{Entry, Extent, Manifest};
 use crate::pieces::{Bitmap, names};
 
@@ -53,16 +51,16 @@ impl Layout {
     pub fn make(
         part: &Place,
         manifest: &Manifest,
-        how: Use,
+        how: Open,
         into: Existing<'_>,
     ) -> Result<Layout, PrepareError> {
         let failed = |source| PrepareError::Disk { path: part.root.clone(), source };
         if part.directory {
-            part.open_dir("", Use::Read).map_err(failed)?;
+            part.open_dir("", Open::Read).map_err(failed)?;
         }
         // The `.part` of a single file exists already. Only directories have files that must be made.
-        let how = if part.directory { how } else { Use::Write };
-        let case_twins = if how == Use::Make { case_twins(manifest) } else { BTreeSet::new() };
+        let how = if part.directory { how } else { Open::Write };
+        let case_twins = if how == Open::Make { case_twins(manifest) } else { BTreeSet::new() };
         let (mut outside_part, mut files) = (BTreeMap::new(), BTreeSet::new());
         for (at, entry) in manifest.entries.iter().enumerate() {
             let there = into.and_then(|(target, force)| in_target(part, target, entry, force));
@@ -143,19 +141,19 @@ fn case_twins(manifest: &Manifest) -> BTreeSet<usize> {
 
 /// The place of an entry if the target has something with its name. None if the entry belongs in the `.part`.
 fn in_target(part: &Place, target: &Place, entry: &Entry, force: bool) -> Option<OutsidePart> {
-    if fs::symlink_metadata(part.path(&entry.path)).is_ok() {
+    if Meta::of_path(part.path(&entry.path)).is_ok() {
         return None;
     }
-    match target.open_dir(split(&entry.path).0, Use::Read) {
+    match target.open_dir(split(&entry.path).0, Open::Read) {
         Ok(_) => {}
-        Err(e) if e.kind() == io::ErrorKind::NotFound => return None,
+        Err(e) if e.kind() == ErrorKind::NotFound => return None,
         // Something else is in the way, for example a link. Links are not followed.
         Err(_) => return Some(OutsidePart::NoPlace(IN_THE_WAY)),
     }
-    let there = fs::symlink_metadata(target.path(&entry.path)).ok()?;
+    let there = Meta::of_path(target.path(&entry.path)).ok()?;
     match entry.directory {
         true if there.is_dir() => Some(OutsidePart::InTarget),
-        false if there.is_file() && there.len() == entry.bytes => Some(OutsidePart::InTarget),
+        false if there.is_file() && there.bytes == entry.bytes => Some(OutsidePart::InTarget),
         false if there.is_file() && force => None,
         false if there.is_file() => Some(OutsidePart::NoPlace(DIFFERS)),
         _ => Some(OutsidePart::NoPlace(IN_THE_WAY)),
@@ -165,22 +163,22 @@ fn in_target(part: &Place, target: &Place, entry: &Entry, force: bool) -> Option
 fn make_one(
     part: &Place,
     entry: &Entry,
-    how: Use,
+    how: Open,
     files: &mut BTreeSet<(u64, u64)>,
 ) -> io::Result<()> {
     if entry.directory {
         return part.open_dir(&entry.path, how).map(drop);
     }
     let file = part.open(&entry.path, how)?;
-    let meta = file.metadata()?;
-    if !files.insert((meta.dev(), meta.ino())) {
-        return Err(Errno::EXIST.into());
+    let meta = file.meta()?;
+    if !files.insert(meta.id()) {
+        return Err(ErrorKind::AlreadyExists.into());
     }
-    if meta.len() == entry.bytes {
+    if meta.bytes == entry.bytes {
         return Ok(());
     }
     let sized = file.set_len(entry.bytes);
-    let too_large = sized.as_ref().is_err_and(|e| Errno::from_io_error(e) == Some(Errno::FBIG));
+    let too_large = sized.as_ref().is_err_and(|e| e.kind() == ErrorKind::FileTooLarge);
     if too_large && part.directory {
         part.remove(&entry.path)?;
     }
@@ -188,15 +186,16 @@ fn make_one(
 }
 
 /// The reason why a file has no place. None if the error is not about the name or the size of the file.
-fn why_no_place(error: &io::Error, how: Use) -> Option<&'static str> {
-    let new = how == Use::MakeNew;
-    match Errno::from_io_error(error)? {
-        Errno::EXIST | Errno::ISDIR => Some(ONE_NAME),
-        Errno::FBIG => Some(TOO_LARGE),
-        Errno::NOENT | Errno::INVAL | Errno::ILSEQ | Errno::NAMETOOLONG => Some(REFUSED),
+fn why_no_place(error: &io::Error, how: Open) -> Option<&'static str> {
+    let new = how == Open::MakeNew;
+    match error.kind() {
+        ErrorKind::AlreadyExists | ErrorKind::IsADirectory => Some(ONE_NAME),
+        ErrorKind::FileTooLarge => Some(TOO_LARGE),
+        ErrorKind::NotFound => Some(REFUSED),
+        _ if is_bad_name(error) => Some(Unsupported::cause_of(error).map_or(REFUSED, |why| why.0)),
         // In a new directory, only the name can cause this error.
-        Errno::PERM | Errno::ACCESS if new => Some(REFUSED),
-        Errno::NOTDIR if new => Some(ONE_NAME),
+        ErrorKind::PermissionDenied if new => Some(REFUSED),
+        ErrorKind::NotADirectory if new => Some(ONE_NAME),
         _ => None,
     }
 }

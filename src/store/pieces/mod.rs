@@ -40,7 +40,6 @@ pub use finish::FinishError;
 pub use forget::ForgetError;
 pub use hash::Progress;
 pub use prepare::{PrepareError, Received, Target};
-pub(super) use prepare::{Room, room};
 pub use read::ReadError;
 pub use resume::Resumed;
 pub use share::{Rehashed, ShareError};

@@ -1,23 +1,18 @@
 //! The place of a shared file or a download on disk. Its files are opened below one root, and links are never followed.
 
-use std::ffi::OsStr;
-use std::fs::{self, File, Metadata};
+use std::fs;
 use std::io::{self, ErrorKind};
-use std::os::fd::OwnedFd;
-use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::thread;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
-use rustix::fs::{AtFlags, CWD, Mode, OFlags, RawMode, mkdir, mkdirat, openat, unlinkat};
-use rustix::io::Errno;
 use serde::{Deserialize, Serialize};
 
-use crate::os::access::{mode_below, mode_in};
+use crate::os::sync::sync_dir_of;
+use crate::os::{Dir, File, Meta, Open};
 use crate::pieces::manifest::Manifest;
 use crate::pieces::names;
-use crate::store::sync::sync_dir_of;
+use crate::store::paths;
 
 /// Time within which two changes can get the same timestamp. `CLOCK_STEP` is for most disks, `COARSE_STEP` for disks
 /// that store only whole seconds.
@@ -36,12 +31,12 @@ pub(in crate::store) struct Stamp {
 }
 
 impl Stamp {
-    pub fn of(meta: &Metadata) -> Stamp {
+    pub fn of(meta: &Meta) -> Stamp {
         Stamp {
-            bytes: meta.len(),
-            inode: meta.ino(),
-            written: (meta.mtime(), meta.mtime_nsec()),
-            changed: (meta.ctime(), meta.ctime_nsec()),
+            bytes: meta.bytes,
+            inode: meta.inode,
+            written: meta.modified,
+            changed: meta.changed,
         }
     }
 
@@ -74,9 +69,9 @@ pub(in crate::store) struct FileIdentity {
 }
 
 impl FileIdentity {
-    pub fn of(meta: &Metadata) -> FileIdentity {
-        let created = meta.created().ok().and_then(|at| at.duration_since(UNIX_EPOCH).ok());
-        FileIdentity { inode: meta.ino(), created: created.filter(|created| !created.is_zero()) }
+    pub fn of(meta: &Meta) -> FileIdentity {
+        let created = meta.created_ns.and_then(|ns| u64::try_from(ns).ok());
+        FileIdentity { inode: meta.inode, created: created.map(Duration::from_nanos) }
     }
 
     /// Whether both belong to the same file.
@@ -101,51 +96,17 @@ const LEASE_LOOK: Duration = Duration::from_millis(25);
 
 /// Opens a file. If another program (such as Samba) has a lease on the file, the system asks that program to return the
 /// lease. Until then, each try fails with `EAGAIN`.
-fn open_waiting(open: impl Fn() -> Result<OwnedFd, Errno>) -> io::Result<OwnedFd> {
+fn open_waiting(open: impl Fn() -> io::Result<File>) -> io::Result<File> {
     let mut waited = Duration::ZERO;
     loop {
         match open() {
-            Err(Errno::AGAIN) if waited < LEASE => {
+            Err(error) if error.kind() == ErrorKind::WouldBlock && waited < LEASE => {
                 thread::park_timeout(LEASE_LOOK);
                 waited += LEASE_LOOK;
             }
-            opened => return Ok(opened?),
+            opened => return opened,
         }
     }
-}
-
-/// How a file is opened.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::store) enum Use {
-    Read,
-    Write,
-    /// For writing. The file and the directories above it are created if they are missing.
-    Make,
-    /// As `Make`, but the file must not exist.
-    MakeNew,
-}
-
-impl Use {
-    fn makes(self) -> bool {
-        matches!(self, Use::Make | Use::MakeNew)
-    }
-
-    fn flags(self) -> OFlags {
-        // If a pipe has replaced the file, opening it without NONBLOCK would wait forever for a writer.
-        let common = OFlags::NOFOLLOW | OFlags::CLOEXEC | OFlags::NONBLOCK;
-        common
-            | match self {
-                Use::Read => OFlags::RDONLY,
-                Use::Write => OFlags::RDWR,
-                Use::Make => OFlags::RDWR | OFlags::CREATE,
-                Use::MakeNew => OFlags::RDWR | OFlags::CREATE | OFlags::EXCL,
-            }
-    }
-}
-
-/// The mode for a new file or directory beside this path.
-fn mode_beside(path: &Path, all: RawMode) -> Mode {
-    mode_in(parent(path), all)
 }
 
 /// A file, or a directory with files below it.
@@ -161,26 +122,20 @@ impl Place {
         if !self.directory {
             return self.root.clone();
         }
-        self.root.join(OsStr::from_bytes(&names::real_path(entry)))
+        paths::below(&self.root, entry)
     }
 
-    /// Opens the file of an entry. Neither the root nor any part of the path below it may be a link.
-    pub fn open(&self, entry: &str, how: Use) -> io::Result<File> {
-        let fd = if self.directory {
+    /// Opens the file of an entry. Neither the root nor any part of the path below it may be a link. If `how` creates
+    /// the file, missing directories are created too.
+    pub fn open(&self, entry: &str, how: Open) -> io::Result<File> {
+        let file = if self.directory {
             let (above, name) = split(entry);
             let dir = self.open_dir(above, how)?;
-            let mode = if how.makes() { mode_below(&dir, 0o666) } else { Mode::empty() };
-            open_waiting(|| openat(&dir, &*names::real(name), how.flags(), mode))?
+            open_waiting(|| dir.open_as(&names::real(name), how))?
         } else {
-            let mode = if how.makes() { mode_beside(&self.root, 0o666) } else { Mode::empty() };
-            open_waiting(|| openat(CWD, &self.root, how.flags(), mode))?
+            open_waiting(|| File::open(&self.root, how))?
         };
-        let file = File::from(fd);
-        let meta = file.metadata()?;
-        if !meta.is_file() {
-            return Err(io::Error::new(ErrorKind::InvalidInput, "it is not a regular file"));
-        }
-        if how != Use::Read && meta.nlink() > 1 {
+        if how != Open::Read && file.meta()?.links > 1 {
             let why = "it has another hard link, which would be overwritten too";
             return Err(io::Error::new(ErrorKind::InvalidInput, why));
         }
@@ -188,18 +143,17 @@ impl Place {
     }
 
     /// Opens a directory below the root ("" is the root). If `how` allows it, missing directories are created.
-    pub fn open_dir(&self, path: &str, how: Use) -> io::Result<OwnedFd> {
-        let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-        let mut dir = openat(CWD, &self.root, flags, Mode::empty())?;
+    pub fn open_dir(&self, path: &str, how: Open) -> io::Result<Dir> {
+        let mut dir = Dir::open_no_follow(&self.root)?;
         for part in path.split('/').filter(|part| !part.is_empty()) {
             let part = &*names::real(part);
-            if how.makes() {
-                match mkdirat(&dir, part, mode_below(&dir, 0o777)) {
-                    Ok(()) | Err(Errno::EXIST) => {}
-                    Err(e) => return Err(e.into()),
-                }
+            if how.creates()
+                && let Err(error) = dir.make_plain_dir(part)
+                && error.kind() != ErrorKind::AlreadyExists
+            {
+                return Err(error);
             }
-            dir = openat(&dir, part, flags, Mode::empty())?;
+            dir = dir.child(part)?;
         }
         Ok(dir)
     }
@@ -207,16 +161,20 @@ impl Place {
     /// Removes a file or an empty directory below the root, and the directories above it that become empty.
     pub fn remove(&self, entry: &str) -> io::Result<()> {
         let (mut above, name) = split(entry);
-        let dir = self.open_dir(above, Use::Read)?;
+        let dir = self.open_dir(above, Open::Read)?;
         let name = names::real(name);
-        match unlinkat(&dir, &*name, AtFlags::empty()) {
-            Err(Errno::ISDIR | Errno::PERM) => unlinkat(&dir, &*name, AtFlags::REMOVEDIR)?,
-            removed => removed?,
+        if !dir.stat(&name)?.is_dir() {
+            dir.remove_file(&name)?;
+        } else if !dir.remove_dir(&name)? {
+            return Err(ErrorKind::DirectoryNotEmpty.into());
         }
+        drop(dir);
         while !above.is_empty() {
             let (higher, name) = split(above);
-            let dir = self.open_dir(higher, Use::Read)?;
-            if unlinkat(dir, &*names::real(name), AtFlags::REMOVEDIR).is_err() {
+            if !matches!(
+                self.open_dir(higher, Open::Read)?.remove_dir(&names::real(name)),
+                Ok(true)
+            ) {
                 break;
             }
             above = higher;
@@ -227,39 +185,35 @@ impl Place {
     /// Whether the disk lists an entry with exactly this name. Some disks ignore case, and open a file by other names
     /// as well.
     pub fn lists(&self, entry: &str) -> bool {
-        let mut dir = self.root.clone();
-        entry.split('/').all(|name| {
-            let name = names::real(name);
-            let name = OsStr::from_bytes(&name);
-            let listed = fs::read_dir(&dir).is_ok_and(|mut found| {
-                found.any(|child| child.is_ok_and(|c| c.file_name() == name))
-            });
-            dir.push(name);
-            listed
+        let mut dir = Dir::open_no_follow(&self.root).ok();
+        entry.split('/').map(names::real).all(|name| {
+            let Some(above) = dir.take() else { return false };
+            dir = above.child(&name).ok();
+            above.list().is_ok_and(|listed| listed.iter().any(|listed| **listed == *name))
         })
     }
 
     /// Creates the root as an empty directory or file. It must not exist.
     pub fn make_root(&self) -> io::Result<FileIdentity> {
         if self.directory {
-            mkdir(&self.root, mode_beside(&self.root, 0o777))?;
+            Dir::create(&self.root)?;
         } else {
-            self.open("", Use::MakeNew)?;
+            self.open("", Open::MakeNew)?;
         }
-        Ok(FileIdentity::of(&fs::symlink_metadata(&self.root)?))
+        Ok(FileIdentity::of(&Meta::of_path(&self.root)?))
     }
 
     /// Whether the root is still as [`Place::make_root`] creates it.
-    pub fn is_bare(&self, meta: &Metadata) -> bool {
+    pub fn is_bare(&self, meta: &Meta) -> bool {
         match self.directory {
             true => meta.is_dir() && fs::read_dir(&self.root).is_ok_and(|mut d| d.next().is_none()),
-            false => meta.is_file() && meta.len() == 0,
+            false => meta.is_file() && meta.bytes == 0,
         }
     }
 
     /// The present stamp of the file of an entry. Fails for directories.
     pub fn stamp(&self, entry: &str) -> io::Result<Stamp> {
-        let meta = fs::symlink_metadata(self.path(entry))?;
+        let meta = Meta::of_path(self.path(entry))?;
         if !meta.is_file() {
             return Err(io::Error::new(ErrorKind::InvalidInput, "it is not a regular file"));
         }
@@ -290,10 +244,8 @@ pub(in crate::store) fn split(entry: &str) -> (&str, &str) {
 /// without overwriting. On these, a finished file gets its final name as a hard link, and then loses its first name. If
 /// the daemon ends between these two steps, both names remain.
 pub(super) fn drop_first_name(part: &Path, target: &Path) -> io::Result<bool> {
-    let looked = fs::symlink_metadata(part).ok().zip(fs::symlink_metadata(target).ok());
-    let same =
-        |(a, b): &(Metadata, Metadata)| a.is_file() && (a.dev(), a.ino()) == (b.dev(), b.ino());
-    if !looked.as_ref().is_some_and(same) {
+    let looked = Meta::of_path(part).ok().zip(Meta::of_path(target).ok());
+    if !looked.is_some_and(|(part, target)| part.is_file() && part.id() == target.id()) {
         return Ok(false);
     }
     fs::remove_file(part).map(|()| true)
@@ -326,16 +278,16 @@ mod tests {
 
     #[test]
     fn a_file_that_is_leased_is_waited_for() {
-        let (tries, path) = (Cell::new(0), std::env::temp_dir());
+        let tries = Cell::new(0);
         let open = || {
             tries.set(tries.get() + 1);
             match tries.get() {
-                1 | 2 => Err(Errno::AGAIN),
-                _ => openat(CWD, &path, OFlags::RDONLY | OFlags::CLOEXEC, Mode::empty()),
+                1 | 2 => Err(rustix::io::Errno::AGAIN.into()),
+                _ => tempfile::tempfile().map(File::from),
             }
         };
         assert!(open_waiting(open).is_ok());
         assert_eq!(tries.get(), 3);
-        assert!(open_waiting(|| Err(Errno::ACCESS)).is_err());
+        assert!(open_waiting(|| Err(rustix::io::Errno::ACCESS.into())).is_err());
     }
 }

@@ -1,25 +1,21 @@
 //! Prepares a download: checks its manifest, its target and the room on the disk.
 
-use std::ffi::OsStr;
 use std::fs;
 use std::io::{self, ErrorKind};
-use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-
-use rustix::io::Errno;
 
 use super::catalog::{Kind, Loaded, Row};
 use super::download::Download;
 use super::forget::remove;
 use super::layout::{Existing, Layout};
-use super::place::{FileIdentity, Place, Use, parent};
+use super::place::{FileIdentity, Place, parent};
 use super::zeros::bytes_without_zeros;
 use super::{Item, PieceStore, locked};
 use crate::mesh::NodeId;
 use crate::os::space::Space;
+use crate::os::{Meta, Open, is_bad_name, name, names_directory, path_bytes};
 use crate::pieces::attributes::{Attributes, AttributesId, BadAttributes};
 use crate::pieces::event::DownloadError;
 use crate::pieces::manifest::{BadManifest, Manifest};
@@ -252,33 +248,43 @@ impl PrepareError {
 impl Target {
     /// The final path of a file with this name.
     pub(super) fn resolve(&self, name: &str) -> Result<PathBuf, PrepareError> {
-        let name = names::real(name);
-        let name = OsStr::from_bytes(&name);
+        let inside = || {
+            let name = names::real(name);
+            let path = name::join(&self.path, &name);
+            check_name(&name, path)
+        };
         if !self.path.is_absolute() {
             return Err(PrepareError::Target(self.path.clone()));
         }
         let folder = |path: &Path, source| PrepareError::Folder { path: path.to_owned(), source };
         if self.directory {
             fs::create_dir_all(&self.path).map_err(|e| folder(&self.path, e))?;
-            return Ok(self.path.join(name));
+            return inside();
         }
-        if fs::metadata(&self.path).is_ok_and(|meta| meta.is_dir()) {
-            return Ok(self.path.join(name));
+        if Meta::of_target(&self.path).is_ok_and(|meta| meta.is_dir()) {
+            return inside();
         }
-        let bytes = self.path.as_os_str().as_bytes();
-        if bytes.ends_with(b"/") || bytes.ends_with(b"/.") {
+        if names_directory(&self.path) {
             // A path with this ending can only be a directory, and this directory does not exist.
             return Err(folder(&self.path, ErrorKind::NotFound.into()));
         }
-        if self.path.file_name().is_none() {
+        let Some(name) = self.path.file_name() else {
             return Err(PrepareError::Target(self.path.clone()));
-        }
+        };
         let above = parent(&self.path);
-        match fs::metadata(above) {
-            Ok(meta) if meta.is_dir() => Ok(self.path.clone()),
+        match Meta::of_target(above) {
+            Ok(meta) if meta.is_dir() => check_name(path_bytes(name.as_ref()), self.path.clone()),
             Ok(_) => Err(folder(above, ErrorKind::NotADirectory.into())),
             Err(e) => Err(folder(above, e)),
         }
+    }
+}
+
+/// Returns the path if this system can create a file with its name.
+fn check_name(name: &[u8], path: PathBuf) -> Result<PathBuf, PrepareError> {
+    match name::check(name) {
+        Ok(()) => Ok(path),
+        Err(why) => Err(PrepareError::Name { path, source: why.into() }),
     }
 }
 
@@ -339,13 +345,13 @@ impl PieceStore {
         row.audience = audience;
         let part = row.part(file);
         let taken_over = self.take_over_target(file, &row, &loaded)?;
-        let there = fs::symlink_metadata(&root).ok();
+        let there = Meta::of_path(&root).ok();
         // Whether the list has this file as complete at the target path. In that case `get_here` has already hashed the
         // file at that path, and has found other content.
         let hashed = before.as_ref().is_some_and(|(old, _)| old.row.root() == root);
         let may_be_it = there.as_ref().is_some_and(|there| match row.directory {
             true => there.is_dir(),
-            false => there.is_file() && there.len() == row.bytes && !hashed,
+            false => there.is_file() && there.bytes == row.bytes && !hashed,
         });
         if !may_be_it {
             check_free(&root, row.directory, row.force)?;
@@ -355,14 +361,14 @@ impl PieceStore {
             // The existing files must be hashed first. That takes long, so `resume` does it, as for an unfinished
             // download.
             self.0.catalog.put_unfinished(file, &row, &loaded)?;
-            if taken_over && let Ok(there) = fs::symlink_metadata(&part.root) {
+            if taken_over && let Ok(there) = Meta::of_path(&part.root) {
                 self.0.catalog.put_part(file, &FileIdentity::of(&there))?;
             }
             self.put_item(*file, Item::new(row));
             return Err(PrepareError::Unfinished(root));
         }
         self.check_room(file, &root, bytes_without_zeros(&loaded.manifest))?;
-        if !matches!(fs::symlink_metadata(&part.root), Err(e) if e.kind() == ErrorKind::NotFound) {
+        if !matches!(Meta::of_path(&part.root), Err(e) if e.kind() == ErrorKind::NotFound) {
             return Err(PrepareError::PartExists(part.root));
         }
         // The download is added to the list before its `.part` is created. So after a crash, each `.part` is in the
@@ -418,24 +424,26 @@ impl PieceStore {
         need: u64,
     ) -> Result<(), PrepareError> {
         let path = parent(root).to_owned();
-        let Room { free, reserve } = match self.room(&path) {
-            Ok(room) => room,
+        let space = match self.space(&path) {
+            Ok(space) => space,
             Err(source) => return Err(PrepareError::Folder { path, source }),
         };
         let promised = self.promised(file, &path);
-        match need == 0 || need.saturating_add(reserve).saturating_add(promised) <= free {
+        let Space { free, reserve, .. } = space;
+        match need == 0 || space.shortfall(need.saturating_add(promised)) == 0 {
             true => Ok(()),
             false => Err(PrepareError::NoRoom { path, need, free, reserve, promised }),
         }
     }
 
-    /// The room on the disk of this directory.
-    pub(super) fn room(&self, dir: &Path) -> io::Result<Room> {
-        room(dir, locked(&self.0.limits).reserve_bytes)
+    /// The space on the disk of this directory.
+    pub(super) fn space(&self, dir: &Path) -> io::Result<Space> {
+        let limit = locked(&self.0.limits).reserve_bytes;
+        Ok(Space::at(dir)?.reserving_at_most(limit))
     }
 
     fn promised(&self, file: &FileId, dir: &Path) -> u64 {
-        let disk = |dir: &Path| fs::metadata(dir).ok().map(|meta| meta.dev());
+        let disk = |dir: &Path| Meta::of_target(dir).ok().map(|meta| meta.device);
         let here = disk(dir);
         let others: Vec<Arc<Download>> = {
             let items = self.items();
@@ -457,7 +465,7 @@ impl PieceStore {
         let identity = make_root(part)?;
         // A crash before this step leaves an empty `.part`. The next start accepts it as the `.part` of this download.
         let known = self.0.catalog.put_part(file, &identity).map_err(PrepareError::from);
-        let made = known.and_then(|()| Layout::make(part, manifest, Use::MakeNew, into));
+        let made = known.and_then(|()| Layout::make(part, manifest, Open::MakeNew, into));
         if made.is_err() {
             clear(part);
         }
@@ -467,9 +475,9 @@ impl PieceStore {
 
 /// Creates an empty `.part`.
 pub(super) fn make_root(part: &Place) -> Result<FileIdentity, PrepareError> {
-    part.make_root().map_err(|source| match Errno::from_io_error(&source) {
-        Some(Errno::EXIST) => PrepareError::PartExists(part.root.clone()),
-        Some(Errno::NOENT | Errno::INVAL | Errno::ILSEQ | Errno::NAMETOOLONG) => {
+    part.make_root().map_err(|source| match source.kind() {
+        ErrorKind::AlreadyExists => PrepareError::PartExists(part.root.clone()),
+        kind if kind == ErrorKind::NotFound || is_bad_name(&source) => {
             PrepareError::Name { path: part.root.clone(), source }
         }
         _ => PrepareError::Disk { path: part.root.clone(), source },
@@ -486,30 +494,15 @@ pub(super) fn clear(part: &Place) {
 /// Whether a `.part` that is not in the list may have pieces of this file. This happens if the state directory was lost
 /// or restored from a backup. An empty `.part` does not count: it may belong to another program that has just started.
 fn may_be_part(part: &Place, bytes: u64) -> bool {
-    fs::symlink_metadata(&part.root).is_ok_and(|there| match part.directory {
+    Meta::of_path(&part.root).is_ok_and(|there| match part.directory {
         true => there.is_dir(),
-        false => there.is_file() && there.len() == bytes && there.blocks() > 0,
+        false => there.is_file() && there.bytes == bytes && there.allocated > 0,
     })
-}
-
-/// The room on a disk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::store) struct Room {
-    /// Free bytes.
-    pub free: u64,
-    /// How many of the free bytes must stay free.
-    pub reserve: u64,
-}
-
-/// The room on the disk of this directory. `reserve_max` limits the number of bytes that must stay free.
-pub(in crate::store) fn room(dir: &Path, reserve_max: u64) -> io::Result<Room> {
-    let space = Space::at(dir)?;
-    Ok(Room { free: space.free, reserve: space.reserve(reserve_max) })
 }
 
 /// Checks that the final path is free, or may be overwritten.
 pub(super) fn check_free(root: &Path, directory: bool, force: bool) -> Result<(), PrepareError> {
-    match fs::symlink_metadata(root) {
+    match Meta::of_path(root) {
         Err(e) if e.kind() == ErrorKind::NotFound => Ok(()),
         Err(source) => Err(PrepareError::Disk { path: root.to_owned(), source }),
         Ok(meta) if meta.is_dir() || directory => {

@@ -2,16 +2,14 @@
 //! No part of a changed file is returned.
 
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use rustix::io::Errno;
-
 use super::catalog::Loaded;
-use super::place::{Place, Stamp, Use};
+use super::place::{Place, Stamp};
 use super::walk::vanished;
 use super::{Item, PieceStore, locked};
+use crate::os::{Open, is_link, is_unreachable};
 use crate::pieces::FileId;
 use crate::pieces::frame::{FilePart, Reject};
 use crate::pieces::manifest::Extent;
@@ -134,14 +132,14 @@ impl PieceStore {
         let open = match known {
             Some(open) => open,
             None => {
-                let open = Arc::new(place.open(entry, Use::Read).map_err(disk)?);
+                let open = Arc::new(place.open(entry, Open::Read).map_err(disk)?);
                 locked(&self.0.files).insert(*file, extent.entry, Arc::clone(&open));
                 open
             }
         };
-        open.read_exact_at(out, extent.offset).map_err(disk)?;
+        open.read_at(out, extent.offset).map_err(disk)?;
         // The file may have changed during the read.
-        let after = open.metadata().map_err(disk)?;
+        let after = open.meta().map_err(disk)?;
         if Stamp::of(&after) == *stamp { Ok(()) } else { Err(changed()) }
     }
 }
@@ -156,15 +154,13 @@ impl Item {
 
 /// Whether an error means that something else has the name of the file: a directory, a link, a pipe or a shorter file.
 fn is_another(error: &io::Error) -> bool {
-    matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::UnexpectedEof)
-        || Errno::from_io_error(error) == Some(Errno::LOOP)
+    matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::UnexpectedEof) || is_link(error)
 }
 
 /// Whether an error means that a file cannot be reached at the moment: it is missing, this user may not open it, or its
 /// server cannot be reached.
 fn is_away(error: &io::Error) -> bool {
-    let gone = [Errno::ACCESS, Errno::STALE, Errno::NOTCONN];
-    vanished(error) || Errno::from_io_error(error).is_some_and(|errno| gone.contains(&errno))
+    vanished(error) || is_unreachable(error)
 }
 
 /// The text that tells people that a shared file cannot be reached, and is therefore not served.

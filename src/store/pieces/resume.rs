@@ -1,9 +1,7 @@
 //! Continues a download that was stopped, or interrupted by the end of the daemon.
 
 use std::cell::Cell;
-use std::fs::{self, File, Metadata};
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::{FileExt, MetadataExt};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -13,11 +11,12 @@ use super::download::{Download, is_hole};
 use super::forget::remove;
 use super::hash::{Progress, hash};
 use super::layout::{Layout, OutsidePart};
-use super::place::{FileIdentity, Place, Use, drop_first_name};
+use super::place::{FileIdentity, Place, drop_first_name};
 use super::prepare::{PrepareError, check_free};
 use super::read::each_part;
 use super::zeros::pieces_of_zeros;
 use super::{Item, PieceStore, locked};
+use crate::os::{File, Meta, Open};
 use crate::pieces::event::StoreOutcome;
 use crate::pieces::manifest::{Extent, Manifest};
 use crate::pieces::sha256::Method;
@@ -81,8 +80,8 @@ impl PieceStore {
         let _adding = locked(&self.0.adding);
         let others =
             |(other, now): (&FileId, &Arc<Item>)| !now.whole() && now.row.part(other) == *part;
-        let still = fs::symlink_metadata(&part.root)
-            .is_ok_and(|m| identity.is_same_file(&FileIdentity::of(&m)));
+        let still =
+            Meta::of_path(&part.root).is_ok_and(|m| identity.is_same_file(&FileIdentity::of(&m)));
         if !still || self.items().iter().any(others) {
             return;
         }
@@ -96,13 +95,13 @@ impl PieceStore {
         &self,
         file: &FileId,
         part: &Place,
-        there: &Metadata,
+        there: &Meta,
     ) -> Result<Option<FileIdentity>, DbError> {
         let now = FileIdentity::of(there);
         let ours = match self.0.catalog.part(file)? {
             Some(made) if made.is_same_file(&now) => true,
             // An empty file can be overwritten.
-            Some(_) if !part.directory && there.is_file() && there.blocks() == 0 => true,
+            Some(_) if !part.directory && there.is_file() && there.allocated == 0 => true,
             // The daemon ended right after the `.part` was created.
             None if part.is_bare(there) => true,
             _ => match self.loaded(file)? {
@@ -132,7 +131,7 @@ impl PieceStore {
         if claimed.is_full() {
             drop_first_name(&part.root, &target.root).map_err(disk)?;
         }
-        let there = fs::symlink_metadata(&part.root).ok();
+        let there = Meta::of_path(&part.root).ok();
         let new = |place, held| {
             Download::new(self.clone(), *file, Arc::clone(&loaded), Arc::clone(item), place, held)
         };
@@ -159,8 +158,7 @@ impl PieceStore {
         }
         let into = into.then_some((&target, row.force));
         // Bytes that are already on the disk need no more room, even if they are wrong.
-        let written =
-            there.as_ref().filter(|there| there.is_file()).map_or(0, |t| t.blocks() * 512);
+        let written = there.as_ref().filter(|there| there.is_file()).map_or(0, |t| t.allocated);
         let rest = manifest.total_bytes().saturating_sub(written);
         let zeros = pieces_of_zeros(manifest);
         let missing = |layout: &Layout, held: &Bitmap| {
@@ -183,7 +181,7 @@ impl PieceStore {
                 };
                 made.set(Some(identity));
                 self.0.catalog.put_part(file, &identity)?;
-                (identity, Layout::make(&part, manifest, Use::Make, into)?)
+                (identity, Layout::make(&part, manifest, Open::Make, into)?)
             }
         };
         made.set(Some(identity));
@@ -221,7 +219,7 @@ impl PieceStore {
 
 /// Whether the root is a directory, and not a link to one.
 pub(super) fn is_directory(place: &Place) -> bool {
-    fs::symlink_metadata(&place.root).is_ok_and(|there| there.is_dir())
+    Meta::of_path(&place.root).is_ok_and(|there| there.is_dir())
 }
 
 /// Whether the `.part` has a piece of this file, which proves that it belongs to this download. Pieces of zeros prove
@@ -234,7 +232,7 @@ pub(super) fn holds_some(part: &Place, manifest: &Manifest, held: &Bitmap) -> bo
         bytes.resize(usize::try_from(manifest.piece_len(piece)).expect("32 bits fit"), 0);
         let extents = manifest.extents(piece, 0, u32::MAX);
         if !read_written(extents, &mut bytes, |entry| {
-            part.open(&manifest.entries[entry].path, Use::Read)
+            part.open(&manifest.entries[entry].path, Open::Read)
         }) {
             continue;
         }
@@ -266,7 +264,7 @@ fn salvage(download: &Download, part: &Place, progress: Progress) -> Result<(), 
             let bytes = manifest.piece_len(*piece);
             buffer.resize(usize::try_from(bytes).expect("32 bits fit"), 0);
             let open = |entry: usize| match download.outside_part(entry) {
-                None => part.open(&manifest.entries[entry].path, Use::Read),
+                None => part.open(&manifest.entries[entry].path, Open::Read),
                 Some(OutsidePart::InTarget) => download.open_there(entry),
                 Some(OutsidePart::NoPlace(_)) => Err(ErrorKind::NotFound.into()),
             };
@@ -324,7 +322,7 @@ fn read_written(
         // A part that was never written is a hole.
         match is_hole(&file, extent.offset, out.len()) {
             true => Err(ErrorKind::NotFound.into()),
-            false => file.read_exact_at(out, extent.offset),
+            false => file.read_at(out, extent.offset),
         }
     });
     read.is_ok()

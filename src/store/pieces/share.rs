@@ -10,11 +10,12 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use super::catalog::{Kind, Loaded, Row};
 use super::hash::{Progress, hash};
-use super::place::{Place, Stamp, Use};
+use super::place::{Place, Stamp};
 use super::read::away;
 use super::walk::{Walked, Without, cannot_read, vanished, walk};
 use super::{Item, PieceStore, attributes, changing_directory, known, locked};
 use crate::mesh::NodeId;
+use crate::os::Open;
 use crate::pieces::attributes::AttributesId;
 use crate::pieces::event::{KnownFile, SharedFile};
 use crate::pieces::manifest::{BadManifest, Entry, Manifest, piece_bytes_for};
@@ -520,7 +521,7 @@ fn missed(
         }
         let missed = match place.stamp(&entry.path) {
             Ok(now) if now != *before => Some(Missed::Changed),
-            Ok(_) if open => place.open(&entry.path, Use::Read).err().map(Missed::of),
+            Ok(_) if open => place.open(&entry.path, Open::Read).err().map(Missed::of),
             Ok(_) => None,
             Err(error) => Some(Missed::of(error)),
         };

@@ -3,10 +3,8 @@
 //! gets another path and keeps its pieces.
 
 use std::collections::BTreeSet;
-use std::ffi::OsStr;
 use std::fs;
 use std::io::ErrorKind;
-use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -16,6 +14,7 @@ use super::forget::remove;
 use super::place::Place;
 use super::prepare::PrepareError;
 use super::{Item, PieceStore};
+use crate::os::{Meta, path_from};
 use crate::pieces::FileId;
 use crate::pieces::manifest::Manifest;
 
@@ -70,7 +69,7 @@ impl PieceStore {
         manifest: &Manifest,
     ) -> Result<bool, PrepareError> {
         let part = item.row.part(other);
-        let ours = match fs::symlink_metadata(&part.root) {
+        let ours = match Meta::of_path(&part.root) {
             Ok(there) => self.our_part(other, &part, &there)?.is_some(),
             Err(_) => false,
         };
@@ -94,7 +93,7 @@ impl PieceStore {
         let renamed = part.root != newer.root;
         let usable = part.directory == newer.directory
             && (old.is_some() || !part.directory)
-            && !(renamed && fs::symlink_metadata(&newer.root).is_ok());
+            && !(renamed && Meta::of_path(&newer.root).is_ok());
         let cleared = match old.filter(|_| usable) {
             Some(old) if part.directory => keep_only(&part, &old.manifest, manifest),
             _ if usable => Ok(()),
@@ -112,8 +111,8 @@ impl PieceStore {
     /// Renames the `.part` of a download within its directory. The download continues when it is requested again.
     fn move_aside(&self, file: &FileId, item: &Item, part: &Place) -> Result<(), PrepareError> {
         let root = item.row.root();
-        let name = tagged(root.file_name().unwrap_or_default().as_bytes(), file);
-        let row = item.row.clone().at(&root.with_file_name(OsStr::from_bytes(&name)));
+        let name = tagged(root.file_name().unwrap_or_default().as_encoded_bytes(), file);
+        let row = item.row.clone().at(&root.with_file_name(&*path_from(&name)));
         self.move_part(file, part, &row.part(file))?;
         self.0.catalog.put_stopped(file)?;
         self.0.catalog.put_row(file, &row)?;
@@ -144,7 +143,7 @@ impl PieceStore {
                 .map_err(|source| PrepareError::Disk { path: row.part(file).root, source })?;
         }
         let part = old.part(file);
-        match fs::symlink_metadata(&part.root) {
+        match Meta::of_path(&part.root) {
             Ok(there) if self.our_part(file, &part, &there)?.is_some() => {
                 self.move_part(file, &part, &row.part(file))?;
             }
@@ -155,7 +154,7 @@ impl PieceStore {
     }
 
     fn move_part(&self, file: &FileId, from: &Place, to: &Place) -> Result<(), PrepareError> {
-        if fs::symlink_metadata(&to.root).is_ok() {
+        if Meta::of_path(&to.root).is_ok() {
             return Err(PrepareError::PartExists(to.root.clone()));
         }
         fs::rename(&from.root, &to.root).map_err(|source| match source.kind() {

@@ -1,19 +1,18 @@
 //! Finds the files of a shared path.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, Metadata};
+use std::fs;
 use std::io::{self, ErrorKind};
-use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use super::place::{Place, Stamp};
 use super::share::ShareError;
+use crate::os::{CAPABILITIES, Meta};
 use crate::pieces::ENTRIES_MAX;
 use crate::pieces::attributes::Link;
 use crate::pieces::manifest::Entry;
 use crate::pieces::names;
-use crate::store::dates::modified_ns;
+use crate::store::paths;
 
 /// Maximum number of lines about what was left out.
 const LEFT_OUT_MAX: usize = 16;
@@ -46,13 +45,13 @@ pub(super) fn walk(path: &Path, without: &Without) -> Result<Walked, ShareError>
     if !path.is_absolute() {
         return Err(ShareError::Relative(path.to_owned()));
     }
-    let meta = fs::symlink_metadata(path).map_err(failed)?;
-    if meta.is_symlink() {
+    let meta = Meta::of_path(path).map_err(failed)?;
+    if meta.is_link() {
         return Err(ShareError::Link(path.to_owned()));
     }
     let bad_name = |why: String| ShareError::Name { path: path.to_owned(), why };
     let name = path.file_name().ok_or_else(|| bad_name("it has no file name".into()))?;
-    let name = names::portable(name.as_bytes()).map_err(|why| bad_name(why.to_string()))?;
+    let name = paths::shared(name).map_err(|why| bad_name(why.to_string()))?;
     let place = Place { root: path.to_owned(), directory: meta.is_dir() };
     let mut walk = Walk {
         place: &place,
@@ -130,15 +129,15 @@ impl LeftOut {
     }
 }
 
-fn file(path: String, meta: &Metadata) -> (Entry, Stamp) {
-    let executable = meta.mode() & 0o100 != 0;
-    (Entry { path, bytes: meta.len(), executable, directory: false }, Stamp::of(meta))
+fn file(path: String, meta: &Meta) -> (Entry, Stamp) {
+    let executable = meta.is_executable();
+    (Entry { path, bytes: meta.bytes, executable, directory: false }, Stamp::of(meta))
 }
 
 /// Reads a symbolic link. None if its target is not UTF-8.
-fn read_link(at: &Path, path: String, meta: &Metadata) -> io::Result<Option<Link>> {
+fn read_link(at: &Path, path: String, meta: &Meta) -> io::Result<Option<Link>> {
     let target = fs::read_link(at)?.into_os_string().into_string().ok();
-    let modified_ns = modified_ns(meta);
+    let modified_ns = meta.modified_ns();
     Ok(target.map(|target| Link { path, target, modified_ns }))
 }
 
@@ -174,13 +173,12 @@ impl Walk<'_> {
                     }
                 };
                 let at = child.path();
-                let name = names::portable(child.file_name().as_bytes());
+                let name = paths::shared(child.file_name());
                 let below = name.and_then(|name| {
                     let below = if root { name } else { format!("{dir}/{name}") };
                     names::check_path(&below).map(|()| below)
                 });
-                // `child.metadata` does not follow links.
-                match (below, child.metadata()) {
+                match (below, Meta::of_path(&at)) {
                     (_, Err(error)) if vanished(&error) => {}
                     (_, Err(error)) => self.leave_out(&at, &cannot_read(&error)),
                     (Err(why), _) => self.leave_out(&at, &why.to_string()),
@@ -198,17 +196,18 @@ impl Walk<'_> {
         Ok(())
     }
 
-    fn child(&mut self, at: &Path, below: String, meta: &Metadata, ahead: &mut Vec<String>) {
-        let kind = meta.file_type();
+    fn child(&mut self, at: &Path, below: String, meta: &Meta, ahead: &mut Vec<String>) {
         if let Some(why) = self.without.failed.get(&below) {
             self.leave_out(at, why);
         } else if (self.without.parts)(at) {
             self.leave_out(at, "it is an unfinished download");
-        } else if kind.is_dir() {
+        } else if meta.is_dir() {
             ahead.push(below);
-        } else if kind.is_file() {
+        } else if meta.is_file() {
             self.entries.push(file(below, meta));
-        } else if kind.is_symlink() {
+        } else if meta.is_link() && !CAPABILITIES.links {
+            self.leave_out(at, "links are not shared from this operating system");
+        } else if meta.is_link() {
             match read_link(at, below, meta) {
                 Ok(Some(link)) => self.links.push(link),
                 Ok(None) => {

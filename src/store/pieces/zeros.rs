@@ -7,7 +7,8 @@ use sha2::{Digest, Sha256};
 
 use super::download::is_hole;
 use super::layout::Layout;
-use super::place::{Place, Use};
+use super::place::Place;
+use crate::os::Open;
 use crate::pieces::manifest::Manifest;
 use crate::pieces::{Bitmap, PIECE_BYTES_MAX, PIECE_BYTES_MIN};
 
@@ -52,7 +53,7 @@ pub(super) fn hold_holes(part: &Place, manifest: &Manifest, layout: &Layout, hel
                 let path = &manifest.entries[extent.entry].path;
                 let file = match open.take() {
                     Some((entry, file)) if entry == extent.entry => Some(file),
-                    _ => part.open(path, Use::Read).ok(),
+                    _ => part.open(path, Open::Read).ok(),
                 };
                 let bytes = usize::try_from(extent.bytes).expect("32 bits fit");
                 let hole = file.as_ref().is_some_and(|file| is_hole(file, extent.offset, bytes));

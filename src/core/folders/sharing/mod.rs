@@ -19,7 +19,7 @@ use std::time::Duration;
 
 pub use self::book::{Offer, OfferReply, Received, Share, ShareBook, ShareState, WRITERS_NAMED};
 pub use self::plan::{Grant, RoleChange, SharePlan};
-pub use self::recipient::{OFFERS_PER_SENDER, OfferRow, directory_name};
+pub use self::recipient::{FALLBACK_NAME, OFFERS_PER_SENDER, OfferRow, directory_name};
 pub use self::sender::ShareRow;
 use super::contact::Sighting;
 use super::event::Effect;

@@ -31,8 +31,11 @@ pub struct OfferRow {
 pub fn directory_name(offered: &str) -> &str {
     let name = offered.trim_start_matches(['.', '-', ' ']);
     let fits = name.len() + SUFFIX_BYTES <= NAME_BYTES_MAX;
-    if fits && check_name(name).is_ok() { name } else { "folder" }
+    if fits && check_name(name).is_ok() { name } else { FALLBACK_NAME }
 }
+
+/// The directory of an offered folder whose own name cannot be used.
+pub const FALLBACK_NAME: &str = "folder";
 
 impl Folders {
     /// The offers that wait for the user, one for each folder. An offer with the `Write` key comes before others.

@@ -4,11 +4,12 @@
 //! retire the old one. If a step fails after the old file is displaced, the journal finishes the change later.
 
 use std::io::{self, ErrorKind};
+use std::path::Path;
 use std::sync::Arc;
 
 use super::super::guard::link_to_rules;
 use super::super::history::{History, surface};
-use super::super::root::{CASE_CLASH, Place};
+use super::super::root::{CASE_CLASH, NO_LINKS, Place};
 use super::super::site::locked;
 use super::super::stamp::{DIRECTORY, is_as_it_was, stamp, stamp_of_placed};
 use super::journal::Planned;
@@ -18,8 +19,9 @@ use crate::folders::entry::Kind;
 use crate::folders::event::Apply;
 use crate::folders::filter::RULES_FILE;
 use crate::folders::index::is_within;
-use crate::os::{Dir, Meta, is_gone, path_from, processes, unless_gone};
-use crate::pieces::names::{DEPTH_MAX, real, real_path};
+use crate::os::{CAPABILITIES, Dir, Meta, is_gone, processes, unless_gone};
+use crate::pieces::names::{DEPTH_MAX, real};
+use crate::store::paths;
 use crate::store::pieces::place::split;
 
 impl Applier<'_> {
@@ -74,6 +76,12 @@ impl Applier<'_> {
         }
         if locked(&self.site.unfinished).concerns(&change.path) {
             return Err(Failure::Refused("an earlier change to it is not finished yet"));
+        }
+        if kind.is_live() {
+            paths::check_creatable(&change.path).map_err(|why| Failure::Refused(why.0))?;
+        }
+        if matches!(kind, Kind::Link { .. }) && !CAPABILITIES.links {
+            return Err(Failure::Refused(NO_LINKS));
         }
         // Rules that cannot be read would stop the folder.
         let readable = match kind {
@@ -154,6 +162,9 @@ impl Applier<'_> {
         old: Option<Meta>,
     ) -> Result<Done, Failure> {
         let change = &planned.change;
+        if old.is_some() {
+            place.dir.check_unlocked(name)?;
+        }
         if old.is_some() && place.submounted && self.is_open_for_writing(&change.path) {
             // The history is on another file system, and a copy would miss later writes.
             return Err(Failure::Refused("another program has it open for writing"));
@@ -222,7 +233,7 @@ impl Applier<'_> {
 
     fn is_open_for_writing(&self, path: &str) -> bool {
         let open = self.open_files.get_or_init(|| processes::open_for_writing(&self.site.root));
-        open.contains(path_from(&real_path(path)))
+        open.contains(&paths::below(Path::new(""), path))
     }
 
     /// Moves a displaced file to where it stays. `unchanged`: whether it is the file that the index knew.

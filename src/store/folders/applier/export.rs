@@ -7,8 +7,9 @@ use super::journal::Planned;
 use super::stage::{Role, copy_into, temporary_name};
 use super::{Applier, Failure};
 use crate::folders::entry::Kind;
-use crate::os::{Dir, path_from, unless_gone};
-use crate::pieces::names::{real, real_path};
+use crate::os::{Dir, unless_gone};
+use crate::pieces::names::real;
+use crate::store::paths;
 use crate::store::pieces::place::split;
 
 impl Applier<'_> {
@@ -19,7 +20,7 @@ impl Applier<'_> {
         directory: &str,
         path: &str,
     ) -> Result<(), Failure> {
-        let directory = path_from(&real_path(directory)).to_owned();
+        let directory = paths::from_text(directory);
         std::fs::create_dir_all(&directory)?;
         let (above, name) = split(path);
         let name = real(name);

@@ -119,6 +119,7 @@ impl Applier<'_> {
             copy_into(&supply.file, &place.dir, planned.number, &access, executable)?;
             from.remove_file(&supply.name)?;
         } else {
+            supply.file.seal();
             supply.file.set_access(&access, executable)?;
             from.rename(
                 &supply.name,

@@ -15,8 +15,9 @@ use crate::folders::event::Tidy;
 use crate::folders::index::FolderPath;
 use crate::folders::retention::{Kept, Rank, evict, rank, weight};
 use crate::folders::status::HistoryUsage;
-use crate::os::{Dir, FileType, path_bytes, processes, unless_gone};
-use crate::pieces::names::{portable_path, real};
+use crate::os::{Dir, FileType, processes, unless_gone};
+use crate::pieces::names::real;
+use crate::store::paths;
 use crate::store::pieces::place::split;
 use crate::text::size;
 
@@ -250,7 +251,7 @@ impl History<'_> {
     fn open_files(self) -> BTreeSet<(u64, FolderPath)> {
         let open = processes::open_for_writing(&self.0.root.join(OWN_DIRECTORY).join(TRASH));
         let stored = open.iter().filter_map(|file| {
-            let file = portable_path(path_bytes(file)).ok()?;
+            let file = paths::shared(file).ok()?;
             let (batch, path) = file.split_once('/')?;
             Some((batch.parse().ok()?, path.into()))
         });

@@ -1,20 +1,20 @@
 //! Finds out what is at paths of a folder. Changed files are hashed, several at the same time.
 
-use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::Duration;
 
 use super::super::hash::{self, Piece, PieceHasher};
-use super::super::root::{Place, Root};
+use super::super::root::{NO_LINKS, Place, Root};
 use super::super::site::locked;
-use super::super::stamp::{CLOCK_STEP, age, is_rounded, stamp, unsettled};
+use super::super::stamp::{CLOCK_STEP, age, stamp, unrounded, unsettled};
+use super::moves::Moves;
 use crate::folders::entry::{Content, Kind};
 use crate::folders::index::{Row, Seen, Stamp};
 use crate::folders::layout::FILE_BYTES_MAX;
 use crate::folders::scan::{Found, Target};
-use crate::os::{File, FileType, Meta, is_gone, unless_gone};
+use crate::os::{CAPABILITIES, File, FileType, Meta, is_gone, unless_gone};
 use crate::pieces::names::real;
 use crate::pieces::sha256::Method;
 use crate::store::pieces::place::split;
@@ -40,7 +40,7 @@ pub(super) enum Outcome {
     /// Something is there. `linked`: it has changed, and has other names.
     Found { found: Found, linked: bool },
     /// Nothing is there. `was`: the file that the index has.
-    Missing { found: Found, was: Option<Content> },
+    Missing { found: Found, was: Option<Seen> },
     /// The file is being written to.
     Moving,
     /// The file takes long to hash.
@@ -77,8 +77,7 @@ enum Step<'a> {
 /// Inspects paths.
 pub(super) struct Inspector<'a> {
     pub root: &'a Root<'a>,
-    /// The contents of missing files by their stamps. Renaming a directory leaves the stamps of its files as they are.
-    pub moved: &'a BTreeMap<Stamp, Content>,
+    pub moves: &'a Moves,
     pub defers_large: bool,
     /// The result of [`Inspector::is_removal_under_way`], which is found out once for each scan.
     pub removal: &'a OnceLock<bool>,
@@ -178,7 +177,8 @@ impl Inspector<'_> {
         let outcome = match hash::kind_of(&state.place.dir, &real(split(path).1), &meta)? {
             Some(kind) if self.is_unchanged(&state)? => self.found(state, kind)?,
             Some(_) => Outcome::Moving,
-            None if meta.kind == FileType::Link => {
+            None if meta.is_link() && !CAPABILITIES.links => self.skip(path, NO_LINKS),
+            None if meta.is_link() => {
                 self.skip(path, "its target is too long, or is not valid UTF-8")
             }
             None => self.skip(path, "it is a socket, a pipe or a device"),
@@ -223,12 +223,8 @@ impl Inspector<'_> {
         if meta.bytes > FILE_BYTES_MAX {
             return Ok(Step::Done(self.skip(&target.path, "it is larger than 1 TiB")));
         }
-        if let Some(content) = self
-            .moved
-            .get(&stamp(meta))
-            .filter(|content| content.bytes == meta.bytes && !target.notice.verify)
-        {
-            let kind = file_kind(&state, *content);
+        if let Some(content) = self.moves.content(meta).filter(|_| !target.notice.verify) {
+            let kind = file_kind(&state, content);
             return self.found(state, kind).map(Step::Done);
         }
         let wait = unsettled(meta);
@@ -289,14 +285,18 @@ impl Inspector<'_> {
         };
         let mut seen = Seen { kind, modified_ns: state.meta.modified_ns() };
         // What the disk cannot store is no change.
+        let origin =
+            seen.kind.content().and_then(|content| self.moves.origin(content, &state.meta));
         let earlier = state
             .row
             .iter()
             .flat_map(|row| [row.seen(), Seen::of(&row.entry)])
-            .chain(parked.iter().map(Seen::of));
+            .chain(parked.iter().map(Seen::of))
+            .chain(origin);
         if let Some(earlier) = earlier.into_iter().find(|earlier| earlier.kind.is_like(&seen.kind))
         {
-            if !state.place.abilities.dates || is_rounded(&state.meta, earlier.modified_ns) {
+            if !state.place.abilities.dates || unrounded(&state.meta).contains(&earlier.modified_ns)
+            {
                 seen.modified_ns = earlier.modified_ns;
             }
             if !state.place.abilities.modes {
@@ -326,7 +326,7 @@ fn missing(target: &Target, row: Option<Row>) -> Outcome {
         now: None,
         parked: None,
     };
-    Outcome::Missing { found, was: row.and_then(|row| row.kind().content()) }
+    Outcome::Missing { found, was: row.map(|row| row.seen()) }
 }
 
 /// A file that shrinks or vanishes while it is read, or that another program has a lease on, is inspected again.

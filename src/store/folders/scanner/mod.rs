@@ -3,13 +3,15 @@
 
 mod inspect;
 mod lists;
+mod moves;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io;
 use std::sync::OnceLock;
 
 use self::inspect::{Inspector, Outcome};
 use self::lists::{Stamps, Targets};
+use self::moves::Moves;
 use super::guard::Replaced;
 use super::root::{Place, Root, is_barred};
 use super::site::{Site, locked};
@@ -19,9 +21,10 @@ use crate::folders::event::Event;
 use crate::folders::index::{FolderPath, Row, Stamp, above};
 use crate::folders::scan::{Found, Notice, ScanReport, Scope, Target};
 use crate::folders::status::{Polling, Stop};
-use crate::os::{Meta, is_gone, path_bytes, path_from, processes, unless_gone};
-use crate::pieces::names::{BadName, check_path, portable, portable_path, real};
+use crate::os::{Meta, is_gone, name, processes, unless_gone};
+use crate::pieces::names::{check_path, portable, real};
 use crate::store::database::DbError;
+use crate::store::paths;
 use crate::store::pieces::place::split;
 
 /// Maximum number of paths that are reported at once.
@@ -195,7 +198,7 @@ impl<'a> Scanner<'a> {
         let mapped = processes::mapped_for_writing(&self.site().root);
         for path in mapped
             .iter()
-            .filter_map(|file| portable_path(path_bytes(file)).ok())
+            .filter_map(|file| paths::shared(file).ok())
             .filter(|path| check_path(path).is_ok())
         {
             self.changed.insert(&path, (Notice { verify: true, finished: false }, false));
@@ -296,11 +299,13 @@ impl<'a> Scanner<'a> {
             |name: &str| if above.is_empty() { name.to_owned() } else { format!("{above}/{name}") };
         let path = portable(name)
             .map(|name| join(&name))
-            .and_then(|path| check_path(&path).map(|()| path));
-        let skip = |why: &BadName| {
+            .and_then(|path| check_path(&path).map(|()| path))
+            .map_err(|why| why.to_string())
+            .and_then(|path| name::check(name).map(|()| path).map_err(|why| why.to_string()));
+        let skip = |why: &String| {
             if !self.root.conditions.filter.ignores(&join(&String::from_utf8_lossy(name)), false) {
                 self.site().skipped.add(
-                    self.site().path(above).join(path_from(name)),
+                    name::join(&self.site().path(above), name),
                     &format!("its name cannot be shared: {why}"),
                 );
             }
@@ -323,14 +328,15 @@ impl<'a> Scanner<'a> {
             }
             missing.insert(&path, self.changed.remove(&path).unwrap_or_default());
         }
-        let mut moved = BTreeMap::new();
+        let mut moves = Moves::default();
+        let lossy = !self.root.top.abilities.modes;
         let removal = OnceLock::new();
         while !(missing.is_empty() && self.changed.is_empty()) {
             let targets =
                 &if missing.is_empty() { self.changed.take(BATCH) } else { missing.take(BATCH) };
             self.root.forget_places();
             let outcomes =
-                Inspector { root: &self.root, moved: &moved, defers_large, removal: &removal }
+                Inspector { root: &self.root, moves: &moves, defers_large, removal: &removal }
                     .inspect(targets);
             let mut found = Vec::new();
             for (target, outcome) in targets.iter().zip(outcomes) {
@@ -341,7 +347,9 @@ impl<'a> Scanner<'a> {
                         found.push(one);
                     }
                     Ok(Outcome::Missing { found: one, was }) => {
-                        moved.extend(one.known.zip(was).filter(|_| !self.changed.is_empty()));
+                        if let Some(was) = was.filter(|_| !self.changed.is_empty()) {
+                            moves.add(one.known, &was, lossy);
+                        }
                         found.push(one);
                     }
                     Ok(Outcome::Moving) => self.report.moving.push(target.clone()),

@@ -6,7 +6,7 @@ use crate::store::tests::ThinDisk;
 
 /// Makes the next sync fail by replacing a written file with a device that cannot be synced.
 fn break_sync(download: &Download) {
-    let file = File::options().read(true).write(true).open("/dev/null").unwrap();
+    let file = std::fs::File::options().read(true).write(true).open("/dev/null").unwrap().into();
     let handle = Handle { file, dirty: AtomicBool::new(true), used: AtomicU64::new(0) };
     download.handles.lock().unwrap().insert(0, Arc::new(handle));
 }

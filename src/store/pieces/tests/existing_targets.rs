@@ -3,8 +3,8 @@
 use std::os::unix::fs::MetadataExt;
 
 use super::*;
+use crate::os::Open;
 use crate::store::pieces::layout::Layout;
-use crate::store::pieces::place::Use;
 
 const MIB: usize = 1 << 20;
 
@@ -216,7 +216,7 @@ fn a_name_that_the_disk_does_not_take_costs_no_other_file() {
     let part = download.item().row.part(&file.file);
     part.remove("a").unwrap();
     part.remove("c").unwrap();
-    let layout = Layout::make(&part, &download.loaded.manifest, Use::MakeNew, None).unwrap();
+    let layout = Layout::make(&part, &download.loaded.manifest, Open::MakeNew, None).unwrap();
     assert_eq!(layout.without_place(&download.loaded.manifest).0, 1);
     part.remove("b").unwrap();
     *locked(&download.layout) = layout;

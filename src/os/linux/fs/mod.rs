@@ -1,0 +1,25 @@
+//! Files and directories on Linux.
+
+pub(crate) mod acl;
+pub(crate) mod cache;
+pub(crate) mod file_system;
+pub(crate) mod meta;
+pub(crate) mod name;
+pub(crate) mod watch;
+
+use std::sync::LazyLock;
+
+use crate::Capabilities;
+pub(crate) use crate::unix::fs::{access, dir, error, file, ownership, path, private, volume};
+
+pub(crate) const CAPABILITIES: Capabilities =
+    Capabilities { modes: true, links: true, aliases: false, time_step_ns: 1 };
+
+pub(crate) fn umask() -> u32 {
+    static UMASK: LazyLock<u32> = LazyLock::new(|| {
+        let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+        let line = status.lines().find_map(|line| line.strip_prefix("Umask:"));
+        line.and_then(|octal| u32::from_str_radix(octal.trim(), 8).ok()).unwrap_or(0o077)
+    });
+    *UMASK
+}

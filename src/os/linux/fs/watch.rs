@@ -1,0 +1,178 @@
+//! Watches each directory with inotify.
+
+use std::collections::BTreeMap;
+use std::ffi::OsStr;
+use std::io;
+use std::mem::MaybeUninit;
+use std::os::fd::OwnedFd;
+use std::os::unix::ffi::OsStrExt;
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::thread;
+
+use rustix::fs::inotify::{self, CreateFlags, ReadFlags, WatchFlags};
+use rustix::io::Errno;
+
+use crate::watch::Inbox;
+
+/// Bytes of notices that are read at once.
+const READ_BYTES: usize = 64 << 10;
+
+#[derive(Debug, Default)]
+struct State {
+    /// Watched directories, by the number that the system has given to the watch.
+    directories: BTreeMap<i32, Arc<Path>>,
+    /// The reverse of `directories`.
+    numbers: BTreeMap<Arc<Path>, i32>,
+    /// Whether a thread reads notices.
+    reads: bool,
+    ended: bool,
+}
+
+#[derive(Debug)]
+struct Shared {
+    /// The connection to inotify. It is created with the first watch, because the system allows each user only a few
+    /// connections.
+    inotify: OnceLock<OwnedFd>,
+    state: Mutex<State>,
+    inbox: Arc<Inbox>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Backend(Arc<Shared>);
+
+impl Backend {
+    pub(crate) fn new(inbox: Arc<Inbox>) -> Backend {
+        Backend(Arc::new(Shared { inotify: OnceLock::new(), state: Mutex::default(), inbox }))
+    }
+
+    pub(crate) fn watch(&self, directory: &Path, follow: bool) -> io::Result<()> {
+        let wanted = WatchFlags::ATTRIB
+            | WatchFlags::CLOSE_WRITE
+            | WatchFlags::CREATE
+            | WatchFlags::DELETE
+            | WatchFlags::DELETE_SELF
+            | WatchFlags::MODIFY
+            | WatchFlags::MOVE
+            | WatchFlags::MOVE_SELF;
+        let mut how = WatchFlags::EXCL_UNLINK | WatchFlags::ONLYDIR;
+        how.set(WatchFlags::DONT_FOLLOW, !follow);
+        // The lock makes the reader wait until the new directory is in the map.
+        let mut state = self.0.lock();
+        let inotify = self.0.inotify()?;
+        let number = inotify::add_watch(inotify, directory, wanted | how)?;
+        // A moved directory keeps its watch, and the directory that had this path before loses its own.
+        state.remove(number);
+        let directory = Arc::<Path>::from(directory);
+        if let Some(replaced) = state.numbers.insert(Arc::clone(&directory), number) {
+            state.directories.remove(&replaced);
+            remove_watch(inotify, replaced);
+        }
+        state.directories.insert(number, directory);
+        if !state.reads {
+            let shared = Arc::clone(&self.0);
+            thread::Builder::new().name("notices".into()).spawn(move || shared.read())?;
+            state.reads = true;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn forget(&self, root: &Path) {
+        let mut state = self.0.lock();
+        let Some(inotify) = self.0.inotify.get() else { return };
+        let below =
+            state.numbers.range(Arc::from(root)..).take_while(|(path, _)| path.starts_with(root));
+        for number in below.map(|(_, number)| *number).collect::<Vec<i32>>() {
+            state.remove(number);
+            remove_watch(inotify, number);
+        }
+    }
+}
+
+impl Drop for Backend {
+    fn drop(&mut self) {
+        self.0.lock().ended = true;
+        let Some(inotify) = self.0.inotify.get() else { return };
+        // Adds a watch and removes it at once. The removal causes a notice, which wakes the reader, and the reader then
+        // ends.
+        if let Ok(number) = inotify::add_watch(inotify, "/", WatchFlags::DELETE_SELF) {
+            let _ = inotify::remove_watch(inotify, number);
+        }
+    }
+}
+
+impl Shared {
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn inotify(&self) -> io::Result<&OwnedFd> {
+        if let Some(made) = self.inotify.get() {
+            return Ok(made);
+        }
+        let made = inotify::init(CreateFlags::CLOEXEC)?;
+        Ok(self.inotify.get_or_init(|| made))
+    }
+
+    fn read(&self) {
+        let Some(inotify) = self.inotify.get() else { return };
+        let mut buffer = vec![MaybeUninit::uninit(); READ_BYTES];
+        let mut reader = inotify::Reader::new(inotify, &mut buffer);
+        loop {
+            match reader.next() {
+                Ok(event) => {
+                    let name = event.file_name().map(|name| OsStr::from_bytes(name.to_bytes()));
+                    let mut state = self.lock();
+                    if state.ended {
+                        return;
+                    }
+                    state.note(event.wd(), event.events(), name, &self.inbox);
+                }
+                Err(Errno::INTR) => {}
+                Err(error) => {
+                    log::error!("the file watcher has stopped: {error}");
+                    return self.inbox.lose();
+                }
+            }
+        }
+    }
+}
+
+fn remove_watch(inotify: &OwnedFd, number: i32) {
+    // The watch is gone already if its directory was deleted.
+    let _ = inotify::remove_watch(inotify, number);
+}
+
+impl State {
+    fn remove(&mut self, number: i32) {
+        if let Some(path) = self.directories.remove(&number) {
+            self.numbers.remove(&path);
+        }
+    }
+
+    fn note(&mut self, number: i32, events: ReadFlags, name: Option<&OsStr>, inbox: &Inbox) {
+        if events.contains(ReadFlags::QUEUE_OVERFLOW) {
+            inbox.lose();
+        }
+        let Some(directory) = self.directories.get(&number) else { return };
+        let path = name.map_or_else(|| directory.to_path_buf(), |name| directory.join(name));
+        if events.contains(ReadFlags::IGNORED) {
+            self.remove(number);
+        }
+        inbox.note(path, |change| {
+            change.closed |= events.contains(ReadFlags::CLOSE_WRITE);
+            if events.intersects(
+                ReadFlags::CLOSE_WRITE
+                    | ReadFlags::MOVED_FROM
+                    | ReadFlags::MOVED_TO
+                    | ReadFlags::DELETE,
+            ) {
+                change.open = false;
+            } else if events.intersects(ReadFlags::CREATE | ReadFlags::MODIFY)
+                && !events.contains(ReadFlags::ISDIR)
+            {
+                change.open = true;
+            }
+        });
+    }
+}

@@ -1,0 +1,34 @@
+//! Converts between paths of this machine and their text in manifests, indexes and the API.
+
+use std::path::{MAIN_SEPARATOR, MAIN_SEPARATOR_STR, Path, PathBuf};
+
+use crate::os::{name, path_bytes, path_from};
+use crate::pieces::names::{BadName, portable, portable_path, real, real_path};
+
+/// The local path of a path in a folder or manifest. It is never outside of `root`.
+pub fn below(root: &Path, path: &str) -> PathBuf {
+    name::join(root, &real_path(path))
+}
+
+/// The path in a folder or manifest for a relative local path.
+pub fn shared(relative: impl AsRef<Path>) -> Result<String, BadName> {
+    portable_path(&name::of_relative(relative.as_ref()))
+}
+
+/// Checks that a file can be created here at a path of a folder or manifest.
+pub fn check_creatable(path: &str) -> Result<(), name::Unsupported> {
+    name::check_path(&real_path(path))
+}
+
+/// A local path as text. Bytes that are not UTF-8 are encoded as in manifests.
+pub fn to_text(path: &Path) -> Result<String, BadName> {
+    let parts = path_bytes(path).split(|byte| char::from(*byte) == MAIN_SEPARATOR);
+    let parts = parts.map(|part| if part.is_empty() { Ok(String::new()) } else { portable(part) });
+    Ok(parts.collect::<Result<Vec<String>, BadName>>()?.join(MAIN_SEPARATOR_STR))
+}
+
+/// The reverse of [`to_text`].
+pub fn from_text(text: &str) -> PathBuf {
+    let parts = Vec::from_iter(text.split(MAIN_SEPARATOR).map(real));
+    path_from(&parts.join(MAIN_SEPARATOR_STR.as_bytes())).into_owned()
+}
