@@ -2,8 +2,6 @@
 # The steps of test.sh for macOS and Windows. Sourced by it, never executed.
 
 MACOS=aarch64-apple-darwin
-# command:Debian package
-WINE_NEEDS=(wine:wine /usr/lib/wine/wine64:wine64)
 LAB=$ROOT/scripts/platforms/lab.py
 
 need_rust_target() { use_rust_target "$1" || skip "Rust has no standard library for $1: rustup target add $1"; }

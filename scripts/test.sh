@@ -16,7 +16,7 @@ NEEDS=(cc:gcc openssl:openssl ip:iproute2 nft:nftables iptables:iptables curl:cu
     systemd-analyze:systemd) # not systemd-sysv: nothing is started or replaced
 # Without these, some tests or steps are skipped.
 OPTIONAL_NEEDS=(busybox:busybox dpkg-deb:dpkg zip:zip)
-[[ $(uname -m) != x86_64 ]] || OPTIONAL_NEEDS+=("${MINGW_NEEDS[@]}" "${WINE_NEEDS[@]}")
+[[ $(uname -m) != x86_64 ]] || OPTIONAL_NEEDS+=("${MINGW_NEEDS[@]}" wine:wine /usr/lib/wine/wine64:wine64)
 
 has_browser() {
     local name
