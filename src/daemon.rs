@@ -421,7 +421,7 @@ fn listen(settings: &Settings, any_port: bool) -> Result<(TcpListener, SocketAdd
     })?;
     let bind = |addr: SocketAddr| -> std::io::Result<TcpListener> {
         let socket = Socket::new(Domain::for_address(addr), Type::STREAM, None)?;
-        socket.set_reuse_address(true)?;
+        crate::os::net::prepare_listener(&socket)?;
         if addr.is_ipv6() && addr.ip().is_unspecified() {
             socket.set_only_v6(false)?;
         }

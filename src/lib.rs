@@ -24,14 +24,19 @@ pub mod settings;
 pub mod store;
 #[cfg(test)]
 mod tests;
+pub mod text;
 
 pub use kith_core::{
-    backoff, folders, mail, members, mesh, pieces, seconds, streams, text, wire, wiring,
+    backoff, folders, mail, members, mesh, pieces, seconds, streams, wire, wiring,
 };
 pub use kith_os as os;
 
 /// The main function: runs the daemon or the command on the command line.
 pub fn main() -> std::process::ExitCode {
+    os::program::run_main(run)
+}
+
+fn run() -> std::process::ExitCode {
     match cli::parse(std::env::args_os()) {
         Err(exit) => exit.into(),
         Ok(line) => {

@@ -127,7 +127,7 @@ const MAY_KNOW: [(&str, &[&str]); 25] = [
     ("pieces", &["pieces", "wire", "mesh", "text", "backoff"]),
     ("mail", &["mail", "wire", "mesh", "text", "seconds", "backoff"]),
     ("folders", &["folders", "wire", "mesh", "pieces", "text", "backoff"]),
-    ("text", &["text"]),
+    ("text", &["text", "os"]),
     ("seconds", &[]),
     ("backoff", &[]),
     ("wiring", &["mesh", "wire", "pieces", "mail", "streams", "folders", "members"]),
@@ -151,7 +151,7 @@ const MAY_KNOW: [(&str, &[&str]); 25] = [
         "net",
         &[
             "net", "mesh", "wire", "pieces", "mail", "folders", "store", "text", "streams",
-            "members",
+            "members", "os",
         ],
     ),
     (
@@ -305,6 +305,10 @@ fn what_has_a_better_way_is_not_used() {
         // Verbs are synchronous and have no timers.
         ("src/cli/client.rs", "thread::sleep("),
         ("src/cli/watch.rs", "thread::sleep("),
+        ("src/os/macos/service.rs", "thread::sleep("),
+        // A process and a thread that do nothing else.
+        ("src/os/windows/supervisor.rs", "thread::sleep("),
+        ("src/os/windows/window.rs", "thread::sleep("),
         // These functions run on threads that only read folders, so sleeping delays nothing else.
         ("src/actors/folders/scans.rs", "thread::sleep("),
         ("src/store/folders/scanner/inspect.rs", "thread::sleep("),

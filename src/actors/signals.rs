@@ -1,10 +1,10 @@
 //! Signals of the operating system.
 
 use actix::Recipient;
-use tokio::signal::unix::{SignalKind, signal};
 
 use super::messages::{Reload, Shutdown};
 use super::send::send_unbounded;
+use crate::os::signals::{Signal, Signals};
 
 /// Turns signals into messages. The first TERM or INT stops the daemon normally. A second TERM or INT calls
 /// `interrupted`. HUP reads the settings again.
@@ -13,21 +13,15 @@ pub async fn signals(
     reload: Recipient<Reload>,
     interrupted: impl Fn(),
 ) {
-    let streams = (
-        signal(SignalKind::terminate()),
-        signal(SignalKind::interrupt()),
-        signal(SignalKind::hangup()),
-    );
-    let (Ok(mut term), Ok(mut int), Ok(mut hup)) = streams else {
+    let Ok(mut signals) = Signals::listen() else {
         log::warn!("cannot handle signals; stop this daemon through its control API");
         return;
     };
     let mut told = false;
     loop {
-        let why = tokio::select! {
-            _ = term.recv() => "SIGTERM",
-            _ = int.recv() => "SIGINT",
-            _ = hup.recv() => {
+        let why = match signals.next().await {
+            Signal::Stop(why) => why,
+            Signal::HangUp => {
                 if let Ok(Err(refused)) = reload.send(Reload).await {
                     log::error!("configuration not reloaded: {refused}");
                 }

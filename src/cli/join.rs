@@ -9,8 +9,6 @@ mod redeem;
 
 use std::fs;
 use std::io::{self, BufRead, ErrorKind, IsTerminal, Read, Write};
-use std::os::unix::fs::MetadataExt;
-use std::os::unix::process::CommandExt;
 use std::process::Command;
 
 use super::args::{Flags, JoinArgs};
@@ -25,7 +23,8 @@ use crate::api::shapes::{Peers, Shaped};
 use crate::members::ListSetting;
 use crate::members::invitation::MemberInvitation;
 use crate::mesh::invitation::{BadInvitation, Invitation, Place};
-use crate::os::program::host_name;
+use crate::os::ownership::is_mine;
+use crate::os::program::{host_name, replace_with};
 use crate::settings::{Loaded, Sources, load};
 use crate::store::book_db::{BOOK_FILE, BookDb};
 use crate::store::members::MEMBERS_FILE;
@@ -339,12 +338,11 @@ impl OwnNode {
             return Some(peers.body.peers.iter().filter(|peer| peer.id.is_some()).count());
         }
         let Some(dir) = daemon::state_dir(&self.flags) else { return Some(0) };
-        let book = match fs::metadata(dir.join(BOOK_FILE)) {
-            Ok(book) => book,
-            Err(error) => return (error.kind() == ErrorKind::NotFound).then_some(0),
-        };
+        if let Err(error) = fs::metadata(dir.join(BOOK_FILE)) {
+            return (error.kind() == ErrorKind::NotFound).then_some(0);
+        }
         // If this user does not own the directory, opening it would create files that its owner cannot read.
-        if book.uid() != fs::metadata("/proc/self").ok()?.uid() {
+        if !is_mine(&dir.join(BOOK_FILE)) {
             return None;
         }
         let state = StateDir::open(dir).ok()?;
@@ -444,12 +442,8 @@ impl OwnNode {
             Err(error) => return unstarted(&error),
         };
         let mut command = Command::new(program);
-        // Keeps the name by which this program was called.
         command.args(self.flags.words());
-        if let Some(called) = std::env::args_os().next() {
-            command.arg0(called);
-        }
-        unstarted(&command.exec())
+        unstarted(&replace_with(command))
     }
 }
 

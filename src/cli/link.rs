@@ -9,7 +9,6 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde_json::json;
-use tokio::signal::unix::{SignalKind, signal};
 
 use super::args::LinkArgs;
 use super::error::{CliError, Exit};
@@ -18,6 +17,7 @@ use super::terminal_style::{TerminalStyle, print};
 use crate::link::address::lan_addresses;
 use crate::link::{Content, Ending, Event, Inbox, Link, Shared};
 use crate::net::interfaces::is_public;
+use crate::os::signals::Signals;
 use crate::store::unix_ms;
 use crate::text::{escape_to, size};
 
@@ -152,15 +152,9 @@ fn explanation(purpose: &str, lifetime: Duration, addresses: &Addresses) -> Stri
 
 /// Completes on Ctrl-C, SIGTERM or a closed terminal, so that incomplete uploads are removed before the process ends.
 fn termination() -> io::Result<impl Future<Output = ()>> {
-    let mut interrupt = signal(SignalKind::interrupt())?;
-    let mut terminate = signal(SignalKind::terminate())?;
-    let mut hangup = signal(SignalKind::hangup())?;
+    let mut signals = Signals::listen()?;
     Ok(async move {
-        tokio::select! {
-            _ = interrupt.recv() => {}
-            _ = terminate.recv() => {}
-            _ = hangup.recv() => {}
-        }
+        signals.next().await;
     })
 }
 

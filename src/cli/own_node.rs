@@ -95,8 +95,7 @@ impl OwnNode {
 /// The user's configuration directory for kith.
 pub fn user_config_dir() -> Result<PathBuf, CliError> {
     config_home(&process_environment()).ok_or_else(|| {
-        let why = "neither XDG_CONFIG_HOME nor HOME is an absolute path".into();
-        let remedy = "set HOME, or name a directory with -c";
-        CliError::new(Exit::Failed, "cannot find the configuration directory", why, remedy)
+        let [why, remedy] = crate::os::places::NO_CONFIG_DIR;
+        CliError::new(Exit::Failed, "cannot find the configuration directory", why.into(), remedy)
     })
 }

@@ -3,7 +3,6 @@
 //! Packages install this program as `kith`, because `node` is Node.js on most systems.
 
 use std::ffi::OsString;
-use std::path::Path;
 use std::sync::LazyLock;
 
 use super::args::{Cli, Flags, Verb};
@@ -22,7 +21,7 @@ pub fn called() -> &'static str {
 
 fn name(started: Option<OsString>) -> &'static str {
     let started = started.unwrap_or_default();
-    if Path::new(&started).file_name().is_some_and(|name| name == KITH) { KITH } else { NODE }
+    if crate::os::program::is_named(&started, KITH) { KITH } else { NODE }
 }
 
 /// Sets the name and the flags with which messages suggest commands.

@@ -162,10 +162,12 @@ fn check_available(client: &Client, file: &WaitingFile) -> Result<(), CliError> 
 /// The directory for the files, which is created if it is missing. The sender chooses the names, so the home directory
 /// is only used if it is asked for.
 fn directory(out: Option<&Path>) -> Result<PathBuf, CliError> {
-    let home = std::env::home_dir().and_then(|home| home.canonicalize().ok());
+    let home = std::env::home_dir().and_then(|home| crate::os::canonical(&home).ok());
     let dir = match out {
         Some(out) => out.to_owned(),
-        None if home.is_some() && home == Path::new(".").canonicalize().ok() => "Downloads".into(),
+        None if home.is_some() && home == crate::os::canonical(Path::new(".")).ok() => {
+            "Downloads".into()
+        }
         None => ".".into(),
     };
     fs::create_dir_all(&dir).map_err(|error| {

@@ -1,14 +1,9 @@
 //! The capabilities of stdout, and printing to it.
 
-use std::fs::File;
 use std::io::{Error, ErrorKind, IsTerminal, Write};
-use std::os::fd::AsFd;
-use std::os::unix::fs::MetadataExt;
-
-use rustix::fs::{OFlags, fcntl_getfl};
-use rustix::termios::tcgetwinsize;
 
 use super::error::CliError;
+use crate::os::stdio::{is_stdout_ansi, is_stdout_closed, stdout_columns, stdout_file};
 
 /// The capabilities of stdout.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -24,13 +19,10 @@ pub struct TerminalStyle {
 impl TerminalStyle {
     /// Detects the capabilities.
     pub fn of_stdout() -> TerminalStyle {
-        let stdout = std::io::stdout();
-        let terminal = stdout.is_terminal();
+        let terminal = std::io::stdout().is_terminal();
         let refused = std::env::var_os("NO_COLOR").is_some_and(|v| !v.is_empty());
-        let dumb = std::env::var_os("TERM").is_some_and(|v| v == "dumb");
-        // A terminal of unknown size reports 0.
-        let size = tcgetwinsize(&stdout).ok().filter(|size| terminal && size.ws_col > 0);
-        let columns = size.map(|size| size.ws_col.into());
+        let dumb = std::env::var_os("TERM").is_some_and(|v| v == "dumb") || !is_stdout_ansi();
+        let columns = stdout_columns().filter(|_| terminal);
         TerminalStyle { terminal: terminal && !dumb, color: terminal && !refused && !dumb, columns }
     }
 }
@@ -60,26 +52,10 @@ pub fn print_for_good(text: &str) -> Result<(), CliError> {
 }
 
 /// Fails if stdout was closed before this process started, or is not writable.
-///
-/// If stdout is closed, Rust's runtime opens `/dev/null` in its place. Writes then succeed, although nobody sees the
-/// text. `>/dev/null` is no error, because the user wants no output. The two cases differ in one point: the runtime
-/// opens `/dev/null` for reading and writing, and the shell opens it only for writing.
 pub fn somebody_reads() -> Result<(), CliError> {
-    let is_closed = || -> std::io::Result<bool> {
-        let stdout = stdout_file()?;
-        let mode = fcntl_getfl(&stdout)? & OFlags::RWMODE;
-        let null = || std::fs::metadata("/dev/null").map(|null| null.rdev());
-        let is_null = || Ok::<_, Error>(stdout.metadata()?.rdev() == null()?);
-        Ok(mode == OFlags::RDONLY || mode == OFlags::RDWR && is_null()?)
-    };
-    match is_closed() {
+    match is_stdout_closed() {
         Ok(false) => Ok(()),
         Ok(true) => Err(CliError::output(&Error::other("standard output is closed"))),
         Err(error) => Err(CliError::output(&error)),
     }
-}
-
-/// The unbuffered stdout.
-fn stdout_file() -> std::io::Result<File> {
-    Ok(File::from(std::io::stdout().as_fd().try_clone_to_owned()?))
 }

@@ -248,7 +248,7 @@ impl Dispatcher {
         let mut state = self.state();
         state.stopped = true;
         state.workers.drain(..).for_each(|worker| log_discarded(&worker));
-        state.running.iter().for_each(|group| group.terminate());
+        state.running.iter().for_each(ProcessGroup::terminate);
     }
 
     /// Sends SIGKILL to the commands that are still running.
@@ -256,7 +256,7 @@ impl Dispatcher {
         let mut state = self.state();
         state.stopped = true;
         state.workers.clear();
-        state.running.iter().for_each(|group| group.kill());
+        state.running.iter().for_each(ProcessGroup::kill);
     }
 
     fn start(&self, thread: Option<&Arbiter>, id: u64) {
@@ -289,7 +289,7 @@ impl Dispatcher {
 
     async fn supervise(&self, process: Process) -> Run {
         let group = process.group();
-        self.register(group);
+        self.register(group.clone());
         let run = process.finish().await;
         self.state().running.retain(|other| *other != group);
         run
@@ -297,10 +297,10 @@ impl Dispatcher {
 
     fn register(&self, group: ProcessGroup) {
         let mut state = self.state();
-        state.running.push(group);
         if state.stopped {
             group.kill();
         }
+        state.running.push(group);
     }
 
     fn record(&self, id: u64, task: &Task, run: &Run) {

@@ -12,7 +12,7 @@ use tokio::process::{ChildStdin, Command};
 use tokio::time::{sleep, timeout};
 
 use super::{Event, EventKind};
-use crate::os::job::{self, Job, Output, ProcessGroup, SHELL};
+use crate::os::job::{self, Job, Output, ProcessGroup};
 use crate::settings::{Hook, HookCommand};
 
 /// Time between SIGTERM and SIGKILL.
@@ -110,13 +110,16 @@ impl Process {
     /// Starts the hook's command. `state_dir` lets the hook address this daemon.
     pub fn start(hook: &Hook, event: &Event, state_dir: Option<&Path>) -> io::Result<Process> {
         let mut command = match &hook.command {
-            HookCommand::Shell(script) => command_line(SHELL[0], [SHELL[1], script]),
+            HookCommand::Shell(script) => job::shell(script)?,
             HookCommand::Program(program, arguments) => command_line(program, arguments),
         };
         for (name, _) in std::env::vars_os().filter(|(name, _)| is_private(name)) {
             command.env_remove(name);
         }
-        command.envs(event.variables()).envs(state_dir.map(|dir| ("KITH_STATE", dir)));
+        for (name, text) in event.variables() {
+            job::set_untrusted(&mut command, &name, &text);
+        }
+        command.envs(state_dir.map(|dir| ("KITH_STATE", dir)));
         let home = std::env::home_dir().filter(|home| home.is_dir());
         command.current_dir(home.unwrap_or_else(|| PathBuf::from("/")));
         Ok(Process {
@@ -129,7 +132,7 @@ impl Process {
     }
 
     pub fn group(&self) -> ProcessGroup {
-        self.job.group
+        self.job.group.clone()
     }
 
     /// Waits until the command has exited, but not for processes that it leaves in the background.

@@ -55,7 +55,7 @@ impl Inbox {
     /// Opens a directory, creating it if necessary, and checks that it is writable.
     pub fn open(path: &Path, bytes_max: u64) -> Result<Arc<Inbox>, UploadError> {
         std::fs::create_dir_all(path)?;
-        Inbox::with_faults(&path.canonicalize()?, bytes_max, &Faults::default())
+        Inbox::with_faults(&crate::os::canonical(path)?, bytes_max, &Faults::default())
     }
 
     fn with_faults(

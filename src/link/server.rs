@@ -15,6 +15,7 @@ use super::inbox::Inbox;
 use super::secret::Secret;
 use super::shared::Shared;
 use super::{download, pages, upload};
+use crate::os::net::limit_retransmission;
 use crate::store::{boot_ms, random_secret};
 
 /// Maximum number of connections. Further ones wait in the listen queue.
@@ -116,7 +117,9 @@ impl Link {
     pub fn bind(addr: SocketAddr) -> io::Result<Link> {
         let listener = TcpListener::bind(addr)?;
         // Connections inherit this. It ends a download whose receiver has vanished or stopped reading.
-        socket2::SockRef::from(&listener).set_tcp_user_timeout(Some(IDLE_TIMEOUT))?;
+        if let Err(error) = limit_retransmission(&socket2::SockRef::from(&listener), IDLE_TIMEOUT) {
+            log::warn!("a stalled download will hold its slot until the link expires: {error}");
+        }
         Ok(Link { listener, secret: Secret::new(random_secret()?) })
     }
 

@@ -25,7 +25,7 @@ pub struct Shared {
 impl Shared {
     /// Checks that a path is a readable file or directory.
     pub fn new(given: &Path) -> io::Result<Shared> {
-        let path = given.canonicalize()?;
+        let path = crate::os::canonical(given)?;
         let name = given.file_name().or(path.file_name());
         let name = name.ok_or_else(|| io::Error::other("the root directory cannot be shared"))?;
         let is_directory = path.is_dir();
@@ -36,7 +36,7 @@ impl Shared {
 
     /// Opens the current content. Fails if a symbolic link has replaced the path, because it could lead anywhere.
     pub(super) fn open(&self) -> io::Result<Source> {
-        if self.path.canonicalize()? != self.path {
+        if crate::os::canonical(&self.path)? != self.path {
             return Err(io::Error::other("it has been replaced by a symbolic link"));
         }
         if self.is_directory {

@@ -1,12 +1,12 @@
 //! The addresses of this machine, and which of them other machines can dial.
 
 use std::collections::BTreeSet;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::path::Path;
-use std::{fs, io};
+use std::io;
+use std::net::{IpAddr, SocketAddr};
 
 use crate::mesh::ip_scope::is_link_local;
 pub use crate::mesh::ip_scope::is_public;
+use crate::os::net::{DefaultRoute, is_bridge};
 
 /// Maximum number of addresses shown to a user who wants to join from another machine.
 const SHOWN_MAX: usize = 4;
@@ -36,11 +36,11 @@ pub fn dialable(listen: SocketAddr, advertise: &[SocketAddr]) -> io::Result<Vec<
     }
     let up = if_addrs::get_if_addrs()?.into_iter().filter(|interface| interface.is_oper_up());
     // Without the routing table the addresses stay in the order of the interfaces.
-    let outward = default_route(&fs::read_to_string("/proc/self/net/route").unwrap_or_default());
+    let outward = DefaultRoute::find();
     let own = up.map(|interface| LocalAddress {
         ip: interface.ip(),
-        outward: outward.as_ref().is_some_and(|route| route.interface == interface.name),
-        bridge: Path::new("/sys/class/net").join(&interface.name).join("bridge").exists(),
+        outward: outward.as_ref().is_some_and(|route| route.uses(&interface.name, interface.index)),
+        bridge: is_bridge(&interface.name),
     });
     let ips = ranked(own.collect(), listen.is_ipv4());
     Ok(ips.into_iter().map(|ip| SocketAddr::new(ip, listen.port())).collect())
@@ -67,29 +67,6 @@ fn ranked(mut own: Vec<LocalAddress>, only_v4: bool) -> Vec<IpAddr> {
     own.retain(|own| own.ip.is_ipv4() || !only_v4);
     own.sort_by_key(|own| (!own.outward, own.ip.is_ipv6()));
     own.into_iter().map(|own| own.ip).take(SHOWN_MAX).collect()
-}
-
-/// The route to the internet.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct DefaultRoute {
-    pub interface: String,
-    /// The router; none on a point-to-point interface.
-    pub gateway: Option<Ipv4Addr>,
-}
-
-/// The default route with the lowest metric in `/proc/net/route`.
-pub(super) fn default_route(routes: &str) -> Option<DefaultRoute> {
-    let default = |line: &str| {
-        let fields: Vec<&str> = line.split_whitespace().collect();
-        let [name, "00000000", gateway, _, _, _, metric, "00000000", ..] = fields[..] else {
-            return None;
-        };
-        // The kernel prints the address in the byte order of the machine.
-        let gateway = Ipv4Addr::from(u32::from_str_radix(gateway, 16).ok()?.to_ne_bytes());
-        let gateway = Some(gateway).filter(|ip| !ip.is_unspecified());
-        Some((metric.parse::<u32>().ok()?, DefaultRoute { interface: name.to_owned(), gateway }))
-    };
-    routes.lines().filter_map(default).min().map(|(_, route)| route)
 }
 
 #[cfg(test)]
@@ -119,20 +96,6 @@ mod tests {
         assert_eq!(told(true), ["192.168.1.5", "100.64.0.9"]);
         // On a host of virtual machines the bridge has the machine's own address.
         assert_eq!(ranked(vec![own("10.0.0.2", true, true)], false).len(), 1);
-    }
-
-    #[test]
-    fn the_way_to_the_internet_is_the_default_route_of_the_lowest_metric() {
-        let table = "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT\n\
-                     wlan0\t00000000\t0101A8C0\t0003\t0\t0\t600\t00000000\t0\t0\t0\n\
-                     eth0\t00000000\t0101A8C0\t0003\t0\t0\t100\t00000000\t0\t0\t0\n\
-                     eth1\t0001A8C0\t00000000\t0001\t0\t0\t0\t00FFFFFF\t0\t0\t0\n";
-        let gateway = Some(Ipv4Addr::new(192, 168, 1, 1));
-        assert_eq!(default_route(table), Some(DefaultRoute { interface: "eth0".into(), gateway }));
-        assert_eq!(default_route(""), None);
-        // A tunnel has no gateway.
-        let tunnel = "ppp0\t00000000\t00000000\t0001\t0\t0\t0\t00000000\t0\t0\t0\n";
-        assert_eq!(default_route(tunnel).and_then(|route| route.gateway), None);
     }
 
     #[test]

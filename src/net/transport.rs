@@ -10,11 +10,10 @@ use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::TcpStream;
 
 use super::streams::LinkStream;
+use crate::os::net::END_OF_RECORD;
 use crate::wire::FILLING_BYTES;
 
-/// Linux's flag for `sendmsg` that keeps later writes out of the kernel buffer of this write.
-const MSG_EOR: i32 = 0x80;
-/// Writes of these sizes get [`MSG_EOR`]. Linux checks `TCP_NOTSENT_LOWAT` only when it starts a new buffer, and a
+/// Writes of these sizes get [`END_OF_RECORD`]. Linux checks `TCP_NOTSENT_LOWAT` only when it starts a new buffer, and a
 /// buffer holds 64 KiB. Without the flag, that much would wait in the kernel however low the limit is. Shorter writes
 /// may share a packet, and longer ones fill a buffer anyway.
 const SEPARATE_WRITES: Range<usize> = 1024..FILLING_BYTES;
@@ -83,10 +82,10 @@ fn poll_send(
     from: &[IoSlice<'_>],
 ) -> Poll<io::Result<usize>> {
     let length: usize = from.iter().map(|slice| slice.len()).sum();
-    while SEPARATE_WRITES.contains(&length) {
+    while let Some(flag) = END_OF_RECORD.filter(|_| SEPARATE_WRITES.contains(&length)) {
         ready!(tcp.poll_write_ready(cx))?;
         let socket = SockRef::from(&*tcp);
-        match tcp.try_io(Interest::WRITABLE, || socket.send_vectored_with_flags(from, MSG_EOR)) {
+        match tcp.try_io(Interest::WRITABLE, || socket.send_vectored_with_flags(from, flag)) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
             // The flag only tunes, so a kernel that refuses it gets a plain write.
             Err(error) if is_unsupported(&error) => break,

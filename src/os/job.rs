@@ -1,16 +1,11 @@
-//! Child processes that run in a process group of their own.
+//! Child processes that can be ended together with their descendants: a process group, or a job object on Windows.
 
 use std::io;
-use std::os::unix::process::ExitStatusExt;
-use std::process::{ExitStatus, Stdio};
+use std::process::ExitStatus;
 
-use rustix::io::Errno;
-use rustix::process::{Pid, Signal, kill_process_group};
-use tokio::net::unix::pipe;
 use tokio::process::{Child, Command};
 
-/// The command line that runs a script, given as one more argument.
-pub const SHELL: [&str; 2] = ["/bin/sh", "-c"];
+use crate::sys::job as sys;
 
 /// A running command. Its standard input is a pipe.
 pub struct Job {
@@ -22,59 +17,124 @@ pub struct Job {
     pub output: Output,
 }
 
+/// The command that runs a script in the system's shell: `/bin/sh`, or `cmd.exe` on Windows.
+pub fn shell(script: &str) -> io::Result<Command> {
+    sys::shell(script)
+}
+
+/// Passes untrusted text in an environment variable.
+///
+/// `cmd.exe` parses a line after it has expanded the variables in it. If it runs the command, the characters that it
+/// would act on are replaced by U+FFFD.
+pub fn set_untrusted(command: &mut Command, name: &str, text: &str) {
+    let text = sys::inert(command.as_std().get_program(), text);
+    command.env(name, text);
+}
+
 /// Starts a command.
 pub fn spawn(mut command: Command) -> io::Result<Job> {
-    let (reader, writer) = io::pipe()?;
-    let output = Output(pipe::Receiver::from_owned_fd(reader.into())?);
-    command.stdin(Stdio::piped()).stdout(writer.try_clone()?).stderr(writer).process_group(0);
-    let child = command.kill_on_drop(true).spawn()?;
-    let id = child.id().and_then(|id| Pid::from_raw(i32::try_from(id).ok()?));
-    let id = id.ok_or_else(|| io::Error::other("the process has no id"))?;
-    Ok(Job { child, group: ProcessGroup(id), output })
+    command.stdin(std::process::Stdio::piped()).kill_on_drop(true);
+    let (child, group, output) = sys::spawn(command)?;
+    Ok(Job { child, group: ProcessGroup(group), output: Output(output) })
 }
 
 /// The signal that ended a process.
 pub fn fatal_signal(status: ExitStatus) -> Option<i32> {
-    status.signal()
+    sys::fatal_signal(status)
 }
 
-/// A process group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ProcessGroup(Pid);
+/// A process and its descendants. Dropping it ends none of them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ProcessGroup(sys::Group);
 
 impl ProcessGroup {
-    /// Sends SIGTERM to all processes.
-    pub fn terminate(self) {
-        self.signal(Signal::TERM);
+    /// Sends SIGTERM to all processes. Windows has no such request, and ends them.
+    pub fn terminate(&self) {
+        self.report(self.0.terminate());
     }
 
-    /// Sends SIGKILL to all processes.
-    pub fn kill(self) {
-        self.signal(Signal::KILL);
+    /// Ends all processes.
+    pub fn kill(&self) {
+        self.report(self.0.kill());
     }
 
-    fn signal(self, signal: Signal) {
-        match kill_process_group(self.0, signal) {
-            Ok(()) | Err(Errno::SRCH) => {}
-            Err(error) => log::warn!("cannot stop process group {:?}: {error}", self.0),
+    fn report(&self, result: io::Result<()>) {
+        if let Err(error) = result {
+            log::warn!("cannot stop process group {:?}: {error}", self.0);
         }
     }
 }
 
 /// The output of a job.
-pub struct Output(pipe::Receiver);
+pub struct Output(sys::Output);
 
 impl Output {
     /// Waits for output. Returns 0 at its end.
     pub async fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        tokio::io::AsyncReadExt::read(&mut self.0, buffer).await
+        self.0.read(buffer).await
     }
 
     /// Reads what is in the pipe now, whether or not the runtime has noticed it.
     pub fn read_buffered(&self, buffer: &mut [u8]) -> io::Result<usize> {
-        match rustix::io::read(&self.0, buffer) {
-            Err(Errno::AGAIN) => Ok(0),
-            read => Ok(read?),
+        self.0.read_buffered(buffer)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    async fn read_all(output: &mut Output) -> String {
+        let mut all = Vec::new();
+        let mut buffer = [0; 256];
+        let read = async {
+            while let count @ 1.. = output.read(&mut buffer).await.unwrap() {
+                all.extend(&buffer[..count]);
+            }
+        };
+        tokio::time::timeout(Duration::from_secs(60), read)
+            .await
+            .expect("a process holds the pipe");
+        String::from_utf8_lossy(&all).into()
+    }
+
+    #[tokio::test]
+    async fn a_script_reports_its_status_and_both_streams() {
+        let mut job = spawn(shell("echo \"a  b\"&& echo two 1>&2&& exit 3").unwrap()).unwrap();
+        let text = read_all(&mut job.output).await;
+        assert!(text.contains("a  b") && text.contains("two"), "{text}");
+        assert_eq!(job.child.wait().await.unwrap().code(), Some(3));
+        assert_eq!(job.output.read_buffered(&mut [0; 8]).unwrap(), 0);
+    }
+
+    #[tokio::test]
+    async fn untrusted_text_runs_no_command() {
+        let script = if cfg!(windows) { "echo %TEXT% \"%TEXT%\"" } else { "echo $TEXT \"$TEXT\"" };
+        for text in ["a& exit 7", "a\"& exit 7 &\"", "a\nexit 7", "$(exit 7); exit 7", "a| exit 7"]
+        {
+            let mut command = shell(script).unwrap();
+            set_untrusted(&mut command, "TEXT", text);
+            let mut job = spawn(command).unwrap();
+            assert!(read_all(&mut job.output).await.contains("exit 7"), "{text}");
+            assert!(job.child.wait().await.unwrap().success(), "{text}");
         }
+    }
+
+    #[tokio::test]
+    async fn killing_a_group_ends_the_descendants() {
+        // The inner shell waits for input that never comes, and keeps the output open.
+        let script = if cfg!(windows) {
+            "cmd /d /c \"echo started& set /p x=\""
+        } else {
+            "sh -c 'echo started; read x'; exit 1"
+        };
+        let mut job = spawn(shell(script).unwrap()).unwrap();
+        let _input = job.child.stdin.take();
+        assert_ne!(job.output.read(&mut [0; 256]).await.unwrap(), 0);
+        job.group.kill();
+        read_all(&mut job.output).await;
+        assert!(!job.child.wait().await.unwrap().success());
     }
 }

@@ -40,18 +40,22 @@ mod tests;
 pub mod watch;
 
 // Processes, services and the network.
-#[cfg(target_os = "linux")]
+pub mod clock;
+pub mod inspect;
 pub mod job;
-#[cfg(target_os = "linux")]
 pub mod limits;
-#[cfg(target_os = "linux")]
+pub mod net;
+pub mod notifications;
+pub mod places;
 pub mod processes;
-#[cfg(target_os = "linux")]
 pub mod program;
-#[cfg(target_os = "linux")]
+pub mod readiness;
 pub mod service;
-#[cfg(target_os = "linux")]
+pub mod shell;
+pub mod signals;
 pub mod stdio;
+pub mod timeout;
+pub mod usage;
 
 pub use self::dir::{Dir, FileSystem};
 pub use self::error::{

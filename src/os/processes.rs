@@ -1,60 +1,52 @@
-//! Files that other programs are writing to. Only processes that this user may inspect are seen.
+//! Other processes: whether they run, which one holds a lock, and the files that they write to.
 
 use std::collections::BTreeSet;
-use std::ffi::OsStr;
-use std::fs;
-use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::MetadataExt;
+use std::fs::{File, TryLockError};
+use std::io::Read;
 use std::path::{Path, PathBuf};
 
-/// The user that this process runs as.
+use crate::sys::processes as sys;
+
+/// Maximum length of a recorded process id, in bytes.
+const PID_BYTES_MAX: u64 = 32;
+
+/// The user that this process runs as. Windows has no numeric ids; there it is 0.
 pub fn user_id() -> u32 {
-    rustix::process::geteuid().as_raw()
+    sys::user_id()
 }
 
-/// The directories of other processes in `/proc`. Processes end at any time, so whatever cannot be read is left out.
-fn processes() -> impl Iterator<Item = PathBuf> {
-    let is_other = |entry: &fs::DirEntry| {
-        let id = entry.file_name().to_str().and_then(|name| name.parse::<u32>().ok());
-        id.is_some_and(|id| id != std::process::id())
-    };
-    fs::read_dir("/proc").into_iter().flatten().flatten().filter(is_other).map(|entry| entry.path())
+/// Whether this process runs as root, which may use the files of all users.
+pub fn is_root() -> bool {
+    cfg!(unix) && user_id() == 0
 }
 
-/// The files below a directory that are open for writing, relative to it.
+/// Whether a process with this id exists.
+pub fn is_running(pid: u32) -> bool {
+    sys::is_running(pid)
+}
+
+/// The process id in a lock file. That process may have ended.
+pub fn recorded_pid(lock: &Path) -> Option<u32> {
+    let mut text = String::new();
+    File::open(lock).ok()?.take(PID_BYTES_MAX).read_to_string(&mut text).ok()?;
+    text.trim().parse().ok()
+}
+
+/// Whether a process holds an exclusive lock on a file. `false` if this user cannot open it.
+pub fn is_locked(path: &Path) -> bool {
+    File::open(path)
+        .is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
+}
+
+/// The files below a directory that other programs have open for writing, relative to it. Only Linux tells, and only
+/// about processes that this user may inspect.
 pub fn open_for_writing(directory: &Path) -> BTreeSet<PathBuf> {
-    let Ok(directory) = directory.canonicalize() else { return BTreeSet::new() };
-    let descriptors = processes()
-        .flat_map(|process| fs::read_dir(process.join("fd")).into_iter().flatten().flatten());
-    let below = descriptors.filter_map(|descriptor| {
-        let file = fs::read_link(descriptor.path()).ok()?.strip_prefix(&directory).ok()?.to_owned();
-        // The mode of the link says how the file was opened.
-        (descriptor.metadata().ok()?.mode() & 0o200 != 0).then_some(file)
-    });
-    below.collect()
+    sys::open_for_writing(directory)
 }
 
-/// The files below a directory that are mapped into memory for writing, relative to it.
+/// Like [`open_for_writing`], for files that are mapped into memory.
 pub fn mapped_for_writing(directory: &Path) -> BTreeSet<PathBuf> {
-    let Ok(directory) = directory.canonicalize() else { return BTreeSet::new() };
-    let mut files = BTreeSet::new();
-    for maps in processes().filter_map(|process| fs::read(process.join("maps")).ok()) {
-        let mapped = maps.split(|byte| *byte == b'\n').filter_map(shared_writable_file);
-        files.extend(
-            mapped.filter_map(|file| file.strip_prefix(&directory).ok()).map(Path::to_owned),
-        );
-    }
-    files
-}
-
-/// The file of a line like `7f00-7f10 rw-s 00000000 fe:00 1234    /data/db`.
-fn shared_writable_file(line: &[u8]) -> Option<&Path> {
-    let mut fields = line.splitn(6, |byte| *byte == b' ');
-    let shared_writable = matches!(fields.nth(1)?, [_, b'w', _, b's']);
-    shared_writable
-        .then(|| fields.nth(3))
-        .flatten()
-        .map(|file| Path::new(OsStr::from_bytes(file.trim_ascii_start())))
+    sys::mapped_for_writing(directory)
 }
 
 #[cfg(test)]
@@ -62,30 +54,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_shared_writable_maps_count() {
-        let file = |line: &'static str| shared_writable_file(line.as_bytes());
-        assert_eq!(file("7f00-7f10 rw-s 00000000 fe:00 12    /a b/db"), Some(Path::new("/a b/db")));
-        for line in [
-            "7f00-7f10 rw-p 00000000 fe:00 12  /lib",
-            "7f00-7f10 r--s 0 fe:00 12  /db",
-            "x rw-s",
-            "",
-        ] {
-            assert_eq!(file(line), None);
-        }
+    fn probing_a_lock_does_not_keep_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("lock");
+        assert_eq!((is_locked(&path), recorded_pid(&path)), (false, None));
+        std::fs::write(&path, "123\n").unwrap();
+        assert_eq!((is_locked(&path), recorded_pid(&path)), (false, Some(123)));
+        let lock = File::options().read(true).write(true).open(&path).unwrap();
+        lock.try_lock().unwrap();
+        assert!(is_locked(&path));
     }
 
-    #[test]
-    fn a_file_that_another_program_writes_to_is_found() {
-        let home = tempfile::tempdir().unwrap();
-        fs::write(home.path().join("read"), "").unwrap();
-        let mut program = std::process::Command::new("sleep");
-        program.arg("60").stdin(fs::File::open(home.path().join("read")).unwrap());
-        let mut child =
-            program.stdout(fs::File::create(home.path().join("log")).unwrap()).spawn().unwrap();
-        let open = open_for_writing(home.path());
-        child.kill().unwrap();
-        child.wait().unwrap();
-        assert_eq!(open, BTreeSet::from([PathBuf::from("log")]));
+    #[tokio::test]
+    async fn a_process_runs_until_it_exits() {
+        assert!(is_running(std::process::id()));
+        assert!(!is_running(u32::MAX));
+        let mut child = crate::job::shell("exit 0").unwrap().spawn().unwrap();
+        let pid = child.id().unwrap();
+        child.wait().await.unwrap();
+        assert!(!is_running(pid));
     }
 }

@@ -1,67 +1,77 @@
 //! This program's file, its host, and running it in the background.
 
+use std::ffi::OsStr;
 use std::fs;
 use std::io;
-use std::os::unix::fs::MetadataExt;
-use std::path::{Path, PathBuf, absolute};
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitCode, ExitStatus};
 
-use rustix::process::setsid;
+use crate::sys::program as sys;
+
+/// Prepares the process and runs its main function, with a stack of the same size on every system. On Windows, the
+/// process may instead be the supervisor of a [`crate::service::UserService`].
+pub fn run_main(main: fn() -> ExitCode) -> ExitCode {
+    sys::run_main(main)
+}
 
 /// The host name without its domain; `None` if it does not tell machines apart.
 pub fn host_name() -> Option<String> {
-    let system = rustix::system::uname();
-    let host = system.nodename().to_str().ok()?.trim().split('.').next()?;
+    let full = sys::host_name()?;
+    let host = full.trim().split('.').next()?;
     (!matches!(host, "" | "localhost" | "(none)")).then(|| host.to_owned())
 }
 
 /// The path by which this program was started. Symbolic links are kept, because a package manager may replace their
 /// targets in an upgrade.
 pub fn path() -> io::Result<PathBuf> {
-    let real = std::env::current_exe()?;
-    let called = PathBuf::from(std::env::args_os().next().unwrap_or_default());
-    let candidates: Vec<PathBuf> = if called.components().count() > 1 {
-        vec![called]
-    } else {
-        let search = std::env::var_os("PATH").unwrap_or_default();
-        std::env::split_paths(&search).map(|dir| dir.join(&called)).collect()
-    };
-    let found = candidates.into_iter().find(|path| same_file(path, &real) == Some(true));
-    absolute(found.unwrap_or(real))
+    sys::path()
+}
+
+/// Whether a program with this path is the command `name`. Windows ignores case and `.exe`.
+pub fn is_named(path: &OsStr, name: &str) -> bool {
+    Path::new(path).file_name().is_some_and(|file| sys::is_named(file, name))
 }
 
 /// Whether a process runs another file than `program`, as it does after an upgrade. `false` if that is unknown.
 pub fn runs_other_file(pid: u32, program: &Path) -> bool {
-    same_file(Path::new(&format!("/proc/{pid}/exe")), program) == Some(false)
+    sys::runs_other_file(pid, program)
 }
 
-fn same_file(a: &Path, b: &Path) -> Option<bool> {
-    let a = fs::metadata(a).ok()?;
-    let b = fs::metadata(b).ok()?;
-    Some(a.dev() == b.dev() && a.ino() == b.ino())
-}
-
-/// Whether a process belongs to another one's session, such as that of a shell, and would end with it.
+/// Whether a process belongs to another one's session or console, such as that of a shell, and would end with it.
 pub fn is_attached(pid: u32) -> bool {
-    // `getsid` returns 0 if the session's leader is outside this PID namespace, which rustix cannot represent.
-    let stat = fs::read(format!("/proc/{pid}/stat")).unwrap_or_default();
-    session_in(&String::from_utf8_lossy(&stat)).is_some_and(|session| session != pid)
+    sys::is_attached(pid)
 }
 
-/// The session id in the text of `/proc/PID/stat`. The command name before it may contain any character.
-fn session_in(stat: &str) -> Option<u32> {
-    stat.rsplit_once(')')?.1.split_whitespace().nth(3)?.parse().ok()
-}
-
-/// Leaves the terminal's session, so that this process survives a logout.
+/// Leaves the terminal, so that this process survives when it is closed.
 pub fn detach() -> io::Result<()> {
-    setsid()?;
-    Ok(())
+    sys::detach()
 }
 
 /// Sends standard output and standard error to a file.
 pub fn redirect_output(file: &fs::File) -> io::Result<()> {
-    rustix::stdio::dup2_stdout(file)?;
-    Ok(rustix::stdio::dup2_stderr(file)?)
+    sys::redirect_output(file)
+}
+
+/// Runs a command in place of this process, under the same name. Returns only on failure.
+///
+/// Windows cannot replace a process. There, this one waits for the command and exits with its status.
+pub fn replace_with(command: Command) -> io::Error {
+    sys::replace_with(command)
+}
+
+/// A process that has no window, and shares neither streams nor the working directory with this one.
+pub struct Background(sys::Background);
+
+impl Background {
+    /// Starts a command, whose program has an absolute path.
+    pub fn start(command: Command) -> io::Result<Background> {
+        sys::start_background(command).map(Background)
+    }
+
+    /// The exit status, if the process has ended.
+    pub fn try_wait(&mut self) -> io::Result<Option<ExitStatus>> {
+        self.0.try_wait()
+    }
 }
 
 #[cfg(test)]
@@ -69,9 +79,33 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_session_led_from_outside_the_container_has_the_id_zero() {
-        assert_eq!(session_in("7 (kith) S 1 7 0 0 -1"), Some(0));
-        assert_eq!(session_in("7 (a) S 1 2 3 (b) S 1 7 7 0 -1"), Some(7));
-        assert_eq!(session_in(""), None);
+    fn a_command_is_named_by_its_file() {
+        let named = |path: &str| is_named(path.as_ref(), "kith");
+        assert!(named("kith") && named("bin/kith") && !named("kith/node") && !named("kith-1"));
+        assert_eq!([named("bin/kith.exe"), named(r"C:\a b\KITH.EXE")], [cfg!(windows); 2]);
+    }
+
+    #[test]
+    fn this_process_runs_its_own_file_and_no_other() {
+        let other = tempfile::NamedTempFile::new().unwrap();
+        assert!(!runs_other_file(std::process::id(), &path().unwrap()));
+        assert!(runs_other_file(std::process::id(), other.path()));
+    }
+
+    #[test]
+    fn a_background_process_gets_its_arguments_and_environment() {
+        let (shell, args) = if cfg!(windows) {
+            (std::env::var("ComSpec").unwrap(), ["/c", "exit %CODE%"])
+        } else {
+            ("/bin/sh".into(), ["-c", "exit $CODE"])
+        };
+        let mut command = Command::new(shell);
+        command.args(args).env("CODE", "5");
+        let mut process = Background::start(command).unwrap();
+        let status = (0..6000).find_map(|_| {
+            std::thread::sleep(std::time::Duration::from_millis(10));
+            process.try_wait().unwrap()
+        });
+        assert_eq!(status.unwrap().code(), Some(5));
     }
 }

@@ -1,16 +1,45 @@
-//! The user's service manager: `systemd --user`.
+//! Starts the daemon for the user, and again after a crash: with `systemd --user`, with launchd, or on Windows with
+//! the `Run` key of the registry and a supervisor process.
 
-mod unit;
+#[cfg(any(test, windows))]
+pub(crate) mod entry;
+#[cfg(any(test, target_os = "macos"))]
+pub(crate) mod plist;
+#[cfg(any(test, target_os = "linux"))]
+pub(crate) mod unit;
 
+use std::ffi::{OsStr, OsString};
 use std::fs;
-use std::io;
-use std::os::unix::fs::MetadataExt;
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 
-pub use self::unit::Launch;
-use super::processes::user_id;
-use super::unless_gone;
+use crate::sys::service as sys;
+use crate::unless_gone;
+
+/// What distinguishes the service manager of this system.
+pub const TRAITS: Traits = sys::TRAITS;
+
+/// The properties of a service manager, and its terms.
+#[derive(Clone, Copy, Debug)]
+pub struct Traits {
+    /// Its name, after "without".
+    pub name: &'static str,
+    /// What [`Manager::find`] looks for.
+    pub instance: &'static str,
+    /// Its term for a service.
+    pub service: &'static str,
+    /// Its term for the file of a service.
+    pub file: &'static str,
+    /// When it starts services: `boot` or `login`.
+    pub starts_at: &'static str,
+    /// Whether cron can start a program in its place.
+    pub has_cron: bool,
+    /// Whether [`UserService::restart`] waits until the daemon is ready.
+    pub awaits_readiness: bool,
+    /// Whether the daemon must detach itself and capture its own output.
+    pub needs_detach: bool,
+}
 
 /// Why a service could not be managed.
 #[derive(Debug, thiserror::Error)]
@@ -23,199 +52,172 @@ pub enum ServiceError {
         /// Its error output.
         message: String,
     },
-    /// The unit file cannot be read or written.
+    /// The file of the service cannot be read or written.
     #[error("{}: {source}", path.display())]
     File {
-        /// The unit file.
+        /// The file.
         path: PathBuf,
         /// The error of the operating system.
         source: io::Error,
     },
-    /// A path or argument cannot be written into a unit file.
-    #[error(
-        "systemd cannot run {0:?}; move it to a path without quotes, backslashes or control characters"
-    )]
-    Unrepresentable(String),
+    /// A path or argument cannot be written into the file of the service.
+    #[error("{} cannot run {text:?}; move it to a path {needs}", TRAITS.name)]
+    Unrepresentable {
+        /// The path or argument.
+        text: String,
+        /// What it must be like.
+        needs: &'static str,
+    },
+}
+
+/// How to start the daemon.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Launch {
+    /// The absolute path of the program.
+    pub program: PathBuf,
+    /// Its arguments.
+    pub args: Vec<OsString>,
+    /// Variables that the daemon needs to find the same files as this process.
+    pub environment: Vec<(&'static str, PathBuf)>,
 }
 
 /// What [`UserService::install`] did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Installed {
-    /// The unit file was created or updated.
+    /// The file was created or updated.
     Written,
-    /// The unit file was up to date.
+    /// The file was up to date.
     Unchanged,
-    /// The user's own unit file was kept.
+    /// The user's own file was kept.
     Custom,
 }
 
-/// A connection to the service manager of this user.
-pub struct Manager {
-    runtime_dir: PathBuf,
+/// When enabled services start.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Autostart {
+    /// At [`Traits::starts_at`].
+    Enabled,
+    /// Only at login, until an administrator runs this command.
+    NeedsCommand(String),
 }
+
+/// A connection to the service manager of this user.
+pub struct Manager(sys::Manager);
 
 impl Manager {
     /// Finds the manager. `None` if none runs, or if it serves another home directory than `$HOME`.
     pub fn find() -> Option<Manager> {
-        // `su` and `sudo -u` leave the variable unset, or set for the previous user.
-        let is_foreign = |dir: &PathBuf| fs::metadata(dir).is_ok_and(|dir| dir.uid() != user_id());
-        let named = std::env::var_os("XDG_RUNTIME_DIR").map(PathBuf::from);
-        let runtime_dir = named
-            .filter(|dir| !is_foreign(dir))
-            .unwrap_or_else(|| format!("/run/user/{}", user_id()).into());
-        if !runtime_dir.join("systemd").is_dir() {
-            return None;
-        }
-        let manager = Manager { runtime_dir };
-        let environment = manager.systemctl(&["show-environment"]).ok()?;
-        // Values with special characters are quoted and do not start with a slash.
-        let home = environment.lines().find_map(|line| line.strip_prefix("HOME=/"));
-        let ours = std::env::var_os("HOME").and_then(|home| fs::canonicalize(home).ok());
-        let theirs = home.and_then(|home| fs::canonicalize(format!("/{home}")).ok());
-        (theirs.is_none() || theirs == ours).then_some(manager)
+        sys::Manager::find().map(Manager)
     }
 
-    /// Makes the manager start at boot instead of at login, if the user may do that without a password.
-    pub fn start_at_boot(&self) -> Result<(), ServiceError> {
-        let user = user_id().to_string();
-        let linger =
-            output(Command::new("loginctl").args(["show-user", &user, "--property=Linger"]));
-        if linger.is_ok_and(|linger| linger.trim() == "Linger=yes") {
-            return Ok(());
-        }
-        output(Command::new("loginctl").args(["enable-linger", "--no-ask-password", &user]))
-            .map(drop)
+    /// Makes the manager start services as early as this user may ask for without a password.
+    pub fn enable_autostart(&self) -> Autostart {
+        self.0.enable_autostart()
     }
-
-    fn systemctl(&self, args: &[&str]) -> Result<String, ServiceError> {
-        let mut command = Command::new("systemctl");
-        command.args(args).args(["--user", "--no-ask-password"]);
-        output(command.env("XDG_RUNTIME_DIR", &self.runtime_dir))
-    }
-}
-
-/// The command by which an administrator makes this user's services start at boot.
-pub fn start_at_boot_command() -> String {
-    let name = std::env::var("USER").ok().filter(|name| !name.is_empty());
-    format!("sudo loginctl enable-linger {}", name.unwrap_or_else(|| user_id().to_string()))
 }
 
 /// One service of the user.
-pub struct UserService {
-    name: String,
-    file: PathBuf,
+pub struct UserService(Service);
+
+/// The name of a service for its manager, and its file.
+pub(crate) struct Service {
+    pub name: String,
+    pub file: PathBuf,
 }
 
 impl UserService {
-    /// The service with this name. `config_home` is the user's configuration directory, such as `~/.config`.
+    /// The service with this name. `config_home` is the parent of kith's configuration directory, such as `~/.config`.
     pub fn new(name: &str, config_home: &Path) -> UserService {
-        let name = format!("{name}.service");
-        UserService { file: config_home.join("systemd/user").join(&name), name }
+        UserService(sys::locate(name, config_home))
     }
 
-    /// The name of the unit.
+    /// The name by which the manager knows the service.
     pub fn name(&self) -> &str {
-        &self.name
+        &self.0.name
     }
 
-    /// The unit file.
+    /// The file that describes the service.
     pub fn file(&self) -> &Path {
-        &self.file
+        &self.0.file
     }
 
-    /// Writes the unit file unless the user has one of their own, and enables the service.
+    /// Writes the file unless the user has one of their own, and enables the service.
     pub fn install(&self, manager: &Manager, launch: &Launch) -> Result<Installed, ServiceError> {
-        let text = unit::text(launch)?;
+        let text = sys::text(&self.0, launch)?;
         let installed = match self.read()? {
             Some(old) if old == text => Installed::Unchanged,
-            Some(old) if !unit::is_generated(&old) => Installed::Custom,
+            Some(old) if !sys::is_generated(&old) => Installed::Custom,
             _ => {
-                self.write(&text).map_err(|source| self.file_error(source))?;
+                self.write(&text).map_err(|source| file_error(self.file(), source))?;
                 Installed::Written
             }
         };
-        // With a path, a manager that has another configuration directory links the file. It also reloads its units.
-        manager.systemctl(&["enable", &self.file.to_string_lossy()])?;
+        manager.0.enable(&self.0)?;
         Ok(installed)
     }
 
     /// Whether the service is running.
     pub fn is_active(&self, manager: &Manager) -> bool {
-        manager.systemctl(&["is-active", &self.name]).is_ok()
+        manager.0.is_active(&self.0)
     }
 
-    /// Starts or restarts the service, and waits until it is ready.
+    /// Starts the service with its current file. The caller has stopped a daemon that was running.
     pub fn restart(&self, manager: &Manager) -> Result<(), ServiceError> {
-        manager.systemctl(&["restart", &self.name]).map(drop)
+        manager.0.restart(&self.0)
     }
 
-    /// Stops the service, and keeps it from starting at boot.
+    /// Keeps the service from starting again. systemd and launchd also stop it; on Windows the caller does.
     pub fn disable(&self, manager: Option<&Manager>) -> Result<(), ServiceError> {
-        let Some(manager) = manager else {
-            // The manager may start later, at the next login or boot.
-            let link = self.file.with_file_name("default.target.wants").join(&self.name);
-            return remove(&link).map(drop);
-        };
-        let state = manager.systemctl(&["show", &self.name, "--property=LoadState"])?;
-        if state.trim() != "LoadState=loaded" {
-            return Ok(());
-        }
-        manager.systemctl(&["stop", &self.name])?;
-        manager.systemctl(&["disable", &self.name]).map(drop)
+        sys::disable(&self.0, manager.map(|manager| &manager.0))
     }
 
-    /// Deletes the unit file, unless it is the user's own. Returns whether it did.
+    /// Deletes the file, unless it is the user's own. Returns whether it did.
     pub fn remove(&self, manager: Option<&Manager>) -> Result<bool, ServiceError> {
-        if !self.read()?.is_some_and(|text| unit::is_generated(&text)) {
+        if !self.read()?.is_some_and(|text| sys::is_generated(&text)) {
             return Ok(false);
         }
-        remove(&self.file)?;
+        remove_file(self.file())?;
         if let Some(manager) = manager {
-            manager.systemctl(&["daemon-reload"])?;
+            manager.0.forget(&self.0)?;
         }
         Ok(true)
     }
 
     fn read(&self) -> Result<Option<String>, ServiceError> {
-        unless_gone(fs::read_to_string(&self.file)).map_err(|source| self.file_error(source))
+        unless_gone(fs::read_to_string(self.file()))
+            .map_err(|source| file_error(self.file(), source))
     }
 
     fn write(&self, text: &str) -> io::Result<()> {
-        fs::create_dir_all(self.file.parent().unwrap_or(Path::new(".")))?;
-        let new = self.file.with_extension("new");
-        fs::write(&new, text)?;
-        fs::File::open(&new)?.sync_all()?;
-        fs::rename(&new, &self.file)
-    }
-
-    fn file_error(&self, source: io::Error) -> ServiceError {
-        ServiceError::File { path: self.file.clone(), source }
+        fs::create_dir_all(self.file().parent().unwrap_or(Path::new(".")))?;
+        let new = self.file().with_extension("new");
+        let mut file = fs::File::create(&new)?;
+        file.write_all(text.as_bytes())?;
+        file.sync_all()?;
+        drop(file);
+        fs::rename(&new, self.file())
     }
 }
 
-/// The command that prints the journal of a user service, or of a system service.
-pub fn journal(unit: &str, of_system: bool, lines: usize, follow: bool) -> Command {
-    let mut command = Command::new("journalctl");
+/// The command that prints the journal of a user service, or of a system service. Only systemd keeps one.
+pub fn journal(unit: &str, of_system: bool, lines: usize, follow: bool) -> Option<Command> {
+    let mut command = Command::new(sys::JOURNAL?);
     command.arg(if of_system { "--unit" } else { "--user-unit" }).arg(unit);
     command.args(["--no-pager", "--lines", &lines.to_string()]).args(follow.then_some("--follow"));
-    command
+    Some(command)
 }
 
-fn remove(path: &Path) -> Result<Option<()>, ServiceError> {
-    unless_gone(fs::remove_file(path))
-        .map_err(|source| ServiceError::File { path: path.into(), source })
+pub(crate) fn file_error(path: &Path, source: io::Error) -> ServiceError {
+    ServiceError::File { path: path.into(), source }
 }
 
-/// Runs a command and returns its standard output.
-fn output(command: &mut Command) -> Result<String, ServiceError> {
-    let message = match command.stdin(Stdio::null()).output() {
-        Ok(done) if done.status.success() => {
-            return Ok(String::from_utf8_lossy(&done.stdout).into());
-        }
-        Ok(done) => String::from_utf8_lossy(&done.stderr).trim().replace('\n', " "),
-        Err(error) => error.to_string(),
-    };
-    let action = command.get_args().next().unwrap_or_default();
-    let command = format!("{} {}", command.get_program().display(), action.display());
-    Err(ServiceError::Command { command, message })
+/// Removes a file if it exists.
+pub(crate) fn remove_file(path: &Path) -> Result<(), ServiceError> {
+    unless_gone(fs::remove_file(path)).map(drop).map_err(|source| file_error(path, source))
+}
+
+/// A word as text that fits on one line of a file.
+fn one_line<'a>(word: &'a OsStr, needs: &'static str) -> Result<&'a str, ServiceError> {
+    let text = word.to_str().filter(|text| !text.contains(char::is_control));
+    text.ok_or_else(|| ServiceError::Unrepresentable { text: word.to_string_lossy().into(), needs })
 }

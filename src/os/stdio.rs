@@ -1,17 +1,33 @@
 //! The standard streams of this process.
 
 use std::fs::File;
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
+
+use crate::sys::stdio as sys;
 
 /// Gives the reader of standard output an EOF while this process keeps running.
 pub fn close_stdout() -> io::Result<()> {
-    let mut stdout = io::stdout();
-    stdout.flush()?;
-    // Standard input may be the same socket, which would keep it open.
-    let socket = socket2::SockRef::from(&stdout);
-    if socket.r#type().is_ok() {
-        socket.shutdown(std::net::Shutdown::Write)?;
-    }
-    let nowhere = File::options().write(true).open("/dev/null")?;
-    Ok(rustix::stdio::dup2_stdout(&nowhere)?)
+    io::stdout().flush()?;
+    sys::close_stdout()
+}
+
+/// The unbuffered standard output.
+pub fn stdout_file() -> io::Result<File> {
+    sys::stdout_file()
+}
+
+/// Whether standard output was closed before this process started, or is not writable. Writes may succeed all the
+/// same. Output that the user has sent to the null device does not count.
+pub fn is_stdout_closed() -> io::Result<bool> {
+    sys::is_stdout_closed()
+}
+
+/// Whether standard output is a terminal that understands escape sequences, as far as the system tells.
+pub fn is_stdout_ansi() -> bool {
+    io::stdout().is_terminal() && sys::understands_escapes()
+}
+
+/// The width of the terminal at standard output, if it has a known one.
+pub fn stdout_columns() -> Option<usize> {
+    sys::stdout_columns().filter(|columns| *columns > 0)
 }

@@ -38,7 +38,8 @@ pub fn process_environment() -> Vec<(String, OsString)> {
         .filter(|(name, _): &(String, OsString)| {
             let name = bare_name(name);
             name.to_lowercase().starts_with("kith")
-                || ["XDG_CONFIG_HOME", "XDG_DATA_HOME", "HOME", SHARED].contains(&name)
+                || name == SHARED
+                || crate::os::places::is_read(name)
         })
         .collect()
 }

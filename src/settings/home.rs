@@ -1,7 +1,7 @@
 //! `~` and `$HOME` at the start of a path. Shells do not replace them within quotes, after `=` or in files.
 
 use std::ffi::OsString;
-use std::path::Path;
+use std::path::{Path, is_separator};
 
 use super::load::Sources;
 
@@ -47,7 +47,7 @@ impl Sources {
 
 fn whole(path: &str, environment: &[(String, OsString)]) -> Result<String, &'static str> {
     let below = |home: &str| {
-        path.strip_prefix(home).filter(|rest| rest.is_empty() || rest.starts_with('/'))
+        path.strip_prefix(home).filter(|rest| rest.is_empty() || rest.starts_with(is_separator))
     };
     let Some(rest) = below("~").or_else(|| below("$HOME")).or_else(|| below("${HOME}")) else {
         return Err(match path.starts_with('~') {
@@ -55,10 +55,10 @@ fn whole(path: &str, environment: &[(String, OsString)]) -> Result<String, &'sta
             false => "$HOME is the only supported variable; use an absolute path",
         });
     };
-    let home = environment.iter().find(|(name, _)| name == "HOME");
-    let home = home.and_then(|(_, home)| home.to_str()).filter(|home| home.starts_with('/'));
+    let home = crate::os::places::home(environment);
+    let home = home.as_deref().and_then(Path::to_str);
     let home = home.ok_or("HOME names no directory; write the whole path")?;
-    Ok(format!("{}{rest}", home.trim_end_matches('/')))
+    Ok(format!("{}{rest}", home.trim_end_matches(is_separator)))
 }
 
 #[cfg(test)]

@@ -132,7 +132,7 @@ impl fmt::Display for EventKind {
 /// What a hook runs.
 #[derive(Clone, PartialEq, Eq)]
 pub enum HookCommand {
-    /// A script for `sh -c`.
+    /// A script for the system's shell.
     Shell(String),
     /// A program, and its arguments.
     Program(String, Vec<String>),

@@ -11,6 +11,7 @@ use super::files::profiles;
 use super::layer::RawSetting;
 use super::load::{Sources, load};
 use super::table::find;
+use crate::os::{self, places};
 
 /// The files with a node's key and address book. One of them is enough for a directory to count as a state directory,
 /// because the key may be in another directory.
@@ -46,7 +47,7 @@ pub(super) fn unused_state(explicit: &Path, sources: &Sources, used: &Path) -> O
         return None;
     }
     let other = Start::of(sources).here.join(default_dir(sources));
-    let another = holds_state(&other) && other.canonicalize().ok() != used.canonicalize().ok();
+    let another = holds_state(&other) && os::canonical(&other).ok() != os::canonical(used).ok();
     another.then_some(other)
 }
 
@@ -62,28 +63,18 @@ fn holds_state(dir: &Path) -> bool {
 /// Where profiles without a configuration directory keep their state: `kith` in the user's data directory
 /// (XDG Base Directory Specification, which ignores relative paths).
 pub fn data_dir(environment: &[(String, OsString)]) -> Option<PathBuf> {
-    user_dir(environment, "XDG_DATA_HOME", ".local/share")
+    places::data_dir(environment)
 }
 
 /// The user's own configuration directory, which may not exist: `kith` in the directory for user settings. It contains
 /// `network/default.toml` and `network/<profile>.toml` like any configuration directory.
 pub fn config_home(environment: &[(String, OsString)]) -> Option<PathBuf> {
-    user_dir(environment, "XDG_CONFIG_HOME", ".config")
-}
-
-fn user_dir(environment: &[(String, OsString)], name: &str, usual: &str) -> Option<PathBuf> {
-    let dir = path(environment, name).or_else(|| Some(path(environment, "HOME")?.join(usual)));
-    Some(dir?.join("kith"))
-}
-
-fn path(environment: &[(String, OsString)], wanted: &str) -> Option<PathBuf> {
-    let (_, text) = environment.iter().find(|(name, _)| name == wanted)?;
-    Some(PathBuf::from(text)).filter(|path| path.is_absolute())
+    places::config_dir(environment)
 }
 
 /// The canonical path of a directory, or its absolute path if the directory does not exist.
 fn canonical(dir: &Path) -> PathBuf {
-    dir.canonicalize().or_else(|_| absolute(dir)).unwrap_or_else(|_| dir.to_path_buf())
+    os::canonical(dir).or_else(|_| absolute(dir)).unwrap_or_else(|_| dir.to_path_buf())
 }
 
 /// Base directories for relative paths that are not from the command line.
@@ -111,7 +102,7 @@ impl Start {
 fn base(sources: &Sources) -> Option<PathBuf> {
     match &sources.config_dir {
         Some(config) => beside(config),
-        None => path(&sources.env, "HOME"),
+        None => places::home(&sources.env),
     }
 }
 

@@ -1,12 +1,11 @@
 //! The log file of a daemon that `kith up` has started. Its size is bounded by rotation.
 
-use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::fs::File;
 use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use crate::os::program::redirect_output;
-use crate::os::unless_gone;
+use crate::os::{private, rename, unless_gone};
 
 /// The log in the state directory.
 pub const LOG_FILE: &str = "kith.log";
@@ -34,9 +33,8 @@ pub struct LogFile {
 impl LogFile {
     /// Opens the log in a state directory, which is created if it is missing.
     pub fn open(dir: &Path, streams: Streams) -> io::Result<LogFile> {
-        DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
-        let mut options = OpenOptions::new();
-        let file = options.append(true).create(true).mode(0o600).open(dir.join(LOG_FILE))?;
+        private::create_dir_all(dir)?;
+        let file = private::append(&dir.join(LOG_FILE))?;
         if streams == Streams::Captured {
             redirect_output(&file)?;
         }
@@ -45,7 +43,7 @@ impl LogFile {
 
     fn append(&mut self, line: &[u8]) -> io::Result<()> {
         if self.file.metadata()?.len() >= BYTES_MAX {
-            unless_gone(fs::rename(self.dir.join(LOG_FILE), self.dir.join(OLD_LOG_FILE)))?;
+            unless_gone(rename::replace(&self.dir.join(LOG_FILE), &self.dir.join(OLD_LOG_FILE)))?;
             *self = LogFile::open(&self.dir, self.streams)?;
         }
         self.file.write_all(line)
@@ -70,6 +68,8 @@ impl Write for LogFile {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]

@@ -28,17 +28,12 @@ pub mod web_sessions;
 use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+pub use crate::os::clock::boot_ms;
+
 /// The current time in Unix milliseconds; 0 before 1970.
 pub fn unix_ms() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
-}
-
-/// Milliseconds since boot, including sleep. Unlike the time of day, this clock cannot be set.
-pub fn boot_ms() -> u64 {
-    let time = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
-    let (seconds, nanos) = (u64::try_from(time.tv_sec), u64::try_from(time.tv_nsec));
-    seconds.unwrap_or(0) * 1000 + nanos.unwrap_or(0) / 1_000_000
 }
 
 /// Messages about a lost address book, lost letters, a lost list of files and lost folders. Each message is returned as long as the

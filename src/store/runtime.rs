@@ -1,36 +1,25 @@
 //! How verbs find running daemons. A daemon without a state directory has a directory in one of the [`roots`], with its
 //! control address and token. For each other daemon there is a link to its state directory.
 
-use std::fs::{self, DirBuilder};
+use std::fs;
 use std::io::{self, ErrorKind};
-use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, symlink};
 use std::path::{Path, PathBuf};
 
 use sha2::{Digest, Sha256};
 
 use super::state_dir::{LOCK, StateDir, StateError};
+use crate::os::places::{create_pointer, read_pointer, runtime_dirs};
+use crate::os::processes::{is_running, recorded_pid};
+use crate::os::{path_bytes, private};
 
 /// The subdirectory for the links.
 const LINKS: &str = "running";
 /// Maximum number of links that are read. Each belongs to a daemon that runs or was killed.
 const LINKS_MAX: usize = 1000;
 
-/// The directories in which verbs look for daemons, best first: `$XDG_RUNTIME_DIR/kith`, then one in the temporary
-/// directory. Directories of other users are skipped: after `su`, `$XDG_RUNTIME_DIR` belongs to the previous user.
+/// The directories in which verbs look for daemons, best first.
 pub fn roots() -> Vec<PathBuf> {
-    let set = std::env::var_os("XDG_RUNTIME_DIR").map(PathBuf::from);
-    roots_of(set, &std::env::temp_dir(), uid())
-}
-
-fn roots_of(set: Option<PathBuf>, temporary: &Path, uid: u32) -> Vec<PathBuf> {
-    // A missing directory is accepted, because it can be created.
-    let of_us = |about: fs::Metadata| about.is_dir() && about.uid() == uid;
-    let set = set.filter(|dir| dir.is_absolute() && fs::metadata(dir).map_or(true, of_us));
-    let roots = set.map(|dir| dir.join("kith")).into_iter();
-    let roots = roots.chain([temporary.join(format!("kith-{uid}"))]);
-    // Links are refused, because another user could have created them.
-    roots.filter(|root| fs::symlink_metadata(root).map_or(true, of_us)).collect()
+    runtime_dirs()
 }
 
 /// Creates the directory of this process, in the first root that allows it.
@@ -58,8 +47,8 @@ fn link_in(roots: &[PathBuf], known_by: &Path, to: &Path) -> io::Result<()> {
     let name = format!("{}-{}", hash(known_by), hash(to));
     let mut made = Err(ErrorKind::NotFound.into());
     for links in roots.iter().map(|root| root.join(LINKS)) {
-        made = DirBuilder::new().recursive(true).mode(0o700).create(&links);
-        made = made.and_then(|()| match symlink(to, links.join(&name)) {
+        made = private::create_dir_all(&links);
+        made = made.and_then(|()| match create_pointer(&links.join(&name), to) {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),
             made => made,
         });
@@ -72,7 +61,7 @@ fn link_in(roots: &[PathBuf], known_by: &Path, to: &Path) -> io::Result<()> {
 
 /// Makes any path usable as part of a file name.
 fn hash(path: &Path) -> String {
-    let hash = Sha256::digest(path.as_os_str().as_bytes());
+    let hash = Sha256::digest(path_bytes(path));
     hash.iter().take(16).map(|byte| format!("{byte:02x}")).collect()
 }
 
@@ -99,7 +88,7 @@ fn linked_in(roots: &[PathBuf], known_by: Option<&Path>) -> Vec<PathBuf> {
 fn links(roots: &[PathBuf]) -> Vec<(PathBuf, PathBuf)> {
     let entries = roots.iter().filter_map(|root| fs::read_dir(root.join(LINKS)).ok());
     let links = entries.flatten().flatten().take(LINKS_MAX).map(|entry| entry.path());
-    links.filter_map(|link| Some((link.clone(), fs::read_link(link).ok()?))).collect()
+    links.filter_map(|link| Some((link.clone(), read_pointer(&link).ok()?))).collect()
 }
 
 /// Removes the directories and links of this process and of dead daemons.
@@ -119,8 +108,7 @@ pub fn clean_up() {
 
 fn clean_links(roots: &[PathBuf]) {
     for (link, to) in links(roots) {
-        let lock = fs::read_to_string(to.join(LOCK)).ok();
-        if lock.and_then(|pid| pid.trim().parse().ok()).is_none_or(is_over) {
+        if recorded_pid(&to.join(LOCK)).is_none_or(is_over) {
             let _ = fs::remove_file(link);
         }
     }
@@ -128,11 +116,7 @@ fn clean_links(roots: &[PathBuf]) {
 
 /// Whether the process has ended, or is this process, which is about to end.
 fn is_over(pid: u32) -> bool {
-    pid == std::process::id() || !Path::new("/proc").join(pid.to_string()).exists()
-}
-
-fn uid() -> u32 {
-    fs::metadata("/proc/self").map_or(0, |about| about.uid())
+    pid == std::process::id() || !is_running(pid)
 }
 
 #[cfg(test)]
@@ -165,21 +149,5 @@ mod tests {
         fs::write(bob.join(LOCK), std::process::id().to_string()).unwrap();
         clean_links(&roots);
         assert!(found(None).is_empty());
-    }
-
-    #[test]
-    fn a_directory_of_somebody_else_is_not_used() {
-        let tmp = tempfile::tempdir().unwrap();
-        let (set, me) = (tmp.path().join("run"), uid());
-        let own = tmp.path().join(format!("kith-{me}"));
-        let roots = || roots_of(Some(set.clone()), tmp.path(), me);
-        assert_eq!(roots(), [set.join("kith"), own.clone()], "both can be made");
-        fs::create_dir(&set).unwrap();
-        assert_eq!(roots(), [set.join("kith"), own.clone()]);
-        let other = me + 1;
-        let theirs = tmp.path().join(format!("kith-{other}"));
-        assert_eq!(roots_of(Some(set.clone()), tmp.path(), other), [theirs]);
-        std::os::unix::fs::symlink(&set, &own).unwrap();
-        assert_eq!(roots(), [set.join("kith")], "a link may lead anywhere");
     }
 }

@@ -5,21 +5,16 @@
 //! not wait for systemd. The environment variables of systemd stay set: unsetting them is not safe while other threads
 //! run, and the daemon starts no programs that could read them.
 
-use std::ffi::OsStr;
-use std::io;
-use std::os::linux::net::SocketAddrExt;
-use std::os::unix::ffi::OsStrExt;
-use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::time::Duration;
 
 use actix::{AsyncContext, Context, Handler};
-use sd_notify::NotifyState;
 
 use super::Supervisor;
 use crate::actors::messages::Answers;
 use crate::mesh::view::View;
 use crate::net::cadence;
+use crate::os::readiness::{Listener, Report};
 use crate::store::sync::bytes_read;
 use crate::text::size;
 
@@ -36,7 +31,7 @@ const WAITING_MAX: usize = 8;
 
 /// The service manager that started this process.
 pub(super) struct Systemd {
-    words: SyncSender<String>,
+    words: SyncSender<Vec<Report>>,
     watched: bool,
     period: Duration,
     /// Replaces `period` in low-power mode.
@@ -48,11 +43,12 @@ pub(super) struct Systemd {
 impl Systemd {
     /// Reads the environment variables that a service manager sets. None if no service manager wants messages.
     pub(super) fn from_environment() -> Option<Systemd> {
-        std::env::var_os("NOTIFY_SOCKET")?;
-        let (words, waiting) = sync_channel::<String>(WAITING_MAX);
+        let listener = Listener::from_environment()?;
+        let watchdog = listener.watchdog;
+        let (words, waiting) = sync_channel::<Vec<Report>>(WAITING_MAX);
         let send = move || {
             for words in waiting {
-                if let Err(error) = notify(&words) {
+                if let Err(error) = listener.send(&words) {
                     log::warn!("cannot send {words:?} to systemd: {error}");
                 }
             }
@@ -61,7 +57,6 @@ impl Systemd {
             log::warn!("cannot notify systemd: {error}");
             return None;
         }
-        let watchdog = sd_notify::watchdog_enabled();
         let at_most = |max| watchdog.map_or(max, |within| (within / 2).clamp(PERIOD_MIN, max));
         let period = at_most(PERIOD);
         let slow_period = at_most(cadence::SHORT);
@@ -74,41 +69,22 @@ impl Systemd {
         })
     }
 
-    fn tell(&self, states: &[NotifyState]) {
-        let lines: Vec<String> = states.iter().map(ToString::to_string).collect();
-        if self.words.try_send(lines.join("\n")).is_err() {
-            log::debug!("systemd is not listening: {lines:?} was lost");
+    fn tell(&self, reports: &[Report]) {
+        if self.words.try_send(reports.to_vec()).is_err() {
+            log::debug!("systemd is not listening: {reports:?} was lost");
         }
     }
 
     /// Sends a sign of life, and the status if it has changed.
     fn tell_life(&mut self, status: String) {
-        let alive = self.watched.then_some(NotifyState::Watchdog);
-        let news = (self.status != status).then_some(NotifyState::Status(&status));
-        let states: Vec<NotifyState> = alive.into_iter().chain(news).collect();
+        let alive = self.watched.then_some(Report::Alive);
+        let news = (self.status != status).then(|| Report::Status(status.clone()));
+        let states: Vec<Report> = alive.into_iter().chain(news).collect();
         if !states.is_empty() {
             self.tell(&states);
         }
         self.status = status;
     }
-}
-
-/// Sends these lines to the service manager, if there is one.
-fn notify(lines: &str) -> io::Result<()> {
-    match std::env::var_os("NOTIFY_SOCKET") {
-        Some(socket) => send(&socket, lines),
-        None => Ok(()),
-    }
-}
-
-/// Sends these lines to a socket. The crate `sd-notify` cannot reach sockets in the abstract namespace, whose names
-/// begin with `@`.
-fn send(socket: &OsStr, lines: &str) -> io::Result<()> {
-    let to = match socket.as_bytes().strip_prefix(b"@") {
-        Some(name) => SocketAddr::from_abstract_name(name)?,
-        None => SocketAddr::from_pathname(socket)?,
-    };
-    UnixDatagram::unbound()?.send_to_addr(lines.as_bytes(), &to).map(drop)
 }
 
 /// Reports the progress of a long start to systemd and the log for as long as this value exists. Without reports,
@@ -122,6 +98,7 @@ impl LongStart {
     /// Starts a thread that reports how much was read from the databases.
     pub fn watch() -> Option<LongStart> {
         let (started, ended) = sync_channel(0);
+        let listener = Listener::from_environment();
         let watch = move || {
             let mut before = bytes_read();
             while ended.recv_timeout(START_PERIOD) == Err(RecvTimeoutError::Timeout) {
@@ -133,9 +110,9 @@ impl LongStart {
                 before = now;
                 let status = format!("starting: read {} of the databases", size(now));
                 log::info!("{status}");
-                let micros = u32::try_from(START_MORE.as_micros()).unwrap_or(u32::MAX);
-                let more = NotifyState::ExtendTimeoutUsec(micros);
-                if let Err(error) = notify(&format!("{more}\n{}", NotifyState::Status(&status))) {
+                let reports = [Report::NeedsTime(START_MORE), Report::Status(status)];
+                if let Some(Err(error)) = listener.as_ref().map(|listener| listener.send(&reports))
+                {
                     log::warn!("cannot extend the systemd start timeout: {error}");
                 }
             }
@@ -168,7 +145,7 @@ impl Supervisor {
     pub(super) fn tell_stopping(&self, why: &str) {
         if let Some(systemd) = &self.systemd {
             let status = format!("stopping: {why}");
-            systemd.tell(&[NotifyState::Stopping, NotifyState::Status(&status)]);
+            systemd.tell(&[Report::Stopping, Report::Status(status)]);
         }
     }
 }
@@ -181,29 +158,7 @@ impl Handler<Answers> for Supervisor {
         if let Some(systemd) = &self.systemd
             && !self.stopping
         {
-            systemd.tell(&[NotifyState::Ready]);
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_socket_is_reached_by_its_path_and_by_an_abstract_name() {
-        let tmp = tempfile::tempdir().unwrap();
-        let path = tmp.path().join("notify");
-        let name = format!("kith-test-{}", std::process::id());
-        let abstract_name = SocketAddr::from_abstract_name(&name).unwrap();
-        for (socket, manager) in [
-            (path.clone().into_os_string(), UnixDatagram::bind(&path).unwrap()),
-            (format!("@{name}").into(), UnixDatagram::bind_addr(&abstract_name).unwrap()),
-        ] {
-            send(&socket, "READY=1").unwrap();
-            let mut heard = [0; 16];
-            let len = manager.recv(&mut heard).unwrap();
-            assert_eq!(&heard[..len], b"READY=1");
+            systemd.tell(&[Report::Ready]);
         }
     }
 }

@@ -4,7 +4,8 @@ use clap::{Args, Subcommand};
 
 pub(super) const UP: &str = "\
 Without an invitation, it creates a private network, or starts the node that you already have. It installs a systemd user service,
-or runs kith in the background if there is no systemd user manager. It is safe to repeat: it restarts kith only after an upgrade,
+or runs kith in the background if there is no systemd user manager. On Windows and macOS, it makes kith start at login.
+It is safe to repeat: it restarts kith only after an upgrade,
 or to apply a setting that needs a restart. Settings given with --port or -s are saved.
 
 Examples:

@@ -4,9 +4,7 @@
 //! The file must not contain secrets or private data: no keys, tokens, letters or file names. The fields of transfers
 //! are listed explicitly. In addition, every text is searched for known secrets before it is written.
 
-use std::fs::OpenOptions;
 use std::io::Write;
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::time::Duration;
 
@@ -16,8 +14,10 @@ use super::super::args::Flags;
 use super::super::client::{Client, Event};
 use super::super::error::{CliError, Exit};
 use super::facts::Facts;
-use super::gather::{content, rows_of};
+use super::gather::rows_of;
 use crate::api::shapes::SCHEMA;
+use crate::os::inspect::{content, kernel_version, system_name};
+use crate::os::places::HOME_VARIABLE;
 use crate::settings::load;
 use crate::text::escape_to;
 
@@ -131,7 +131,7 @@ pub fn description(file: &Path, with_names: bool) -> String {
 /// Creates the file, readable for its owner only. Fails if it exists.
 pub fn write(file: &Path, contents: &Value) -> Result<(), CliError> {
     let text = format!("{contents:#}\n");
-    let made = OpenOptions::new().write(true).create_new(true).mode(0o600).open(file);
+    let made = crate::os::private::create_new(file);
     made.and_then(|mut made| made.write_all(text.as_bytes())).map_err(|error| {
         let why = format!("{}: {error}", file.display());
         CliError::new(
@@ -196,14 +196,10 @@ fn secrets(flags: &Flags, facts: &Facts) -> Vec<String> {
 
 /// Information about the operating system.
 fn system(facts: &Facts) -> Value {
-    let name = content("/etc/os-release").and_then(|text| {
-        let line = text.lines().find_map(|line| line.strip_prefix("PRETTY_NAME="))?;
-        Some(line.trim_matches('"').to_owned())
-    });
     let machine = &facts.machine;
     json!({
-        "os": name,
-        "kernel": content("/proc/sys/kernel/osrelease").map(|text| text.trim().to_owned()),
+        "os": system_name(),
+        "kernel": kernel_version(),
         "architecture": std::env::consts::ARCH,
         "processors": std::thread::available_parallelism().map_or(0, usize::from),
         "memory_bytes": machine.memory,
@@ -252,7 +248,7 @@ fn scrub(value: &mut Value, sought: &[String]) {
                     *text = text.replace(secret.as_str(), REMOVED);
                 }
             }
-            if let Some(home) = std::env::var("HOME").ok().filter(|home| home.len() > 1) {
+            if let Some(home) = std::env::var(HOME_VARIABLE).ok().filter(|home| home.len() > 1) {
                 *text = text.replace(&home, "~");
             }
         }

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use crate::api::folders::Folder;
 use crate::api::shapes::{Peers, Status};
 use crate::mesh::proxy::Proxy;
+pub use crate::os::inspect::{ListeningSocket, SocketOwner, SystemdUnit};
 
 use super::super::error::Exit;
 
@@ -178,24 +179,6 @@ pub struct DaemonFacts {
     pub has_member_list: bool,
 }
 
-/// A listening TCP socket.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ListeningSocket {
-    /// The address of the socket.
-    pub addr: SocketAddr,
-    /// The process that listens, if it can be found. Only root can find the processes of other users.
-    pub holder: Option<SocketOwner>,
-}
-
-/// A process.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SocketOwner {
-    /// The process id.
-    pub pid: u32,
-    /// The process name.
-    pub name: String,
-}
-
 /// An initial address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SeedResult {
@@ -241,15 +224,4 @@ pub struct Machine {
     pub ipv6: Option<bool>,
     /// The systemd unit of the daemon.
     pub unit: Option<SystemdUnit>,
-}
-
-/// A systemd unit.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SystemdUnit {
-    /// The name of the unit.
-    pub name: String,
-    /// Whether the unit belongs to the user's systemd instance.
-    pub of_user: bool,
-    /// Number of restarts after failures.
-    pub restarts: Option<u64>,
 }

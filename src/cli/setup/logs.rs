@@ -27,11 +27,16 @@ pub fn logs(flags: &Flags, args: &LogsArgs) -> Result<(), CliError> {
     if let Some(dir) = daemon::state_dir(&node.flags).filter(|dir| dir.join(LOG_FILE).exists()) {
         return print_file(&dir, args);
     }
-    if let Some(unit) = Runner::of(&node)?.active_service() {
-        return run(journal(unit, false, args.lines, args.follow));
-    }
-    if node.environment.is_some() || !node.file.exists() && daemon::system_service_answers() {
-        return run(journal("kith.service", true, args.lines, args.follow));
+    let runner = Runner::of(&node)?;
+    let is_system =
+        || node.environment.is_some() || !node.file.exists() && daemon::system_service_answers();
+    let command = match runner.active_service() {
+        Some(unit) => journal(unit, false, args.lines, args.follow),
+        None if is_system() => journal("kith.service", true, args.lines, args.follow),
+        None => None,
+    };
+    if let Some(command) = command {
+        return run(command);
     }
     let why = "a daemon that runs in the foreground logs to its terminal".into();
     Err(CliError::new(

@@ -17,6 +17,7 @@ use super::daemon;
 use super::error::{CliError, Exit};
 use super::own_node::OwnNode;
 use super::terminal_style::print;
+use crate::os::service::TRAITS;
 use crate::store::log_file::LOG_FILE;
 use crate::text::program::{KITH, PROGRAM};
 
@@ -30,10 +31,10 @@ pub fn down(flags: &Flags) -> Result<(), CliError> {
     let node = existing_node(flags)?;
     let runner = Runner::of(&node)?;
     let state = if runner.disable()? { "stopped" } else { "not running" };
-    let boot = if runner.has_unit() {
-        "it will not start at boot"
+    let boot = if runner.has_unit() || !TRAITS.has_cron {
+        format!("it will not start at {}", TRAITS.starts_at)
     } else {
-        "remove its crontab line, if you have added one"
+        "remove its crontab line, if you have added one".into()
     };
     print(&format!("kith is {state}; {boot}\nto start it again: {KITH} up\n"))
 }

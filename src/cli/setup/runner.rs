@@ -1,7 +1,7 @@
 //! Runs the daemon as a user service, or as a background process where there is no service manager.
 
 use std::path::{Path, PathBuf, absolute};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 use sha2::{Digest, Sha256};
@@ -16,11 +16,12 @@ use crate::cli::daemon;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::own_node::{HOME, OwnNode, user_config_dir};
 use crate::cli::program_name::selecting_flags;
-use crate::os::program;
+use crate::os::places;
+use crate::os::program::{self, Background};
 use crate::os::service::{
-    Installed, Launch, Manager, ServiceError, UserService, start_at_boot_command,
+    Autostart, Installed, Launch, Manager, ServiceError, TRAITS, UserService,
 };
-use crate::settings::{config_home, data_dir, known_by, process_environment};
+use crate::settings::{known_by, process_environment};
 use crate::store::lock_holder::lock_holder;
 use crate::store::log_file::{LogFile, Streams};
 use crate::text::in_shell;
@@ -77,31 +78,41 @@ impl<'a> Runner<'a> {
                     self.service.disable(manager.as_ref()).map_err(service_failed)?;
                 }
                 let client = self.start_background(&dir)?;
-                let why =
-                    if as_service { ", because there is no systemd user manager" } else { "" };
-                let flags = selecting_flags(&self.node.flags);
-                let option = if as_service { "" } else { " --no-service" };
-                let command = format!("{}{flags} up{option}", in_shell(self.program.display()));
-                Ok((
-                    client,
-                    format!(
-                        "in the background{why}\nto start it at boot, add to crontab -e: @reboot {command}"
-                    ),
-                ))
+                Ok((client, self.background_advice(as_service)))
             }
         }
     }
 
+    /// Words that complete "is running" for a daemon without a service.
+    fn background_advice(&self, wanted_service: bool) -> String {
+        if !TRAITS.has_cron {
+            return format!(
+                "in the background\nto start it at {}, run: {KITH} up",
+                TRAITS.starts_at
+            );
+        }
+        let why = if wanted_service {
+            format!(", because there is no {}", TRAITS.instance)
+        } else {
+            String::new()
+        };
+        let flags = selecting_flags(&self.node.flags);
+        let option = if wanted_service { "" } else { " --no-service" };
+        let command = format!("{}{flags} up{option}", in_shell(self.program.display()));
+        format!("in the background{why}\nto start it at boot, add to crontab -e: @reboot {command}")
+    }
+
     fn start_service(&self, manager: &Manager, dir: &Path) -> Result<(Client, String), CliError> {
-        let installed =
-            self.service.install(manager, &self.launch(dir)?).map_err(service_failed)?;
+        let mut launch = self.launch(dir)?;
+        launch.args.extend(TRAITS.needs_detach.then(|| "--detach".into()));
+        let installed = self.service.install(manager, &launch).map_err(service_failed)?;
         let is_managed = installed != Installed::Written && self.service.is_active(manager);
         let client = match self.keep_or_stop(dir, is_managed, installed != Installed::Custom)? {
             Some(client) => client,
             None => {
                 let log = LogReader::at_end(dir);
                 let started = self.service.restart(manager).map_err(|error| error.to_string());
-                let answered = started.and_then(|()| match self.wait(ANSWER_TIMEOUT, None) {
+                let answered = started.and_then(|()| match self.wait_for_service(manager) {
                     Ok(Some(client)) => Ok(client),
                     _ => Err(format!("{} does not run this node", shown(self.service.file()))),
                 });
@@ -112,21 +123,29 @@ impl<'a> Runner<'a> {
                 })?
             }
         };
-        let mut how = format!("as the user service {}", self.service.name());
-        how += &match manager.start_at_boot() {
-            Ok(()) => ", which starts at boot".into(),
-            Err(error) => {
-                log::debug!("cannot enable lingering: {error}");
-                format!(
-                    ", but only while you are logged in\nto start it at boot, run: {}",
-                    start_at_boot_command()
-                )
+        let mut how = format!("as the {} {}", TRAITS.service, self.service.name());
+        how += &match manager.enable_autostart() {
+            Autostart::Enabled => format!(", which starts at {}", TRAITS.starts_at),
+            Autostart::NeedsCommand(command) => {
+                format!(", but only while you are logged in\nto start it at boot, run: {command}")
             }
         };
         if installed == Installed::Custom {
-            how += &format!("\nkept your own unit file {}", shown(self.service.file()));
+            how += &format!("\nkept your own {} {}", TRAITS.file, shown(self.service.file()));
         }
         Ok((client, how))
+    }
+
+    /// Waits until a service that has just been started answers.
+    fn wait_for_service(&self, manager: &Manager) -> Result<Option<Client>, CliError> {
+        if TRAITS.awaits_readiness {
+            return self.wait(ANSWER_TIMEOUT, None);
+        }
+        let settled = poll(START_TIMEOUT, || {
+            let client = daemon::answering(&self.node.flags);
+            Ok((client.is_some() || !self.service.is_active(manager)).then_some(client))
+        })?;
+        Ok(settled.flatten())
     }
 
     fn start_background(&self, dir: &Path) -> Result<Client, CliError> {
@@ -139,14 +158,14 @@ impl<'a> Runner<'a> {
             .map_err(|error| failed(&format!("cannot write to {}", shown(dir)), &error))?;
         let log = LogReader::at_end(dir);
         let mut command = Command::new(&self.program);
-        command.args(self.launch(dir)?.args).arg("--detach").current_dir("/");
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+        command.args(self.launch(dir)?.args).arg("--detach");
         for (name, _) in process_environment() {
             if name.to_lowercase().contains("kith__") || name == "RUST_LOG" {
                 command.env_remove(name);
             }
         }
-        let mut child = command.spawn().map_err(|error| failed("cannot start kith", &error))?;
+        let mut child =
+            Background::start(command).map_err(|error| failed("cannot start kith", &error))?;
         match self.wait(START_TIMEOUT, Some(&mut child)) {
             Ok(Some(client)) => Ok(client),
             Ok(None) => {
@@ -192,7 +211,7 @@ impl<'a> Runner<'a> {
     fn wait(
         &self,
         timeout: Duration,
-        mut child: Option<&mut Child>,
+        mut child: Option<&mut Background>,
     ) -> Result<Option<Client>, CliError> {
         poll(timeout, || {
             let exited = child.as_mut().and_then(|child| child.try_wait().ok().flatten());
@@ -237,12 +256,8 @@ impl<'a> Runner<'a> {
         }
         let mut args = flags.words();
         args.push("serve".into());
-        let variables = process_environment();
-        let dirs =
-            [("XDG_CONFIG_HOME", config_home(&variables)), ("XDG_DATA_HOME", data_dir(&variables))];
-        let environment =
-            dirs.into_iter().filter_map(|(name, dir)| Some((name, dir?.parent()?.to_owned())));
-        Ok(Launch { program: self.program.clone(), args, environment: environment.collect() })
+        let environment = places::for_service(&process_environment());
+        Ok(Launch { program: self.program.clone(), args, environment })
     }
 
     fn absolute_flags(&self) -> Result<Flags, CliError> {
@@ -281,8 +296,13 @@ fn not_started(mut log: LogReader, fallback: String) -> CliError {
 }
 
 fn service_failed(error: ServiceError) -> CliError {
-    let remedy = format!("{KITH} up --no-service runs kith without systemd");
-    CliError::new(Exit::Failed, "cannot manage the user service", error.to_string(), &remedy)
+    let remedy = format!("{KITH} up --no-service runs kith without {}", TRAITS.name);
+    CliError::new(
+        Exit::Failed,
+        &format!("cannot manage the {}", TRAITS.service),
+        error.to_string(),
+        &remedy,
+    )
 }
 
 fn failed(what: &str, why: &dyn std::fmt::Display) -> CliError {

@@ -19,7 +19,6 @@ use std::time::{Duration, Instant};
 
 use ratatui::DefaultTerminal;
 use ratatui::crossterm::event::{self, Event, KeyEvent, KeyEventKind};
-use tokio::signal::unix::{SignalKind, signal};
 
 use super::args::Flags;
 use super::client::Client;
@@ -27,6 +26,7 @@ use super::daemon;
 use super::error::{CliError, Exit};
 use super::terminal_style::TerminalStyle;
 use crate::api::shapes::{Shaped, Status};
+use crate::os::signals::Signals;
 use crate::store::unix_ms;
 use crate::text::program::KITH;
 use model::Model;
@@ -211,14 +211,7 @@ fn keys(to: &SyncSender<Input>) -> std::io::Result<()> {
 fn signals(to: &SyncSender<Input>) -> std::io::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
-        let mut end = signal(SignalKind::terminate())?;
-        let mut interrupt = signal(SignalKind::interrupt())?;
-        let mut hang_up = signal(SignalKind::hangup())?;
-        tokio::select! {
-            _ = end.recv() => {}
-            _ = interrupt.recv() => {}
-            _ = hang_up.recv() => {}
-        }
+        Signals::listen()?.next().await;
         std::io::Result::Ok(())
     })?;
     // If the receiver is gone, the program is about to exit.

@@ -313,8 +313,7 @@ impl Discovery {
 fn bind_both(port: u16) -> [std::io::Result<()>; 2] {
     let bind = |domain: Domain, addr: SocketAddr| {
         let socket = Socket::new(domain, Type::DGRAM, None)?;
-        socket.set_reuse_address(true)?;
-        socket.set_reuse_port(true)?;
+        crate::os::net::share_port(&socket)?;
         if domain == Domain::IPV6 {
             socket.set_only_v6(true)?;
         }

@@ -1,10 +1,10 @@
 //! Finds the router: the gateway of the default route.
 
-use std::fs;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::num::NonZeroU16;
 
-use crate::net::interfaces::{default_route, is_public};
+use crate::net::interfaces::is_public;
+use crate::os::net::DefaultRoute;
 
 /// The router and the address at which it reaches this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,8 +21,7 @@ impl Gateway {
     /// The router in front of a node that listens at `listen`. None if the default route has no gateway, if this
     /// machine itself has a public address, or if the node does not listen on the router's side.
     pub fn of(listen: SocketAddr) -> Option<Gateway> {
-        let routes = fs::read_to_string("/proc/self/net/route").ok()?;
-        let router = default_route(&routes)?.gateway?;
+        let router = DefaultRoute::find()?.gateway?;
         // Connecting a UDP socket only chooses the route. Nothing is sent.
         let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).ok()?;
         socket.connect((router, 9)).ok()?;

@@ -7,7 +7,6 @@ use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use futures_util::future::select_ok;
-use rustix::io::Errno;
 use socket2::{Domain, SockRef, Socket, Type};
 use tokio::net::{TcpSocket, TcpStream};
 
@@ -20,6 +19,7 @@ use crate::net::counted::Counted;
 use crate::net::stream::Stream;
 use crate::net::transport::Transport;
 use crate::net::{interfaces, proxy};
+use crate::os::net::{limit_segments, poll_connect};
 
 /// How long a handshake with packets of full size runs alone. After this time, a second handshake with small packets
 /// starts beside it. Some routers silently drop large packets: the connection opens, and the handshake hangs.
@@ -142,13 +142,14 @@ async fn connect_simultaneously(port: u16, addr: SocketAddr) -> io::Result<TcpSt
     let mut socket = meeting_socket(port, addr)?;
     while begun.elapsed() < MEET_FOR {
         // This loop polls, because the kernel wakes no task when two dials cross.
-        let state = socket.connect(&addr.into());
-        match state.as_ref().err().and_then(io::Error::raw_os_error).map(Errno::from_raw_os_error) {
-            None | Some(Errno::ISCONN) => return TcpStream::from_std(socket.into()),
-            Some(Errno::INPROGRESS | Errno::ALREADY) => {}
+        match poll_connect(&socket, addr) {
+            Ok(true) => return TcpStream::from_std(socket.into()),
+            Ok(false) => {}
             // A router that has not seen the other dial yet may answer with a reset.
-            Some(Errno::CONNREFUSED) => socket = meeting_socket(port, addr)?,
-            Some(error) => return Err(error.into()),
+            Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
+                socket = meeting_socket(port, addr)?;
+            }
+            Err(error) => return Err(error),
         }
         tokio::time::sleep(MEET_EVERY).await;
     }
@@ -171,7 +172,7 @@ fn meeting_socket(port: u16, addr: SocketAddr) -> io::Result<Socket> {
 /// directions.
 async fn connect_small(addr: SocketAddr) -> io::Result<TcpStream> {
     let socket = if addr.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-    SockRef::from(&socket).set_tcp_mss(SMALL_SEGMENT)?;
+    limit_segments(&SockRef::from(&socket), addr, SMALL_SEGMENT)?;
     socket.connect(addr).await
 }
 

@@ -18,7 +18,7 @@ pub(super) fn configure(tcp: &TcpStream) -> Result<SocketAddr, ConnectionEnd> {
 
 /// Limits the unsent bytes in the kernel, which no frame can overtake. Returns whether the kernel supports this.
 pub(super) fn limit_unsent(tcp: &TcpStream, quantum: Quantum) -> bool {
-    let result = SockRef::from(tcp).set_tcp_notsent_lowat(quantum.socket_unsent_bytes());
+    let result = crate::os::net::limit_unsent(&SockRef::from(tcp), quantum.socket_unsent_bytes());
     if let Err(error) = &result {
         log::debug!("cannot set TCP_NOTSENT_LOWAT, so bulk data may delay other frames: {error}");
     }

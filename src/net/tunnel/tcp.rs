@@ -13,6 +13,7 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::time::Interval;
 
 use super::{DRAIN_WITHIN, LocalEnd};
+use crate::os::net::{limit_unsent, prepare_listener};
 use crate::streams::offer::Service;
 use crate::streams::tunnel::Outcome;
 use crate::wire::FILLING_BYTES;
@@ -32,7 +33,7 @@ const BACKLOG: u32 = 4096;
 /// Listens on a port of the loopback interface; 0 means any free one.
 pub fn listen(port: u16) -> io::Result<TcpListener> {
     let socket = TcpSocket::new_v4()?;
-    socket.set_reuseaddr(true)?;
+    prepare_listener(&SockRef::from(&socket))?;
     socket.bind((Ipv4Addr::LOCALHOST, port).into())?;
     socket.listen(BACKLOG)
 }
@@ -86,7 +87,7 @@ impl TcpEnd {
     async fn flush(self) -> io::Result<()> {
         // With this limit, the socket is writable only while nothing is unsent. Registering it again forgets that it
         // was writable before.
-        if let Err(error) = SockRef::from(&self.socket).set_tcp_notsent_lowat(1) {
+        if let Err(error) = limit_unsent(&SockRef::from(&self.socket), 1) {
             tokio::time::sleep(BLIND_FLUSH).await;
             return Err(error);
         }

@@ -4,3 +4,13 @@
 pub(crate) mod fs;
 
 // Processes, services and the network.
+pub(crate) mod clock;
+pub(crate) mod inspect;
+pub(crate) mod net;
+pub(crate) mod notifications;
+pub(crate) mod processes;
+pub(crate) mod readiness;
+pub(crate) mod service;
+pub(crate) mod usage;
+
+pub(crate) use crate::unix::{job, limits, places, program, signals, stdio};

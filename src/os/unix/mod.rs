@@ -4,3 +4,12 @@
 pub(crate) mod fs;
 
 // Processes, services and the network.
+pub(crate) mod clock;
+pub(crate) mod command;
+pub(crate) mod job;
+pub(crate) mod limits;
+pub(crate) mod places;
+pub(crate) mod program;
+pub(crate) mod signals;
+pub(crate) mod sockets;
+pub(crate) mod stdio;

@@ -6,3 +6,21 @@
 pub(crate) mod fs;
 
 // Processes, services and the network.
+pub(crate) mod background;
+pub(crate) mod calls;
+pub(crate) mod clock;
+pub(crate) mod inspect;
+pub(crate) mod job;
+pub(crate) mod limits;
+pub(crate) mod net;
+pub(crate) mod notifications;
+pub(crate) mod places;
+pub(crate) mod processes;
+pub(crate) mod program;
+pub(crate) mod registry;
+pub(crate) mod service;
+pub(crate) mod signals;
+pub(crate) mod stdio;
+pub(crate) mod supervisor;
+pub(crate) mod usage;
+pub(crate) mod window;

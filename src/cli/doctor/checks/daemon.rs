@@ -33,7 +33,10 @@ fn silent(facts: &Facts, exit: Exit, why: &str, remedy: &str, out: &mut Vec<Chec
         out.push(failed(
             "daemon",
             what,
-            format!("check its log; stop it with kill {pid}, then start it again"),
+            format!(
+                "check its log; stop it with {}, then start it again",
+                crate::os::shell::kill(pid)
+            ),
         ));
         return;
     }

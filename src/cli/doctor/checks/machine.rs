@@ -3,6 +3,7 @@
 use super::super::Check;
 use super::super::facts::{DaemonAnswer, Facts, SystemdUnit};
 use super::{failed, ok, warning};
+use crate::os::shell::SYNCHRONISE_CLOCK;
 use crate::text::size;
 
 /// Earliest plausible time: the start of 2026 in Unix milliseconds.
@@ -28,7 +29,7 @@ pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
 fn clock(facts: &Facts, out: &mut Vec<Check>) {
     let newest = facts.state.as_ref().and_then(|state| state.newest_ms).unwrap_or(0);
     let behind = newest.saturating_sub(facts.now_ms);
-    let remedy = "correct the clock; timedatectl set-ntp true keeps it synchronised";
+    let remedy = format!("correct the clock; {SYNCHRONISE_CLOCK} keeps it synchronised");
     let told = match &facts.daemon {
         DaemonAnswer::Answers(answers) => answers.status.clock.as_ref(),
         DaemonAnswer::Silent { .. } => None,
@@ -48,7 +49,7 @@ fn clock(facts: &Facts, out: &mut Vec<Check>) {
         match facts.machine.synchronised {
             Some(true) => ok("clock", "synchronised with a time server"),
             Some(false) => {
-                warning("clock", "not synchronised with a time server", "timedatectl set-ntp true")
+                warning("clock", "not synchronised with a time server", SYNCHRONISE_CLOCK)
             }
             None => ok("clock", "no error found; time synchronisation status is unknown"),
         }

@@ -48,7 +48,10 @@ fn port(facts: &Facts, out: &mut Vec<Check>) {
         out.push(ok("port", "a free port is chosen at startup"));
         return;
     }
-    let Some(listeners) = &facts.listeners else { return };
+    let Some(listeners) = &facts.listeners else {
+        return out
+            .push(ok("port", format!("cannot check whether {wanted} is free on this system")));
+    };
     let held_by = facts.state.as_ref().and_then(|state| state.held_by);
     let taken = listeners.iter().find(|listener| is_in_the_way(listener.addr, wanted));
     out.push(match taken {

@@ -3,6 +3,8 @@
 use super::super::Check;
 use super::super::facts::{Facts, PathState, Space, StateFacts};
 use super::{failed, ok, warning};
+use crate::os::inspect::describe_permissions;
+use crate::os::shell::make_private;
 use crate::text::{in_shell, size};
 
 /// Limits of free space for the state directory: below the first one the check fails, below the second one it warns.
@@ -21,12 +23,18 @@ pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
     let token = state.token.filter(|mode| state.keeps_modes && mode & 0o077 != 0);
     if let Some(mode) = token {
         let (token, what) = (state.dir.join("control.token"), "is readable by other users");
-        let what =
-            format!("{} {what} ({mode:04o}), so they can control this node", token.display());
+        let what = format!(
+            "{} {what} ({}), so they can control this node",
+            token.display(),
+            describe_permissions(mode)
+        );
         out.push(failed(
             "token",
             what,
-            format!("chmod 600 {}, then restart to generate a new one", in_shell(token.display())),
+            format!(
+                "{}, then restart to generate a new one",
+                make_private(&in_shell(token.display()), false)
+            ),
         ));
     }
     if let Some(space) = state.space {
@@ -49,27 +57,28 @@ fn directory(state: &StateFacts, out: &mut Vec<Check>) {
         PathState::Directory { mode, .. } if !state.keeps_modes => warning(
             "state",
             format!(
-                "{dir} is on a file system without permissions (everything is {mode:04o}): anyone who can \
-                 read it can impersonate this node"
+                "{dir} is on a file system without permissions (everything is {}): anyone who can \
+                 read it can impersonate this node",
+ describe_permissions(*mode)
             ),
             "mount it for its owner only (umask=077), or choose another directory: -s state.dir=DIR",
         ),
         PathState::Directory { mode, .. } if mode & 0o022 != 0 => failed(
             "state",
-            format!("{dir} is writable by other users ({mode:04o})"),
-            format!("chmod 700 {}", in_shell(dir)),
+            format!("{dir} is writable by other users ({})", describe_permissions(*mode)),
+            make_private(&in_shell(dir), true),
         ),
         PathState::Directory { mode, .. } if mode & 0o055 != 0 => warning(
             "state",
-            format!("{dir} is readable by other users ({mode:04o})"),
-            format!("chmod 700 {}", in_shell(dir)),
+            format!("{dir} is readable by other users ({})", describe_permissions(*mode)),
+            make_private(&in_shell(dir), true),
         ),
         PathState::Directory { ours: false, .. } => warning(
             "state",
             format!("{dir} belongs to another user"),
             "run this as its owner to see everything",
         ),
-        PathState::Directory { mode, .. } => ok("state", format!("{dir} ({mode:04o})")),
+        PathState::Directory { mode, .. } => ok("state", format!("{dir} ({})", describe_permissions(*mode))),
         PathState::Nothing { can_be_made: true } => {
             ok("state", format!("{dir} will be created at the first start"))
         }
@@ -96,12 +105,15 @@ fn key(facts: &Facts, state: &StateFacts, out: &mut Vec<Check>) {
         Some((path, mode)) if mode & 0o077 != 0 && !excused => out.push(failed(
             "key",
             format!(
-                "{} is accessible to other users ({mode:04o}), so the daemon will not start",
-                path.display()
+                "{} is accessible to other users ({}), so the daemon will not start",
+                path.display(),
+                describe_permissions(*mode)
             ),
-            format!("chmod 600 {}", in_shell(path.display())),
+            make_private(&in_shell(path.display()), false),
         )),
-        Some((path, mode)) => out.push(ok("key", format!("{} ({mode:04o})", path.display()))),
+        Some((path, mode)) => {
+            out.push(ok("key", format!("{} ({})", path.display(), describe_permissions(*mode))))
+        }
         None => match &facts.values.key {
             Some(path) => out.push(failed(
                 "key",

@@ -1,18 +1,13 @@
 //! Collects all facts. Changes nothing, and every step has a timeout of a few seconds.
 
 mod machine;
-mod process;
 mod seeds;
-mod sockets;
 mod state;
 
-pub use process::content;
 pub use seeds::probe;
 
 use std::collections::BTreeSet;
 use std::path::{PathBuf, absolute};
-use std::sync::mpsc::channel;
-use std::time::Duration;
 
 use super::super::client::Client;
 use super::super::daemon;
@@ -25,6 +20,8 @@ use crate::api::requests::{Config, Setting};
 use crate::api::shapes::{Peers, Shaped, Status};
 use crate::cli::args::Flags;
 use crate::cli::error::CliError;
+use crate::os::inspect;
+use crate::os::timeout::within;
 use crate::settings::{Loaded, explained, load, read_targets};
 use crate::store::unix_ms;
 
@@ -51,7 +48,7 @@ pub fn gather(flags: &Flags) -> (Facts, Option<Client>) {
     let values = CheckedValues::of(&rows);
     let dir = state_dir(flags, &asked);
     let state = dir.map(|dir| state::look(dir, values.key.as_deref()));
-    let listeners = sockets::tcp();
+    let listeners = inspect::tcp_listeners();
     let asked = with_pid(asked, listeners.as_deref(), state.as_ref().and_then(|s| s.held_by));
     let pid = match &asked {
         DaemonAnswer::Answers(answers) => answers.pid,
@@ -79,7 +76,7 @@ pub fn gather(flags: &Flags) -> (Facts, Option<Client>) {
         state,
         daemon: asked,
         listeners,
-        mdns: sockets::udp(5353),
+        mdns: inspect::udp_users(5353),
         seeds,
         seeds_untried,
         proxy,
@@ -176,17 +173,4 @@ fn with_pid(
     let there = listeners.into_iter().flatten().find(|listener| listener.addr == answers.addr);
     answers.pid = there.and_then(|l| l.holder.as_ref()).map(|holder| holder.pid).or(held_by);
     DaemonAnswer::Answers(answers)
-}
-
-/// Runs `look` with a timeout, since some system calls may block for minutes.
-fn within<T: Send + 'static>(
-    time: Duration,
-    look: impl FnOnce() -> T + Send + 'static,
-) -> Option<T> {
-    let (tell, told) = channel();
-    let thread = std::thread::Builder::new().spawn(move || {
-        // The caller may have stopped waiting.
-        drop(tell.send(look()));
-    });
-    thread.ok().and_then(|_| told.recv_timeout(time).ok())
 }

@@ -2,14 +2,12 @@
 
 use std::fs;
 use std::io::ErrorKind;
-use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 
-use rustix::fs::{Access, access, statvfs};
-
 use super::super::facts::{PathState, Space, StateFacts};
-use super::process::{content, lock_holder};
+use crate::os::inspect::{content, lock_holder, permissions as mode};
+use crate::os::{self, is_writable};
 use crate::store::identity::{CERTIFICATE_FILE, KEY_FILE};
 use crate::store::state_dir::{LOCK, TOKEN, keeps_modes};
 
@@ -18,13 +16,10 @@ const ENTRIES_MAX: usize = 1000;
 
 /// Examines `dir`. `key` is the configured key file if there is one.
 pub fn look(dir: PathBuf, key: Option<&Path>) -> StateFacts {
-    let mode = |path: &Path| Some(fs::metadata(path).ok()?.permissions().mode() & 0o7777);
     let key = key.map_or_else(|| dir.join(KEY_FILE), Path::to_path_buf);
     let token = mode(&dir.join(TOKEN));
     // `keeps_modes` creates a file for a moment, so it is only called if other users seem to have access.
     let open = [mode(&dir), mode(&key), token].into_iter().flatten().any(|mode| mode & 0o077 != 0);
-    let inode = fs::metadata(dir.join(LOCK)).ok().map(|about| about.ino());
-    let locks = content("/proc/locks").unwrap_or_default();
     let addr = content(dir.join("control.addr"));
     StateFacts {
         there: path_state(&dir),
@@ -33,7 +28,7 @@ pub fn look(dir: PathBuf, key: Option<&Path>) -> StateFacts {
         keeps_modes: !open || keeps_modes(&dir),
         token,
         addr: addr.map(|addr| addr.trim().to_owned()).filter(|addr| !addr.is_empty()),
-        held_by: inode.and_then(|inode| lock_holder(&locks, inode)),
+        held_by: lock_holder(&dir.join(LOCK)),
         space: space(&dir),
         newest_ms: newest_ms(&dir),
         dir,
@@ -43,18 +38,18 @@ pub fn look(dir: PathBuf, key: Option<&Path>) -> StateFacts {
 fn path_state(dir: &Path) -> PathState {
     match fs::metadata(dir) {
         Ok(about) if !about.is_dir() => PathState::Else,
-        Ok(about) => {
-            let me = fs::metadata("/proc/self").map_or(0, |about| about.uid());
-            PathState::Directory {
-                mode: about.permissions().mode() & 0o7777,
-                ours: me == 0 || about.uid() == me,
-                writable: access(dir, Access::WRITE_OK | Access::EXEC_OK).is_ok(),
-            }
-        }
+        Ok(_) => match mode(dir) {
+            Some(mode) => PathState::Directory {
+                mode,
+                ours: os::processes::is_root() || os::ownership::is_mine(dir),
+                // The dot makes it need the right to enter the directory, too.
+                writable: is_writable(&dir.join(".")),
+            },
+            None => PathState::Unseen("its permissions cannot be read".into()),
+        },
         Err(error) if error.kind() == ErrorKind::NotFound => {
             let above = existing(dir);
-            let usable =
-                |above: &PathBuf| above.is_dir() && access(above, Access::WRITE_OK).is_ok();
+            let usable = |above: &PathBuf| above.is_dir() && is_writable(above);
             PathState::Nothing { can_be_made: above.as_ref().is_some_and(usable) }
         }
         Err(error) if error.kind() == ErrorKind::NotADirectory => PathState::Else,
@@ -70,11 +65,8 @@ fn existing(path: &Path) -> Option<PathBuf> {
 
 /// Space on the disk of `path`, which may not exist yet.
 pub fn space(path: &Path) -> Option<Space> {
-    let stat = statvfs(existing(path)?).ok()?;
-    Some(Space {
-        free: stat.f_bavail.saturating_mul(stat.f_frsize),
-        total: stat.f_blocks.saturating_mul(stat.f_frsize),
-    })
+    let space = os::space::Space::at(&existing(path)?).ok()?;
+    Some(Space { free: space.free, total: space.size? })
 }
 
 fn newest_ms(dir: &Path) -> Option<u64> {

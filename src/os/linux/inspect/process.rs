@@ -3,20 +3,10 @@
 use std::collections::BTreeMap;
 use std::fs;
 
-use super::super::facts::SocketOwner;
+use crate::inspect::{SocketOwner, content};
 
 /// Maximum number of open files that are examined, for all processes together.
 const LINKS_MAX: usize = 200_000;
-/// Maximum size of a file that is read, in bytes.
-const FILE_BYTES_MAX: u64 = 4 << 20;
-
-/// The content of a file below `/proc` or `/sys`, if it is readable.
-pub fn content(path: impl AsRef<std::path::Path>) -> Option<String> {
-    use std::io::Read;
-    let mut text = String::new();
-    fs::File::open(path).ok()?.take(FILE_BYTES_MAX).read_to_string(&mut text).ok()?;
-    Some(text)
-}
 
 /// The processes that own these sockets, by inode.
 pub fn holders(inodes: &[u64]) -> BTreeMap<u64, SocketOwner> {

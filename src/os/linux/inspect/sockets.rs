@@ -2,8 +2,8 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-use super::super::facts::{ListeningSocket, SocketOwner};
-use super::process::{content, holders};
+use super::process::holders;
+use crate::inspect::{ListeningSocket, SocketOwner, content};
 
 /// The code for listening TCP sockets in `/proc/net/tcp`.
 const LISTENS: &str = "0A";

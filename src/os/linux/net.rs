@@ -1,0 +1,68 @@
+//! Routes and socket options.
+
+use std::net::Ipv4Addr;
+use std::path::Path;
+use std::time::Duration;
+use std::{fs, io};
+
+use socket2::Socket;
+
+use crate::net::{DefaultRoute, Interface};
+pub(crate) use crate::unix::sockets::{limit_segments, poll_connect, prepare_listener, share_port};
+
+/// `MSG_EOR`.
+pub(crate) const END_OF_RECORD: Option<i32> = Some(0x80);
+
+pub(crate) fn default_route() -> Option<DefaultRoute> {
+    default_in(&fs::read_to_string("/proc/self/net/route").ok()?)
+}
+
+/// The default route with the lowest metric in `/proc/net/route`.
+fn default_in(routes: &str) -> Option<DefaultRoute> {
+    let default = |line: &str| {
+        let fields: Vec<&str> = line.split_whitespace().collect();
+        let [name, "00000000", gateway, _, _, _, metric, "00000000", ..] = fields[..] else {
+            return None;
+        };
+        // The kernel prints the address in the byte order of the machine.
+        let gateway = Ipv4Addr::from(u32::from_str_radix(gateway, 16).ok()?.to_ne_bytes());
+        let gateway = Some(gateway).filter(|ip| !ip.is_unspecified());
+        let interface = Interface::Name(name.to_owned());
+        Some((metric.parse::<u32>().ok()?, DefaultRoute { interface, gateway }))
+    };
+    routes.lines().filter_map(default).min().map(|(_, route)| route)
+}
+
+pub(crate) fn is_bridge(interface: &str) -> bool {
+    Path::new("/sys/class/net").join(interface).join("bridge").exists()
+}
+
+pub(crate) fn limit_unsent(socket: &Socket, bytes: u32) -> io::Result<()> {
+    socket.set_tcp_notsent_lowat(bytes)
+}
+
+pub(crate) fn limit_retransmission(socket: &Socket, time: Duration) -> io::Result<()> {
+    socket.set_tcp_user_timeout(Some(time))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_way_to_the_internet_is_the_default_route_of_the_lowest_metric() {
+        let table = "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT\n\
+                     wlan0\t00000000\t0101A8C0\t0003\t0\t0\t600\t00000000\t0\t0\t0\n\
+                     eth0\t00000000\t0101A8C0\t0003\t0\t0\t100\t00000000\t0\t0\t0\n\
+                     eth1\t0001A8C0\t00000000\t0001\t0\t0\t0\t00FFFFFF\t0\t0\t0\n";
+        let gateway = Some(Ipv4Addr::new(192, 168, 1, 1));
+        assert_eq!(
+            default_in(table),
+            Some(DefaultRoute { interface: Interface::Name("eth0".into()), gateway })
+        );
+        assert_eq!(default_in(""), None);
+        // A tunnel has no gateway.
+        let tunnel = "ppp0\t00000000\t00000000\t0001\t0\t0\t0\t00000000\t0\t0\t0\n";
+        assert_eq!(default_in(tunnel).and_then(|route| route.gateway), None);
+    }
+}

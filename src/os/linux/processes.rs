@@ -1,0 +1,116 @@
+//! Other processes, as `/proc` shows them. Only those that this user may inspect are seen.
+
+use std::collections::BTreeSet;
+use std::ffi::OsStr;
+use std::fs;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use crate::unix::program::same_file;
+
+pub(crate) fn user_id() -> u32 {
+    rustix::process::geteuid().as_raw()
+}
+
+pub(crate) fn is_running(pid: u32) -> bool {
+    Path::new("/proc").join(pid.to_string()).exists()
+}
+
+pub(crate) fn runs_other_file(pid: u32, program: &Path) -> bool {
+    same_file(Path::new(&format!("/proc/{pid}/exe")), program) == Some(false)
+}
+
+pub(crate) fn is_attached(pid: u32) -> bool {
+    // `getsid` returns 0 if the session's leader is outside this PID namespace, which rustix cannot represent.
+    let stat = fs::read(format!("/proc/{pid}/stat")).unwrap_or_default();
+    session_in(&String::from_utf8_lossy(&stat)).is_some_and(|session| session != pid)
+}
+
+/// The session id in the text of `/proc/PID/stat`. The command name before it may contain any character.
+fn session_in(stat: &str) -> Option<u32> {
+    stat.rsplit_once(')')?.1.split_whitespace().nth(3)?.parse().ok()
+}
+
+/// The directories of other processes in `/proc`. Processes end at any time, so whatever cannot be read is left out.
+fn processes() -> impl Iterator<Item = PathBuf> {
+    let is_other = |entry: &fs::DirEntry| {
+        let id = entry.file_name().to_str().and_then(|name| name.parse::<u32>().ok());
+        id.is_some_and(|id| id != std::process::id())
+    };
+    fs::read_dir("/proc").into_iter().flatten().flatten().filter(is_other).map(|entry| entry.path())
+}
+
+pub(crate) fn open_for_writing(directory: &Path) -> BTreeSet<PathBuf> {
+    let Ok(directory) = directory.canonicalize() else { return BTreeSet::new() };
+    let descriptors = processes()
+        .flat_map(|process| fs::read_dir(process.join("fd")).into_iter().flatten().flatten());
+    let below = descriptors.filter_map(|descriptor| {
+        let file = fs::read_link(descriptor.path()).ok()?.strip_prefix(&directory).ok()?.to_owned();
+        // The mode of the link says how the file was opened.
+        (descriptor.metadata().ok()?.mode() & 0o200 != 0).then_some(file)
+    });
+    below.collect()
+}
+
+pub(crate) fn mapped_for_writing(directory: &Path) -> BTreeSet<PathBuf> {
+    let Ok(directory) = directory.canonicalize() else { return BTreeSet::new() };
+    let mut files = BTreeSet::new();
+    for maps in processes().filter_map(|process| fs::read(process.join("maps")).ok()) {
+        let mapped = maps.split(|byte| *byte == b'\n').filter_map(shared_writable_file);
+        files.extend(
+            mapped.filter_map(|file| file.strip_prefix(&directory).ok()).map(Path::to_owned),
+        );
+    }
+    files
+}
+
+/// The file of a line like `7f00-7f10 rw-s 00000000 fe:00 1234    /data/db`.
+fn shared_writable_file(line: &[u8]) -> Option<&Path> {
+    let mut fields = line.splitn(6, |byte| *byte == b' ');
+    let shared_writable = matches!(fields.nth(1)?, [_, b'w', _, b's']);
+    shared_writable
+        .then(|| fields.nth(3))
+        .flatten()
+        .map(|file| Path::new(OsStr::from_bytes(file.trim_ascii_start())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_session_led_from_outside_the_container_has_the_id_zero() {
+        assert_eq!(session_in("7 (kith) S 1 7 0 0 -1"), Some(0));
+        assert_eq!(session_in("7 (a) S 1 2 3 (b) S 1 7 7 0 -1"), Some(7));
+        assert_eq!(session_in(""), None);
+    }
+
+    #[test]
+    fn only_shared_writable_maps_count() {
+        let file = |line: &'static str| shared_writable_file(line.as_bytes());
+        assert_eq!(file("7f00-7f10 rw-s 00000000 fe:00 12    /a b/db"), Some(Path::new("/a b/db")));
+        for line in [
+            "7f00-7f10 rw-p 00000000 fe:00 12  /lib",
+            "7f00-7f10 r--s 0 fe:00 12  /db",
+            "x rw-s",
+            "",
+        ] {
+            assert_eq!(file(line), None);
+        }
+    }
+
+    #[test]
+    fn a_file_that_another_program_writes_to_is_found() {
+        let home = tempfile::tempdir().unwrap();
+        fs::write(home.path().join("read"), "").unwrap();
+        let mut program = std::process::Command::new("sleep");
+        program.arg("60").stdin(fs::File::open(home.path().join("read")).unwrap());
+        let mut child =
+            program.stdout(fs::File::create(home.path().join("log")).unwrap()).spawn().unwrap();
+        let open = open_for_writing(home.path());
+        child.kill().unwrap();
+        child.wait().unwrap();
+        assert_eq!(open, BTreeSet::from([PathBuf::from("log")]));
+    }
+}

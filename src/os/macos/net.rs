@@ -1,0 +1,55 @@
+//! Routes and socket options.
+#![allow(unsafe_code)]
+
+use std::ffi::c_int;
+use std::io;
+use std::os::fd::AsRawFd;
+use std::process::Command;
+use std::time::Duration;
+
+use socket2::Socket;
+
+use crate::net::{DefaultRoute, parse_route_get};
+use crate::timeout::within;
+use crate::unix::command::output;
+pub(crate) use crate::unix::sockets::{limit_segments, poll_connect, prepare_listener, share_port};
+
+pub(crate) const END_OF_RECORD: Option<i32> = None;
+/// Options from `netinet/tcp.h` that the crate `libc` lacks.
+const TCP_RXT_CONNDROPTIME: c_int = 0x80;
+const TCP_NOTSENT_LOWAT: c_int = 0x201;
+/// Timeout for `route`.
+const ROUTE_TIMEOUT: Duration = Duration::from_secs(1);
+
+pub(crate) fn default_route() -> Option<DefaultRoute> {
+    let ask = || output(Command::new("/sbin/route").args(["-n", "get", "default"]));
+    parse_route_get(&within(ROUTE_TIMEOUT, ask)?.ok()?)
+}
+
+pub(crate) fn is_bridge(interface: &str) -> bool {
+    interface.starts_with("bridge")
+}
+
+pub(crate) fn limit_unsent(socket: &Socket, bytes: u32) -> io::Result<()> {
+    set_tcp_option(socket, TCP_NOTSENT_LOWAT, bytes.into())
+}
+
+pub(crate) fn limit_retransmission(socket: &Socket, time: Duration) -> io::Result<()> {
+    set_tcp_option(socket, TCP_RXT_CONNDROPTIME, time.as_secs())
+}
+
+fn set_tcp_option(socket: &Socket, option: c_int, value: u64) -> io::Result<()> {
+    let value = c_int::try_from(value).unwrap_or(c_int::MAX);
+    let size = size_of::<c_int>() as libc::socklen_t;
+    // SAFETY: the socket is open, and the value has the given size.
+    let result = unsafe {
+        libc::setsockopt(
+            socket.as_raw_fd(),
+            libc::IPPROTO_TCP,
+            option,
+            (&raw const value).cast(),
+            size,
+        )
+    };
+    if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+}

@@ -1,0 +1,44 @@
+//! Facts about the machine.
+
+use std::path::Path;
+
+use windows_sys::Win32::System::SystemInformation::{GlobalMemoryStatusEx, MEMORYSTATUSEX};
+
+use super::registry::Key;
+use crate::inspect::{Conditions, ListeningSocket, SocketOwner};
+use crate::processes::{is_locked, recorded_pid};
+
+const VERSION_KEY: &str = r"SOFTWARE\Microsoft\Windows NT\CurrentVersion";
+
+pub(crate) fn conditions(_pid: Option<u32>) -> Conditions {
+    let size = size_of::<MEMORYSTATUSEX>() as u32;
+    let mut status = MEMORYSTATUSEX { dwLength: size, ..Default::default() };
+    // SAFETY: the structure states its size.
+    let is_known = unsafe { GlobalMemoryStatusEx(&mut status) } != 0;
+    Conditions { memory: is_known.then_some(status.ullTotalPhys), ..Conditions::default() }
+}
+
+pub(crate) fn tcp_listeners() -> Option<Vec<ListeningSocket>> {
+    None
+}
+
+pub(crate) fn udp_users(_port: u16) -> Vec<Option<SocketOwner>> {
+    vec![None]
+}
+
+pub(crate) fn lock_holder(path: &Path) -> Option<u32> {
+    recorded_pid(path).filter(|_| is_locked(path))
+}
+
+/// Windows 11 also calls itself Windows 10 here; the build number tells them apart.
+pub(crate) fn system_name() -> Option<String> {
+    Key::of_machine(VERSION_KEY).get("ProductName").ok()
+}
+
+pub(crate) fn kernel_version() -> Option<String> {
+    Key::of_machine(VERSION_KEY).get("CurrentBuildNumber").ok()
+}
+
+pub(crate) fn permissions(path: &Path) -> Option<u32> {
+    Some(if crate::private::is_exposed(path).ok()? { 0o744 } else { 0o700 })
+}
