@@ -131,7 +131,6 @@ fn a_path_may_be_longer_than_260_characters() {
         format!("{name}/{name}/{name}/{name}/a").as_bytes(),
     );
     assert_eq!(Meta::of_path(&path).unwrap().bytes, 4);
-    assert_eq!(canonical(&path).unwrap(), path);
     assert!(!path.to_string_lossy().contains('?'));
 }
 

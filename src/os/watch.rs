@@ -114,6 +114,12 @@ mod tests {
 
     use super::*;
 
+    /// Wine only reports changes in subdirectories that have been opened.
+    fn watch_as_a_scan_does(watcher: &Watcher, dir: &Path) {
+        crate::Dir::open_no_follow(dir).expect("opened");
+        watcher.watch(dir, false).expect("watched");
+    }
+
     #[tokio::test]
     async fn changes_in_watched_directories_are_noticed() {
         let home = tempfile::tempdir().expect("a directory");
@@ -121,7 +127,7 @@ mod tests {
         fs::create_dir(&dir).expect("made");
         let watcher = Watcher::default();
         watcher.watch(home.path(), true).expect("watched");
-        watcher.watch(&dir, false).expect("watched");
+        watch_as_a_scan_does(&watcher, &dir);
         let mut seen = BTreeSet::new();
         fs::write(dir.join("x"), "one").expect("written");
         while !seen.contains(&dir.join("x")) {
@@ -130,7 +136,7 @@ mod tests {
         }
         // A moved directory keeps its watch. Watching the directory again gives this watch the new path.
         fs::rename(&dir, &moved).expect("moved");
-        watcher.watch(&moved, false).expect("watched");
+        watch_as_a_scan_does(&watcher, &moved);
         fs::write(moved.join("y"), "two").expect("written");
         while !seen.contains(&moved.join("y")) {
             watcher.changed().await;
@@ -168,8 +174,7 @@ mod tests {
         let watcher = Watcher::default();
         watcher.watch(home.path(), true).expect("watched");
         for dir in [deep.parent().expect("a parent"), &deep] {
-            watcher.watch(dir, false).expect("watched");
-            crate::Dir::open_no_follow(dir).expect("opened, as by a scan");
+            watch_as_a_scan_does(&watcher, dir);
         }
         fs::write(ignored.join("x"), "one").expect("written");
         fs::write(deep.join("x"), "two").expect("written");
