@@ -165,7 +165,7 @@ const MAY_KNOW: [(&str, &[&str]); 25] = [
         "api",
         &[
             "api", "actors", "settings", "store", "net", "logs", "mesh", "pieces", "mail",
-            "alarms", "folders", "wire", "text", "streams", "members", "hooks",
+            "alarms", "folders", "wire", "text", "streams", "members", "hooks", "os",
         ],
     ),
     (
@@ -243,6 +243,43 @@ fn the_pure_rooms_touch_nothing_of_the_world() {
 }
 
 #[test]
+fn only_the_platform_layer_knows_the_operating_system() {
+    const SYSTEM: [&str; 19] = [
+        "std::os",
+        "os::unix",
+        "os::windows",
+        "os::fd",
+        "rustix",
+        "libc",
+        "windows_sys",
+        "sd_notify",
+        "notify_rust",
+        "signal::unix",
+        "signal::windows",
+        "/proc",
+        "/sys/",
+        "\"/dev/",
+        "target_os",
+        "target_family",
+        // On Windows it returns paths that compare unequal to typed ones; os::canonical does not.
+        "canonicalize",
+        "UnixStream",
+        "UnixDatagram",
+    ];
+    let mut wrong = Vec::new();
+    for source in product().iter().filter(|source| source.room() != "os") {
+        for (number, line) in source.lines.iter().enumerate() {
+            let condition = ["cfg(", "cfg!(", "cfg_attr("].iter().any(|word| line.contains(word));
+            let systems = ["unix", "windows"].iter().filter(|_| condition);
+            for word in SYSTEM.iter().chain(systems).filter(|word| says(line, word)) {
+                wrong.push(format!("{}:{}: {word} belongs in src/os", source.path, number + 1));
+            }
+        }
+    }
+    none(wrong);
+}
+
+#[test]
 fn actors_know_messages_and_not_one_another() {
     let wiring = ["supervisor", "generation", "mesh", "mod"];
     let common = [
@@ -312,6 +349,8 @@ fn what_has_a_better_way_is_not_used() {
         // These functions run on threads that only read folders, so sleeping delays nothing else.
         ("src/actors/folders/scans.rs", "thread::sleep("),
         ("src/store/folders/scanner/inspect.rs", "thread::sleep("),
+        // File operations block anyway, and this wait is at most half a second.
+        ("src/os/windows/fs/error.rs", "thread::sleep("),
     ];
     let mut wrong = Vec::new();
     for source in product() {

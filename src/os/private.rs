@@ -30,11 +30,6 @@ pub fn protect(path: &Path) -> io::Result<()> {
     sys::protect(path)
 }
 
-/// The words of a command with which a user makes a file private.
-pub fn protect_command(file: &Path) -> Vec<String> {
-    sys::protect_command(file.display().to_string())
-}
-
 /// Whether other users have access to a file or directory.
 pub fn is_exposed(path: &Path) -> io::Result<bool> {
     Ok(sys::mode_at(path)? & 0o077 != 0)

@@ -138,7 +138,10 @@ mod tests {
         fs::rename(&dir, &moved).expect("moved");
         watch_as_a_scan_does(&watcher, &moved);
         fs::write(moved.join("y"), "two").expect("written");
-        while !seen.contains(&moved.join("y")) {
+        // Wine goes on reporting the old path.
+        let expected =
+            |path: &PathBuf| *path == moved.join("y") || cfg!(windows) && *path == dir.join("y");
+        while !seen.iter().any(expected) {
             watcher.changed().await;
             seen.extend(watcher.take().paths.into_keys());
         }

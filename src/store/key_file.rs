@@ -10,6 +10,8 @@ use zeroize::Zeroizing;
 use super::certificate::BadCertificate;
 use super::state_dir::StateError;
 use crate::os::private;
+use crate::os::shell::make_private;
+use crate::text::in_shell;
 use crate::text::typed::{NotText, decode};
 
 /// Maximum size of a key or certificate file.
@@ -30,7 +32,7 @@ pub enum IdentityError {
         source: io::Error,
     },
     /// Other users may read or change the key file. ssh refuses such keys too.
-    #[error("{} is accessible to other users (mode {mode:04o}); run: {}", path.display(), protect_command(path))]
+    #[error("{} is accessible to other users (mode {mode:04o}); run: {}", path.display(), make_private(&in_shell(path.display()), false))]
     Exposed {
         /// The file.
         path: PathBuf,
@@ -215,10 +217,6 @@ pub(super) enum FileAccess {
     OwnerOnly,
     /// Anyone may read the file.
     Anyone,
-}
-
-fn protect_command(path: &Path) -> String {
-    Vec::from_iter(private::protect_command(path).iter().map(crate::text::in_shell)).join(" ")
 }
 
 fn sections(

@@ -90,4 +90,12 @@ fn a_stick_takes_what_it_can_and_may_be_unplugged() {
     assert!(holds(&here.join("what: now"), "a name for Linux") && here.join("link").is_symlink());
     let names: Vec<_> = fs::read_dir(&here).expect("there").flatten().collect();
     assert_eq!(names.len(), 8, "no conflicts: {names:?}");
+
+    // Nor must a rename there lose them.
+    fs::rename(there.join("run.sh"), there.join("start.sh")).expect("renamed");
+    wait(&nodes, "the rename is here", || {
+        here.join("start.sh").exists() && !here.join("run.sh").exists()
+    });
+    let mode = fs::metadata(here.join("start.sh")).expect("there").permissions().mode();
+    assert_eq!((mode & 0o777, date(&here.join("start.sh"))), (0o755, before));
 }

@@ -23,10 +23,6 @@ pub(crate) fn protect(path: &Path) -> io::Result<()> {
     fs::set_permissions(path, Permissions::from_mode(mode_at(path)? & !0o077))
 }
 
-pub(crate) fn protect_command(file: String) -> Vec<String> {
-    vec!["chmod".into(), "600".into(), file]
-}
-
 pub(crate) fn mode_at(path: &Path) -> io::Result<u32> {
     Ok(Meta::of_target(path)?.mode)
 }

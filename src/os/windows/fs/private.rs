@@ -51,11 +51,6 @@ pub(crate) fn protect(path: &Path) -> io::Result<()> {
     security::set(&file, &Security::private(security::user()?, meta::of_file(&file)?.is_dir()))
 }
 
-pub(crate) fn protect_command(file: String) -> Vec<String> {
-    let grant = format!("{}:F", std::env::var("USERNAME").unwrap_or_else(|_| "USER".to_owned()));
-    vec!["icacls".into(), file, "/inheritance:r".into(), "/grant:r".into(), grant]
-}
-
 pub(crate) fn mode_at(path: &Path) -> io::Result<u32> {
     mode(&open::path(path, READ_CONTROL, true)?)
 }
