@@ -36,25 +36,24 @@ class Machine:
 
     def attempt(self, *arguments: str, timeout: float = TIMEOUT) -> Result:
         """Runs a command of kith in the home directory."""
-        # Files rather than pipes: Wine lets background processes keep a pipe open.
-        with tempfile.TemporaryFile() as stdout, tempfile.TemporaryFile() as stderr:
+        # Wine passes its own standard error on to background processes, so a pipe would never end.
+        with tempfile.TemporaryFile("w+", errors="replace") as stderr:
             try:
-                status = subprocess.run(
+                done = subprocess.run(
                     [*self.command, *arguments],
                     cwd=self.home,
                     env=self.env,
                     stdin=subprocess.DEVNULL,
-                    stdout=stdout,
+                    stdout=subprocess.PIPE,
                     stderr=stderr,
                     timeout=timeout,
                     check=False,
-                ).returncode
+                )
             except subprocess.TimeoutExpired:
                 stderr.seek(0)
-                raise LabError(f"{self.name}: kith {' '.join(arguments)} hangs: {stderr.read()!r}") from None
-            stdout.seek(0)
+                raise LabError(f"{self.name}: kith {' '.join(arguments)} hangs: {stderr.read()}") from None
             stderr.seek(0)
-            return Result(status, stdout.read().decode(errors="replace"), stderr.read().decode(errors="replace"))
+            return Result(done.returncode, done.stdout.decode(errors="replace"), stderr.read())
 
     def run(self, *arguments: str, timeout: float = TIMEOUT) -> str:
         """Runs a command that must succeed, and returns its output."""
