@@ -36,7 +36,8 @@ def create(directory: Path) -> None:
     for name in [*ORDINARY, *AWKWARD, RESERVED]:
         write(directory / name, MARK + os.fsencode(name))
     (directory / "link").symlink_to("run.sh")
-    (directory / "run.sh").chmod(0o755)
+    for name in ("run.sh", "windows-case"):
+        (directory / name).chmod(0o755)
     os.utime(directory / "dated", ns=(0, 1_600_000_000_123_456_789))
 
 
