@@ -1,4 +1,4 @@
-//! Text for people: that of the core, with quoting for the shell of this system.
+//! Text for people: that of the core, adapted to the shell and the paths of this system.
 
 pub use kith_core::text::*;
 
@@ -10,5 +10,20 @@ pub fn in_shell(argument: impl std::fmt::Display) -> String {
         shell::quote_for_windows(&argument.to_string())
     } else {
         kith_core::text::in_shell(argument)
+    }
+}
+
+/// As [`escape_to`], with a limit of [`COLUMNS_MAX`] columns.
+pub fn escape(text: &str) -> String {
+    escape_to(text, COLUMNS_MAX)
+}
+
+/// Escapes the characters that could act on a terminal or deceive a reader, and cuts the text at `columns_max`. On
+/// Windows, backslashes are not doubled, because every path has them.
+pub fn escape_to(text: &str, columns_max: usize) -> String {
+    if shell::IS_WINDOWS {
+        tame(text, columns_max)
+    } else {
+        kith_core::text::escape_to(text, columns_max)
     }
 }

@@ -38,10 +38,7 @@ pub fn print(text: &str) -> Result<(), CliError> {
 /// full.
 pub fn print_for_good(text: &str) -> Result<(), CliError> {
     print(text)?;
-    let kept = stdout_file().and_then(|file| match file.metadata()?.is_file() {
-        true => file.sync_data(),
-        false => Ok(()),
-    });
+    let kept = stdout_file().and_then(|file| file.map_or(Ok(()), |file| file.sync_data()));
     match kept {
         // These errors only mean that the file system supports no sync. Such a file system reports no late errors.
         Err(error) if matches!(error.kind(), ErrorKind::InvalidInput | ErrorKind::Unsupported) => {

@@ -11,8 +11,8 @@ pub fn close_stdout() -> io::Result<()> {
     sys::close_stdout()
 }
 
-/// The unbuffered standard output.
-pub fn stdout_file() -> io::Result<File> {
+/// Standard output, if it is a regular file.
+pub fn stdout_file() -> io::Result<Option<File>> {
     sys::stdout_file()
 }
 

@@ -18,14 +18,19 @@ pub(crate) fn close_stdout() -> io::Result<()> {
     Ok(rustix::stdio::dup2_stdout(&nowhere)?)
 }
 
-pub(crate) fn stdout_file() -> io::Result<File> {
+pub(crate) fn stdout_file() -> io::Result<Option<File>> {
+    let file = duplicate_stdout()?;
+    Ok(file.metadata()?.is_file().then_some(file))
+}
+
+fn duplicate_stdout() -> io::Result<File> {
     Ok(File::from(io::stdout().as_fd().try_clone_to_owned()?))
 }
 
 /// If standard output is closed, Rust's runtime opens `/dev/null` in its place, for reading and writing. A shell opens
 /// it only for writing.
 pub(crate) fn is_stdout_closed() -> io::Result<bool> {
-    let stdout = stdout_file()?;
+    let stdout = duplicate_stdout()?;
     let mode = fcntl_getfl(&stdout)? & OFlags::RWMODE;
     Ok(mode == OFlags::RDONLY
         || mode == OFlags::RDWR && stdout.metadata()?.rdev() == fs::metadata("/dev/null")?.rdev())

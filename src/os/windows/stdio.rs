@@ -4,6 +4,7 @@ use std::fs::File;
 use std::io;
 use std::os::windows::io::{AsHandle, AsRawHandle, IntoRawHandle, RawHandle};
 
+use windows_sys::Win32::Storage::FileSystem::{FILE_TYPE_DISK, GetFileType};
 use windows_sys::Win32::System::Console::{
     CONSOLE_SCREEN_BUFFER_INFO, ENABLE_PROCESSED_OUTPUT, ENABLE_VIRTUAL_TERMINAL_PROCESSING,
     GetConsoleMode, GetConsoleScreenBufferInfo, STD_OUTPUT_HANDLE, SetConsoleMode, SetStdHandle,
@@ -24,8 +25,14 @@ pub(crate) fn close_stdout() -> io::Result<()> {
     Ok(())
 }
 
-pub(crate) fn stdout_file() -> io::Result<File> {
-    Ok(io::stdout().as_handle().try_clone_to_owned()?.into())
+/// `File::metadata` fails for a console, and takes a pipe for a file.
+pub(crate) fn stdout_file() -> io::Result<Option<File>> {
+    let stdout = io::stdout();
+    // SAFETY: the call accepts any handle.
+    if unsafe { GetFileType(stdout.as_raw_handle()) } != FILE_TYPE_DISK {
+        return Ok(None);
+    }
+    Ok(Some(stdout.as_handle().try_clone_to_owned()?.into()))
 }
 
 pub(crate) fn is_stdout_closed() -> io::Result<bool> {
