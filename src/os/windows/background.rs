@@ -136,7 +136,40 @@ fn environment(command: &Command) -> Vec<u16> {
 
 #[cfg(test)]
 mod tests {
+    use windows_sys::Win32::System::Threading::{
+        GetProcessId, OpenProcess, PROCESS_TERMINATE, TerminateProcess,
+    };
+
     use super::*;
+
+    /// The test runs three times: the middle process has a pipe as its output, as `kith up` may, and starts the daemon.
+    #[test]
+    fn a_daemon_does_not_keep_the_output_of_its_caller_open() {
+        let copy = |role: &str| {
+            let mut command = Command::new(std::env::current_exe().unwrap());
+            command.args(["a_daemon_does_not_keep", "--nocapture"]).env("ROLE", role);
+            command
+        };
+        match std::env::var("ROLE").as_deref() {
+            Ok("daemon") => std::thread::sleep(std::time::Duration::from_secs(60)),
+            Ok(_) => {
+                let daemon = start_background(copy("daemon")).unwrap();
+                // SAFETY: the handle is open.
+                println!("pid={}", unsafe { GetProcessId(daemon.0.as_raw_handle()) });
+            }
+            Err(_) => {
+                let output = String::from_utf8(copy("caller").output().unwrap().stdout).unwrap();
+                let pid =
+                    output.split_once("pid=").unwrap().1.lines().next().unwrap().parse().unwrap();
+                assert!(crate::processes::is_running(pid), "the output ended only with the daemon");
+                // SAFETY: the handle is new, and open until it is dropped.
+                unsafe {
+                    let daemon = owned(OpenProcess(PROCESS_TERMINATE, 0, pid)).unwrap();
+                    check(TerminateProcess(daemon.as_raw_handle(), 1)).unwrap();
+                }
+            }
+        }
+    }
 
     #[test]
     fn spaces_quotes_and_backslashes_stay_in_their_arguments() {

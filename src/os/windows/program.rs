@@ -43,10 +43,12 @@ pub(crate) fn run_main(main: fn() -> ExitCode) -> ExitCode {
         return exit;
     }
     stdio::enable_escapes();
-    match std::thread::Builder::new().name("main".into()).stack_size(STACK_BYTES).spawn(main) {
-        Ok(thread) => thread.join().unwrap_or(PANICKED.into()),
-        Err(_) => main(),
-    }
+    let exit =
+        match std::thread::Builder::new().name("main".into()).stack_size(STACK_BYTES).spawn(main) {
+            Ok(thread) => thread.join().unwrap_or(PANICKED.into()),
+            Err(_) => main(),
+        };
+    supervisor::exit_status(exit)
 }
 
 pub(crate) fn host_name() -> Option<String> {

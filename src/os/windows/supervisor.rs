@@ -17,8 +17,13 @@ use crate::unless_gone;
 
 const STARTUP: &str = "--startup";
 const SUPERVISE: &str = "--supervise";
+/// The variable that tells a daemon that it has a supervisor.
+const SUPERVISED: &str = "KITH_SUPERVISED";
+/// The exit status of a supervised daemon after a clean stop. It is not 0, because whoever kills a process chooses its
+/// status, and some programs choose 0.
+const STOPPED: u8 = 80;
 /// The exit statuses that are final: stopped, invalid configuration, and interrupted.
-const FINAL_STATUSES: [i32; 3] = [0, 2, 130];
+const FINAL_STATUSES: [i32; 3] = [STOPPED as i32, 2, 130];
 /// The pause before a restart, as in the systemd unit.
 const RESTART_DELAY: Duration = Duration::from_secs(5);
 /// How long a supervisor may take to start or to exit.
@@ -99,6 +104,12 @@ pub(super) fn run_if_asked() -> Option<ExitCode> {
     Some(ExitCode::FAILURE)
 }
 
+/// The status with which this process exits after its main function has returned `exit`.
+pub(super) fn exit_status(exit: ExitCode) -> ExitCode {
+    let is_supervised = std::env::var_os(SUPERVISED).is_some();
+    if is_supervised && exit == ExitCode::SUCCESS { STOPPED.into() } else { exit }
+}
+
 fn this_program(role: &str, file: &Path) -> io::Result<Command> {
     let mut command = Command::new(std::env::current_exe()?);
     command.arg(role).arg(file);
@@ -136,6 +147,7 @@ fn daemon_command(file: &Path) -> io::Result<Command> {
             command.env_remove(name);
         }
     }
+    command.env(SUPERVISED, "1");
     Ok(command)
 }
 
@@ -176,7 +188,11 @@ mod tests {
 
     #[test]
     fn a_daemon_is_restarted_after_a_crash_but_not_after_a_stop() {
-        assert_eq!(runs("if exist crashed exit 0\r\necho x>crashed\r\nexit 1"), 2);
+        for crash in [0, 1, 101] {
+            let script =
+                format!("if exist crashed exit {STOPPED}\r\necho x>crashed\r\nexit {crash}");
+            assert_eq!(runs(&script), 2, "{crash}");
+        }
     }
 
     #[test]
