@@ -7,6 +7,7 @@ change except what a user has changed.
 import json
 import os
 import select
+import shutil
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -32,8 +33,8 @@ AWKWARD = [
 RESERVED = ".KITH/x"
 
 
-def create(directory: Path) -> None:
-    for name in [*ORDINARY, *AWKWARD, RESERVED]:
+def create(directory: Path, awkward: list[str]) -> None:
+    for name in [*ORDINARY, *awkward, RESERVED]:
         write(directory / name, MARK + os.fsencode(name))
     (directory / "link").symlink_to("run.sh")
     for name in ("run.sh", "windows-case"):
@@ -61,7 +62,7 @@ def arrivals(source: Tree, directory: Path) -> dict[str, Path]:
 
 def has_reason(name: str, reports: list[str]) -> bool:
     """Whether a line of the form `PATH: REASON` is about this path or a directory above it."""
-    paths = [name, *map(str, Path(name).parents)]
+    paths = [name, os.fsencode(name).decode(errors="replace"), *map(str, Path(name).parents)]
     prefixes = tuple(f"{path}: " for path in paths)
     return any(original(line).startswith(prefixes) and not line.endswith(": ") for line in reports)
 
@@ -89,7 +90,7 @@ class SyncedNames:
         self.windows = windows
         self.here = linux.home / FOLDER
         self.there = windows.home / FOLDER
-        create(self.here)
+        create(self.here, AWKWARD)
         self.expected = snapshot(self.here)
         self.rounds = 0
         share_folder(FOLDER, linux, [windows])
@@ -186,14 +187,14 @@ def locked(windows: WindowsMachine, path: Path) -> Iterator[None]:
         holder.communicate(timeout=TIMEOUT)
 
 
-def download(linux: Machine, windows: Machine) -> None:
+def download(linux: Machine, windows: Machine, name: str, awkward: list[str]) -> None:
     """`kith get` stays inside its target, and reports what it leaves out."""
-    source = linux.home / "awkward"
-    create(source)
+    source = linux.home / name
+    create(source, awkward)
     expected = snapshot(source)
-    parent = windows.home / "downloaded"
+    parent = windows.home / name
     parent.mkdir()
-    result = windows.attempt("get", linux.run("share", "awkward"), "--out", "downloaded/target", "--json")
+    result = windows.attempt("get", linux.run("share", name), "--out", f"{name}/target", "--json")
     require(result.status in (0, 1) and result.stdout, f"kith get: {result}")
     left_out = json.loads(result.stdout)["left_out"]
     require(result.status == (1 if left_out else 0), f"the exit status does not match the report: {result}")
@@ -203,6 +204,7 @@ def download(linux: Machine, windows: Machine) -> None:
     require(os.listdir(parent) == ["target"], f"next to the target: {os.listdir(parent)}")
     require_contained(windows, parent / "target", windows.home / FOLDER)
     require_equal(snapshot(source), expected, "changed on Linux")
+    shutil.rmtree(parent)
 
 
 def check_all(linux: Machine, windows: Machine) -> None:
@@ -221,4 +223,6 @@ def check_all(linux: Machine, windows: Machine) -> None:
     with step("names: a collision ends"):
         folder.resolve_collision()
     with step("names: kith get"):
-        download(linux, windows)
+        # In two parts, because `get` names only the first 15 files that it leaves out.
+        download(linux, windows, "first", AWKWARD[:10])
+        download(linux, windows, "second", AWKWARD[10:])
