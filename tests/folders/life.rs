@@ -268,7 +268,14 @@ impl Life {
         let machine = &self.machines[i];
         let status = machine.status();
         let stuck = status["wanted"] == list(&status["waiting"]).len();
-        if stuck && mentions(&status["waiting"], "no connected member can provide") {
+        // Nobody has a file either if every machine has a directory at its path.
+        let displaced = column(&status["local_paths"], "path").iter().any(|path| {
+            mentions(
+                &status["waiting"],
+                &format!("\"{path}: a non-empty directory is in its place"),
+            ) && self.machines.iter().all(|one| one.path(path).is_dir())
+        });
+        if stuck && (displaced || mentions(&status["waiting"], "no connected member can provide")) {
             machine.try_folder(&["confirm", "notes"]);
             self.say(i, &format!("confirms {}", status["waiting"]));
         }
