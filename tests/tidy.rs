@@ -131,7 +131,8 @@ const MAY_KNOW: [(&str, &[&str]); 25] = [
     ("seconds", &[]),
     ("backoff", &[]),
     ("wiring", &["mesh", "wire", "pieces", "mail", "streams", "folders", "members"]),
-    ("os", &["os"]),
+    // A crate of its own, in which `net` is its own module.
+    ("os", &["os", "net"]),
     ("logs", &["logs"]),
     ("hooks", &["hooks", "os", "mesh", "text", "settings", "alarms"]),
     ("link", &["link", "os", "store", "net", "text", "pieces"]),
