@@ -92,10 +92,10 @@ fn a_stick_takes_what_it_can_and_may_be_unplugged() {
     assert_eq!(names.len(), 8, "no conflicts: {names:?}");
 
     // Nor must a rename there lose them.
-    fs::rename(there.join("run.sh"), there.join("start.sh")).expect("renamed");
-    wait(&nodes, "the rename is here", || {
-        here.join("start.sh").exists() && !here.join("run.sh").exists()
-    });
-    let mode = fs::metadata(here.join("start.sh")).expect("there").permissions().mode();
-    assert_eq!((mode & 0o777, date(&here.join("start.sh"))), (0o755, before));
+    for (old, new) in [("run.sh", "start.sh"), ("start.sh", "Start.sh")] {
+        fs::rename(there.join(old), there.join(new)).expect("renamed");
+        wait(&nodes, "the rename is here", || here.join(new).exists() && !here.join(old).exists());
+        let mode = fs::metadata(here.join(new)).expect("there").permissions().mode();
+        assert_eq!((mode & 0o777, date(&here.join(new))), (0o755, before), "{new}");
+    }
 }

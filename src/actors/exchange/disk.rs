@@ -357,6 +357,7 @@ impl Exchange {
                         FinishError::Without { named, .. } => {
                             if let Some(get) = exchange.gets.get_mut(&transfer) {
                                 get.left_out.extend(named);
+                                get.left_out.extend(finished.missing_links());
                                 get.download = None;
                             }
                             Event::Refused { transfer, trouble }

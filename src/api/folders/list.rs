@@ -22,6 +22,7 @@ use crate::folders::status::{
 use crate::mesh::NodeId;
 use crate::mesh::access::FolderRole;
 use crate::mesh::view::View;
+use crate::pieces::names::real_path;
 
 routes![folders];
 
@@ -114,7 +115,8 @@ pub(in crate::api) fn described(shown: ShownFolder, view: &View, peers: &[PeerRo
 }
 
 fn with_reason((path, why): &(String, String)) -> String {
-    format!("{path}: {why}")
+    // The user may have to find the file, so it is named as on the disk, unless that is not text.
+    format!("{}: {why}", str::from_utf8(&real_path(path)).unwrap_or(path))
 }
 
 fn state(row: &FolderRow) -> FolderState {

@@ -30,6 +30,7 @@ mod sources;
 mod staging;
 mod stamp;
 mod tables;
+mod vanished;
 
 use std::collections::BTreeMap;
 use std::io;

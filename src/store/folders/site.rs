@@ -14,6 +14,7 @@ use super::partial::Partials;
 use super::root::Abilities;
 use super::skipped::Skipped;
 use super::tables::{Change, Folder, Item, Tables};
+use super::vanished::Vanished;
 use crate::folders::state::FolderState;
 use crate::folders::{FolderId, OWN_DIRECTORY};
 use crate::os::watch::Watcher;
@@ -64,6 +65,7 @@ pub(super) struct Site {
     pub partials: Partials,
     pub history: HistoryState,
     pub skipped: Skipped,
+    pub vanished: Mutex<Vanished>,
     /// The first withheld paths. Reading this never waits for the disk, as the guard may.
     pub withheld: Mutex<Vec<String>>,
     /// The folder's running time when this was made, and the machine's.
@@ -103,6 +105,7 @@ impl Site {
             partials: Partials::default(),
             history: HistoryState::default(),
             skipped: Skipped::default(),
+            vanished: Mutex::default(),
             withheld: Mutex::default(),
             age_at_start: (tables.item(&id, Item::Age)?.unwrap_or(0), boot_ms()),
             shared,

@@ -1,5 +1,6 @@
 //! Finds out what is at paths of a folder. Changed files are hashed, several at the same time.
 
+use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::sync::{Arc, OnceLock};
 use std::thread;
@@ -9,7 +10,6 @@ use super::super::hash::{self, Piece, PieceHasher};
 use super::super::root::{NO_LINKS, Place, Root};
 use super::super::site::locked;
 use super::super::stamp::{CLOCK_STEP, age, stamp, unrounded, unsettled};
-use super::moves::Moves;
 use crate::folders::entry::{Content, Kind};
 use crate::folders::index::{Row, Seen, Stamp};
 use crate::folders::layout::FILE_BYTES_MAX;
@@ -77,7 +77,8 @@ enum Step<'a> {
 /// Inspects paths.
 pub(super) struct Inspector<'a> {
     pub root: &'a Root<'a>,
-    pub moves: &'a Moves,
+    /// The contents of missing files by their stamps. Renaming a directory leaves the stamps of its files as they are.
+    pub moved: &'a BTreeMap<Stamp, Content>,
     pub defers_large: bool,
     /// The result of [`Inspector::is_removal_under_way`], which is found out once for each scan.
     pub removal: &'a OnceLock<bool>,
@@ -223,8 +224,12 @@ impl Inspector<'_> {
         if meta.bytes > FILE_BYTES_MAX {
             return Ok(Step::Done(self.skip(&target.path, "it is larger than 1 TiB")));
         }
-        if let Some(content) = self.moves.content(meta).filter(|_| !target.notice.verify) {
-            let kind = file_kind(&state, content);
+        if let Some(content) = self
+            .moved
+            .get(&stamp(meta))
+            .filter(|content| content.bytes == meta.bytes && !target.notice.verify)
+        {
+            let kind = file_kind(&state, *content);
             return self.found(state, kind).map(Step::Done);
         }
         let wait = unsettled(meta);
@@ -285,8 +290,10 @@ impl Inspector<'_> {
         };
         let mut seen = Seen { kind, modified_ns: state.meta.modified_ns() };
         // What the disk cannot store is no change.
-        let origin =
-            seen.kind.content().and_then(|content| self.moves.origin(content, &state.meta));
+        let origin = seen
+            .kind
+            .content()
+            .and_then(|content| locked(&site.vanished).origin(content, &state.meta));
         let earlier = state
             .row
             .iter()

@@ -3,15 +3,13 @@
 
 mod inspect;
 mod lists;
-mod moves;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 
 use self::inspect::{Inspector, Outcome};
 use self::lists::{Stamps, Targets};
-use self::moves::Moves;
 use super::guard::Replaced;
 use super::root::{Place, Root, is_barred};
 use super::site::{Site, locked};
@@ -93,6 +91,7 @@ impl<'a> Scanner<'a> {
             Scope::Large(target) => scanner.survey(vec![target])?,
         }
         scanner.inspect_all(defers_large, full)?;
+        locked(&site.vanished).expire();
         let unaware = full && scanner.replaced.is_none();
         if full {
             site.skipped.end_scan();
@@ -318,9 +317,12 @@ impl<'a> Scanner<'a> {
         let mut missing = Targets::default();
         while let Some(path) = self.unseen.pop_first() {
             let (above, name) = split(&path);
-            let exists = self.changed.contains(&path)
-                && self.root.place(above).is_ok_and(|place| place.dir.stat(&real(name)).is_ok());
-            if exists {
+            let name = real(name);
+            // After a rename that only changes the case, the old name still opens the file.
+            let is_there = |place: Arc<Place>| {
+                place.dir.stat(&name).is_ok() && self.root.is_listed(&place, &name).unwrap_or(true)
+            };
+            if self.changed.contains(&path) && self.root.place(above).is_ok_and(is_there) {
                 continue;
             }
             if !full && !above.is_empty() && !self.changed.contains(above) {
@@ -328,15 +330,14 @@ impl<'a> Scanner<'a> {
             }
             missing.insert(&path, self.changed.remove(&path).unwrap_or_default());
         }
-        let mut moves = Moves::default();
-        let lossy = !self.root.top.abilities.modes;
+        let mut moved = BTreeMap::new();
         let removal = OnceLock::new();
         while !(missing.is_empty() && self.changed.is_empty()) {
             let targets =
                 &if missing.is_empty() { self.changed.take(BATCH) } else { missing.take(BATCH) };
             self.root.forget_places();
             let outcomes =
-                Inspector { root: &self.root, moves: &moves, defers_large, removal: &removal }
+                Inspector { root: &self.root, moved: &moved, defers_large, removal: &removal }
                     .inspect(targets);
             let mut found = Vec::new();
             for (target, outcome) in targets.iter().zip(outcomes) {
@@ -347,8 +348,10 @@ impl<'a> Scanner<'a> {
                         found.push(one);
                     }
                     Ok(Outcome::Missing { found: one, was }) => {
-                        if let Some(was) = was.filter(|_| !self.changed.is_empty()) {
-                            moves.add(one.known, &was, lossy);
+                        let content = was.as_ref().and_then(|was| was.kind.content());
+                        moved.extend(one.known.zip(content).filter(|_| !self.changed.is_empty()));
+                        if let Some(was) = was.filter(|_| !self.root.top.abilities.modes) {
+                            locked(&self.site().vanished).add(&was);
                         }
                         found.push(one);
                     }
