@@ -90,7 +90,7 @@ impl Source {
             Source::File { file, left, version } => {
                 let mut chunk = vec![0; CHUNK_BYTES.min(*left) as usize];
                 let read = file.read_exact(&mut chunk);
-                if local_files::version(&file)? != *version {
+                if local_files::version(file)? != *version {
                     return Err(io::Error::other("the file changed during the download"));
                 }
                 *left -= chunk.len() as u64;

@@ -299,7 +299,7 @@ fn service_failed(error: ServiceError) -> CliError {
     let remedy = format!("{KITH} up --no-service runs kith without {}", TRAITS.name);
     CliError::new(
         Exit::Failed,
-        &format!("cannot manage the {}", TRAITS.service),
+        format!("cannot manage the {}", TRAITS.service),
         error.to_string(),
         &remedy,
     )
