@@ -36,11 +36,12 @@ need_wine() {
     need_windows_tools
 }
 
-# Warnings are errors, so that the build is also the type check. Only the simulators need an optimised kith-core.
+# Warnings are errors, so that the build is also the type check. Small test files need no optimised code.
 cargo_for_windows() { # COMMAND ARGUMENT...
-    cargo "$1" --quiet --locked --target "$WINDOWS" --config profile.dev.package.kith-core.opt-level=0 \
+    cargo "$1" --quiet --locked --target "$WINDOWS" \
+        --config profile.dev.package.kith-core.opt-level=0 --config profile.dev.package.zstd-sys.opt-level=0 \
         --config "target.$WINDOWS.rustflags=['-Dwarnings']" \
-        --config "target.$WINDOWS.runner=['python3', '''$LAB''', 'wine']" "${@:2}"
+        --config "target.$WINDOWS.runner=['python3', '''$LAB''', '--timeout=300', 'wine']" "${@:2}"
 }
 
 build_windows() (
@@ -54,9 +55,9 @@ test_under_wine() (
 )
 
 smoke_test_under_wine() (
-    local linux=${KITH_NODE:-$TARGET_DIR/debug/kith}
+    local linux=$TARGET_DIR/debug/kith # as the tests have built it
     need_wine
     [[ -x $linux ]] || cargo build --quiet --locked --package kith || return
     cargo_for_windows build --package kith &&
-        python3 "$LAB" smoke --linux "$linux" --windows "$TARGET_DIR/$WINDOWS/debug/kith.exe"
+        python3 "$LAB" --timeout=600 smoke --linux "$linux" --windows "$TARGET_DIR/$WINDOWS/debug/kith.exe"
 )
