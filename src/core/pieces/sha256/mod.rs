@@ -55,6 +55,7 @@ impl Method {
     /// All methods that this processor supports.
     pub fn all() -> Vec<Method> {
         let level = Level::new();
+        #[cfg_attr(not(any(target_arch = "x86", target_arch = "x86_64")), expect(unused_mut))]
         let mut all = vec![Method::OneByOne, Method::InTurns, Method::Lanes(level)];
         #[cfg(any(target_arch = "x86", target_arch = "x86_64"))]
         if level.as_avx2().is_some() {
