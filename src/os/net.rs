@@ -11,6 +11,10 @@ use crate::sys::net as sys;
 /// The flag for `sendmsg` that keeps later writes out of the kernel buffer of this write. Only Linux has one for TCP.
 pub const END_OF_RECORD: Option<i32> = sys::END_OF_RECORD;
 
+/// Whether a UDP port must be known to be open before tokio reads its answers. Wine reports an ICMP error as the end of the
+/// connection, and tokio then retries the read forever without yielding.
+pub const UDP_NEEDS_PROBE: bool = cfg!(windows);
+
 /// A network interface, as the routing table names it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Interface {

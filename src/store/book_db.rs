@@ -83,7 +83,7 @@ impl BookDb {
     /// A book that cannot be saved.
     #[cfg(test)]
     pub(crate) fn broken() -> BookDb {
-        let nowhere = Path::new("/proc/self/no-such-directory").join(BOOK_FILE);
+        let nowhere = std::env::current_exe().expect("a test").join(BOOK_FILE);
         BookDb { path: Some(nowhere), database: None, saved: AddressBook::default() }
     }
 

@@ -98,4 +98,10 @@ fn a_stick_takes_what_it_can_and_may_be_unplugged() {
         let mode = fs::metadata(here.join(new)).expect("there").permissions().mode();
         assert_eq!((mode & 0o777, date(&here.join(new))), (0o755, before), "{new}");
     }
+
+    // The stick opens `last` by this name too, so the user takes it for excluded.
+    nodes[1].tell(&["folder", "exclude", there.join("LAST").to_str().expect("text")]);
+    let folders: serde_json::Value =
+        serde_json::from_str(&nodes[1].tell(&["folders", "--json"])).expect("JSON");
+    assert_eq!(folders["folders"][0]["excluded"], serde_json::json!(["last"]));
 }

@@ -6,7 +6,7 @@ use std::path::{Component, Path, PathBuf, is_separator};
 use crate::api::folders::{Folder, FolderLookupError, Folders, find};
 use crate::cli::client::Client;
 use crate::cli::error::CliError;
-use crate::os::canonical;
+use crate::os::{canonical, name};
 use crate::store::paths::to_text;
 use crate::text::program::KITH;
 
@@ -106,8 +106,15 @@ pub fn is_missing(path: &Path) -> bool {
 /// The absolute path as text, as the API expects it. The daemon resolves `..` and symbolic links.
 pub fn absolute(path: &Path) -> Result<String, CliError> {
     let what = "cannot use this path";
-    let whole = std::path::absolute(path)
-        .map_err(|error| CliError::usage(what, &error.to_string(), "give a directory"))?;
+    // On Windows, `std::path::absolute` would drop a dot at the end of a name, and turn `aux.c` into a device.
+    let is_odd = path.file_name().is_some_and(|last| name::check(last.as_encoded_bytes()).is_err());
+    let whole = if is_odd {
+        std::env::current_dir().map(|dir| dir.join(path))
+    } else {
+        std::path::absolute(path)
+    };
+    let whole =
+        whole.map_err(|error| CliError::usage(what, &error.to_string(), "give a directory"))?;
     match whole.to_str() {
         Some(text) => Ok(text.to_owned()),
         None => {

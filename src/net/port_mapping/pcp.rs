@@ -1,6 +1,6 @@
 //! Requests the port by PCP, and by NAT-PMP from older routers.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 use std::num::NonZeroU16;
 use std::time::Duration;
 
@@ -8,12 +8,14 @@ use crab_nat::pcp::{self, BaseMapRequest};
 use crab_nat::{
     InternetProtocol, PortMapping, PortMappingOptions, PortMappingType, TimeoutConfig, natpmp,
 };
+use tokio::task::spawn_blocking;
 
 use super::LEASE;
 use super::gateway::Gateway;
 use super::mapping::check_external;
 use crate::mesh::peers::{ForwardedPort, PortError, PortProtocol};
 use crate::mesh::port_lease::Grant;
+use crate::os::net::UDP_NEEDS_PROBE;
 
 /// Identifies this node to the router. The router changes or closes a port only if the request has the nonce that
 /// opened it.
@@ -25,6 +27,9 @@ const PATIENCE: TimeoutConfig = TimeoutConfig {
     max_retries: 2,
     max_retry_timeout: None,
 };
+const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
+/// The limit of RFC 6887.
+const ANSWER_BYTES_MAX: usize = 1_100;
 
 /// A port that the router has opened.
 #[derive(Debug)]
@@ -66,6 +71,13 @@ pub(super) async fn open(
     wanted: NonZeroU16,
 ) -> Result<Opened, PortError> {
     let Gateway { router, local, port } = gateway;
+    if UDP_NEEDS_PROBE
+        && !spawn_blocking(move || responds((router, crab_nat::GATEWAY_PORT).into()))
+            .await
+            .is_ok_and(|yes| yes)
+    {
+        return Err(PortError::Silent);
+    }
     let options = options(wanted);
     let request = BaseMapRequest::new(router.into(), local.into(), InternetProtocol::Tcp, port);
     let refused = match pcp::port_mapping(request, Some(nonce), None, options).await {
@@ -110,4 +122,34 @@ fn refusal(protocol: PortProtocol, error: &dyn std::fmt::Display) -> PortError {
     let code = error.strip_prefix("Server responded with code: ");
     let error = code.unwrap_or("its response is invalid");
     PortError::Refused(format!("{}: {error}", protocol.as_str()))
+}
+
+/// Whether a server answers NAT-PMP's request for the external address. One that only knows PCP answers with its version.
+fn responds(server: SocketAddr) -> bool {
+    let ask = || {
+        let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0))?;
+        socket.connect(server)?;
+        socket.set_read_timeout(Some(PROBE_TIMEOUT))?;
+        socket.send(&[0, 0])?;
+        socket.recv(&mut [0; ANSWER_BYTES_MAX])
+    };
+    (0..=PATIENCE.max_retries).any(|_| ask().is_ok())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_server_that_answers_responds() {
+        let server = UdpSocket::bind("127.0.0.1:0").unwrap();
+        let addr = server.local_addr().unwrap();
+        let answering = std::thread::spawn(move || {
+            let (_, client) = server.recv_from(&mut [0; 2]).unwrap();
+            server.send_to(&[2, 128, 0, 1], client).unwrap();
+        });
+        assert!(responds(addr));
+        answering.join().unwrap();
+        assert!(!responds(addr));
+    }
 }

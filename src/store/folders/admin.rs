@@ -1,5 +1,6 @@
 //! Adds, finds, moves and leaves folders, and changes their options.
 
+use std::ffi::OsStr;
 use std::io::{self, ErrorKind};
 use std::path::{Component, Path, PathBuf};
 use std::sync::{Arc, PoisonError};
@@ -14,10 +15,9 @@ use crate::folders::scan::Conditions;
 use crate::folders::state::FolderState;
 use crate::folders::status::Stop;
 use crate::folders::{FOLDERS_MAX, FolderId, FolderKey};
-use crate::os::{Dir, canonical, path_bytes, rename, unless_gone};
-use crate::pieces::names::check_path;
+use crate::os::{Dir, canonical, name, path_bytes, rename, unless_gone};
+use crate::pieces::names::{check_path, portable_path};
 use crate::store::database::{DbError, encode};
-use crate::store::paths;
 use crate::store::unix_ms;
 
 /// Maximum number of excluded paths of a folder.
@@ -237,11 +237,14 @@ impl FolderStore {
             .collect();
         let containing = |path: &Path| roots.iter().find(|(root, _)| path.starts_with(root));
         let mut path = PathBuf::new();
+        // The names below a root. They may be ones that this system's paths cannot hold.
+        let mut names: Vec<&OsStr> = Vec::new();
         for component in name_or_path.components() {
-            if component == Component::ParentDir {
-                path.pop();
-            } else {
-                path.push(component);
+            match component {
+                Component::Normal(name) if containing(&path).is_some() => names.push(name),
+                Component::ParentDir if names.pop().is_some() => {}
+                Component::ParentDir => _ = path.pop(),
+                other => path.push(other),
             }
             if containing(&path).is_none() && !roots.iter().any(|(root, _)| root.starts_with(&path))
             {
@@ -249,8 +252,10 @@ impl FolderStore {
             }
         }
         let (root, site) = containing(&path).ok_or_else(unknown)?;
-        let inside = paths::shared(path.strip_prefix(root).map_err(|_| unknown())?)
-            .map_err(|_| AddError::BadPath)?;
+        let below = path.strip_prefix(root).map_err(|_| unknown())?.iter().chain(names);
+        let names =
+            site.spell(below.map(|name| name::of_relative(name.as_ref()).into_owned()).collect());
+        let inside = portable_path(&names.join(&b'/')).map_err(|_| AddError::BadPath)?;
         if !inside.is_empty()
             && (check_path(&inside).is_err()
                 || locked(&site.guard).conditions().filter.is_private(&inside))

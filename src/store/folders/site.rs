@@ -19,7 +19,7 @@ use crate::folders::state::FolderState;
 use crate::folders::{FolderId, OWN_DIRECTORY};
 use crate::os::watch::Watcher;
 use crate::os::{Dir, Faults};
-use crate::pieces::names::real;
+use crate::pieces::names::{portable_path, real};
 use crate::store::boot_ms;
 use crate::store::database::{DbError, encode};
 use crate::store::paths;
@@ -88,6 +88,20 @@ pub(super) fn descend(mut dir: Dir, path: &str, make: Option<bool>) -> io::Resul
     Ok(dir)
 }
 
+/// The listed name of the file that `name` opens, if that is another one.
+fn listed_alias(dir: &Dir, name: &[u8]) -> io::Result<Option<Vec<u8>>> {
+    let id = dir.stat(name)?.id();
+    let listed = dir.list()?;
+    if listed.iter().any(|other| other == name) {
+        return Ok(None);
+    }
+    // Some FUSE file systems give each spelling its own id.
+    let lowercase = |name: &[u8]| String::from_utf8_lossy(name).to_lowercase();
+    let by_case = listed.iter().find(|other| lowercase(other) == lowercase(name));
+    let by_id = || listed.iter().find(|other| dir.stat(other).is_ok_and(|meta| meta.id() == id));
+    Ok(by_case.or_else(by_id).cloned())
+}
+
 impl Site {
     pub fn load(folder: Folder, shared: Arc<Shared>) -> Result<Site, DbError> {
         let id = folder.key.id();
@@ -131,6 +145,25 @@ impl Site {
     /// Opens the root, without checking that it is this folder.
     pub fn open_root(&self) -> io::Result<Dir> {
         Dir::open(&self.root, &self.shared.faults)
+    }
+
+    /// Spells the names of a typed path as the disk lists them, as far as the path exists. The index only knows that
+    /// spelling, but the disk may accept another case or a short name.
+    pub fn spell(&self, mut names: Vec<Vec<u8>>) -> Vec<Vec<u8>> {
+        let is_exact = locked(&self.abilities).is_some_and(|(_, abilities)| abilities.case);
+        let is_excluded = |path: String| locked(&self.options).excluded.contains(&path);
+        if is_exact || portable_path(&names.join(&b'/')).is_ok_and(is_excluded) {
+            return names;
+        }
+        let mut next = self.open_root();
+        for name in &mut names {
+            let Ok(dir) = next else { break };
+            if let Ok(Some(listed)) = listed_alias(&dir, name) {
+                *name = listed;
+            }
+            next = dir.child(name);
+        }
+        names
     }
 
     /// Opens a directory in [`OWN_DIRECTORY`], which must exist itself.
