@@ -44,7 +44,7 @@ def parse_arguments() -> argparse.Namespace:
     random = commands.add_parser("life", help="run the random folder test with a Windows member")
     random.add_argument("--windows", type=existing, required=True, metavar="EXE", help="a debug build")
     random.add_argument("--seeds", type=int, nargs="+", default=[1, 2, 3], metavar="SEED")
-    random.add_argument("--seconds", type=int, default=30, help="how long each seed makes changes (default: 30)")
+    random.add_argument("--seconds", type=int, default=75, help="how long each seed makes changes (default: 75)")
     random.add_argument("--test", type=existing, metavar="BIN", help="the built test `folders` (default: build it)")
     return parser.parse_args()
 
