@@ -11,11 +11,12 @@ pub mod open;
 mod receive;
 mod setup;
 
+use std::any::TypeId;
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 
-use clap::builder::{OsStringValueParser, TypedValueParser, ValueParser};
-use clap::{Args, Command, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
+use clap::builder::{OsStringValueParser, PathBufValueParser, TypedValueParser, ValueParser};
+use clap::{Arg, Args, Command, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
 pub use self::forwards::{ForwardArgs, OfferArgs};
@@ -34,6 +35,7 @@ pub use letters::{DeleteArgs, LettersArgs, OneLetter, PullArgs, PushArgs, ReadAr
 
 use super::error::CliError;
 use super::program_name::called;
+use crate::os::shell::expand_home;
 use crate::settings::{Sources, process_environment};
 use crate::text::in_shell;
 use crate::text::typed::{bare, word};
@@ -556,8 +558,20 @@ pub(super) fn under(name: &'static str) -> Command {
 
 /// Parses the command line.
 pub fn read(words: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Error> {
-    let said = command().try_get_matches_from(words)?;
+    let said = expanding_home(command()).try_get_matches_from(words)?;
     Cli::from_arg_matches(&said).map_err(|error| error.format(&mut command()))
+}
+
+/// Applies [`expand_home`] to every path argument of a command and its subcommands.
+fn expanding_home(command: Command) -> Command {
+    let expanding = |arg: Arg| {
+        if arg.get_value_parser().type_id() == TypeId::of::<PathBuf>() {
+            arg.value_parser(PathBufValueParser::new().map(expand_home))
+        } else {
+            arg
+        }
+    };
+    command.mut_args(expanding).mut_subcommands(expanding_home)
 }
 
 /// The arguments of `join`.

@@ -20,7 +20,7 @@ use super::terminal_style::print;
 use super::{daemon, interrupt, table};
 use crate::api::requests::{AskGet, AskShare, Begun, ShareBegun};
 use crate::api::shapes::{HexFile, Kind, Phase, Shaped, Transfer};
-use crate::os::{canonical, names_directory};
+use crate::os::{canonical, names_directory, shell};
 use crate::pieces::FileId;
 use crate::pieces::ticket::{PASTED_BYTES_MAX, Ticket};
 use crate::text::program::KITH;
@@ -58,7 +58,8 @@ struct GetOutput {
 /// `node share PATH…`: a failure does not stop the other shares.
 pub fn share(flags: &Flags, paths: &[PathBuf], follow: &Follow) -> Result<(), CliError> {
     let (mut named, mut troubles) = (Vec::new(), Vec::new());
-    for path in paths {
+    let paths = shell::expand_wildcards(paths);
+    for path in &paths {
         match existing(path) {
             Ok(path) => named.push(path),
             Err(trouble) => troubles.push(trouble),
@@ -454,7 +455,7 @@ pub(super) fn target(out: Option<&Path>) -> Result<String, CliError> {
     let missing = if named_as_directory { out } else { parent(out) };
     if named_as_directory || !missing.is_dir() {
         let why = format!("the directory {} does not exist", missing.display());
-        let remedy = format!("mkdir -p {}", in_shell(missing.display()));
+        let remedy = shell::make_directory(&in_shell(missing.display()));
         return Err(CliError::usage(&what, &why, &remedy));
     }
     let whole = whole(out).map_err(|error| CliError::usage(&what, &error.to_string(), ""))?;

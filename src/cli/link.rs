@@ -17,6 +17,7 @@ use super::terminal_style::{TerminalStyle, print};
 use crate::link::address::lan_addresses;
 use crate::link::{Content, Ending, Event, Inbox, Link, Shared};
 use crate::net::interfaces::is_public;
+use crate::os::shell::expand_wildcards;
 use crate::os::signals::Signals;
 use crate::store::unix_ms;
 use crate::text::{escape_to, size};
@@ -31,7 +32,7 @@ const COLUMNS_MAX: usize = 4096;
 /// Runs `share --link`.
 pub fn share(paths: &[PathBuf], args: &LinkArgs, json: bool) -> Result<(), CliError> {
     let mut files = Vec::new();
-    for path in paths {
+    for path in &expand_wildcards(paths) {
         let shared = Shared::new(path);
         files.push(
             shared.map_err(|why| failed(format!("cannot share {}", path.display()), why, ""))?,

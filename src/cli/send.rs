@@ -1,7 +1,5 @@
 //! `msg`, and `send`, which shares files with one node and sends it their tickets in a message.
 
-use std::path::PathBuf;
-
 use serde::Serialize;
 
 use super::args::{Flags, Follow, MsgArgs, PushArgs, SendArgs};
@@ -13,6 +11,7 @@ use super::terminal_style::print;
 use super::{daemon, table};
 use crate::api::requests::{AskPush, AskShare, ShareBegun};
 use crate::api::shapes::{Pushed, Shaped, Transfer};
+use crate::os::shell::expand_wildcards;
 use crate::pieces::ticket::Ticket;
 use crate::text::program::KITH;
 
@@ -38,7 +37,7 @@ pub fn msg(flags: &Flags, args: &MsgArgs) -> Result<(), CliError> {
 
 /// `kith send FILE… --to WHO`: the letter is sent only if all files are shared.
 pub fn send(flags: &Flags, args: &SendArgs) -> Result<(), CliError> {
-    let paths = args.paths.iter().map(|path: &PathBuf| files::existing(path));
+    let paths = expand_wildcards(&args.paths).into_iter().map(|path| files::existing(&path));
     let paths = paths.collect::<Result<Vec<_>, _>>()?;
     let client = Client::to(daemon::find(flags)?);
     let follow = Follow { progress: args.progress, ..Follow::default() };

@@ -1,4 +1,8 @@
-//! Commands that messages suggest to the user.
+//! The user's shell: the arguments that it passes, and the commands that messages suggest for it.
+
+use std::path::PathBuf;
+
+use crate::sys::arguments as sys;
 
 /// Whether the user's shell is PowerShell or `cmd.exe`, and not a POSIX shell.
 pub const IS_WINDOWS: bool = cfg!(windows);
@@ -11,6 +15,21 @@ pub const SYNCHRONISE_CLOCK: &str = if cfg!(windows) {
 } else {
     "timedatectl set-ntp true"
 };
+
+/// Replaces a leading `~` in a path argument, unless that is the shell's job.
+pub fn expand_home(path: PathBuf) -> PathBuf {
+    sys::expand_home(path)
+}
+
+/// Replaces wildcards in path arguments, unless that is the shell's job. A pattern without a match stays as it is.
+pub fn expand_wildcards(paths: &[PathBuf]) -> Vec<PathBuf> {
+    paths.iter().flat_map(|path| sys::expand_wildcards(path)).collect()
+}
+
+/// The command that creates a directory, whose path is quoted already, and its parents.
+pub fn make_directory(quoted: &str) -> String {
+    if IS_WINDOWS { format!("mkdir {quoted}") } else { format!("mkdir -p {quoted}") }
+}
 
 /// The command that ends a process.
 pub fn kill(pid: u32) -> String {

@@ -6,6 +6,7 @@ use std::path::{Component, Path, PathBuf, is_separator};
 use crate::api::folders::{Folder, FolderLookupError, Folders, find};
 use crate::cli::client::Client;
 use crate::cli::error::CliError;
+use crate::os::shell::expand_home;
 use crate::os::{canonical, name};
 use crate::store::paths::to_text;
 use crate::text::program::KITH;
@@ -44,7 +45,7 @@ pub fn whole(client: &Client, text: &str) -> Result<Folder, CliError> {
 /// The API's text for a folder's name, or else for a path, which need not exist.
 pub fn name_or_path(client: &Client, text: &str) -> Result<String, CliError> {
     let is_name = list(client)?.iter().any(|folder| folder.name == text);
-    if is_name { Ok(text.to_owned()) } else { absolute(Path::new(text)) }
+    if is_name { Ok(text.to_owned()) } else { absolute(&expand_home(text.into())) }
 }
 
 /// The API's text for a path, which need not exist. A folder's name stands for its root, unless the path is in a folder.
@@ -62,7 +63,7 @@ pub fn path_or_name(client: &Client, path: &Path) -> Result<String, CliError> {
 
 /// The folder, and whether the text names its root.
 fn locate<'a>(folders: &'a [Folder], text: &str) -> Result<(&'a Folder, bool), CliError> {
-    let path = Path::new(text);
+    let path = &expand_home(text.into());
     if !path.is_absolute() {
         match find(folders, text) {
             Ok(folder) => return Ok((folder, true)),

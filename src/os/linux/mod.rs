@@ -13,4 +13,4 @@ pub(crate) mod readiness;
 pub(crate) mod service;
 pub(crate) mod usage;
 
-pub(crate) use crate::unix::{job, limits, places, program, signals, stdio};
+pub(crate) use crate::unix::{arguments, job, limits, places, program, signals, stdio};

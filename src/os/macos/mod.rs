@@ -12,4 +12,4 @@ pub(crate) mod processes;
 pub(crate) mod service;
 pub(crate) mod usage;
 
-pub(crate) use crate::unix::{job, limits, places, program, signals, stdio};
+pub(crate) use crate::unix::{arguments, job, limits, places, program, signals, stdio};

@@ -4,6 +4,7 @@
 pub(crate) mod fs;
 
 // Processes, services and the network.
+pub(crate) mod arguments;
 pub(crate) mod clock;
 pub(crate) mod command;
 pub(crate) mod job;

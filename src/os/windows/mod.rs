@@ -6,6 +6,7 @@
 pub(crate) mod fs;
 
 // Processes, services and the network.
+pub(crate) mod arguments;
 pub(crate) mod background;
 pub(crate) mod calls;
 pub(crate) mod clock;
