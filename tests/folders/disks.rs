@@ -39,6 +39,10 @@ fn a_full_disk_and_a_write_protected_one_keep_waiting_only_what_they_must() {
     fs::write(here.join("small"), "fits").expect("written");
     wait(&nodes, "what fits is there", || holds(&there.join("small"), "fits"));
     assert!(!there.join("film").exists(), "half a file is none");
+    let copy = nodes[1].ask(&["folder", "restore", text(&there), "--at", "now", "--to", "copy"]);
+    assert_eq!(copy.code, Some(1), "an incomplete copy is a failure");
+    assert!(copy.stdout.contains("film: it has not arrived"), "{}", copy.stdout);
+    assert!(holds(&nodes[1].home.path().join("copy/small"), "fits"));
     disk.remount("size=32m");
     wait(&nodes, "the film is there", || fs::read(there.join("film")).is_ok_and(|b| b == film));
 

@@ -10,7 +10,7 @@ use crate::folders::entry::{Entry, Kind};
 use crate::folders::event::{Answer, Effect, Reader};
 use crate::folders::frame::FolderFrame;
 use crate::folders::history::{Cursor, Page};
-use crate::folders::index::FolderPath;
+use crate::folders::index::{FolderPath, is_within};
 use crate::folders::restore::catalog::{Catalog, Source};
 use crate::folders::restore::plan::{Plan, plan};
 use crate::folders::restore::{Refusal, RestoreOptions, RestoreReport, Select};
@@ -287,6 +287,9 @@ impl Folder {
         })?;
         let mut report =
             RestoreReport { unasked, undo_ms: turn.unix_ms.saturating_sub(1), ..report };
+        if let RestoreOptions { select: Select::At(at_ms), to: Some(_), .. } = options {
+            self.report_absent(&job.path, *at_ms, &plan, &mut report);
+        }
         if options.dry_run {
             for (path, version) in plan.items {
                 let replaces = options.to.is_none()
@@ -327,6 +330,20 @@ impl Folder {
         }
         job.step = Step::Restoring { plan, report };
         Ok(None)
+    }
+
+    /// Reports the files that a copy of `scope` at a time lacks, because they wait and have never been on this disk.
+    fn report_absent(&self, scope: &str, at_ms: u64, plan: &Plan, report: &mut RestoreReport) {
+        for (path, why) in self.wants.troubles().filter(|(path, _)| is_within(path, scope)) {
+            let existed = self.wants.get(path).is_some_and(|want| {
+                want.entry.kind.has_content()
+                    && want.entry.modified_ns / 1_000_000 <= at_ms.cast_signed()
+            });
+            let is_here = self.index.get(path).is_some_and(|row| row.kind().is_live());
+            if existed && !is_here && !plan.items.contains_key(path) {
+                report.failed(path, &format!("it has not arrived on this machine: {why}"));
+            }
+        }
     }
 
     fn job_of(&self, path: &str) -> Option<u64> {
