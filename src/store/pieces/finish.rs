@@ -70,9 +70,10 @@ impl FinishError {
             FinishError::Incomplete(_) => ("get it again to download them", false),
             FinishError::Commit(error) => return error.trouble(),
             FinishError::Name(error) => return error.trouble(),
-            FinishError::Without { .. } => {
-                ("get it to another disk or directory to have these files too", false)
-            }
+            FinishError::Without { .. } => (
+                "get it to another disk or directory, or have the sender rename these files",
+                false,
+            ),
             FinishError::Gone(_) => ("get it again to restart the download", false),
             FinishError::Tampered(_) => ("get it again; the existing data will be verified", false),
             FinishError::Disk { source, .. } if is_full(source) => {

@@ -213,7 +213,7 @@ impl PrepareError {
             PrepareError::Exists(_) => "choose another name, or overwrite it with --force",
             PrepareError::ExistsDirectory(_) => "choose another name, or move it away",
             PrepareError::PartExists(_) => "choose another name, or remove it if it is not needed",
-            PrepareError::Name { .. } => "give it another name: --out NAME",
+            PrepareError::Name { .. } => "give it another name: get TICKET --out NAME",
             PrepareError::Taken { .. } => "choose another name, or forget that one",
             PrepareError::Running(_) => "wait for it",
             PrepareError::Unfinished(_) => "get it again to resume",
