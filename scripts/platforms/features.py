@@ -179,6 +179,31 @@ def forced_kill(name: str, victim: Machine, peer: Machine) -> None:
     message(peer, victim)
 
 
+def unexpanded_arguments(machine: Machine) -> None:
+    """The shells of Windows pass `~` and wildcards on to the program."""
+    for name in ("a.jpg", "B.JPG", "c.txt"):
+        write(machine.home / "photos" / name, name.encode())
+    tickets = machine.run("share", "~/photos/*.jpg").splitlines()
+    require(len(tickets) == 2, f"two files match, but the tickets are {tickets}")
+    machine.run("folder", "add", "~/photos")
+    machine.run("folder", "leave", "~\\photos")
+    require(not (machine.home / "~").exists(), "there is a directory named ~")
+
+
+def silent_router(machine: Machine) -> None:
+    """Inviting to a second network asks the router. The daemon gives up on it, and keeps answering."""
+    profile = ("--profile", "inviting")
+    machine.run(*profile, "up", "--no-service")
+    machine.run(*profile, "invite")
+
+    def check() -> None:
+        router = machine.json(*profile, "status").get("router")
+        require(router and "problem" in router, f"{machine.name} has not given up on its router: {router}")
+
+    eventually(check)
+    machine.run(*profile, "stop")
+
+
 def shut_down(machine: Machine, command: str = "down") -> None:
     machine.run(command)
     machine.await_exit()

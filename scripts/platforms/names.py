@@ -166,6 +166,23 @@ class SyncedNames:
         eventually(lambda: require("locked" in arrivals(self.expected, self.there), "the unlocked file still waits"))
         self.check()
 
+    def exclude(self) -> None:
+        """Paths can be typed in any case, and names that Windows cannot hold can be typed too."""
+        waiting = ["aux.txt", "a:b", "end."]
+        for name in ["DATED", *waiting]:
+            self.windows.run("folder", "exclude", f"{FOLDER}\\{name}")
+        excluded = [original(name) for name in self.windows.folder(FOLDER)["excluded"]]
+        require(sorted(excluded) == sorted(["dated", *waiting]), f"excluded: {excluded}")
+
+        def check() -> None:
+            reports = self.windows.folder(FOLDER)["waiting"]
+            require(not any(has_reason(name, reports) for name in waiting), f"excluded files still wait: {reports!a}")
+
+        eventually(check)
+        for name in excluded:
+            self.windows.run("folder", "include", f"{FOLDER}\\{name}")
+        self.check()
+
     def restart(self) -> None:
         self.windows.kill()
         self.windows.run("up")
@@ -218,6 +235,8 @@ def check_all(linux: Machine, windows: Machine) -> None:
     if isinstance(windows, WindowsMachine):
         with step("names: a locked file"):
             folder.edit_locked_file(windows)
+    with step("names: exclude"):
+        folder.exclude()
     with step("names: restart"):
         folder.restart()
     with step("names: a collision ends"):

@@ -1,6 +1,6 @@
 """Runs the lab in its own network, process and mount namespaces, with a temporary directory.
 
-The network has only a loopback interface. When the lab ends, the kernel ends every process that it has started.
+The network leads nowhere. When the lab ends, the kernel ends every process that it has started.
 """
 
 import os
@@ -54,3 +54,22 @@ def enter(arguments: list[str], timeout: float, keep: bool) -> int:
         else:
             # Unlike shutil.rmtree, this copes with processes that are still being killed.
             subprocess.run(["sh", "-c", 'rm -rf "$0" 2>/dev/null || { sleep 1; rm -rf "$0"; }', work], check=False)
+
+
+def add_router() -> None:
+    """Gives the sandbox a default gateway like a home router without port mapping: it answers only with ICMP errors."""
+    router = subprocess.Popen(["unshare", "--net", "sh", "-c", "echo; exec sleep infinity"], stdout=subprocess.PIPE)
+    assert router.stdout is not None
+    require(router.stdout.readline(), "the router has not started")
+    there = f"nsenter --target {router.pid} --net"
+    for command in [
+        f"ip link add lan type veth peer name lan netns {router.pid}",
+        "ip address add 192.168.77.2/24 dev lan",
+        "ip link set lan up",
+        f"{there} ip address add 192.168.77.1/24 dev lan",
+        f"{there} ip link set lan up",
+        f"{there} sysctl --quiet net.ipv4.ip_forward=1 net.ipv4.icmp_ratelimit=0",
+        "ip route add default via 192.168.77.1",
+    ]:
+        done = subprocess.run(command.split(), capture_output=True, text=True, timeout=30, check=False)
+        require(done.returncode == 0, f"{command}: {done.stderr}")

@@ -13,7 +13,7 @@ import features
 import names
 from checks import eventually, require, step
 from machine import EmulatedMachine, Machine, WindowsMachine
-from sandbox import need
+from sandbox import add_router, need
 
 FOLDER = "notes"
 # Where Debian's libc6-armhf-cross puts its files.
@@ -68,10 +68,15 @@ def check_network(founder: Machine, guests: list[Machine]) -> None:
 def check_windows(linux: Machine, windows: Machine) -> None:
     with step(f"{windows.name} restarts after a forced kill"):
         features.forced_kill(FOLDER, windows, linux)
+    with step(f"{windows.name} expands ~ and wildcards"):
+        features.unexpanded_arguments(windows)
+    with step(f"{windows.name} asks a router that cannot forward ports"):
+        features.silent_router(windows)
     names.check_all(linux, windows)
 
 
 def smoke(work: Path, linux_program: Path, windows_program: Path) -> None:
+    add_router()
     linux = Machine("linux", work / "linux", linux_program)
     with step("Wine starts"):
         windows = WindowsMachine("windows", work / "windows", windows_program)
@@ -88,6 +93,7 @@ def mixed(work: Path, artifacts: Path) -> None:
     qemu_aarch64 = [need("qemu-aarch64", "qemu-user")]
     qemu_armv7 = [need("qemu-arm", "qemu-user"), "-L", str(ARMV7_LIBRARIES)]
     programs = work / "programs"
+    add_router()
     with step("the archives unpack, and Wine starts"):
         native = Machine("x86-64", work / "x86-64", unpack(artifacts, "linux-x86_64", programs))
         aarch64 = EmulatedMachine(
