@@ -109,8 +109,8 @@ class Machine:
 class EmulatedMachine(Machine):
     """A machine under qemu-user.
 
-    `kith up` starts its own executable again, which the kernel cannot run without a system-wide binfmt_misc entry. So
-    this daemon runs in the foreground.
+    `kith up` and `kith join` start their own executable again, which the kernel cannot run without a system-wide
+    binfmt_misc entry. So the lab starts this daemon itself.
     """
 
     def __init__(self, name: str, root: Path, program: Path, emulator: list[str]) -> None:
@@ -119,9 +119,10 @@ class EmulatedMachine(Machine):
         self.daemon: subprocess.Popen[bytes] | None = None
 
     def join(self, invitation: str) -> None:
+        self.run("join", "--no-run", invitation)
         with (self.home / "kith.log").open("ab") as log:
             self.daemon = subprocess.Popen(
-                [*self.command, "--port", "0", "join", invitation],
+                [*self.command, "--profile", "home", "--port", "0"],
                 cwd=self.home,
                 env=self.env,
                 stdin=subprocess.DEVNULL,
