@@ -3,6 +3,7 @@
 
 MACOS=aarch64-apple-darwin
 LAB=$ROOT/scripts/platforms/lab.py
+cross_builds='' # the id of their process
 
 need_rust_target() { use_rust_target "$1" || skip "Rust has no standard library for $1: rustup target add $1"; }
 
@@ -24,6 +25,22 @@ check_macos() (
     cargo clippy --quiet --locked --target "$MACOS" "${overrides[@]}" --package kith --package kith-os -- -D warnings &&
         cargo clippy --quiet --locked --target "$MACOS" --package kith-os --all-targets -- -D warnings
 )
+
+# The tests often wait for daemons, so the builds for other systems use that idle processor time. Their output and
+# status are not needed, because their own steps run them again.
+start_cross_builds() {
+    set -m # for a process group that can be stopped as a whole
+    chrt --idle 0 "$ROOT/scripts/test.sh" macOS 'Windows build' </dev/null &>/dev/null &
+    cross_builds=$!
+    set +m
+}
+
+await_cross_builds() {
+    wait "$cross_builds" || say 'the builds for other systems have failed; their steps follow'
+    cross_builds=''
+}
+
+stop_cross_builds() { ! alive "$cross_builds" || kill -- "-$cross_builds"; }
 
 need_windows_tools() {
     need_packages "${MINGW_NEEDS[@]}"

@@ -143,7 +143,7 @@ export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$((2 * $(nproc)))}
 [[ -z ${CI:-} ]] || export CARGO_INCREMENTAL=0
 
 skip_reason=$(mktemp)
-trap 'rm -f "$skip_reason"' EXIT
+trap 'rm -f "$skip_reason"; stop_cross_builds' EXIT
 for name in "${selected[@]}"; do
     grep -qF "step '$name' " "$ROOT/scripts/test.sh" || die "there is no step '$name'"
 done
@@ -161,11 +161,13 @@ step 'cargo deny' dependencies
 step 'cargo fmt' cargo fmt --check
 step 'cargo clippy' cargo clippy --quiet --locked --all-targets -- -D warnings
 step 'cargo doc' env RUSTDOCFLAGS='-D warnings' cargo doc --quiet --locked --no-deps --document-private-items
+((${#selected[@]})) || start_cross_builds
 step 'cargo test' tests
 step 'page' page
 export KITH_NODE=${CARGO_TARGET_DIR:-$ROOT/target}/debug/kith # as the tests have built it
 step 'browser' browser
 step 'five nodes' scripts/start.sh --fresh --for 5
+[[ -z $cross_builds ]] || step 'cross builds' await_cross_builds
 step 'macOS' check_macos
 step 'Windows build' build_windows
 step 'Wine unit tests' test_under_wine
