@@ -36,7 +36,7 @@ pub const EPOCH_MAX: u64 = 1 << 53;
 
 /// What this version of the program can do beyond version 0.1.0, as words on a node's card. A node closes a link on
 /// which an unknown frame arrives. So newer frames are only sent to nodes whose card has the word for them.
-pub const CAPABILITIES: [&str; 11] = [
+pub const CAPABILITIES: [&str; 14] = [
     STREAMS,
     FOLDERS,
     WITHDRAWALS,
@@ -48,6 +48,9 @@ pub const CAPABILITIES: [&str; 11] = [
     SLOW_HEARTBEATS,
     COMPRESSION,
     DELTAS,
+    LASTING_MAIL,
+    DELIVERIES,
+    INVITATIONS,
 ];
 /// The key of the tag that names a node's member list and its digest.
 pub const LIST_TAG: &str = "list";
@@ -67,6 +70,12 @@ pub const SHARING: &str = "sharing";
 pub const COMPRESSION: &str = "zstd";
 /// The node answers requests for several parts of a folder's files at once, and for the parts of delta transfers.
 pub const DELTAS: &str = "deltas";
+/// The node orders letters, and opens letters that are sealed with its fallback key.
+pub const LASTING_MAIL: &str = "lasting-mail";
+/// The node reports what has become of a file that was sent.
+pub const DELIVERIES: &str = "deliveries";
+/// The node shares which invitations are used or revoked.
+pub const INVITATIONS: &str = "invitations";
 /// The node deletes an unread letter when its sender withdraws it.
 pub const WITHDRAWALS: &str = "withdrawals";
 /// The node confirms read receipts.
