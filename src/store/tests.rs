@@ -1,6 +1,9 @@
 //! Helpers for the tests of several modules.
 
 pub(super) mod golden;
+mod released;
+mod released_folders;
+mod released_values;
 
 use std::fs::File;
 use std::io::Write;

@@ -1,0 +1,139 @@
+//! Golden tests of the values that version 0.3.0 stores or sends inside rows, journals and frames. JSON sets their
+//! fields by name, so the order of fields and variants in postcard is tested, private ones included.
+
+use std::fmt::Debug;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+use super::golden::notation;
+use crate::folders::anchors::Anchors;
+use crate::folders::event::Apply;
+use crate::folders::sharing::ShareState;
+use crate::folders::state::FolderState;
+use crate::folders::status::{Action, HoldReason, LogEntry, Presence};
+use crate::members::frame::Rejection;
+use crate::members::presence::Enforcement;
+use crate::members::statement::Statement;
+use crate::mesh::access::FolderRole;
+use crate::mesh::record;
+use crate::pieces::Audience;
+
+#[track_caller]
+fn check<T: Debug + PartialEq + Serialize + DeserializeOwned>(released: &str, fields: Value) {
+    let value: T = serde_json::from_value(fields).unwrap();
+    let bytes = notation::parse(released);
+    assert_eq!(notation::format(&postcard::to_stdvec(&value).unwrap()), notation::format(&bytes));
+    assert_eq!(postcard::take_from_bytes(&bytes), Ok((value, &[][..])));
+}
+
+/// Checks that these variants have the numbers 0, 1, 2 and so on.
+#[track_caller]
+fn check_variants<T: Debug + PartialEq + Serialize + DeserializeOwned>(names: &str) {
+    for (number, name) in names.split_whitespace().enumerate() {
+        check::<T>(&format!("{number:02x}"), name.into());
+    }
+}
+
+fn id(byte: u8) -> Value {
+    json!(vec![byte; 32])
+}
+
+#[test]
+fn variants_keep_their_numbers() {
+    check_variants::<Action>("Added Modified Deleted");
+    check_variants::<Enforcement>("Enforcing NotAccepted Unsupported");
+    check_variants::<FolderRole>("Excluded Read Write");
+    check_variants::<HoldReason>("Replaced Restored Unmounted MassChange");
+    check_variants::<Presence>("Offline Online Paused Stopped Connecting");
+    check_variants::<Rejection>(
+        "Unknown Expired Used Revoked NotAdmin Removed OtherList Offline Busy Full NotSaved Banned",
+    );
+    check_variants::<ShareState>("Queued Offered Full Accepted Declined Withdrawing Withdrawn");
+}
+
+#[test]
+fn the_words_on_a_card_keep_their_spelling() {
+    let words = [
+        record::LIST_TAG,
+        record::MEMBERS,
+        record::TUNNELS,
+        record::HISTORY,
+        record::SHARING,
+        record::COMPRESSION,
+        record::DELTAS,
+        record::SLOW_HEARTBEATS,
+        record::LOW_POWER,
+    ];
+    assert_eq!(
+        words.join(" "),
+        "list members tunnels history sharing zstd deltas slow-heartbeats low-power"
+    );
+}
+
+#[test]
+fn statements_keep_their_optional_fields() {
+    check::<Statement>(
+        "00 ac02 01 a1*32 01 b0*32 01 5d*16",
+        json!({ "Charter": {
+            "generation": 300, "admins": [id(0xa1)], "key_holder": id(0xb0), "kept": [vec![0x5d; 16]],
+        } }),
+    );
+    check::<Statement>(
+        "01 b0*32 036e6173 02 a1*32 01 c0*32",
+        json!({ "Admit": {
+            "id": id(0xb0), "name": "nas", "serial": 2, "invited_by": id(0xa1), "replaces": id(0xc0),
+        } }),
+    );
+}
+
+#[test]
+fn the_audience_of_a_file_keeps_its_bytes() {
+    check::<Audience>("00", json!("Public"));
+    check::<Audience>(
+        "01 02 a1*32 b0*32 01 c0*32",
+        json!({ "Private": { "recipients": [id(0xa1), id(0xb0)], "sender": id(0xc0) } }),
+    );
+}
+
+#[test]
+fn the_state_of_a_folder_keeps_its_bytes() {
+    check::<FolderState>(
+        "01 e807 00 05 06 010e 00 01 08 09 0a 0b 046465736b 01",
+        json!({
+            "adopting": true, "tracked_since_ms": 1_000, "awaiting_confirmation": false,
+            "changes": 5, "digest": 6, "horizon_ns": 7, "members": {},
+            "mass_changes": [{
+                "before_ms": 8, "until_ms": 9, "deleted": 10, "rewritten": 11, "by": "desk", "dismissed": true,
+            }],
+        }),
+    );
+    check::<Anchors>(
+        "01 012a 0106 01 046469736b 012b 00 01 046469736b 02",
+        json!({
+            "root": { "inode": 42, "created_ns": 3 },
+            "mounts": { "disk": { "inode": 43, "created_ns": null } },
+            "doubts": { "disk": "Unmounted" },
+        }),
+    );
+    check::<LogEntry>(
+        "e807 03612f62 01 046465736b ac02",
+        json!({ "at_ms": 1_000, "path": "a/b", "action": "Modified", "by": "desk", "bytes": 300 }),
+    );
+}
+
+#[test]
+fn a_change_in_the_journal_of_a_folder_keeps_its_bytes() {
+    let row = |kind: &str| {
+        let entry = json!({ "kind": kind, "modified_ns": 1, "by": "desk", "version": [[3, 4]] });
+        json!({ "entry": entry, "stamp": null, "stray": null })
+    };
+    check::<Apply>(
+        "f0*16 0178 00 02 046465736b 010304 0000 012a 01 01 0179 01 02 046465736b 010304 0000 03 e807 00",
+        json!({
+            "folder": vec![0xf0; 16], "path": "x", "row": row("Deleted"), "known": 42, "old": "Directory",
+            "keep": ["y", row("Directory")], "fate": "Conflict", "at_ms": 1_000, "export": null,
+        }),
+    );
+}
