@@ -184,7 +184,8 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
         mailbox: settings.relay.packets.mailbox,
         ..Card::default()
     };
-    let said = Said { card, epoch: book.epoch, start_ms };
+    let advertise = &settings.network.controller.listen.advertise;
+    let said = Said { card, hosts: advertise.hosts(), epoch: book.epoch, start_ms };
     let tls = Tls::new(&identity).map_err(|e| failed("TLS cannot be set up", &chain(&e), ""))?;
     let clock = Clock::new();
     let shared = Arc::new(LinkContext {
@@ -230,14 +231,7 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
         );
     }
     let (seeds, names) = seeds(&loaded.targets);
-    let home = LocalNode {
-        me: id,
-        start_ms,
-        listen,
-        advertise: settings.network.controller.listen.advertise.clone(),
-        seeds,
-        names,
-    };
+    let home = LocalNode { me: id, start_ms, listen, advertise: advertise.addrs(), seeds, names };
     let seed = u64::from_le_bytes(id.0[..8].try_into().unwrap_or_default()) ^ start_ms;
     Ok(Boot {
         sources,
@@ -529,10 +523,11 @@ fn control(
 /// secret.
 fn how_to_join(settings: &Settings, listen: SocketAddr) -> String {
     let network = &settings.network;
-    let addrs = dialable(listen, &network.controller.listen.advertise).unwrap_or_else(|error| {
-        log::warn!("cannot list the addresses of this machine: {error}");
-        Vec::new()
-    });
+    let addrs =
+        dialable(listen, &network.controller.listen.advertise.addrs()).unwrap_or_else(|error| {
+            log::warn!("cannot list the addresses of this machine: {error}");
+            Vec::new()
+        });
     match addrs.first() {
         None if listen.ip().is_unspecified() => {
             format!("others can join once this machine has a network address: see {KITH} invite")

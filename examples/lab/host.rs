@@ -11,8 +11,8 @@ use kith::actors::connection::{self, Connection};
 use kith::actors::listener::Listener;
 use kith::actors::mesh::{Mesh, MeshConfig, MeshOutputs};
 use kith::actors::messages::{
-    AskRouter, Child, Close, Exited, Hangup, LabelsPinned, LinkRef, Open, SaveBook, StreamOpened,
-    Tell, WholeFrom,
+    AskRouter, Child, Close, Exited, Hangup, LabelsPinned, LinkRef, Open, SaveBook, SaveDirectory,
+    StreamOpened, Tell, WholeFrom,
 };
 use kith::actors::{Lifeline, StdoutPrinter, send_unbounded, to};
 use kith::alarms::Alarms;
@@ -107,6 +107,7 @@ pub fn start(
     let (socket, addr) = listen().map_err(|e| cannot("listen", &e))?;
     let start_ms = unix_ms();
     let said = Said {
+        hosts: Vec::new(),
         card: Card {
             network: Text::new(settings.network.name.clone()).unwrap_or_default(),
             label: Text::new(label.to_owned()).unwrap_or_default(),
@@ -145,6 +146,7 @@ pub fn start(
             generation: 0,
             settings: &settings,
             book: AddressBook { epoch: start_ms, ..AddressBook::default() },
+            directory: Vec::new(),
             members: Default::default(),
             member_store: Default::default(),
             home,
@@ -210,6 +212,7 @@ fn outputs(host: &Addr<Host>) -> MeshOutputs {
         exited: to(host),
         ask_router: to(host),
         save: to(host),
+        save_directory: to(host),
         exchange: to(host),
         courier: to(host),
         wholes: to(host),
@@ -281,6 +284,14 @@ impl Handler<SaveBook> for Host {
 
     fn handle(&mut self, _: SaveBook, _: &mut Context<Self>) -> Self::Result {
         Ok(())
+    }
+}
+
+impl Handler<SaveDirectory> for Host {
+    type Result = bool;
+
+    fn handle(&mut self, _: SaveDirectory, _: &mut Context<Self>) -> bool {
+        true
     }
 }
 

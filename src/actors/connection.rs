@@ -165,7 +165,10 @@ async fn live(
 ) -> ConnectionEnd {
     let dialled = origin.is_dialled();
     let handshake = async {
-        let mut session = match establish(&ports.shared, origin, &card, &*ports.crypto).await? {
+        let reaching = membership::Reaching::new(&origin, ports);
+        let answered = || reaching.answered();
+        let greeted = establish(&ports.shared, origin, &card, &*ports.crypto, &answered).await?;
+        let mut session = match greeted {
             Greeted::Peer(session) => session,
             Greeted::Newcomer(newcomer) => {
                 Box::pin(membership::serve_newcomer(*newcomer, ports)).await?;

@@ -171,6 +171,7 @@ impl Handler<WatchEnded> for Discovery {
             // The mDNS library did not react to the shutdown. A new watch would only add another thread that cannot be
             // ended.
             Some(WatchEnd::Stuck) => return,
+            Some(WatchEnd::Outdated) => return self.begin(ctx),
             Some(WatchEnd::Stopped) => log::debug!("mDNS: the responder has stopped"),
             Some(WatchEnd::Overrun) => log::warn!(
                 "mDNS: too much traffic on the local network; resuming discovery in {} s",

@@ -1,15 +1,16 @@
-//! The Disk actor has a thread of its own, because file calls block. It saves the address book and watches the state
-//! directory.
+//! The Disk actor has a thread of its own, because file calls block. It saves the address book and the directory of
+//! devices, and watches the state directory.
 
 use std::time::Duration;
 
 use actix::{Actor, ActorContext, AsyncContext, Context, Handler};
 
 use super::lifeline::Lifeline;
-use super::messages::{SaveBook, Stop};
+use super::messages::{SaveBook, SaveDirectory, Stop};
 use crate::alarms::{Alarms, Topic};
 use crate::net::cadence::{self, Cadence};
 use crate::store::book_db::BookDb;
+use crate::store::directory::DirectoryStore;
 use crate::store::losses;
 use crate::store::state_dir::check_room;
 
@@ -19,16 +20,32 @@ const LOOK_EVERY: Duration = Duration::from_secs(10);
 /// The actor.
 pub struct Disk {
     book: BookDb,
+    directory: DirectoryStore,
     failing: bool,
+    directory_failing: bool,
     alarms: Alarms,
     cadence: Cadence,
     lifeline: Lifeline,
 }
 
 impl Disk {
-    /// An actor that saves the address book in `book`.
-    pub fn new(book: BookDb, alarms: Alarms, cadence: Cadence, lifeline: Lifeline) -> Disk {
-        Disk { book, failing: false, alarms, cadence, lifeline }
+    /// An actor that saves the address book in `book`, and the directory in `directory`.
+    pub fn new(
+        book: BookDb,
+        directory: DirectoryStore,
+        alarms: Alarms,
+        cadence: Cadence,
+        lifeline: Lifeline,
+    ) -> Disk {
+        Disk {
+            book,
+            directory,
+            failing: false,
+            directory_failing: false,
+            alarms,
+            cadence,
+            lifeline,
+        }
     }
 
     /// Updates the alarms: about a disk that takes no writes, and about databases that were set aside.
@@ -93,6 +110,21 @@ impl Handler<SaveBook> for Disk {
                 Err(why)
             }
         }
+    }
+}
+
+impl Handler<SaveDirectory> for Disk {
+    type Result = bool;
+
+    fn handle(&mut self, SaveDirectory(devices): SaveDirectory, _: &mut Context<Self>) -> bool {
+        let saved = self.directory.save(&devices);
+        let was_failing = std::mem::replace(&mut self.directory_failing, saved.is_err());
+        if let Err(error) = &saved
+            && !was_failing
+        {
+            log::error!("cannot save the directory of devices; will retry: {error}");
+        }
+        saved.is_ok()
     }
 }
 

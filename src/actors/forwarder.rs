@@ -40,7 +40,6 @@ use crate::streams::forwarder::{
 };
 use crate::streams::grants::{Directory, Grants};
 use crate::streams::offer::Offer;
-use crate::text::typed::folded;
 use crate::wiring;
 
 /// What the Forwarder uses, and the actors that it informs.
@@ -57,8 +56,6 @@ pub struct Ports {
     pub counters: Arc<LinkCounters>,
     /// Holds the saved offers and forwards; none if state is in memory only.
     pub state: Option<Arc<StateDir>>,
-    /// The labels in the address book, for nodes that have been offline since the start.
-    pub remembered: BTreeMap<NodeId, String>,
     /// Shows problems with the names in offers.
     pub alarms: Alarms,
     /// The pinned labels.
@@ -122,22 +119,6 @@ impl ForwarderDriver {
     fn offers(&self) -> Vec<Offer> {
         self.policy.offers.iter().chain(&self.saved.content.offer).cloned().collect()
     }
-
-    /// Finds a node by its id, or by a label that only one node has.
-    fn find_in_graph(&self, name: &str) -> Result<NodeId, String> {
-        let view = self.ports.view.borrow();
-        view.find(name).or_else(|why| {
-            let is_named = |label: &str| folded(label) == folded(name);
-            let ambiguous = view.nodes.iter().any(|node| is_named(&node.card.label));
-            let remembered = self.ports.remembered.iter();
-            let mut matches =
-                remembered.filter(|(id, label)| view.node(id).is_none() && is_named(label));
-            match (matches.next(), matches.next()) {
-                (Some((id, _)), None) if !ambiguous => Ok(*id),
-                _ => Err(why),
-            }
-        })
-    }
 }
 
 impl Forwarder {
@@ -147,12 +128,8 @@ impl Forwarder {
 
     fn name(&self, peer: &NodeId) -> String {
         let access = self.core.access();
-        if let Some(name) = access.name(&access.successor(*peer)) {
-            return name.to_owned();
-        }
-        let view = self.ports.view.borrow();
-        let remembered = self.ports.remembered.get(peer).filter(|_| view.node(peer).is_none());
-        remembered.cloned().unwrap_or_else(|| view.name(peer))
+        let peer = access.successor(*peer);
+        access.name(&peer).map_or_else(|| self.ports.view.borrow().name(&peer), str::to_owned)
     }
 
     /// Finds the node that a forward leads to. The member list and the pins count before what nodes call themselves.
@@ -161,7 +138,7 @@ impl Forwarder {
         match name.parse().ok().or_else(|| self.directory().find(name)) {
             Some(id) => Ok(access.successor(id)),
             None if access.roster.is_some() => Err(format!("no single member is called {name:?}")),
-            None => self.find_in_graph(name),
+            None => self.ports.view.borrow().find(name),
         }
     }
 

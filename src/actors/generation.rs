@@ -42,6 +42,7 @@ use crate::net::session::LinkContext;
 use crate::pieces::exchange as pieces;
 use crate::settings::Settings;
 use crate::store::book_db::BookDb;
+use crate::store::directory::DirectoryStore;
 use crate::store::folders::{FolderStore, OffersFile};
 use crate::store::letters::LetterStore;
 use crate::store::pieces::PieceStore;
@@ -159,8 +160,8 @@ impl Generation {
         disk: &Arbiter,
     ) -> Generation {
         let GenerationConfig { generation, settings, shared, crypto, .. } = config;
-        let entries = config.book.entries.iter().filter(|(_, entry)| !entry.label.is_empty());
-        let remembered = entries.map(|(id, entry)| (*id, entry.label.clone())).collect();
+        let directory_store = DirectoryStore(config.state.clone());
+        let directory = directory_store.load();
         let labels = config.book.label_pins.clone();
         let lifelines = |child| {
             let exited = supervisor.exited.clone();
@@ -186,7 +187,7 @@ impl Generation {
             let alarms = config.alarms.clone();
             let cadence = shared.cadence.clone();
             Disk::start_in_arbiter(&disk.handle(), |_| {
-                Disk::new(book_db, alarms, cadence, lifeline)
+                Disk::new(book_db, directory_store, alarms, cadence, lifeline)
             })
         };
         let mut recalled = config.recalled;
@@ -196,6 +197,7 @@ impl Generation {
             generation,
             settings,
             book: config.book,
+            directory,
             members: config.members,
             member_store: config.member_store,
             home: config.home,
@@ -213,6 +215,7 @@ impl Generation {
             exited: supervisor.exited.clone(),
             ask_router: supervisor.ask_router.clone(),
             save: to(&disk),
+            save_directory: to(&disk),
             exchange: to(&exchange),
             courier: to(&courier),
             wholes: to(&exchange),
@@ -276,7 +279,6 @@ impl Generation {
             view: graph.clone(),
             counters: shared.counters.clone(),
             state: config.state.clone(),
-            remembered,
             labels,
             alarms: config.alarms.clone(),
         };

@@ -13,7 +13,7 @@ use super::lifeline::Lifeline;
 use super::members::{self, Members, MembersDriver};
 use super::messages::{
     Arrived, AskRouter, CarriedArrived, Child, Close, Configure, Exited, LabelsPinned, Open,
-    SaveBook, Stop, StreamOpened, Tell, WholeFrom,
+    SaveBook, SaveDirectory, Stop, StreamOpened, Tell, WholeFrom,
 };
 use super::peer_registry::{self, PeerRegistry, RegistryDriver};
 use super::policy;
@@ -24,7 +24,9 @@ use crate::alarms::Alarms;
 use crate::folders::Folders;
 use crate::mail::courier::Courier;
 use crate::members::{Members as MembersCore, Saved};
+use crate::mesh::access::Access;
 use crate::mesh::address_book::AddressBook;
+use crate::mesh::directory::SavedDevice;
 use crate::mesh::failure_detector::FailureDetector;
 use crate::mesh::peers::{LocalNode, Peers};
 use crate::mesh::record::Crypto;
@@ -44,6 +46,8 @@ pub struct MeshConfig<'a> {
     pub settings: &'a Settings,
     /// The address book that the last run (or generation) left.
     pub book: AddressBook,
+    /// The directory that the last run (or generation) left.
+    pub directory: Vec<SavedDevice>,
     /// The member list that the last run (or generation) left.
     pub members: Saved,
     /// Where the member list is saved.
@@ -79,6 +83,8 @@ pub struct MeshOutputs {
     pub ask_router: Recipient<AskRouter>,
     /// Disk: saves the address book.
     pub save: Recipient<SaveBook>,
+    /// Disk: saves the directory.
+    pub save_directory: Recipient<SaveDirectory>,
     /// Exchange: receives events of its core.
     pub exchange: Recipient<Tell<Exchange>>,
     /// Courier: receives events of its core.
@@ -159,11 +165,14 @@ impl Mesh {
             lifeline(Child::Members),
         ));
 
-        let core = TopologyCore::new(identity, policy::topology(settings), crypto.clone());
+        let access = Access { roster: roster.clone(), hold, ..Access::default() };
+        let core = TopologyCore::new(identity, policy::topology(settings), crypto.clone())
+            .with_directory(config.directory, &config.book, access);
         let card = core.card();
         let ports = topology::Ports {
             cores: cores.clone(),
             card: to(&registry),
+            save: outputs.save_directory.clone(),
             view: config.view,
             stdout: config.voice,
             shared: shared.clone(),

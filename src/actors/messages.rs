@@ -246,3 +246,8 @@ pub struct Goodbye {
 #[derive(Message)]
 #[rtype(result = "Result<(), String>")]
 pub struct SaveBook(pub AddressBook);
+
+/// To Disk: save the directory. The answer says whether it is saved.
+#[derive(Message)]
+#[rtype(result = "bool")]
+pub struct SaveDirectory(pub Vec<crate::mesh::directory::SavedDevice>);

@@ -35,6 +35,7 @@ use crate::hooks::Dispatcher;
 use crate::mesh::ConnId;
 use crate::mesh::peers::{CloseReason, ConnectionEnd};
 use crate::mesh::record::EPOCH_MAX;
+use crate::net::discovery::Announcement;
 use crate::store::book_db::BookDb;
 use crate::wire::ByeFrame;
 pub use systemd::LongStart;
@@ -87,7 +88,7 @@ pub struct Supervisor {
     generation: u64,
     actors: Option<Generation>,
     listener: Option<Addr<Listener>>,
-    discovery: Option<Addr<Discovery>>,
+    discovery: Option<(Addr<Discovery>, Announcement)>,
     port_mapper: Option<Addr<PortMapper>>,
     /// Set by the PeerRegistry or by an invitation. Before that, the router is not asked to forward a port.
     may_ask_router: bool,
@@ -370,6 +371,7 @@ impl Actor for Supervisor {
     fn started(&mut self, ctx: &mut Context<Self>) {
         self.hooks.configure(self.boot.loaded.hooks.clone());
         self.build(ctx);
+        self.follow_member_list(ctx);
         self.tell_life(ctx);
         let view = self.boot.view.subscribe();
         let nodes = presence::follow(view, self.boot.shared.clock, self.hooks.clone());

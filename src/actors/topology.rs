@@ -1,6 +1,7 @@
 //! The Topology: the actor around [`crate::mesh::topology`]. It publishes the graph, and prints pings and shouts.
 
 mod publishing;
+mod saving;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,9 +12,10 @@ use actix::{AsyncContext, Context, Handler, Recipient, ResponseFuture};
 use tokio::sync::{oneshot, watch};
 
 use self::publishing::Publishing;
+use self::saving::Saving;
 use super::core_actor::{CoreActor, Driver};
 use super::cores::Cores;
-use super::messages::{CardChanged, Goodbye, Refused, Shout, Trace, TraceReport};
+use super::messages::{CardChanged, Goodbye, Refused, SaveDirectory, Shout, Trace, TraceReport};
 use super::notices::Notices;
 use super::policy;
 use super::send::try_send;
@@ -36,6 +38,8 @@ pub struct Ports {
     pub cores: Cores,
     /// PeerRegistry: receives our newest card.
     pub card: Recipient<CardChanged>,
+    /// Disk: saves the directory.
+    pub save: Recipient<SaveDirectory>,
     /// Publishes the graph.
     pub view: watch::Sender<Arc<View>>,
     /// Standard output.
@@ -56,6 +60,7 @@ pub struct TopologyDriver {
     /// The version of our card that the PeerRegistry has.
     card_sent: Ver,
     publishing: Publishing,
+    saving: Saving,
     notices: Notices,
 }
 
@@ -70,6 +75,7 @@ impl TopologyDriver {
             last_trace: 0,
             card_sent: core.card().ver(),
             publishing: Publishing::begun(Instant::now()),
+            saving: Saving::Idle,
             notices: Notices::default(),
         }
     }
@@ -90,9 +96,12 @@ impl Topology {
             return;
         }
         let view = Arc::new(self.core.view());
-        if *self.ports.view.borrow() == view {
-            return;
+        if *self.ports.view.borrow() != view {
+            self.publish(view);
         }
+    }
+
+    fn publish(&self, view: Arc<View>) {
         self.ports.cores.tell([
             Signal::Exchange(ExchangeEvent::Graph(view.clone())),
             Signal::Courier(CourierEvent::Graph(view.clone())),
@@ -118,6 +127,12 @@ impl Driver for TopologyDriver {
     type Core = TopologyCore;
     /// While the mailbox is full, links are not read.
     const MAILBOX: usize = 256;
+
+    fn started(actor: &mut Topology, _: &mut Context<Topology>) {
+        // The services need the cards from the directory even if no link ever comes up.
+        let view = actor.ports.view.borrow().clone();
+        actor.publish(view);
+    }
 
     fn receive(actor: &mut Topology, event: Event, ctx: &mut Context<Topology>) {
         let renames = matches!(event, Event::Access(_));
@@ -149,6 +164,7 @@ impl Driver for TopologyDriver {
                 }
             }
             Effect::Root(root) => actor.ports.shared.root.store(root, Ordering::Relaxed),
+            Effect::SaveDirectory { entries } => actor.save_soon(entries, ctx),
             Effect::BroadcastReceived(broadcast) => actor.ports.stdout.say(&broadcast),
             Effect::Traced { ticket, outcome } => {
                 if let Some(waiting) = actor.traces.remove(&ticket) {
@@ -163,6 +179,7 @@ impl Driver for TopologyDriver {
             effect => {
                 let changed = match &effect {
                     Effect::Changed(nodes) => Some(nodes.iter().any(|node| has_gone(node.state))),
+                    Effect::Absent(_) => Some(false),
                     _ => None,
                 };
                 actor.ports.cores.tell(wiring::topology(effect));
@@ -225,7 +242,8 @@ fn why(lost: TraceError) -> String {
 impl Handler<Goodbye> for Topology {
     type Result = ();
 
-    fn handle(&mut self, _: Goodbye, ctx: &mut Context<Self>) {
+    fn handle(&mut self, Goodbye { forget }: Goodbye, ctx: &mut Context<Self>) {
         self.handle_event(Event::Leave, ctx);
+        self.save_at_end(forget);
     }
 }

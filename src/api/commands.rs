@@ -23,7 +23,7 @@ use crate::actors::messages::{
 use crate::mesh::NodeId;
 use crate::mesh::peers::Command;
 use crate::net::names::look_up;
-use crate::text::address::{dialable, zoned};
+use crate::text::address::{dialable, is_host, zoned};
 use crate::text::program::KITH;
 use crate::text::typed::bare;
 
@@ -107,6 +107,8 @@ async fn ping(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answer
 }
 
 /// Connects to an address, and responds once the attempt has succeeded or failed
+///
+/// A host name is remembered for the node that answers, and is resolved again whenever that node is dialled.
 #[utoipa::path(post, path = "/api/v1/connect", tag = "steer", request_body = AskConnect, responses(
     (status = 200, description = "the node at the address", body = Shaped<Connected>),
     (status = 409, description = "the connection failed", body = Refusal),
@@ -131,7 +133,8 @@ async fn dial(
     begun: Instant,
 ) -> Result<(NodeId, SocketAddr), Failure> {
     let within = CONNECT_WITHIN.saturating_sub(begun.elapsed());
-    let made = ask("registry", &context.services.connect, Connect { addrs, within }).await?;
+    let host = is_host(text).then(|| text.to_owned());
+    let made = ask("registry", &context.services.connect, Connect { addrs, host, within }).await?;
     let what = format!("cannot connect to {text}");
     made.map_err(|no_link| match no_link.goes_on {
         false => Failure::refused(&what, messages::Refused { why: no_link.why }),

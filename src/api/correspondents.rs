@@ -93,7 +93,7 @@ pub(super) async fn reader(
         }
         Addressee::Dial(addr) => {
             let within = DIAL_WITHIN;
-            let connect = Connect { addrs: vec![addr], within };
+            let connect = Connect { addrs: vec![addr], host: None, within };
             let answered = ask("registry", &context.services.connect, connect).await?;
             let (id, _) = answered.map_err(|no_link| {
                 let refused = Refused { why: no_link.why };

@@ -6,6 +6,7 @@ use crate::mesh::invitation::Place;
 use crate::mesh::view::View;
 use crate::net::interfaces;
 use crate::settings::{Loaded, Secret};
+use crate::text::address::is_host;
 use crate::wire::bounded::Text;
 
 /// Maximum number of other nodes whose addresses are in an invitation.
@@ -20,7 +21,7 @@ pub struct JoinInfo {
     pub secret: Secret,
     /// The configured addresses of this node.
     pub advertise: Vec<SocketAddr>,
-    /// Host names from the settings at which the network can be joined, as `host:port`.
+    /// Host names from the settings at which the network can be joined, as `host:port`; this node's own come first.
     pub hosts: Vec<String>,
 }
 
@@ -28,13 +29,13 @@ impl JoinInfo {
     /// Reads the parts from the settings.
     pub fn of(loaded: &Loaded) -> JoinInfo {
         let network = &loaded.settings.network;
-        let is_host =
-            |target: &&String| target.parse::<SocketAddr>().is_err() && !target.contains('%');
+        let mut hosts = network.controller.listen.advertise.hosts();
+        hosts.extend(loaded.targets.iter().filter(|target| is_host(target)).cloned());
         JoinInfo {
             network: network.name.clone(),
             secret: network.secret.clone(),
-            advertise: network.controller.listen.advertise.clone(),
-            hosts: loaded.targets.iter().filter(is_host).cloned().collect(),
+            advertise: network.controller.listen.advertise.addrs(),
+            hosts,
         }
     }
 

@@ -92,9 +92,6 @@ pub(super) async fn status_now(
         Some(folders) => problems.extend(folders.iter().flat_map(Folder::problem_summaries)),
         None => problems.push("the status of synced folders is unavailable; try again".into()),
     }
-    if !registry.joined {
-        problems.push("not connected to any configured peer yet".into());
-    }
     Ok(Status {
         id: HexId(facts.id),
         label: listed_name.unwrap_or_else(|| facts.label.clone()),
@@ -238,7 +235,7 @@ async fn why(context: web::Data<ApiContext>, named: web::Path<Named>) -> Answer<
     let node = view.node(&peer);
     answer(Why {
         id: HexId(peer),
-        label: node.map(|n| n.card.label.to_string()).unwrap_or_default(),
+        label: view.label(&peer).to_owned(),
         state: node.map_or(super::shapes::NodeState::Unknown, |n| n.state.into()),
         evidence: evidence.into_iter().map(Into::into).collect(),
     })

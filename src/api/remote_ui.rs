@@ -23,7 +23,6 @@ use super::answers::{Answer, answer, ask};
 use super::commands::named;
 use super::context::ApiContext;
 use super::failure::{Code, Failure, Refusal};
-use super::forwards::Names;
 use super::requests::Link;
 use super::route_group::routes;
 use super::session::save_or_warn;
@@ -136,13 +135,13 @@ async fn remote_link(
     }
     let key = match tokio::time::timeout(LINK_TIMEOUT, fetch_key(&context, node)).await {
         Ok(Ok(key)) => key,
-        Ok(Err(error)) => return Err(error.explain(&context, node, StatusCode::CONFLICT).await),
+        Ok(Err(error)) => return Err(error.explain(&context, node, StatusCode::CONFLICT)),
         Err(_) => {
             let error = RemoteError::Unreachable("it did not answer in time".into());
-            return Err(error.explain(&context, node, StatusCode::CONFLICT).await);
+            return Err(error.explain(&context, node, StatusCode::CONFLICT));
         }
     };
-    let host = context.sessions.host_of(node, &Names::of(&context).await?.get(&node))?;
+    let host = context.sessions.host_of(node, &context.view().name(&node))?;
     save_or_warn(&context).await;
     answer(Link { url: format!("http://{host}:{port}/#{key}"), expires_s })
 }
@@ -172,8 +171,8 @@ fn key_in(body: &[u8]) -> Option<String> {
 ))]
 async fn web_grants(context: web::Data<ApiContext>) -> Answer<WebUiGrants> {
     let nodes = manage(&context, WebUiAccess::List, "cannot list the grants").await?;
-    let names = Names::of(&context).await?;
-    let grants = nodes.into_iter().map(|id| WebUiGrant { id: HexId(id), name: names.get(&id) });
+    let view = context.view();
+    let grants = nodes.into_iter().map(|id| WebUiGrant { id: HexId(id), name: view.name(&id) });
     answer(WebUiGrants { grants: grants.collect() })
 }
 
@@ -238,10 +237,10 @@ async fn manage(
 }
 
 async fn changed(context: &ApiContext, node: NodeId) -> Answer<WebUiGrantChanged> {
-    let names = Names::of(context).await?;
+    let view = context.view();
     answer(WebUiGrantChanged {
-        grant: WebUiGrant { id: HexId(node), name: names.get(&node) },
-        node: names.get(&context.facts.id),
+        grant: WebUiGrant { id: HexId(node), name: view.name(&node) },
+        node: view.name(&context.facts.id),
         saved: context.facts.state_dir.is_some(),
     })
 }

@@ -53,6 +53,7 @@ pub fn view() -> View {
         NodeView { id: id(seed), state, since_ms: 1_700_000_000_000, card: card.into() }
     };
     View {
+        former: Vec::new(),
         me: id(1),
         nodes: vec![
             node(1, "alice", NodeState::Alive),

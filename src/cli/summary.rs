@@ -34,15 +34,25 @@ fn unavailable(error: CliError) -> String {
 }
 
 fn devices(peers: &[Peer]) -> String {
-    let known = peers.iter().filter(|peer| peer.id.is_some() && !peer.banned);
-    let (online, offline): (Vec<&Peer>, Vec<&Peer>) =
-        known.partition(|peer| peer.state == NodeState::Alive);
+    // A stranger that was refused has neither a name nor a state.
+    let is_device = |peer: &Peer| !peer.label.is_empty() || peer.state != NodeState::Unknown;
+    let known = peers.iter().filter(|peer| peer.id.is_some() && !peer.banned && is_device(peer));
+    let (online, offline): (Vec<&Peer>, Vec<&Peer>) = known.partition(|peer| peer.is_online());
+    let hint = if offline.is_empty() {
+        String::new()
+    } else {
+        format!("; if one is switched on, see {KITH} doctor")
+    };
     let groups = [("online", online), ("offline", offline)];
     let groups = groups.iter().filter(|(_, peers)| !peers.is_empty());
     let parts: Vec<String> = groups
         .map(|(state, peers)| format!("{} {state} ({})", peers.len(), names(peers)))
         .collect();
-    if parts.is_empty() { format!("none; add one with {KITH} invite") } else { parts.join(", ") }
+    if parts.is_empty() {
+        format!("none; add one with {KITH} invite")
+    } else {
+        parts.join(", ") + &hint
+    }
 }
 
 fn names(peers: &[&Peer]) -> String {

@@ -40,10 +40,15 @@ impl Signal {
     pub fn must_arrive(&self) -> bool {
         match self {
             Signal::Peers(event) => {
-                use peers::Event::{Graph, LinkAdvice, LinkUse, Members, Silent};
+                use peers::Event::{Absent, Graph, LinkAdvice, LinkUse, Members, Silent};
                 matches!(
                     event,
-                    Graph(_) | LinkAdvice(_) | LinkUse { .. } | Members { .. } | Silent { .. }
+                    Absent(_)
+                        | Graph(_)
+                        | LinkAdvice(_)
+                        | LinkUse { .. }
+                        | Members { .. }
+                        | Silent { .. }
                 )
             }
             Signal::FailureDetector(event) => {
@@ -74,8 +79,8 @@ impl Signal {
                 )
             }
             Signal::Members(event) => {
-                use members::Event::{Access, LinkDown, LinkUp};
-                matches!(event, LinkUp { .. } | LinkDown { .. } | Access(_))
+                use members::Event::{Access, Handshake, LinkDown, LinkUp};
+                matches!(event, LinkUp { .. } | LinkDown { .. } | Handshake { .. } | Access(_))
             }
             Signal::Folders(event) => {
                 use folders::Event::{Access, LinkDown, LinkUp};
@@ -242,6 +247,7 @@ pub fn topology(effect: topology::Effect) -> Vec<Signal> {
         Effect::CompareGraphs => {
             vec![Signal::FailureDetector(failure_detector::Event::CompareGraphs)]
         }
+        Effect::Absent(members) => vec![Signal::Peers(peers::Event::Absent(members))],
         Effect::LinkAdvice(advice) => vec![Signal::Peers(peers::Event::LinkAdvice(advice))],
         // If lost: the failure detector does not check the peer at once, but notices later if the peer has failed.
         Effect::LostByOther { peer } => {
@@ -261,6 +267,7 @@ pub fn topology(effect: topology::Effect) -> Vec<Signal> {
         Effect::Send { .. }
         | Effect::SendWithHeartbeat { .. }
         | Effect::Root(_)
+        | Effect::SaveDirectory { .. }
         | Effect::BroadcastReceived(_)
         | Effect::Traced { .. }
         | Effect::Notice(_) => Vec::new(),

@@ -188,16 +188,19 @@ pub enum Greeted {
 }
 
 /// Establishes a session: TCP, TLS and hello. The caller limits the time.
+///
+/// `answered` is called when the other end accepts a dial, before the handshake.
 pub async fn establish(
     shared: &LinkContext,
     origin: Origin,
     card: &Record,
     crypto: &(dyn Crypto + Send + Sync),
+    answered: &(dyn Fn() + Sync),
 ) -> Result<Greeted, ConnectionEnd> {
     let (stream, role, local, rtt_us) = match origin {
         Origin::Dial { addr, expect, proxy } => {
             let Dialled { stream, local, rtt_us } =
-                dial(shared, addr, expect, proxy.as_deref()).await?;
+                dial(shared, addr, expect, proxy.as_deref(), answered).await?;
             (stream, Role::Dialler, Some(local), rtt_us)
         }
         Origin::Accepted(socket) => {

@@ -10,9 +10,10 @@ use super::table::nearest_of;
 use super::values::ProxySetting;
 use crate::members::ListSetting;
 use crate::mesh::NodeId;
+use crate::mesh::record::HOSTS_MAX;
 use crate::streams::forward_spec::ForwardSpec;
 use crate::streams::offer::Offer;
-use crate::text::address::{DEFAULT_PORT, ZonedIp, dialable, split};
+use crate::text::address::{DEFAULT_PORT, ZonedIp, dialable, is_host, split};
 use crate::text::amount::{self, AmountError};
 use crate::text::typed::{bare, id_digits, name_part, word};
 
@@ -21,6 +22,8 @@ use crate::text::typed::{bare, id_digits, name_part, word};
 pub(super) enum ValueType {
     /// `true` or `false`.
     Flag,
+    /// True, false or `"auto"`.
+    Switch,
     /// An integer.
     Whole { least: i64, most: i64 },
     /// A number of bytes.
@@ -47,7 +50,7 @@ pub(super) enum ValueType {
     Ip,
     /// A loopback address with port.
     Loopback,
-    /// A list of IP addresses with ports that other nodes can dial.
+    /// A list of IP addresses and host names, with ports, that other nodes can dial.
     Addresses { most: usize },
     /// A list of addresses to dial: `IP:port` or `host:port`.
     Targets { most: usize },
@@ -88,6 +91,7 @@ impl ValueType {
     pub fn expected(&self) -> String {
         match self {
             ValueType::Flag => "true or false".into(),
+            ValueType::Switch => "true, false or \"auto\"".into(),
             ValueType::Whole { least, most } | ValueType::Bytes { least, most } => {
                 format!("a whole number from {least} to {most}")
             }
@@ -117,7 +121,9 @@ impl ValueType {
             ValueType::Ip => "an IP address such as \"::\" or \"127.0.0.1\"".into(),
             ValueType::Loopback => "a loopback address and port such as \"127.0.0.1:0\"".into(),
             ValueType::Addresses { most } => {
-                format!("a list of at most {most} addresses such as [\"192.0.2.1:8100\"]")
+                format!(
+                    "a list of at most {most} addresses such as [\"192.0.2.1:8100\", \"home.example:8100\"]"
+                )
             }
             ValueType::Targets { most } => {
                 format!("a list of at most {most} addresses such as [\"127.0.0.1:8100\"]")
@@ -143,14 +149,14 @@ impl ValueType {
     pub fn accept(&self, value: &Value) -> Result<Value, Option<String>> {
         let text = value.as_str();
         match self {
-            ValueType::Flag => flag(value).map(Value::Boolean).ok_or(None),
             ValueType::Whole { least, most } => within(whole(value)?, *least, *most),
             ValueType::Bytes { least, most } => within(bytes(value)?, *least, *most),
-            ValueType::Period { .. }
+            ValueType::Period { .. } | ValueType::Switch
                 if text.is_some_and(|text| word(text).eq_ignore_ascii_case("auto")) =>
             {
                 Ok(Value::from("auto"))
             }
+            ValueType::Flag | ValueType::Switch => flag(value).map(Value::Boolean).ok_or(None),
             ValueType::Seconds { least, most } | ValueType::Period { least, most } => {
                 within(seconds(value)?, *least, *most)
             }
@@ -169,7 +175,7 @@ impl ValueType {
             ValueType::Choice(words) => choice(text.ok_or(None::<String>)?, words),
             ValueType::Ip => ip(text.ok_or(None::<String>)?),
             ValueType::Loopback => loopback(text.ok_or(None::<String>)?),
-            ValueType::Addresses { most } => list(value, *most, split, dialable_address),
+            ValueType::Addresses { most } => advertised(value, *most),
             ValueType::Targets { most } => list(value, *most, split, |text| {
                 dialable(text).map_err(|error| Some(error.to_string()))
             }),
@@ -294,7 +300,21 @@ fn loopback(text: &str) -> Result<Value, Option<String>> {
 }
 
 /// An address that other nodes can dial: a specific IP and a port.
+fn advertised(value: &Value, most: usize) -> Result<Value, Option<String>> {
+    let all = list(value, most, split, dialable_address)?;
+    let texts = all.as_array().into_iter().flatten().filter_map(Value::as_str);
+    match texts.filter(|text| is_host(text)).count() {
+        hosts if hosts > HOSTS_MAX => {
+            Err(Some(format!("at most {HOSTS_MAX} may be host names; found {hosts}")))
+        }
+        _ => Ok(all),
+    }
+}
+
 fn dialable_address(text: &str) -> Result<String, Option<String>> {
+    if let Some(host) = dialable(text).ok().filter(|host| is_host(host)) {
+        return Ok(host);
+    }
     let addr = with_port(&word(text), DEFAULT_PORT)?;
     let dialable = addr.port() != 0 && !addr.ip().is_unspecified();
     if dialable { Ok(addr.to_string()) } else { Err(None) }

@@ -108,6 +108,7 @@ impl Loaded {
                 choices: match &row.kind {
                     ValueType::Choice(words) => words.to_vec(),
                     ValueType::Flag => vec!["true", "false"],
+                    ValueType::Switch => vec!["auto", "true", "false"],
                     _ => Vec::new(),
                 },
                 bytes: matches!(row.kind, ValueType::Bytes { .. }),

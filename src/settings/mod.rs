@@ -45,4 +45,4 @@ pub use problem::{ProblemParts, Problems, SettingProblem};
 pub use reload::{SettingChange, SettingsDiff, diff, in_force};
 pub use sections::*;
 pub use targets::read_targets;
-pub use values::{Period, ProxySetting, Secret};
+pub use values::{Advertised, Period, ProxySetting, Secret, Switch};

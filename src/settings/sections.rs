@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::values::{Period, ProxySetting, Secret, hex_ids};
+use super::values::{Advertised, Period, ProxySetting, Secret, Switch, hex_ids};
 use crate::mail::event::{LetterPolicy, RelayPolicy};
 use crate::mail::rows::{KeptMailLimits, OwnMailLimits};
 use crate::mesh::graph::GraphLimits;
@@ -137,8 +137,8 @@ pub struct ListenSettings {
     pub addr: ZonedIp,
     /// Port to listen on; 0 means any free one.
     pub port: u16,
-    /// Addresses announced to other nodes. If empty, they are detected.
-    pub advertise: Vec<SocketAddr>,
+    /// Addresses and host names announced to other nodes. If there is no address, they are detected.
+    pub advertise: Advertised,
     /// Ask the router to forward the port.
     pub router: bool,
 }
@@ -158,8 +158,9 @@ pub struct TargetSettings {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DiscoverySettings {
-    /// Announce this node and find other nodes on the local network by multicast DNS.
-    pub mdns: bool,
+    /// Announce this node and find other nodes on the local network by multicast DNS. `Auto`: privately, if there is a
+    /// member list.
+    pub mdns: Switch,
 }
 
 /// `[network.link]`

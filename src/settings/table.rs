@@ -83,7 +83,7 @@ pub(super) const ROWS: &[SettingSpec] = &[
     row("network.controller.listen.router", Flag, Applied),
     row("network.controller.target.path", Path, Restart),
     row("network.controller.target.connect", Targets { most: 256 }, Restart),
-    row("network.discovery.mdns", Flag, Applied),
+    row("network.discovery.mdns", ValueType::Switch, Applied),
     row("network.topology.mode", Choice(&["auto", "full", "partial"]), Applied),
     row("network.topology.degree", Whole { least: 4, most: 64 }, Applied),
     row("network.topology.max_conns", Whole { least: 8, most: 128 }, Applied),

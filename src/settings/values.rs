@@ -28,6 +28,39 @@ impl Period {
     }
 }
 
+/// A setting that is on, off, or `"auto"`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Switch {
+    /// The daemon decides.
+    Auto,
+    /// A person has decided.
+    #[serde(untagged)]
+    Set(bool),
+}
+
+/// The addresses and host names that a node advertises, in the order of the setting.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
+pub struct Advertised(Vec<String>);
+
+impl Advertised {
+    /// The numeric addresses.
+    pub fn addrs(&self) -> Vec<std::net::SocketAddr> {
+        self.0.iter().filter_map(|text| text.parse().ok()).collect()
+    }
+
+    /// The host names, as `host:port`.
+    pub fn hosts(&self) -> Vec<String> {
+        self.0.iter().filter(|text| crate::text::address::is_host(text)).cloned().collect()
+    }
+
+    /// All of them.
+    pub fn all(&self) -> &[String] {
+        &self.0
+    }
+}
+
 /// The serialised form of a [`Period`].
 #[derive(Serialize, Deserialize)]
 #[serde(untagged)]

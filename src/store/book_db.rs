@@ -39,6 +39,8 @@ const TABLES: [Table; 6] = [META, ENTRIES, LABEL_PINS, ADDR_PINS, TRUSTED, BANNE
 const EPOCH: &str = "epoch";
 /// The key in [`META`] of [`AddressBook::forwarded_port`]. Versions that do not know a key leave its row alone.
 const FORWARDED_PORT: &str = "forwarded-port";
+/// The beginning of the keys in [`META`] that hold [`AddressBook::hosts`], as `host NAME ID`. The value is 0.
+const HOST: &str = "host ";
 
 /// Saves an [`AddressBook`]. Remembers the last saved state, so that it writes only the differences.
 #[derive(Debug)]
@@ -135,6 +137,7 @@ fn load_book(read: &ReadTransaction) -> Result<AddressBook, Unreadable> {
         entries: entries.into_iter().map(|(id, stored)| (id, entry(stored))).collect(),
         label_pins: load(read, LABEL_PINS)?,
         addr_pins: load(read, ADDR_PINS)?,
+        hosts: meta.keys().filter_map(|key| host(key)).collect(),
         trusted: load::<NodeId, ()>(read, TRUSTED)?.into_keys().collect(),
         banned: load(read, BANNED)?,
     })
@@ -148,10 +151,16 @@ fn entry((label, addrs, seen_ms, anchor): StoredEntry) -> AddressBookEntry {
     AddressBookEntry { label, addrs, seen_ms, anchor }
 }
 
+fn host(key: &str) -> Option<(String, NodeId)> {
+    let (name, id) = key.strip_prefix(HOST)?.split_once(' ')?;
+    Some((name.to_owned(), id.parse().ok()?))
+}
+
 /// The rows of [`META`].
-fn meta(book: &AddressBook) -> BTreeMap<&'static str, u64> {
-    let port = book.forwarded_port.map(|port| (FORWARDED_PORT, port.get().into()));
-    [(EPOCH, book.epoch)].into_iter().chain(port).collect()
+fn meta(book: &AddressBook) -> BTreeMap<String, u64> {
+    let port = book.forwarded_port.map(|port| (FORWARDED_PORT.to_owned(), port.get().into()));
+    let hosts = book.hosts.iter().map(|(name, id)| (format!("{HOST}{name} {id}"), 0));
+    [(EPOCH.to_owned(), book.epoch)].into_iter().chain(port).chain(hosts).collect()
 }
 
 fn differences(old: &AddressBook, new: &AddressBook) -> Vec<RowChange> {

@@ -6,7 +6,9 @@
 pub mod archive;
 pub mod book_db;
 pub mod certificate;
+mod checked;
 pub mod database;
+pub mod directory;
 pub mod folders;
 pub mod forwards;
 pub mod identity;

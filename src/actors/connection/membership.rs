@@ -1,6 +1,8 @@
 //! What a connection does for the member list before it can become a link: it compares lists with a peer, or serves a
 //! newcomer that has an invitation.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use actix::{MailboxError, Recipient};
 
 use super::Ports;
@@ -8,10 +10,12 @@ use crate::actors::messages::{Redeem, StatementsWanted, SummaryWanted, Tell};
 use crate::members::Event;
 use crate::members::frame::{MemberFrame, Summary};
 use crate::members::presence::list_of;
+use crate::mesh::NodeId;
 use crate::mesh::peers::ConnectionEnd;
 use crate::mesh::record::Record;
-use crate::net::session::{Newcomer, Session};
+use crate::net::session::{Newcomer, Origin, Session};
 use crate::wire::bounded::Text;
+use crate::wiring::Signal;
 
 /// Maximum number of frames with statements before a link: three times what a full list needs.
 const FRAMES_MAX: usize = 160;
@@ -25,6 +29,40 @@ pub struct MemberPorts {
     pub statements: Recipient<StatementsWanted>,
     /// Decides about a newcomer.
     pub redeem: Recipient<Redeem>,
+}
+
+/// Tells the Members actor for how long a handshake with a dialled member is under way, because other peers may be
+/// waiting for that member's list.
+pub(super) struct Reaching<'a> {
+    peer: Option<NodeId>,
+    ports: &'a Ports,
+    under_way: AtomicBool,
+}
+
+impl<'a> Reaching<'a> {
+    pub fn new(origin: &Origin, ports: &'a Ports) -> Reaching<'a> {
+        let peer = if let Origin::Dial { expect, .. } = origin { *expect } else { None };
+        Reaching { peer, ports, under_way: AtomicBool::new(false) }
+    }
+
+    /// The dial was accepted. The handshake counts as under way until this value is dropped.
+    pub fn answered(&self) {
+        self.set(true);
+    }
+
+    fn set(&self, under_way: bool) {
+        if let Some(peer) = self.peer
+            && self.under_way.swap(under_way, Ordering::Relaxed) != under_way
+        {
+            self.ports.cores.tell([Signal::Members(Event::Handshake { peer, under_way })]);
+        }
+    }
+}
+
+impl Drop for Reaching<'_> {
+    fn drop(&mut self) {
+        self.set(false);
+    }
 }
 
 fn stopping(_: MailboxError) -> ConnectionEnd {

@@ -83,6 +83,8 @@ pub struct Refused {
 pub struct Connect {
     /// The addresses, best first.
     pub addrs: Vec<SocketAddr>,
+    /// The host name that has led to the addresses. It is remembered for the node that answers.
+    pub host: Option<String>,
     /// How long to wait for the answer.
     pub within: Duration,
 }

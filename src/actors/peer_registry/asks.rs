@@ -3,16 +3,17 @@
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
-use actix::{Context, Handler, MessageResult, ResponseFuture};
+use actix::{AsyncContext, Context, Handler, MessageResult, ResponseFuture};
 use tokio::sync::oneshot;
 
 use super::super::messages::{
     Connect, Decide, DialError, Evidence, PeerRow, PeersWanted, Pins, PinsWanted, Refused,
-    RegistryStatus, SaveBook, StatusWanted, UnpinLabel, WhyWanted,
+    RegistryStatus, SaveBook, StatusWanted, Tell, UnpinLabel, WhyWanted,
 };
+use super::super::send::{send_unbounded, to};
 use super::{PeerRegistry, TICKETS_MAX};
 use crate::mesh::NodeId;
-use crate::mesh::peers::{Command, Event};
+use crate::mesh::peers::{Command, Event, Peers};
 use crate::text::typed::folded;
 
 impl PeerRegistry {
@@ -97,7 +98,7 @@ impl Handler<Connect> for PeerRegistry {
     type Result = ResponseFuture<Result<(NodeId, SocketAddr), DialError>>;
 
     fn handle(&mut self, message: Connect, ctx: &mut Context<Self>) -> Self::Result {
-        let Connect { addrs, within } = message;
+        let Connect { addrs, host, within } = message;
         if self.tickets.len() + self.unconfirmed.len() >= TICKETS_MAX {
             let why = "too many connection attempts are pending; try again in a moment".into();
             return Box::pin(async { Err(DialError { why, goes_on: false }) });
@@ -108,9 +109,14 @@ impl Handler<Connect> for PeerRegistry {
         self.tickets.insert(ticket, tx);
         let connect = Command::Connect { addrs, within, ticket };
         self.handle_event(Event::Command(connect), ctx);
+        let registry = to(&ctx.address());
         Box::pin(async move {
             let stopped = || DialError { why: "the daemon is stopping".into(), goes_on: false };
-            rx.await.unwrap_or_else(|_| Err(stopped()))
+            let (peer, addr) = rx.await.unwrap_or_else(|_| Err(stopped()))?;
+            if let Some(host) = host {
+                send_unbounded(&registry, Tell::<Peers>::new(Event::AnsweredAt { peer, host }));
+            }
+            Ok((peer, addr))
         })
     }
 }

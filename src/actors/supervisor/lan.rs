@@ -3,7 +3,7 @@
 use std::future::Future;
 use std::time::Duration;
 
-use actix::{Actor, AsyncContext, Context, Handler, ResponseFuture};
+use actix::{Actor, ActorFutureExt, AsyncContext, Context, Handler, ResponseFuture, WrapFuture};
 use sha2::{Digest, Sha256};
 
 use super::super::discovery::Discovery;
@@ -12,44 +12,81 @@ use super::super::messages::{AskRouter, Child, RefreshRouterPort, Stop};
 use super::super::port_mapper::PortMapper;
 use super::super::send::{send_unbounded, to};
 use super::Supervisor;
+use crate::members::ListId;
+use crate::members::presence::list_of;
 use crate::mesh::peers::RouterPort;
 use crate::mesh::record::domain_separated;
-use crate::net::discovery::Announcement;
+use crate::mesh::view::View;
+use crate::net::discovery::{Announcement, DiscoveryKey};
 use crate::net::port_mapping::{Nonce, PortRequest};
+use crate::settings::Switch;
 
 /// Maximum time that a stopping daemon waits for the router.
 const CLOSE_PORT: Duration = Duration::from_secs(1);
 
+/// The member list that this node's card names.
+fn enforced_list(view: &View) -> Option<ListId> {
+    Some(list_of(&view.node(&view.me)?.card)?.0)
+}
+
 impl Supervisor {
     /// Starts or stops Discovery, according to the current settings.
     pub(super) fn settle_discovery(&mut self, ctx: &mut Context<Self>) {
-        let settings = &self.boot.loaded.settings.network;
-        if !settings.discovery.mdns || self.stopping {
+        let Some(told) = self.announcement().filter(|_| !self.stopping) else {
             return self.stop_discovery();
-        }
-        if self.discovery.as_ref().is_some_and(actix::Addr::connected) {
+        };
+        if self.discovery.as_ref().is_some_and(|(actor, old)| actor.connected() && *old == told) {
             return;
         }
+        self.stop_discovery();
         let Some(actors) = &self.actors else { return };
+        let lifeline = Lifeline::new(to(&ctx.address()), Child::Discovery, self.generation);
+        let sighted = actors.sightings();
+        let cadence = self.boot.shared.cadence.clone();
+        let announcement = told.clone();
+        let start = |_: &mut Context<Discovery>| Discovery::new(told, cadence, sighted, lifeline);
+        let actor = Discovery::start_in_arbiter(&self.threads.net[0].handle(), start);
+        self.discovery = Some((actor, announcement));
+    }
+
+    /// What this node announces on the local network; none if it does not use discovery.
+    fn announcement(&self) -> Option<Announcement> {
+        let settings = &self.boot.loaded.settings.network;
         let home = &self.boot.home;
-        match Announcement::of(home.me, &settings.name, home.listen, &home.advertise) {
-            Err(useless) => log::warn!("{useless}"),
-            Ok(told) => {
-                let exited = to(&ctx.address());
-                let lifeline = Lifeline::new(exited, Child::Discovery, self.generation);
-                let sighted = actors.sightings();
-                let arbiter = &self.threads.net[0];
-                let cadence = self.boot.shared.cadence.clone();
-                let start =
-                    |_: &mut Context<Discovery>| Discovery::new(told, cadence, sighted, lifeline);
-                self.discovery = Some(Discovery::start_in_arbiter(&arbiter.handle(), start));
+        let list = enforced_list(&self.boot.view.borrow());
+        let key = list.map(|list| DiscoveryKey::new(&self.boot.shared.secret, list));
+        match settings.discovery.mdns {
+            Switch::Set(false) => None,
+            Switch::Set(true) => {
+                let told = Announcement::of(home.me, &settings.name, home.listen, &home.advertise);
+                let told = told.inspect_err(|useless| log::warn!("{useless}")).ok()?;
+                Some(Announcement { key, ..told })
+            }
+            Switch::Auto => {
+                // Nobody asked for discovery, so listening on loopback is no mistake.
+                let told = Announcement::of(home.me, &settings.name, home.listen, &[]).ok()?;
+                Some(Announcement { key: Some(key?), is_private: true, ..told })
             }
         }
     }
 
+    /// Settles Discovery whenever this node begins to enforce another member list.
+    pub(super) fn follow_member_list(&mut self, ctx: &mut Context<Self>) {
+        let mut view = self.boot.view.subscribe();
+        let list = enforced_list(&view.borrow());
+        let changed =
+            async move { view.wait_for(|view| enforced_list(view) != list).await.is_ok() };
+        ctx.spawn(changed.into_actor(self).map(|changed, supervisor, ctx| {
+            if changed {
+                supervisor.settle_discovery(ctx);
+                supervisor.follow_member_list(ctx);
+            }
+        }));
+    }
+
     /// Ends the search for other nodes and the announcement of this node.
     pub(super) fn stop_discovery(&mut self) {
-        if let Some(discovery) = self.discovery.take() {
+        if let Some((discovery, _)) = self.discovery.take() {
             send_unbounded(&to(&discovery), Stop);
         }
     }

@@ -85,7 +85,7 @@ impl Handler<FailChild> for Supervisor {
             Child::Sealers => fail(&actors.crypto),
             Child::Listener => try_send(&to(self.listener.as_ref().expect("it listens")), Fail),
             Child::Connection(conn) => try_send(&to(&self.connections[&conn]), Fail),
-            Child::Discovery => try_send(&to(self.discovery.as_ref().expect("it looks")), Fail),
+            Child::Discovery => try_send(&to(&self.discovery.as_ref().expect("it looks").0), Fail),
             Child::Control => unreachable!("it is in a room above"),
             Child::PortMapper => unreachable!("a node on the loopback asks no router"),
         }
@@ -116,7 +116,7 @@ impl Handler<Looks> for Supervisor {
     type Result = bool;
 
     fn handle(&mut self, _: Looks, _: &mut Context<Self>) -> bool {
-        self.discovery.as_ref().is_some_and(Addr::connected)
+        self.discovery.as_ref().is_some_and(|(actor, _)| actor.connected())
     }
 }
 

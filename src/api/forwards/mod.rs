@@ -2,7 +2,6 @@
 
 pub(super) mod shapes;
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use actix_web::web;
@@ -16,14 +15,13 @@ use super::answers::{Answer, answer, ask};
 use super::commands::named;
 use super::context::ApiContext;
 use super::failure::{Failure, Refusal};
-use super::resolve_node;
 use super::route_group::routes;
 use super::shapes::Shaped;
 use crate::actors::messages::{
     AddOffer, CloseForward, ForwardRow, ForwardSource, ForwardsWanted, OfferRow, OpenForward,
-    OpenPort, PeersWanted, Refused, StopOffer,
+    OpenPort, Refused, StopOffer,
 };
-use crate::mesh::NodeId;
+use crate::mesh::view::View;
 use crate::streams::forward_spec::ForwardSpec;
 use crate::streams::forwarder::NOT_OFFERED;
 use crate::streams::offer::Offer;
@@ -100,9 +98,9 @@ async fn check_forward(
 ))]
 async fn forwards(context: web::Data<ApiContext>) -> Answer<Forwards> {
     let report = ask("forwarder", &context.services.forwards, ForwardsWanted).await?;
-    let names = Names::of(&context).await?;
+    let view = context.view();
     let stdio = report.stdio.into_iter().map(|(peer, port, usage)| StdioForward {
-        to: names.get(&peer),
+        to: view.name(&peer),
         port,
         connections: usage.open,
         interrupted: usage.interrupted,
@@ -111,9 +109,9 @@ async fn forwards(context: web::Data<ApiContext>) -> Answer<Forwards> {
         problem: usage.problem,
     });
     answer(Forwards {
-        forwards: report.forwards.into_iter().map(|row| forward_shape(row, &names)).collect(),
+        forwards: report.forwards.into_iter().map(|row| forward_shape(row, &view)).collect(),
         stdio: stdio.collect(),
-        offers: report.offers.into_iter().map(|row| offer_shape(row, &names)).collect(),
+        offers: report.offers.into_iter().map(|row| offer_shape(row, &view)).collect(),
         problem: report.problem,
     })
 }
@@ -156,12 +154,12 @@ async fn offer(context: web::Data<ApiContext>, body: web::Json<AskOffer>) -> Ans
     })?;
     let saved = ask("forwarder", &context.services.add_offer, AddOffer(offer.clone())).await?;
     let saved = saved.map_err(|refused| Failure::refused("cannot offer the port", refused))?;
-    let names = Names::of(&context).await?;
+    let view = context.view();
     answer(Offered {
         port: offer.port(),
         service: offer.service().to_string(),
-        to: offer.names(|id| names.get(id)),
-        node: names.get(&context.facts.id),
+        to: offer.names(|id| view.name(id)),
+        node: view.name(&context.facts.id),
         saved,
     })
 }
@@ -180,21 +178,6 @@ async fn stop_offer(
     answer(OfferStopped { port: body.port })
 }
 
-/// The labels of all known nodes, including those that have been offline since this daemon started.
-pub(super) struct Names(BTreeMap<NodeId, String>);
-
-impl Names {
-    pub(super) async fn of(context: &ApiContext) -> Result<Names, Failure> {
-        let rows = ask("registry", &context.services.peers, PeersWanted).await?;
-        let known = resolve_node::known(&context.view(), &rows);
-        Ok(Names(known.into_iter().map(|node| (node.id, node.label)).collect()))
-    }
-
-    pub(super) fn get(&self, id: &NodeId) -> String {
-        self.0.get(id).filter(|label| !label.is_empty()).cloned().unwrap_or_else(|| id.short())
-    }
-}
-
 impl From<ForwardSource> for DefinedIn {
     fn from(source: ForwardSource) -> DefinedIn {
         match source {
@@ -205,10 +188,10 @@ impl From<ForwardSource> for DefinedIn {
     }
 }
 
-fn forward_shape(row: ForwardRow, names: &Names) -> Forward {
+fn forward_shape(row: ForwardRow, view: &View) -> Forward {
     Forward {
         local: row.local,
-        to: row.to.parse().map_or(row.to, |id| names.get(&id)),
+        to: row.to.parse().map_or(row.to, |id| view.name(&id)),
         port: row.port,
         connections: row.usage.open,
         bytes_sent: row.usage.sent,
@@ -219,17 +202,17 @@ fn forward_shape(row: ForwardRow, names: &Names) -> Forward {
     }
 }
 
-fn offer_shape(row: OfferRow, names: &Names) -> OfferedPort {
+fn offer_shape(row: OfferRow, view: &View) -> OfferedPort {
     let clients = row.clients.into_iter().map(|client| OfferClient {
         id: client.peer.to_string(),
-        name: names.get(&client.peer),
+        name: view.name(&client.peer),
         connections: client.open,
         interrupted: client.interrupted,
     });
     OfferedPort {
         port: row.offer.port(),
         service: row.offer.service().to_string(),
-        to: row.offer.names(|id| names.get(id)),
+        to: row.offer.names(|id| view.name(id)),
         source: row.source.into(),
         clients: clients.collect(),
         bytes_sent: row.usage.sent,

@@ -14,7 +14,6 @@ use crate::actors::messages::OpenPort;
 use crate::api::answers::ask;
 use crate::api::context::ApiContext;
 use crate::api::failure::{Code, Failure};
-use crate::api::forwards::Names;
 use crate::mesh::NodeId;
 use crate::net::tunnel::pipe::byte_stream;
 use crate::streams::forwarder::{NOT_GRANTED, NOT_OFFERED, WEB_UI_PORT};
@@ -51,19 +50,11 @@ impl RemoteError {
     }
 
     /// Says what to run, and where.
-    pub(super) async fn explain(
-        self,
-        context: &ApiContext,
-        node: NodeId,
-        status: StatusCode,
-    ) -> Failure {
-        let names = match Names::of(context).await {
-            Ok(names) => names,
-            Err(failure) => return failure,
-        };
-        let name = names.get(&node);
+    pub(super) fn explain(self, context: &ApiContext, node: NodeId, status: StatusCode) -> Failure {
+        let view = context.view();
+        let name = view.name(&node);
         let me = context.facts.id;
-        let grant = format!("{PROGRAM} open --grant {}", argument(&names.get(&me), me));
+        let grant = format!("{PROGRAM} open --grant {}", argument(&view.name(&me), me));
         let (why, remedy) = match self {
             RemoteError::NotGranted => (
                 format!("{name} has not granted access to this node"),

@@ -58,7 +58,7 @@ pub(in crate::api) async fn forward(
                 RemoteError::NotGranted => StatusCode::UNAUTHORIZED,
                 _ => StatusCode::BAD_GATEWAY,
             };
-            let failure = error.explain(context, node, status).await;
+            let failure = error.explain(context, node, status);
             if request.path() == "/" {
                 return HttpResponse::build(status)
                     .content_type("text/plain; charset=utf-8")

@@ -1,5 +1,6 @@
 //! JSON of the peers: links as the registry knows them, and nodes as the graph knows them.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
@@ -40,8 +41,8 @@ pub struct Peer {
     /// The address of the link. Without a link, an address that was tried or that the node announces.
     #[schema(value_type = Option<String>, example = "127.0.0.1:9001")]
     pub addr: Option<SocketAddr>,
-    /// When the link last changed, Unix milliseconds. For a node that is known from the graph alone: when its state
-    /// last changed.
+    /// When the link last changed, Unix milliseconds. For an offline node: the last contact, or 0 if there was none.
+    /// For any other node without a link: when its state last changed.
     pub since_ms: u64,
     /// Whether it is pinned.
     #[serde(default)]
@@ -109,8 +110,8 @@ impl Peers {
     /// Combines the rows of the PeerRegistry with the node states in the graph, and adds the nodes that only the graph
     /// knows.
     pub fn merge(rows: &[PeerRow], view: &View) -> Peers {
-        let listed = |id: &NodeId| rows.iter().any(|row| row.id.as_ref() == Some(id));
-        let unlisted = view.nodes.iter().filter(|n| n.id != view.me && !listed(&n.id));
+        let listed: BTreeSet<NodeId> = rows.iter().filter_map(|row| row.id).collect();
+        let unlisted = view.nodes.iter().filter(|n| n.id != view.me && !listed.contains(&n.id));
         let mut peers: Vec<Peer> =
             rows.iter().map(|r| Peer::linked(r, view)).chain(unlisted.map(Peer::seen)).collect();
         peers.sort_by(|a, b| (&a.label, a.id, a.addr).cmp(&(&b.label, b.id, b.addr)));
@@ -119,13 +120,20 @@ impl Peers {
 }
 
 impl Peer {
+    /// Whether the peer is connected, directly or through other nodes.
+    pub fn is_online(&self) -> bool {
+        matches!(self.state, NodeState::Alive | NodeState::Suspect) || self.link == LinkWord::Up
+    }
+
     /// Makes the shape of a peer that the registry knows.
     fn linked(row: &PeerRow, view: &View) -> Peer {
         let node = row.id.and_then(|id| view.node(&id));
-        let label = match node {
-            Some(node) if row.label.is_empty() => node.card.label.to_string(),
+        let label = match row.id {
+            Some(id) if row.label.is_empty() => view.label(&id).to_owned(),
             _ => row.label.clone(),
         };
+        let device = row.id.and_then(|id| view.device(&id));
+        let offline = device.filter(|node| !node.state.is_online() && row.link != LinkPhase::Up);
         Peer {
             id: row.id.map(HexId),
             label,
@@ -134,7 +142,7 @@ impl Peer {
             direction: row.direction,
             rtt_us: row.rtt_us,
             addr: row.addr.or_else(|| node.and_then(|n| n.card.addrs.first().copied())),
-            since_ms: row.since_ms,
+            since_ms: offline.filter(|_| !row.banned).map_or(row.since_ms, |node| node.since_ms),
             pinned: row.pinned,
             banned: row.banned,
             problem: row.problem.clone(),

@@ -4,9 +4,10 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use crate::api::folders::Folder;
-use crate::api::shapes::{Peers, Status};
+use crate::api::shapes::{NodeState, Peer, Peers, Status};
 use crate::mesh::proxy::Proxy;
 pub use crate::os::inspect::{ListeningSocket, SocketOwner, SystemdUnit};
+use crate::settings::{Advertised, Switch};
 
 use super::super::error::Exit;
 
@@ -64,7 +65,7 @@ pub struct CheckedValues {
     /// The listen address of the mesh.
     pub listen: SocketAddr,
     /// Addresses announced to others. If empty, they are detected.
-    pub advertise: Vec<SocketAddr>,
+    pub advertise: Advertised,
     /// Whether `network.trust` is `open`, so that nodes may link although they are not pinned.
     pub open: bool,
     /// Whether the network has a secret.
@@ -72,7 +73,7 @@ pub struct CheckedValues {
     /// The number of ids in `network.allow`. If there are any, only nodes with these ids may link.
     pub allowed: usize,
     /// Whether the node searches the local network for other nodes.
-    pub mdns: bool,
+    pub mdns: Switch,
     /// The proxy for outgoing links. Its credentials are placeholders.
     pub proxy: Option<Proxy>,
     /// Maximum number of accepted links.
@@ -177,6 +178,14 @@ pub struct DaemonFacts {
     pub folders: Vec<Folder>,
     /// Whether the daemon enforces a member list.
     pub has_member_list: bool,
+}
+
+impl DaemonFacts {
+    /// The other members; none without a member list.
+    pub fn members(&self) -> impl Iterator<Item = &Peer> {
+        let peers = self.peers.peers.iter().filter(|_| self.has_member_list);
+        peers.filter(|peer| peer.state != NodeState::Unknown && !peer.banned)
+    }
 }
 
 /// An initial address.

@@ -473,11 +473,11 @@ fn who_can_reach_it_and_who_may() {
     let mut told = Vec::new();
     let mut facts = well();
     facts.values.secret = false;
-    facts.values.mdns = true;
+    facts.values.mdns = crate::settings::Switch::Set(true);
     told.push(wrong(&facts));
     facts.values.listen = "127.0.0.1:8100".parse().expect("an address");
     told.push(wrong(&facts));
-    facts.values.advertise = vec!["[::1]:8100".parse().expect("an address")];
+    facts.values.advertise = serde_json::from_str(r#"["[::1]:8100"]"#).expect("a list");
     told.push(wrong(&facts));
     let mut facts = well();
     facts.values.listen = "[2001:db8::1]:8100".parse().expect("an address");
@@ -505,7 +505,7 @@ fn who_can_reach_it_and_who_may() {
         assert_eq!(wrong(&facts), "");
     }
     let mut facts = well();
-    facts.values.mdns = true;
+    facts.values.mdns = crate::settings::Switch::Set(true);
     facts.mdns = vec![Some(SocketOwner { pid: 77, name: "node".into() })];
     assert!(!wrong(&facts).contains("mDNS"));
     facts.mdns = vec![None];

@@ -7,6 +7,7 @@ use serde::de::DeserializeOwned;
 
 use super::facts::CheckedValues;
 use crate::api::requests::Setting;
+use crate::settings::Switch;
 use crate::text::address::ZonedIp;
 
 impl CheckedValues {
@@ -29,7 +30,7 @@ impl CheckedValues {
             open: read::<String>(rows, "network.trust").is_none_or(|trust| trust == "open"),
             secret: read::<String>(rows, "network.secret").is_some_and(|secret| !secret.is_empty()),
             allowed: read::<Vec<String>>(rows, "network.allow").map_or(0, |ids| ids.len()),
-            mdns: read(rows, "network.discovery.mdns").unwrap_or(false),
+            mdns: read(rows, "network.discovery.mdns").unwrap_or(Switch::Auto),
             proxy: read::<String>(rows, "network.proxy").and_then(|url| url.parse().ok()),
             links_max: number(&format!("{incoming}.max_conn_count"), 128),
             // For each handshake under way, up to four more connections may wait.
@@ -90,11 +91,11 @@ mod tests {
         );
         let expected = CheckedValues {
             listen: "127.0.0.1:9".parse().expect("an address"),
-            advertise: vec!["192.0.2.1:9".parse().expect("an address")],
+            advertise: serde_json::from_str(r#"["192.0.2.1:9"]"#).expect("a list"),
             open: false,
             secret: true,
             allowed: 1,
-            mdns: true,
+            mdns: Switch::Set(true),
             proxy: "http://(secret):(secret)@proxy.example:3128".parse().ok(),
             links_max: 1,
             handshakes_max: 13,

@@ -35,6 +35,13 @@ pub enum Event {
         /// The message.
         frame: MemberFrame,
     },
+    /// A handshake has begun or ended at an address of a member that has answered a dial.
+    Handshake {
+        /// The member.
+        peer: NodeId,
+        /// Whether the handshake is under way.
+        under_way: bool,
+    },
     /// A peer has compared its list with ours before a link.
     Compared(NodeId),
     /// The graph has changed.

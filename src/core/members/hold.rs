@@ -1,14 +1,19 @@
 //! A node that was away may have missed a removal, and the first node that it meets may be the removed one. So each
-//! peer waits until another member has confirmed the list. An admin is no exception, because admins get lost too.
+//! peer waits while another member is being reached, until that member has confirmed the list. An admin is no
+//! exception, because admins get lost too. Members that are off are not waited for.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::mesh::access::Hold;
+use crate::mesh::view::View;
 use crate::mesh::{NodeId, Time};
 
-/// How long peers wait if no member confirms the list, counted from the first contact.
+/// How long peers wait at most.
 pub const HOLD_MAX: Duration = Duration::from_secs(10);
+/// How long members have to show that they are on, counted from the first contact: a round trip to the other side of
+/// the world, or the wait before a second address is dialled.
+const ANSWER_WITHIN: Duration = Duration::from_millis(400);
 
 /// The wait for a confirmation of the list.
 #[derive(Debug, Default)]
@@ -16,14 +21,31 @@ pub(super) struct Confirmation {
     hold: Hold,
     /// The members that can confirm. They are fixed when the wait begins, so a lost admin cannot add its own.
     witnesses: BTreeSet<NodeId>,
-    until: Option<Time>,
+    /// When the wait ends in any case.
+    limit: Option<Time>,
+    /// When the first member answered. Links from before a sleep do not count.
+    first_contact: Option<Time>,
+    /// Whether members have had the time to answer.
+    had_time: bool,
+}
+
+/// The members that have answered a dial, with the number of handshakes that are under way with each.
+#[derive(Debug, Default)]
+pub(super) struct Handshakes(BTreeMap<NodeId, usize>);
+
+impl Handshakes {
+    pub fn count(&mut self, member: NodeId, under_way: bool) {
+        let count = self.0.entry(member).or_default();
+        *count = if under_way { *count + 1 } else { count.saturating_sub(1) };
+        self.0.retain(|_, count| *count > 0);
+    }
 }
 
 impl Confirmation {
     /// Begins to wait, unless there is nobody to wait for.
     pub fn awaiting(witnesses: BTreeSet<NodeId>) -> Confirmation {
         let hold = if witnesses.is_empty() { Hold::Nobody } else { Hold::Everybody };
-        Confirmation { hold, witnesses, until: None }
+        Confirmation { hold, witnesses, ..Confirmation::default() }
     }
 
     pub fn hold(&self) -> Hold {
@@ -35,20 +57,29 @@ impl Confirmation {
     }
 
     pub fn until(&self) -> Option<Time> {
-        self.until
+        let answers = self.first_contact.filter(|_| !self.had_time).map(|at| at + ANSWER_WITHIN);
+        answers.into_iter().chain(self.limit).min()
     }
 
     /// Starts the time limit, because somebody waits now. Returns whether this has started it.
     pub fn start(&mut self, now: Time) -> bool {
-        let starts = self.hold != Hold::Nobody && self.until.is_none();
+        let starts = self.hold != Hold::Nobody && self.limit.is_none();
         if starts {
-            self.until = Some(now + HOLD_MAX);
+            self.limit = Some(now + HOLD_MAX);
         }
         starts
     }
 
+    /// A peer has answered, so the network works and other members have time to answer, too.
+    pub fn contact(&mut self, now: Time) {
+        if self.hold != Hold::Nobody {
+            self.first_contact.get_or_insert(now);
+        }
+    }
+
     /// A member has compared its list with ours.
-    pub fn confirmed_by(&mut self, member: NodeId) {
+    pub fn confirmed_by(&mut self, now: Time, member: NodeId) {
+        self.contact(now);
         if !self.witnesses.contains(&member) || self.hold == Hold::Only(member) {
             return;
         }
@@ -70,8 +101,19 @@ impl Confirmation {
         }
     }
 
-    pub fn expire(&mut self, now: Time) {
-        if self.until.is_some_and(|until| now >= until) {
+    /// Ends the wait if it has lasted too long, or if no member that could end it is being reached. A member is being
+    /// reached if it has answered a dial, or if the member that has confirmed the list is connected with it.
+    pub fn expire(&mut self, now: Time, handshakes: &Handshakes, graph: &View) {
+        self.had_time = self.first_contact.is_some_and(|at| now >= at + ANSWER_WITHIN);
+        let is_reaching = || {
+            let online = match self.hold {
+                Hold::Only(member) => graph.neighbors(&member),
+                _ => graph.alive().map(|node| node.id).collect(),
+            };
+            let mut reached = online.iter().chain(handshakes.0.keys());
+            reached.any(|id| self.witnesses.contains(id) && self.hold != Hold::Only(*id))
+        };
+        if self.limit.is_some_and(|limit| now >= limit) || self.had_time && !is_reaching() {
             *self = Confirmation::default();
         }
     }

@@ -103,13 +103,14 @@ impl MemberList {
         let admins = self.admins().iter().map(|id| (*id, id.short()));
         let admitted =
             self.current_admits().into_iter().map(|(id, admit)| (id, admit.name.to_string()));
-        let mut members = BTreeMap::new();
-        members.extend(admins.chain(admitted).filter(|(id, _)| !removed.contains(id)));
+        let (former_names, members) =
+            admins.chain(admitted).partition(|(id, _)| removed.contains(id));
         let roles = self.folder_roles().into_iter().map(|(key, (_, Reverse(role)))| (key, role));
         let mut roster = Roster {
             folders: roles.filter(|(_, role)| *role != FolderRole::Write).collect(),
             members,
             removed,
+            former_names,
             ..Roster::default()
         };
         roster.successors = self.successors(&roster);

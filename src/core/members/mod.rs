@@ -31,8 +31,8 @@ use std::time::Duration;
 
 pub use self::event::{Command, Effect, Event, Outcome, Refusal, Removal};
 use self::frame::MemberFrame;
-use self::hold::Confirmation;
 pub use self::hold::HOLD_MAX;
+use self::hold::{Confirmation, Handshakes};
 use self::invitation::Issued;
 use self::joining::Relay;
 use self::list::{MemberList, Merged};
@@ -91,6 +91,7 @@ pub struct Members {
     graph: Arc<View>,
     access: Arc<Access>,
     confirmation: Confirmation,
+    handshakes: Handshakes,
     /// The hold that was last published.
     published: Hold,
     candidate: Option<Candidate>,
@@ -127,6 +128,7 @@ impl Members {
             graph: Arc::new(View::nothing()),
             access: Arc::default(),
             confirmation: Confirmation::default(),
+            handshakes: Handshakes::default(),
             published: Hold::Nobody,
             candidate: None,
             repair: Repair::default(),
@@ -275,17 +277,23 @@ impl Members {
         }
     }
 
-    /// Records the members that are online.
+    /// Records what the cards of the members say, and when each was last online.
     fn note_contacts(&mut self) {
         let Some(list) = self.list.as_ref().map(MemberList::id) else { return };
         let now_ms = self.now_ms();
         let graph = self.graph.clone();
         // A node's links may be known before its card.
-        for node in graph.alive().filter(|node| node.card.id() == node.id && node.id != self.me) {
+        for node in
+            graph.nodes.iter().filter(|node| node.card.id() == node.id && node.id != self.me)
+        {
             if self.is_member(&node.id) {
-                let contact = Contact::of(&node.card, list, now_ms);
+                let seen_ms = if node.state.is_online() { now_ms } else { node.since_ms };
+                let contact = Contact::of(&node.card, list, seen_ms);
+                if self.contacts.get(&node.id) == Some(&contact) {
+                    continue;
+                }
                 let before = self.contacts.insert(node.id, contact.clone());
-                let same = before.is_some_and(|old| Contact { seen_ms: now_ms, ..old } == contact);
+                let same = before.is_some_and(|old| Contact { seen_ms, ..old } == contact);
                 self.saving.contact_changed(self.now, !same);
             }
         }
@@ -296,6 +304,7 @@ impl Members {
             Event::LinkUp { peer, speaks } => {
                 self.links.insert(peer, speaks);
                 self.isolated_at = None;
+                self.confirmation.contact(self.now);
                 self.seek_witnesses(out);
                 self.offer_summary(peer, out);
                 self.pass_on_redemptions(out);
@@ -324,7 +333,8 @@ impl Members {
                 | MemberFrame::Welcome { .. }
                 | MemberFrame::Rejected(_) => {}
             },
-            Event::Compared(peer) => self.confirmation.confirmed_by(peer),
+            Event::Handshake { peer, under_way } => self.handshakes.count(peer, under_way),
+            Event::Compared(peer) => self.confirmation.confirmed_by(self.now, peer),
             Event::Graph(graph) => {
                 // Members that have just gone were online until now.
                 self.note_contacts();
@@ -350,10 +360,10 @@ impl Members {
                 self.offer_summary(peer, out);
             }
         }
-        self.confirmation.expire(now);
     }
 
     fn end_turn(&mut self, out: &mut Vec<Effect>) {
+        self.confirmation.expire(self.now, &self.handshakes, &self.graph);
         if self.published != self.hold() {
             self.published = self.hold();
             out.push(Effect::Enforce { roster: self.roster.clone(), hold: self.published });

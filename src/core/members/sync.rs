@@ -102,7 +102,7 @@ impl Members {
             return self.finish_candidate(theirs, out);
         };
         if ours == *theirs {
-            self.confirmation.confirmed_by(peer);
+            self.confirmation.confirmed_by(self.now, peer);
         } else {
             out.extend(
                 self.statements_for(peer, theirs)

@@ -29,6 +29,8 @@ pub struct Roster {
     pub members: BTreeMap<NodeId, String>,
     /// The removed nodes.
     pub removed: BTreeSet<NodeId>,
+    /// The last names of the removed nodes.
+    pub former_names: BTreeMap<NodeId, String>,
     /// Current and former names in folded form, except those that several members claim.
     pub names: BTreeMap<String, NodeId>,
     /// For each replaced node, the member that has its place now.

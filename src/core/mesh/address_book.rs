@@ -30,6 +30,8 @@ pub struct AddressBook {
     pub label_pins: BTreeMap<String, NodeId>,
     /// For each address, the first node that was found there.
     pub addr_pins: BTreeMap<SocketAddr, NodeId>,
+    /// For each host name that a person has connected to, the node that answered.
+    pub hosts: BTreeMap<String, NodeId>,
     /// Ids pinned by hand. With `network.trust = "pinned-only"`, only these nodes and those in the allow list may link.
     pub trusted: BTreeSet<NodeId>,
     /// Banned ids, with the time of the ban (unix milliseconds).

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::directory::DirectoryMessage;
 use super::record::{Record, RecordKind, SignedRecord};
 use super::route::message::RoutedMessage;
 use super::{NodeId, Ver};
@@ -129,6 +130,8 @@ pub enum Gossip {
     Evened(BucketSet),
     /// A message that nodes pass on until it reaches its target.
     Route(RoutedMessage),
+    /// A comparison of directories. Only for nodes with the capability `directory`.
+    Directory(DirectoryMessage),
 }
 
 impl Gossip {
@@ -138,6 +141,7 @@ impl Gossip {
         match self {
             // Routed messages have budgets of their own, so that they do not use up the budget for records.
             Gossip::Route(_) => 0,
+            Gossip::Directory(message) => message.cost(),
             Gossip::Records(records) => records.iter().map(|r| record(r)).sum::<usize>().max(1),
             Gossip::Push(pushed) => pushed.iter().map(|p| record(&p.signed)).sum::<usize>().max(1),
             Gossip::Cast(_) | Gossip::Prune | Gossip::Evened(_) => 1,

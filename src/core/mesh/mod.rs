@@ -9,6 +9,7 @@ pub mod address_book;
 mod anti_entropy;
 mod calendar;
 mod dial_back;
+pub mod directory;
 pub mod failure_detector;
 pub mod gossip;
 pub mod graph;

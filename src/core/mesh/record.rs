@@ -11,12 +11,15 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::{NodeId, Ver};
+use crate::text::address::is_host;
 use crate::wire::bounded::{Blob, List, Text};
 
 /// Maximum length of a label, bytes of UTF-8.
 pub const LABEL_BYTES_MAX: usize = 64;
 /// Maximum number of addresses on a card.
 pub const ADDRS_MAX: usize = 8;
+/// Maximum number of host names on a card.
+pub const HOSTS_MAX: usize = 2;
 /// Maximum number of bytes of keys on a card.
 pub const CARD_KEYS_BYTES_MAX: usize = 512;
 /// Maximum length of the text of a ping or shout, bytes of UTF-8.
@@ -36,7 +39,7 @@ pub const EPOCH_MAX: u64 = 1 << 53;
 
 /// What this version of the program can do beyond version 0.1.0, as words on a node's card. A node closes a link on
 /// which an unknown frame arrives. So newer frames are only sent to nodes whose card has the word for them.
-pub const CAPABILITIES: [&str; 14] = [
+pub const CAPABILITIES: [&str; 15] = [
     STREAMS,
     FOLDERS,
     WITHDRAWALS,
@@ -51,9 +54,16 @@ pub const CAPABILITIES: [&str; 14] = [
     LASTING_MAIL,
     DELIVERIES,
     INVITATIONS,
+    DIRECTORY,
 ];
 /// The key of the tag that names a node's member list and its digest.
 pub const LIST_TAG: &str = "list";
+/// The key of the tags that name a host at which the node can be dialled, as `host:port`.
+pub const HOST_TAG: &str = "host";
+/// The key of the tag that says when the card was signed, in Unix seconds.
+pub const SIGNED_TAG: &str = "at";
+/// The node compares its directory with its neighbors.
+pub const DIRECTORY: &str = "directory";
 /// The node supports member lists.
 pub const MEMBERS: &str = "members";
 /// The node supports streams and everything built on them.
@@ -121,13 +131,40 @@ impl Card {
 
     /// The value of the tag `key=value`.
     pub fn tag(&self, key: &str) -> Option<&str> {
-        self.tags.split(' ').find_map(|tag| tag.strip_prefix(key)?.strip_prefix('='))
+        self.tags.split(' ').find_map(|tag| tag_value(tag, key))
+    }
+
+    /// The valid host names at which the node can be dialled, as `host:port`.
+    pub fn hosts(&self) -> impl Iterator<Item = &str> {
+        let hosts = self.tags.split(' ').filter_map(|tag| tag_value(tag, HOST_TAG));
+        hosts.take(HOSTS_MAX).filter(|host| is_host(host))
+    }
+
+    /// When the card was signed, in Unix milliseconds by the node's clock. For a card that does not say, this is the
+    /// time of the node's goodbye or start.
+    pub fn signed_ms(&self) -> u64 {
+        let signed_s = self.tag(SIGNED_TAG).and_then(|at| at.parse::<u64>().ok());
+        let signed_ms = signed_s.map(|at| at.saturating_mul(1000));
+        self.leaving_ms.or(signed_ms).unwrap_or(self.ver.epoch)
+    }
+
+    /// Whether two cards of one boot differ only in when they were signed.
+    pub fn says_the_same_as(&self, other: &Card) -> bool {
+        fn tags(card: &Card) -> impl Iterator<Item = &str> {
+            card.tags.split(' ').filter(|tag| tag_value(tag, SIGNED_TAG).is_none())
+        }
+        let resigned = Card { ver: self.ver, tags: self.tags.clone(), ..other.clone() };
+        *self == resigned && self.ver.epoch == other.ver.epoch && tags(self).eq(tags(other))
     }
 
     /// Whether the card's tags name this capability.
     pub fn speaks(&self, capability: &str) -> bool {
         self.tags.split(' ').any(|tag| tag == capability)
     }
+}
+
+fn tag_value<'a>(tag: &'a str, key: &str) -> Option<&'a str> {
+    tag.strip_prefix(key)?.strip_prefix('=')
 }
 
 /// Which end dialled a link.

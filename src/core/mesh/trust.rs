@@ -96,6 +96,7 @@ pub fn succeed(book: &mut AddressBook, old: &NodeId, new: &NodeId) -> bool {
 pub fn unpin(book: &mut AddressBook, id: &NodeId) {
     book.label_pins.retain(|_, pinned| pinned != id);
     book.addr_pins.retain(|_, pinned| pinned != id);
+    book.hosts.retain(|_, pinned| pinned != id);
     book.trusted.remove(id);
 }
 

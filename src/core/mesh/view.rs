@@ -27,6 +27,11 @@ pub enum NodeState {
 }
 
 impl NodeState {
+    /// Whether the node is alive or suspect.
+    pub fn is_online(self) -> bool {
+        matches!(self, NodeState::Alive | NodeState::Suspect)
+    }
+
     /// The state's name in tables and JSON.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -46,7 +51,8 @@ pub struct NodeView {
     pub id: NodeId,
     /// The node's state.
     pub state: NodeState,
-    /// Unix milliseconds of the node's last change of state.
+    /// Unix milliseconds of the node's last change of state. For an offline member, of the last contact; 0 if there
+    /// was none.
     pub since_ms: u64,
     /// The node's card; empty while the card is unknown. The texts on a card are hostile until they are escaped.
     pub card: Arc<Card>,
@@ -70,8 +76,11 @@ pub struct LinkView {
 pub struct View {
     /// The node whose view this is.
     pub me: NodeId,
-    /// All nodes known, the viewer included.
+    /// The nodes of the network, the viewer included. With a member list, these are all members, online or not.
     pub nodes: Vec<NodeView>,
+    /// The nodes that are remembered but not shown: removed members, of which only the name is kept, or without a
+    /// member list, nodes that the graph has forgotten.
+    pub former: Vec<NodeView>,
     /// Links between nodes that are alive or suspect.
     pub links: Vec<LinkView>,
     /// Unix milliseconds of the last change of nodes or links. Changed round trips do not count.
@@ -81,7 +90,8 @@ pub struct View {
 impl View {
     /// An empty view.
     pub fn nothing() -> View {
-        View { me: NodeId([0; 32]), nodes: Vec::new(), links: Vec::new(), changed_ms: 0 }
+        let (nodes, former, links) = Default::default();
+        View { me: NodeId([0; 32]), nodes, former, links, changed_ms: 0 }
     }
 
     /// With a member list, leaves out other nodes and replaces each label with the name on the list.
@@ -100,7 +110,17 @@ impl View {
 
     /// The node with this id.
     pub fn node(&self, id: &NodeId) -> Option<&NodeView> {
-        self.nodes.binary_search_by(|n| n.id.cmp(id)).ok().map(|i| &self.nodes[i])
+        by_id(&self.nodes, id)
+    }
+
+    /// The current or former node with this id.
+    pub fn device(&self, id: &NodeId) -> Option<&NodeView> {
+        self.node(id).or_else(|| by_id(&self.former, id))
+    }
+
+    /// The current or last label of a node; empty if it is unknown. The text is hostile until it is escaped.
+    pub fn label(&self, id: &NodeId) -> &str {
+        self.device(id).map_or("", |node| &node.card.label)
     }
 
     /// What a node's card says about the low-power mode.
@@ -119,14 +139,16 @@ impl View {
         at.ok().map(|at| &self.links[at])
     }
 
-    /// Finds a node by its id, or by a label that only one node has. The error explains to the user why no node was
-    /// found.
+    /// Finds a node by its id, or by a label that only one node has. Former nodes count if no current one has the
+    /// label. The error explains to the user why no node was found.
     pub fn find(&self, name: &str) -> Result<NodeId, String> {
         if let Ok(id) = name.parse() {
             return Ok(id);
         }
         let wanted = folded(name);
-        let mut alike = self.nodes.iter().filter(|node| folded(&node.card.label) == wanted);
+        let is_named = |node: &&NodeView| folded(&node.card.label) == wanted;
+        let is_current = self.nodes.iter().any(|node| is_named(&node));
+        let mut alike = if is_current { &self.nodes } else { &self.former }.iter().filter(is_named);
         match (alike.next(), alike.next()) {
             (Some(node), None) => Ok(node.id),
             (Some(_), Some(_)) => Err(format!("several nodes are called {name:?}: use the id")),
@@ -136,9 +158,9 @@ impl View {
 
     /// The name to show for a node: its label, or the short id if it has no label.
     pub fn name(&self, id: &NodeId) -> String {
-        match self.node(id) {
-            Some(node) if !node.card.label.is_empty() => node.card.label.to_string(),
-            _ => id.short(),
+        match self.label(id) {
+            "" => id.short(),
+            label => label.to_owned(),
         }
     }
 
@@ -154,6 +176,10 @@ impl View {
 
     /// Nodes that are alive or suspect, the viewer included.
     pub fn alive(&self) -> impl Iterator<Item = &NodeView> {
-        self.nodes.iter().filter(|n| matches!(n.state, NodeState::Alive | NodeState::Suspect))
+        self.nodes.iter().filter(|n| n.state.is_online())
     }
+}
+
+fn by_id<'a>(nodes: &'a [NodeView], id: &NodeId) -> Option<&'a NodeView> {
+    nodes.binary_search_by(|n| n.id.cmp(id)).ok().map(|i| &nodes[i])
 }

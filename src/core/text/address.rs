@@ -170,6 +170,12 @@ pub fn dialable(text: &str) -> Result<String, AddressError> {
     }
 }
 
+/// Whether a text is a host name with a port, as [`dialable`] writes it, and not a numeric address.
+pub fn is_host(text: &str) -> bool {
+    let is_numeric = text.parse::<SocketAddr>().is_ok() || text.contains('%');
+    !is_numeric && dialable(text).is_ok_and(|normal| normal == text)
+}
+
 /// Splits a list of addresses at commas, semicolons and blanks. The list may also end with such a separator.
 pub fn split(list: &str) -> impl Iterator<Item = &str> {
     let between = |c: char| c == ',' || c == ';' || is_blank(c);

@@ -253,9 +253,12 @@ impl Frame {
             // delay announcements, which have at most two records. The other messages of a comparison use the same
             // lane, so that they do not overtake the records.
             Frame::Gossip(Gossip::Records(records)) if records.len() > 2 => Lane::Bulk,
-            Frame::Gossip(Gossip::Versions { .. } | Gossip::Want(_) | Gossip::Evened(_)) => {
-                Lane::Bulk
-            }
+            Frame::Gossip(
+                Gossip::Versions { .. }
+                | Gossip::Want(_)
+                | Gossip::Evened(_)
+                | Gossip::Directory(_),
+            ) => Lane::Bulk,
             Frame::Gossip(_)
             | Frame::Pieces(_)
             | Frame::Packet(_)

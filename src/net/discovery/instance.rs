@@ -1,4 +1,5 @@
-//! The TXT record of an mDNS announcement: `v=1`, `id=<64 hex digits>`, `n=<32 hex digits>`.
+//! Reads mDNS announcements, and writes the public form of their TXT record: `v=1`, `id=<64 hex digits>`,
+//! `n=<32 hex digits>`.
 //!
 //! This module is pure and knows no socket. Any announcement may be forged.
 
@@ -7,6 +8,7 @@ use std::net::{IpAddr, SocketAddr, SocketAddrV6};
 use mdns_sd::{ResolvedService, ScopedIp, ServiceEvent};
 use sha2::{Digest, Sha256};
 
+use super::private::{self, DiscoveryKey};
 use crate::mesh::NodeId;
 use crate::mesh::peers::LanEvent;
 use crate::mesh::record::ADDRS_MAX;
@@ -33,11 +35,16 @@ pub(super) fn txt(id: NodeId, network: &str) -> [(&'static str, String); 3] {
 }
 
 /// Translates an event of the mDNS library for the peer registry of node `me`.
-pub(super) fn lan_event(event: ServiceEvent, me: NodeId, network: &str) -> Option<LanEvent> {
+pub(super) fn lan_event(
+    event: ServiceEvent,
+    me: NodeId,
+    network: &str,
+    key: Option<&DiscoveryKey>,
+) -> Option<LanEvent> {
     let sighting = match event {
         ServiceEvent::ServiceResolved(service) => {
             let name = service.get_fullname().to_owned();
-            match read(&service, network).filter(|(id, _)| *id != me) {
+            match read(&service, network, key).filter(|(id, _)| *id != me) {
                 Some((peer, addrs)) => LanEvent::Here { name, peer, addrs },
                 // Another node of this network may have had this name before, so the name is reported as gone.
                 None => LanEvent::Away { name },
@@ -56,15 +63,17 @@ pub(super) fn lan_event(event: ServiceEvent, me: NodeId, network: &str) -> Optio
 
 /// The announced node and its addresses, link-local ones last. `None` if the record is malformed or of
 /// another network.
-pub(super) fn read(service: &ResolvedService, network: &str) -> Option<(NodeId, Vec<SocketAddr>)> {
-    let text = |key| service.get_property_val_str(key);
-    if text("v") != Some(VERSION) || service.get_port() == 0 {
-        return None;
-    }
-    let id: NodeId = text("id")?.parse().ok()?;
-    if text("n") != Some(&tag(id, network)) {
-        return None;
-    }
+pub(super) fn read(
+    service: &ResolvedService,
+    network: &str,
+    key: Option<&DiscoveryKey>,
+) -> Option<(NodeId, Vec<SocketAddr>)> {
+    let text = |key: &str| service.get_property_val_str(key);
+    let id = match text("v").filter(|_| service.get_port() != 0)? {
+        VERSION => text("id")?.parse().ok().filter(|id| text("n") == Some(&tag(*id, network)))?,
+        private::VERSION => key?.read(text)?,
+        _ => return None,
+    };
     let mut addrs: Vec<SocketAddr> =
         service.get_addresses().iter().filter_map(|ip| addr(ip, service.get_port())).collect();
     addrs.sort_unstable_by_key(|addr| (is_link_local(addr), *addr));

@@ -5,7 +5,9 @@
 //! proves who answers there. The PeerRegistry keeps at most 64 announcements.
 
 mod instance;
+mod private;
 
+use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4, SocketAddrV6};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,9 +19,11 @@ use mdns_sd::{
 };
 use socket2::{Domain, Socket, Type};
 
+pub use self::private::DiscoveryKey;
 use crate::mesh::NodeId;
 use crate::mesh::peers::LanEvent;
 use crate::net::cadence::{self, Cadence};
+use crate::net::interfaces;
 
 /// The service type in DNS-SD.
 const SERVICE: &str = "_kith._tcp.local.";
@@ -34,6 +38,8 @@ const ANNOUNCED_IN: Duration = Duration::from_secs(5);
 /// Interval at which browsing starts over. The library reports each service only once per browse, and the PeerRegistry
 /// may have dropped some services since then.
 const BROWSE_EVERY: Duration = Duration::from_secs(120);
+/// How long one private announcement is used.
+const RENEW_EVERY: Duration = Duration::from_secs(3600);
 /// Maximum time for asking the library to shut down.
 const SHUTDOWN_PATIENCE: Duration = Duration::from_secs(10);
 /// Pause between two requests to shut down.
@@ -54,6 +60,10 @@ pub struct Announcement {
     pub port: u16,
     /// The addresses to announce.
     pub at: AnnouncedAddrs,
+    /// The key with which private announcements are read; none without a member list.
+    pub key: Option<DiscoveryKey>,
+    /// Whether this node's own announcement is private, which needs the key.
+    pub is_private: bool,
 }
 
 /// Which addresses a node announces.
@@ -89,7 +99,7 @@ pub enum DiscoveryError {
 }
 
 impl Announcement {
-    /// The announcement of a node at its `advertise` addresses, or at `listen` if there are none. DNS-SD has one port
+    /// The public announcement of a node at its `advertise` addresses, or at `listen` if there are none. DNS-SD has one port
     /// for all addresses, so only addresses with the port of the first address are announced.
     pub fn of(
         id: NodeId,
@@ -110,7 +120,7 @@ impl Announcement {
             None if listen.is_ipv4() => (listen.port(), AnnouncedAddrs::EveryV4),
             None => (listen.port(), AnnouncedAddrs::Every),
         };
-        Ok(Announcement { id, network: network.into(), port, at })
+        Ok(Announcement { id, network: network.into(), port, at, key: None, is_private: false })
     }
 }
 
@@ -121,8 +131,9 @@ pub struct Discovery {
     /// Receives the events of a new browse. This receiver replaces `seen` once the library has closed the old channel.
     next_browse: Option<Receiver<ServiceEvent>>,
     library_events: Receiver<DaemonEvent>,
-    me: NodeId,
-    network: String,
+    told: Announcement,
+    /// The addresses of this machine when a private announcement was made; none for a public one.
+    addresses: Option<BTreeSet<IpAddr>>,
     cadence: Cadence,
     /// Whether shutdown was requested while the library's queue was full.
     ending: Arc<AtomicBool>,
@@ -164,6 +175,8 @@ pub enum WatchEnd {
     Stopped,
     /// The library holds too many records. The caller should forget all LAN peers and start over.
     Overrun,
+    /// The private announcement is old, or this machine has moved. The caller should start over with a new one.
+    Outdated,
     /// The library does not react to the shutdown and goes on announcing.
     Stuck,
 }
@@ -200,17 +213,27 @@ impl Discovery {
         let loopback = vec![IfKind::LoopbackV4, IfKind::LoopbackV6];
         library.disable_interface(loopback).map_err(failed)?;
         let news = library.monitor().map_err(failed)?;
-        library.register(announcement(told).map_err(failed)?).map_err(failed)?;
+        let system = |error: std::io::Error| DiscoveryError::System(error.to_string());
+        let (service, addresses) = match told.key.as_ref().filter(|_| told.is_private) {
+            Some(key) => {
+                let addresses = interfaces::addresses().map_err(system)?;
+                let mut nonce = private::Nonce::default();
+                aws_lc_rs::rand::fill(&mut nonce)
+                    .map_err(|_| DiscoveryError::System("there are no random numbers".into()))?;
+                (private_announcement(told, key, &nonce, &addresses), Some(addresses))
+            }
+            None => (announcement(told), None),
+        };
+        library.register(service.map_err(failed)?).map_err(failed)?;
         let seen = library.browse(SERVICE).map_err(failed)?;
-        let (me, network) = (told.id, told.network.clone());
         Ok((
             Discovery {
                 library,
                 seen,
                 next_browse: None,
                 library_events: news,
-                me,
-                network,
+                told: told.clone(),
+                addresses,
                 cadence,
                 ending,
             },
@@ -244,7 +267,8 @@ impl Discovery {
             match self.seen.recv_timeout(wait) {
                 Ok(ServiceEvent::SearchStopped(_)) => return WatchEnd::Stopped,
                 Ok(event) => {
-                    if let Some(sighting) = instance::lan_event(event, self.me, &self.network) {
+                    let Announcement { id, network, key, .. } = &self.told;
+                    if let Some(sighting) = instance::lan_event(event, *id, network, key.as_ref()) {
                         tell(DiscoveryEvent::Lan(sighting));
                     }
                 }
@@ -258,6 +282,7 @@ impl Discovery {
             if self.ending.load(Ordering::Relaxed) {
                 return WatchEnd::Stopped;
             }
+            let mut moved = false;
             while let Ok(news) = self.library_events.try_recv() {
                 match news {
                     DaemonEvent::Announce(..) if !std::mem::replace(&mut announced, true) => {
@@ -266,12 +291,20 @@ impl Discovery {
                     DaemonEvent::NameChange(change) => {
                         tell(DiscoveryEvent::Renamed(change.new_name))
                     }
+                    // An address that this machine had before counts, too: another network may use the same one.
+                    DaemonEvent::IpAdd(ip) => {
+                        let is_new = self.addresses.as_ref().is_some_and(|all| !all.contains(&ip));
+                        moved |= is_new || announced || unheard;
+                    }
                     _ => {}
                 }
             }
             if !announced && !unheard && begun.elapsed() >= ANNOUNCED_IN {
                 unheard = true;
                 tell(DiscoveryEvent::NotAnnounced(port_conflict(PORT).map(|why| why.to_string())));
+            }
+            if self.addresses.is_some() && (moved || begun.elapsed() >= RENEW_EVERY) {
+                return WatchEnd::Outdated;
             }
             if looked.elapsed() >= CHECK_EVERY {
                 looked = Instant::now();
@@ -356,6 +389,25 @@ fn announcement(told: &Announcement) -> mdns_sd::Result<ServiceInfo> {
         AnnouncedAddrs::These(ips) => ips.iter().copied().map(IfKind::Addr).collect(),
     });
     Ok(info)
+}
+
+/// The private DNS-SD service of this node. Its addresses are fixed, so that it is not repeated in another network.
+fn private_announcement(
+    told: &Announcement,
+    key: &DiscoveryKey,
+    nonce: &private::Nonce,
+    addresses: &BTreeSet<IpAddr>,
+) -> mdns_sd::Result<ServiceInfo> {
+    let name = data_encoding::HEXLOWER.encode(&nonce[..6]);
+    let listens = |ip: &IpAddr| match &told.at {
+        AnnouncedAddrs::Every => true,
+        AnnouncedAddrs::EveryV4 => ip.is_ipv4(),
+        AnnouncedAddrs::These(ips) => ips.contains(ip),
+    };
+    let ips: Vec<IpAddr> =
+        addresses.iter().copied().filter(|ip| !ip.is_loopback() && listens(ip)).collect();
+    let host = format!("kith-{name}.local.");
+    ServiceInfo::new(SERVICE, &name, &host, &ips[..], told.port, &key.txt(told.id, nonce)[..])
 }
 
 #[cfg(test)]

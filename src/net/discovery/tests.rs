@@ -26,7 +26,7 @@ fn of_ours(name: &str, who: u8, ips: &[&str]) -> ServiceEvent {
 
 /// The resulting event for node 1 of the network `home`.
 fn sighting(event: ServiceEvent) -> Option<LanEvent> {
-    lan_event(event, id(1), "home")
+    lan_event(event, id(1), "home", None)
 }
 
 fn full(name: &str) -> String {
@@ -105,13 +105,13 @@ fn no_more_than_eight_addresses_and_those_of_an_interface_last() {
     let many: Vec<&str> =
         many.iter().map(String::as_str).chain(["fe80::1", "169.254.3.4"]).collect();
     let ServiceEvent::ServiceResolved(service) = of_ours("b", 2, &many) else { panic!() };
-    let (_, addrs) = read(&service, "home").expect("it is one of ours");
+    let (_, addrs) = read(&service, "home", None).expect("it is one of ours");
     assert_eq!((addrs.len(), addrs[0]), (8, addr("10.0.0.1:8100")));
     let ServiceEvent::ServiceResolved(service) = of_ours("b", 2, &["169.254.3.4", "fd00::2"])
     else {
         panic!()
     };
-    let (_, addrs) = read(&service, "home").expect("it is one of ours");
+    let (_, addrs) = read(&service, "home", None).expect("it is one of ours");
     assert_eq!(addrs, [addr("[fd00::2]:8100"), addr("169.254.3.4:8100")]);
 }
 
@@ -124,7 +124,7 @@ fn watch_of_nothing() -> (Discovery, DiscoveryGuard) {
     let seen = library.browse(SERVICE).expect("it has just begun");
     let ending = Arc::new(AtomicBool::new(false));
     let running = DiscoveryGuard { library: library.clone(), ending: ending.clone() };
-    let (me, network) = (id(1), "home".into());
+    let told = Announcement::of(id(1), "home", "[::]:8100".parse().unwrap(), &[]).unwrap();
     let cadence = Cadence::new(Clock::new(), false);
     (
         Discovery {
@@ -132,8 +132,8 @@ fn watch_of_nothing() -> (Discovery, DiscoveryGuard) {
             seen,
             next_browse: None,
             library_events: news,
-            me,
-            network,
+            told,
+            addresses: None,
             cadence,
             ending,
         },

@@ -51,14 +51,15 @@ pub(super) async fn dial(
     addr: SocketAddr,
     expect: Option<NodeId>,
     proxy: Option<&Proxy>,
+    answered: &(dyn Fn() + Sync),
 ) -> Result<Dialled, ConnectionEnd> {
     // The rare cases are boxed, so that their memory is not reserved in each handshake.
     match (proxy, addr) {
-        (Some(proxy), _) => Box::pin(dial_through(shared, proxy, addr, expect)).await,
+        (Some(proxy), _) => Box::pin(dial_through(shared, proxy, addr, expect, answered)).await,
         (None, SocketAddr::V6(addr)) if addr.ip().is_unicast_link_local() => {
-            Box::pin(dial_link_local(shared, addr, expect)).await
+            Box::pin(dial_link_local(shared, addr, expect, answered)).await
         }
-        (None, _) => dial_directly(shared, addr, expect).await,
+        (None, _) => dial_directly(shared, addr, expect, answered).await,
     }
 }
 
@@ -66,9 +67,11 @@ async fn dial_directly(
     shared: &LinkContext,
     addr: SocketAddr,
     expect: Option<NodeId>,
+    answered: &(dyn Fn() + Sync),
 ) -> Result<Dialled, ConnectionEnd> {
     let begun = Instant::now();
     let tcp = TcpStream::connect(addr).await.map_err(|e| dial_error(&e))?;
+    answered();
     let rtt_us = u32::try_from(begun.elapsed().as_micros()).unwrap_or(u32::MAX).max(1);
     let full = pin!(encrypt(shared, tcp, expect));
     let small = async || {
@@ -88,10 +91,12 @@ async fn dial_through(
     proxy: &Proxy,
     addr: SocketAddr,
     expect: Option<NodeId>,
+    answered: &(dyn Fn() + Sync),
 ) -> Result<Dialled, ConnectionEnd> {
     // No error of a proxy becomes `ConnectionEnd::Refused`, which would prove that the peer has stopped.
     let failed = |error| ConnectionEnd::Broken(format!("the proxy {proxy} {error}"));
     let tcp = proxy::connect(proxy, addr).await.map_err(failed)?;
+    answered();
     let (stream, local) = encrypt(shared, tcp, expect).await?;
     Ok(Dialled { stream, local, rtt_us: 0 })
 }
@@ -101,10 +106,12 @@ async fn dial_link_local(
     shared: &LinkContext,
     addr: SocketAddrV6,
     expect: Option<NodeId>,
+    answered: &(dyn Fn() + Sync),
 ) -> Result<Dialled, ConnectionEnd> {
     let zones = interfaces::link_local_zones().map_err(|e| dial_error(&e))?;
     let candidates = with_zones(addr, &zones).into_iter();
-    let dials = candidates.map(|addr| Box::pin(dial_directly(shared, addr.into(), expect)));
+    let dials =
+        candidates.map(|addr| Box::pin(dial_directly(shared, addr.into(), expect, answered)));
     select_ok(dials).await.map(|(dialled, _)| dialled)
 }
 

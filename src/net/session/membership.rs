@@ -134,7 +134,7 @@ impl Sponsor {
         proxy: Option<&Proxy>,
         check: Redemption,
     ) -> Result<Sponsor, RedeemError> {
-        let stream = dial(shared, addr, None, proxy).await?.stream;
+        let stream = dial(shared, addr, None, proxy, &|| ()).await?.stream;
         let broken = |error: crate::net::tls::TlsError| ConnectionEnd::Broken(error.to_string());
         let (peer, _) = stream.peer_id().map_err(broken)?;
         let bound = stream.exporter().map_err(broken)?;

@@ -13,6 +13,7 @@ fn id(n: u8) -> NodeId {
 fn sample(nodes: u8) -> AddressBook {
     let addr = |n: u8| SocketAddr::from(([10, 0, 0, n], 9000));
     AddressBook {
+        hosts: (0..nodes.min(1)).map(|n| ("home.example:8100".into(), id(n))).collect(),
         epoch: 1_800_000_000_000,
         entries: (0..nodes)
             .map(|n| {

@@ -6,6 +6,7 @@ use super::super::facts::{DaemonAnswer, DaemonFacts, Facts, PathState};
 use super::{failed, few, ok, warning};
 use crate::api::folders::Folder;
 use crate::api::shapes::Peer;
+use crate::cli::table::ago;
 use crate::text::program::KITH;
 
 pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
@@ -21,7 +22,7 @@ pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
             ));
             version(&facts.program, &status.version, out);
             health(answers, out);
-            peers(answers, out);
+            peers(answers, facts.now_ms, out);
         }
     }
 }
@@ -94,14 +95,17 @@ fn health(answers: &DaemonFacts, out: &mut Vec<Check>) {
     );
 }
 
-fn peers(answers: &DaemonFacts, out: &mut Vec<Check>) {
+fn peers(answers: &DaemonFacts, now_ms: u64, out: &mut Vec<Check>) {
     let status = &answers.status;
     let said = |peer: &&Peer| {
         let problem = peer.problem.as_ref();
         // Does not repeat problems that the status already lists.
         problem.is_some_and(|problem| !status.problems.iter().any(|said| said.contains(problem)))
     };
-    let troubled: Vec<&Peer> = answers.peers.peers.iter().filter(said).collect();
+    let offline: Vec<&Peer> = answers.members().filter(|peer| !peer.is_online()).collect();
+    let troubled = answers.peers.peers.iter().filter(said);
+    // Dials to a device that is off fail, so they are no problem of their own.
+    let troubled: Vec<&Peer> = troubled.filter(|peer| !offline.contains(peer)).collect();
     // A node that was just linked may still be missing in the graph, so the larger of the two numbers counts.
     let there = match status.nodes_alive.saturating_sub(1).max(status.links) {
         0 => None,
@@ -109,6 +113,7 @@ fn peers(answers: &DaemonFacts, out: &mut Vec<Check>) {
         others => Some(format!("{others} other nodes")),
     };
     out.push(match (there, status.links) {
+        (None, 0) if !offline.is_empty() => warning("peers", "no other device is online", ""),
         (None, 0) => ok("peers", format!("no peers yet; {KITH} invite adds a device")),
         (Some(there), 0) => warning(
             "peers",
@@ -119,6 +124,7 @@ fn peers(answers: &DaemonFacts, out: &mut Vec<Check>) {
             ok("peers", format!("{}, {links} connected directly", there.unwrap_or_default()))
         }
     });
+    offline_members(&offline, status.links == 0, now_ms, out);
     let indirect: Vec<&Peer> =
         answers.peers.peers.iter().filter(|peer| peer.indirect.is_some()).collect();
     if !indirect.is_empty() {
@@ -156,4 +162,31 @@ fn peers(answers: &DaemonFacts, out: &mut Vec<Check>) {
         },
         out,
     );
+}
+
+/// Lists the offline members. A device that is off looks like one that cannot be reached, so the remedy is for both.
+fn offline_members(offline: &[&Peer], alone: bool, now_ms: u64, out: &mut Vec<Check>) {
+    if offline.is_empty() {
+        return;
+    }
+    let report = |what: String| if alone { warning("peers", what, "") } else { ok("peers", what) };
+    let describe = |peer: &&Peer| {
+        let seen = match peer.since_ms {
+            0 => "never seen".to_owned(),
+            since_ms => format!("last seen {} ago", ago(since_ms, now_ms)),
+        };
+        let why = peer.problem.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
+        report(format!("{} is offline, {seen}{why}", peer.label))
+    };
+    few(offline, describe, |more| report(format!("{more} more devices are offline")), out);
+    let remedy = format!(
+        "run {KITH} connect ADDRESS with the current address or host name of that device. If a home's address \
+         changes often, give it a dynamic DNS name, and set network.controller.listen.advertise to NAME:PORT there"
+    );
+    out.push(match alone {
+        true => {
+            warning("peers", "an offline device that is switched on has probably moved", remedy)
+        }
+        false => ok("peers", format!("if an offline device is switched on, {remedy}")),
+    });
 }

@@ -8,6 +8,7 @@ use super::super::facts::{
 use super::super::{Check, Outcome};
 use super::{TOLD_MAX, failed, ok, warning};
 use crate::api::shapes::{NatWord, PortProblem, Router};
+use crate::settings::Switch;
 
 pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
     port(facts, out);
@@ -88,7 +89,7 @@ fn is_in_the_way(there: SocketAddr, wanted: SocketAddr) -> bool {
 
 fn reach(facts: &Facts, out: &mut Vec<Check>) {
     let values = &facts.values;
-    if only_here(facts) && values.advertise.is_empty() {
+    if only_here(facts) && values.advertise.all().is_empty() {
         out.push(warning(
             "reach",
             format!(
@@ -99,28 +100,26 @@ fn reach(facts: &Facts, out: &mut Vec<Check>) {
         ));
         return;
     }
-    let useless = |addr: &&SocketAddr| addr.ip().is_loopback() || addr.ip().is_unspecified();
-    if let Some(addr) = values.advertise.iter().find(useless) {
+    let useless = |addr: &SocketAddr| addr.ip().is_loopback() || addr.ip().is_unspecified();
+    if let Some(addr) = values.advertise.addrs().into_iter().find(useless) {
         let what = format!("the advertised address {addr} does not reach this node");
         out.push(failed("reach", what, "correct network.controller.listen.advertise"));
         return;
     }
     if let DaemonAnswer::Answers(answers) = &facts.daemon
         && let Some(router) = &answers.status.router
+        && values.advertise.all().is_empty()
     {
         let port = answers.status.listen.first().map_or(values.listen.port(), SocketAddr::port);
         out.push(router_port(router, answers.status.nat, port));
         return;
     }
-    out.push(match values.advertise.as_slice() {
+    out.push(match values.advertise.all() {
         [] if values.listen.ip().is_unspecified() => {
             ok("reach", "on all of this machine's addresses, unless a firewall blocks them")
         }
         [] => ok("reach", format!("on {} only", values.listen.ip())),
-        told => {
-            let told: Vec<String> = told.iter().map(ToString::to_string).collect();
-            ok("reach", format!("the advertised address is {}", told.join(", ")))
-        }
+        told => ok("reach", format!("the advertised address is {}", told.join(", "))),
     });
 }
 
@@ -212,6 +211,11 @@ fn proxy(facts: &Facts, out: &mut Vec<Check>) {
 }
 
 fn seeds(facts: &Facts, out: &mut Vec<Check>) {
+    if matches!(&facts.daemon, DaemonAnswer::Answers(answers) if answers.members().any(|peer| peer.addr.is_some()))
+    {
+        // The seeds are the former addresses of an inviter.
+        return out.push(ok("seeds", "not needed: this node knows the addresses of its members"));
+    }
     let proxied = facts.seeds.iter().filter(|seed| seed.end == DialResult::Proxied).count();
     let was_dialled =
         |seed: &&SeedResult| !matches!(seed.end, DialResult::Myself | DialResult::Proxied);
@@ -225,7 +229,7 @@ fn seeds(facts: &Facts, out: &mut Vec<Check>) {
         }
     }
     if tried.is_empty() {
-        let waits = if facts.values.mdns { ", and searches the local network" } else { "" };
+        let waits = if uses_mdns(facts) { ", and searches the local network" } else { "" };
         out.push(ok(
             "seeds",
             format!("no seed addresses: this node waits for incoming connections{waits}"),
@@ -273,8 +277,17 @@ fn ipv6(facts: &Facts, out: &mut Vec<Check>) {
     });
 }
 
+fn uses_mdns(facts: &Facts) -> bool {
+    let is_listed =
+        matches!(&facts.daemon, DaemonAnswer::Answers(answers) if answers.has_member_list);
+    match facts.values.mdns {
+        Switch::Auto => is_listed && !only_here(facts),
+        Switch::Set(on) => on,
+    }
+}
+
 fn mdns(facts: &Facts, out: &mut Vec<Check>) {
-    if !facts.values.mdns {
+    if !uses_mdns(facts) {
         out.push(ok("mDNS", "off: nodes are found only by address (network.discovery.mdns)"));
         return;
     }

@@ -73,7 +73,8 @@ pub(super) struct MailMembers {
 
 impl MailMembers {
     pub fn new(me: NodeId) -> MailMembers {
-        let view = View { me, nodes: Vec::new(), links: Vec::new(), changed_ms: 0 };
+        let view =
+            View { me, nodes: Vec::new(), former: Vec::new(), links: Vec::new(), changed_ms: 0 };
         MailMembers { me, all: BTreeMap::new(), full: true, view: Arc::new(view) }
     }
 

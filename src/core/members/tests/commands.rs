@@ -61,6 +61,7 @@ fn a_returning_member_does_not_take_a_lost_admins_word_or_that_of_its_accomplice
     w.isolate(0);
     w.command(1, remove_with_code(0, None)).unwrap();
     w.command(0, add(9)).unwrap();
+    w.tell(3, Event::Handshake { peer: id(2), under_way: true });
     w.link(0, 3);
     w.tell(3, Event::Compared(id(9)));
     w.run(5);
@@ -75,9 +76,11 @@ fn peers_wait_only_until_another_member_confirms_or_the_time_is_over() {
     let mut w = World::new(3, 1);
     w.crash(2);
     w.run(60);
+    w.tell(2, Event::Handshake { peer: id(1), under_way: true });
     w.link(2, 0);
+    w.run(HOLD_MAX.as_secs() - 1);
     assert!(!w.serves(2, 0), "the time counts from the first link");
-    w.run(HOLD_MAX.as_secs());
+    w.run(1);
     assert!(w.serves(2, 0));
     w.crash(2);
     w.link_all();
@@ -87,6 +90,25 @@ fn peers_wait_only_until_another_member_confirms_or_the_time_is_over() {
     pair.crash(1);
     pair.link_all();
     assert!(pair.serves(1, 0), "nobody else could confirm");
+}
+
+#[test]
+fn nobody_waits_for_a_member_that_is_off_or_whose_handshake_has_failed() {
+    let mut w = World::new(3, 1);
+    w.crash(1);
+    w.crash(2);
+    w.link(2, 0);
+    assert!(!w.serves(2, 0), "the other member has a moment to answer");
+    w.run(1);
+    assert!(w.serves(2, 0));
+
+    w.crash(2);
+    w.tell(2, Event::Handshake { peer: id(1), under_way: true });
+    w.link(2, 0);
+    w.run(2);
+    assert!(!w.serves(2, 0));
+    w.tell(2, Event::Handshake { peer: id(1), under_way: false });
+    assert!(w.serves(2, 0));
 }
 
 #[test]

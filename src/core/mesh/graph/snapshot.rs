@@ -24,7 +24,8 @@ impl Graph {
         let mut links: Vec<LinkView> =
             ends.filter_map(|(id, entry)| shown(id, entry, at(&entry.peer)?)).collect();
         links.sort_unstable_by_key(|l| (l.from, l.to));
-        View { me: self.me, nodes, links, changed_ms: self.unix_ms(self.changed_at) }
+        let changed_ms = self.unix_ms(self.changed_at);
+        View { me: self.me, nodes, former: Vec::new(), links, changed_ms }
     }
 
     /// The live peers that a node has confirmed links with, each with the link's round trip in microseconds (0 if it

@@ -14,6 +14,8 @@ use crate::mesh::record::ADDRS_MAX;
 const PROVEN_MAX: usize = 2;
 /// Maximum number of addresses that are kept because a dial to them succeeded.
 const WORKED_MAX: usize = 4;
+/// Maximum number of addresses that are kept from lookups of host names.
+const RESOLVED_MAX: usize = 4;
 /// If a peer answers at an address of another node, the peer is dialled there, but at most once in this time.
 const FOUND_EVERY: Duration = Duration::from_secs(10);
 
@@ -37,6 +39,8 @@ pub(super) struct PeerAddresses {
     worked: Vec<SocketAddr>,
     /// The addresses on the peer's card, in the order of the card.
     told: Vec<SocketAddr>,
+    /// The addresses that the peer's host names have led to lately, newest first.
+    resolved: Vec<SocketAddr>,
     /// The IP address from which the peer last dialled us. The port is left out, because the peer does not listen on
     /// it.
     seen: Option<IpAddr>,
@@ -84,6 +88,22 @@ impl PeerAddresses {
         true
     }
 
+    /// Stores the addresses of one of the peer's host names, and returns those that are new.
+    pub(super) fn resolved(&mut self, addrs: Vec<SocketAddr>) -> Vec<SocketAddr> {
+        let known = self.to_dial();
+        let new = addrs.iter().copied().filter(|addr| !known.contains(addr)).collect();
+        self.resolved.retain(|addr| !addrs.contains(addr));
+        self.resolved.splice(0..0, addrs);
+        self.resolved.truncate(RESOLVED_MAX);
+        new
+    }
+
+    /// Whether the peer can probably be dialled from other networks.
+    pub(super) fn is_public(&self) -> bool {
+        let mut all = self.proven.iter().chain(&self.told).chain(&self.worked);
+        !self.resolved.is_empty() || all.any(|addr| is_public(addr.ip()))
+    }
+
     /// Records that a dial to this address made a link.
     pub(super) fn dialled(&mut self, addr: SocketAddr) {
         self.prefer(addr);
@@ -127,7 +147,7 @@ impl PeerAddresses {
     /// forwards that port.
     pub(super) fn list(&self) -> Vec<SocketAddr> {
         let mut list: Vec<SocketAddr> = Vec::new();
-        for addr in self.proven.iter().chain(&self.told).chain(&self.worked) {
+        for addr in self.proven.iter().chain(&self.resolved).chain(&self.told).chain(&self.worked) {
             if is_dialable(addr) && !list.iter().any(|listed| is_same(listed, addr)) {
                 list.push(*addr);
             }

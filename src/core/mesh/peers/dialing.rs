@@ -63,8 +63,7 @@ impl Peers {
             }
         }
         let (young, partial) = (self.status.is_young(now), self.status.partial);
-        let is_alive =
-            |node: &NodeChange| matches!(node.state, NodeState::Alive | NodeState::Suspect);
+        let is_alive = |node: &NodeChange| node.state.is_online();
         for node in nodes.iter().filter(|node| is_alive(node)) {
             if self.known.take_sought(&node.id)
                 && self.known.get_or_add(now, node.id, &self.policy, partial).is_some()
@@ -119,7 +118,7 @@ impl Peers {
             }
             if node.state == NodeState::Left {
                 peer.left = true;
-                if !peer.awaited {
+                if !peer.awaited && self.access.roster.is_none() {
                     peer.dials.next = None;
                 }
             }
@@ -148,20 +147,26 @@ impl Peers {
     }
 
     /// Dials a node at once because a service needs a link with it. The node is not dialled if a person closed the
-    /// link, the node said goodbye, or one end refused the other.
+    /// link, one end refused the other, or the node said goodbye and is not a member.
     pub(super) fn need_link(&mut self, now: Time, id: NodeId, mut addrs: Vec<SocketAddr>) {
         addrs.retain(is_dialable);
         if id == self.home.me {
             return;
         }
-        if addrs.is_empty() && self.known.get(&id).is_none() {
+        let dormant = self.absent.card(&id).cloned();
+        if addrs.is_empty() && dormant.is_none() && self.known.get(&id).is_none() {
             return self.known.seek(id);
         }
         let partial = self.status.partial;
         let Some(peer) = self.known.get_or_add(now, id, &self.policy, partial) else { return };
+        if let Some(card) = dormant {
+            peer.dormant = true;
+            peer.learn(&card);
+        }
         peer.addrs.suggest(&addrs);
         peer.demand.request(now, peer.up().is_some());
-        if peer.may_be_dialled() && !peer.dials.rebuffed {
+        let has_gone = peer.left && self.access.roster.is_none();
+        if peer.is_idle() && !peer.held && !has_gone && !peer.dials.rebuffed {
             peer.dials.next = Some(now);
         }
     }
@@ -210,15 +215,20 @@ impl Peers {
             self.public.forget();
             self.forget_answers();
             if self.known.links() == 0 {
-                for (_, peer) in self.known.iter_mut() {
-                    peer.dials.backoff.shorten(self.policy.peers.delay);
-                }
-                self.seeds.network_changed(now);
-                self.status.network_changed();
-                self.wake_everyone(now);
+                self.network_changed(now);
             }
         }
         self.update_local_addrs(None, out);
+    }
+
+    /// Dials all known nodes, with short waits between the dials.
+    pub(super) fn network_changed(&mut self, now: Time) {
+        for (_, peer) in self.known.iter_mut() {
+            peer.dials.backoff.shorten(self.policy.peers.delay);
+        }
+        self.seeds.network_changed(now);
+        self.status.network_changed(now);
+        self.wake_everyone(now);
     }
 
     /// Moves planned dials to now. Called when other nodes can probably be reached again: this node has its first link
@@ -249,6 +259,7 @@ impl Peers {
                 && !self.access.is_removed(id)
                 && !peer.held
                 && !peer.left
+                && !peer.dormant
                 && peer.addrs.first().is_some()
             {
                 let planned = peer.dials.next.filter(|_| !peer.dials.rebuffed);
@@ -382,11 +393,12 @@ impl Peers {
     pub(super) fn retry_later(&mut self, now: Time, id: NodeId, at_least: Duration) {
         let pinned = self.book.trusted.contains(&id) || self.seeds.contains(&id);
         let persists = self.persists(now, &id);
+        let has_gone = self.known.get(&id).is_some_and(|peer| self.has_gone(peer));
         let Some(peer) = self.known.get_mut(&id) else { return };
         let backoff = &mut peer.dials.backoff;
         let urgent = pinned || peer.awaited;
         let next = now + backoff.next_for_node(&self.policy, urgent, at_least, &mut self.rng);
-        let dial = persists && !peer.held && (!peer.left || peer.awaited) && !self.status.leaving;
+        let dial = persists && !peer.held && (!has_gone || peer.awaited) && !self.status.leaving;
         peer.dials.next = dial.then_some(next);
         peer.dials.rests_until = peer.dials.rests_until.max(Some(next));
     }
@@ -476,12 +488,17 @@ impl Peers {
                 && let Some(peer) = self.known.get_mut(&id)
             {
                 peer.dials.next = peer.addrs.next_allowed_at();
+                if self.has_host(&id) {
+                    // The name may have no address at the moment.
+                    self.retry_later(now, id, self.policy.peers.delay);
+                }
             }
         }
     }
 
     /// Dials this peer now. Returns false if the peer has no address to dial.
     pub(super) fn dial_peer(&mut self, now: Time, id: NodeId, out: &mut Vec<Effect>) -> bool {
+        self.look_up_hosts(now, id, out);
         let Some(peer) = self.known.get_mut(&id) else { return false };
         let race = DialRace::over(peer.addrs.to_dial());
         if race.is_over() {
@@ -543,9 +560,16 @@ impl Peers {
 
     /// Plans a dial to a random lost peer if this node is one of the [`HEALERS`] in its part of the network. Every
     /// minute, other nodes take this role.
-    pub(super) fn heal(&mut self, now: Time) {
+    pub(super) fn heal(&mut self, now: Time, out: &mut Vec<Effect>) {
+        if !self.status.heals(now, self.policy.low_power) {
+            return;
+        }
+        let alone = self.known.links() == 0;
+        if alone {
+            self.dial_dormant(now, out);
+        }
         // In a partial mesh, the core `Topology` advises which lost node to dial.
-        if !self.status.heals(now, self.policy.low_power) || self.status.partial {
+        if self.status.partial {
             return;
         }
         let minute = self.known.calendar.unix_ms(now) / 60_000;
@@ -558,16 +582,18 @@ impl Peers {
         if alive.filter(|(id, _)| rank(id) < mine).take(HEALERS).count() >= HEALERS {
             return;
         }
-        let mut lost: Vec<_> = self.known.iter_mut().collect();
+        let mut lost: Vec<_> = self.known.iter().collect();
         lost.retain(|(id, peer)| {
             !peer.alive
                 && !peer.dials.rebuffed
-                && peer.may_be_dialled()
+                && peer.is_idle()
+                && !peer.held
+                && self.may_heal(now, peer, alone)
                 && !peer.addrs.to_dial().is_empty()
                 && trust::admit(&self.access, &self.book, id, &peer.label).is_ok()
         });
-        let pick = self.rng.index(lost.len());
-        if let Some((_, peer)) = lost.get_mut(pick) {
+        let pick = lost.get(self.rng.index(lost.len())).map(|(id, _)| **id);
+        if let Some(peer) = pick.and_then(|id| self.known.get_mut(&id)) {
             peer.dials.next = Some(now);
         }
     }

@@ -17,6 +17,7 @@ use crate::mesh::graph::NodeChange;
 use crate::mesh::neighbor_selection::LinkAdvice;
 use crate::mesh::proxy::Proxy;
 use crate::mesh::record::{Direction, Record};
+use crate::mesh::view::NodeView;
 use crate::mesh::{ConnId, NodeId};
 use crate::wire::bounded::Text;
 
@@ -162,6 +163,15 @@ pub enum Event {
     },
     /// The states or cards of these nodes have changed in the graph.
     Graph(Vec<NodeChange>),
+    /// The members that are offline, the latest contact first.
+    Absent(Vec<NodeView>),
+    /// A person has connected to a peer by a host name.
+    AnsweredAt {
+        /// The peer.
+        peer: NodeId,
+        /// The name, as `host:port`.
+        host: String,
+    },
     /// The failure detector has given up a linked peer.
     Silent {
         /// The peer.

@@ -20,7 +20,11 @@ impl Peers {
             return;
         }
         self.status.contact_checked = true;
-        if self.status.leaving || self.seeds.has_nobody_to_join() || self.seeds.any_refused() {
+        if self.status.leaving
+            || self.knows_members()
+            || self.seeds.has_nobody_to_join()
+            || self.seeds.any_refused()
+        {
             return;
         }
         let pending = self.seeds.unsolved().filter(|(.., problem)| problem.is_none());

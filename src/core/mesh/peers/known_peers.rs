@@ -49,6 +49,8 @@ pub(super) struct KnownPeer {
     /// The peer's card says that the peer supports streams.
     pub(super) streams: bool,
     pub(super) addrs: PeerAddresses,
+    /// The host names on the peer's card.
+    pub(super) hosts: Vec<String>,
     pub(super) link: LinkState,
     /// When the link last came up or went down.
     pub(super) since: Time,
@@ -60,6 +62,8 @@ pub(super) struct KnownPeer {
     pub(super) left: bool,
     /// The peer is dialled although it said goodbye, because it may be unable to dial this node when it comes back.
     pub(super) awaited: bool,
+    /// The peer is one of many offline members, and is not dialled regularly.
+    pub(super) dormant: bool,
     /// A person closed the link, so the link stays closed.
     pub(super) held: bool,
     /// The reason with which the peer closed the last link.
@@ -240,6 +244,7 @@ impl KnownPeer {
             epoch: 0,
             streams: false,
             addrs: PeerAddresses::default(),
+            hosts: Vec::new(),
             link: LinkState::Down,
             since: now,
             dials: RedialPlan {
@@ -253,6 +258,7 @@ impl KnownPeer {
             alive: false,
             left: false,
             awaited: false,
+            dormant: false,
             held: false,
             turned_away: None,
             problem: None,
@@ -262,7 +268,11 @@ impl KnownPeer {
 
     /// Records what the peer's card says, and returns whether the addresses changed.
     pub(super) fn learn(&mut self, card: &Card) -> bool {
-        let moved = self.addrs.learn(&card.addrs);
+        let renamed = card.hosts().ne(&self.hosts);
+        if renamed {
+            self.hosts = card.hosts().map(str::to_owned).collect();
+        }
+        let moved = self.addrs.learn(&card.addrs) || renamed;
         self.epoch = self.epoch.max(card.ver.epoch);
         self.streams = card.speaks(STREAMS);
         if !card.label.is_empty() {

@@ -233,7 +233,7 @@ impl Peers {
         peer.dials.next = None;
         peer.dials.rebuffed = false;
         peer.dials.backoff.succeed();
-        peer.addrs.learn(&card.addrs);
+        peer.learn(card);
         let met = self.meetings.made(conn);
         match dir {
             _ if met => {}

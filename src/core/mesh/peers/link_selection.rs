@@ -49,11 +49,12 @@ impl Peers {
         incoming < self.policy.incoming.links_max && links + reserved < self.links_max() && !crowded
     }
 
-    /// Whether dials to a peer are repeated until a link is up: always in a full mesh, but in a partial mesh only if
-    /// the peer is pinned or a service needs it. Seeds are dialled by their addresses in any case.
+    /// Whether dials to a peer are repeated until a link is up: always in a full mesh, but in a partial mesh or for a
+    /// dormant member only if the peer is pinned or a service needs it. Seeds are dialled by their addresses in any case.
     pub(super) fn persists(&self, now: Time, id: &NodeId) -> bool {
         let needed = || self.known.get(id).is_some_and(|peer| peer.demand.is_needed(now));
-        !self.status.partial || needed() || self.book.trusted.contains(id)
+        let dormant = self.known.get(id).is_some_and(|peer| peer.dormant && !peer.alive);
+        !self.status.partial && !dormant || needed() || self.book.trusted.contains(id)
     }
 
     /// Follows Topology's advice on which links to make and which to give up.

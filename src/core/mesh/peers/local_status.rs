@@ -36,6 +36,8 @@ pub(super) struct LocalStatus {
     pub(super) roomy: Vec<Record>,
     turned_partial: Option<Time>,
     woken: Option<Time>,
+    /// When this machine last got a new address or woke up.
+    moved: Option<Time>,
     next_heal: Time,
 }
 
@@ -51,6 +53,7 @@ impl LocalStatus {
             roomy: Vec::new(),
             turned_partial: None,
             woken: None,
+            moved: None,
             next_heal: Time::from_ms(2000),
         }
     }
@@ -81,8 +84,14 @@ impl LocalStatus {
     }
 
     /// Allows all known nodes to be dialled at once, because this machine has another address.
-    pub(super) fn network_changed(&mut self) {
+    pub(super) fn network_changed(&mut self, now: Time) {
         self.woken = None;
+        self.moved = Some(now);
+    }
+
+    /// Whether this machine has got a new address or woken up since this time.
+    pub(super) fn has_moved_since(&self, since: Time) -> bool {
+        self.moved.is_some_and(|at| at >= since)
     }
 
     /// When to dial a lost peer next.

@@ -5,6 +5,7 @@
 //! [`ready`](crate::wire). The accepting end decides when `ready` has arrived. If both ends decided at the same time,
 //! and one node had dialled twice, each end could close the connection that the other end keeps.
 
+mod absent;
 mod addresses;
 mod admission;
 mod backoff;
@@ -15,6 +16,7 @@ mod dialing;
 mod duplicate_identity;
 mod events;
 mod first_contact;
+mod host_names;
 mod known_peers;
 mod lan;
 mod link_demand;
@@ -47,6 +49,7 @@ use super::neighbor_selection::MeshMode;
 use super::seeded_rng::SeededRng;
 use super::{ClockReading, ConnId, Core, Time};
 
+use absent::AbsentMembers;
 use addresses::PeerAddresses;
 use carried::CarriedLinks;
 use connections::Connections;
@@ -55,6 +58,7 @@ use duplicate_identity::DuplicateIdentity;
 pub use events::{
     CloseReason, Command, ConnectionEnd, DialError, Effect, Event, LinkDownReason, LocalNode,
 };
+use host_names::Lookups;
 use known_peers::{KnownPeers, LinkState};
 use lan::LanPeers;
 pub use lan::{LanEvent, NEAR_MAX};
@@ -83,6 +87,8 @@ pub struct Peers {
     rng: SeededRng,
     status: LocalStatus,
     known: KnownPeers,
+    absent: AbsentMembers,
+    lookups: Lookups,
     conns: Connections,
     carried: CarriedLinks,
     meetings: Meetings,
@@ -122,6 +128,8 @@ impl Peers {
             access: Arc::new(Access::new(&policy.rules, &book, None, Hold::Nobody)),
             status: LocalStatus::new(partial),
             known,
+            absent: AbsentMembers::default(),
+            lookups: Lookups::default(),
             conns,
             carried: CarriedLinks::default(),
             meetings: Meetings::default(),
@@ -236,6 +244,8 @@ impl Core for Peers {
                 }
             }
             Event::Graph(nodes) => self.graph_changed(now, &nodes, out),
+            Event::Absent(members) => self.absent_changed(now, members),
+            Event::AnsweredAt { peer, host } => self.remember_host(peer, host, out),
             Event::Silent { peer, silent, vouched } => {
                 self.silent(now, peer, silent, vouched, out);
             }
@@ -259,6 +269,7 @@ impl Core for Peers {
             Event::Command(command) => self.command(now, command, out),
             Event::Interfaces(addrs) => self.interfaces_changed(now, addrs, out),
             Event::LookedUp { name, found } => {
+                self.host_looked_up(now, &name, &found);
                 let longest = self.policy.peers.delay_max;
                 self.seeds.names.looked_up(now, &name, found, longest, &mut self.rng, out);
                 self.follow_seed_names(now);
@@ -285,6 +296,7 @@ impl Core for Peers {
                 self.status.leaving = true;
                 if forget {
                     self.book.entries.clear();
+                    self.book.hosts.clear();
                     self.book.forwarded_port = None;
                 }
                 for (id, entry) in &mut self.book.entries {
@@ -307,7 +319,11 @@ impl Core for Peers {
     }
 
     fn read_clock(&mut self, now: Time, reading: ClockReading) {
-        self.known.calendar.read(now, reading);
+        if self.known.calendar.read(now, reading).slept {
+            // The waits between dials have stood still, and the machine may be in another place.
+            self.network_changed(now);
+            self.due = Some(now);
+        }
     }
 
     fn wake(&mut self, now: Time, out: &mut Vec<Effect>) {
@@ -315,7 +331,7 @@ impl Core for Peers {
         self.end_broken_links(now, out);
         self.duplicate.expire(now, out);
         self.refusals.expire(now);
-        self.heal(now);
+        self.heal(now, out);
         self.report_no_contact(now, out);
         self.begin_due(now, out);
         self.due = self.next_due();

@@ -34,6 +34,13 @@ impl DialRace {
         DialRace { under_way: Vec::new(), untried, next_at: Time(0) }
     }
 
+    /// Adds addresses that are dialled next, the first of them now.
+    pub(super) fn add(&mut self, now: Time, addrs: Vec<SocketAddr>) {
+        self.untried.retain(|addr| !addrs.contains(addr));
+        addrs.into_iter().rev().for_each(|addr| self.untried.push_front(addr));
+        self.next_at = now;
+    }
+
     /// The oldest dial under way.
     pub(super) fn dialing(&self) -> Option<ConnId> {
         self.under_way.first().copied()

@@ -84,17 +84,18 @@ impl Peers {
         let empty = PeerRow::empty(unix_ms(Time(0)));
         let mut rows: Vec<PeerRow> =
             self.known.iter().map(|(id, peer)| self.row(*id, peer)).collect();
-        rows.retain(|row| row.banned || !row.id.is_some_and(|id| self.access.is_removed(&id)));
-        rows.extend(self.seeds.unsolved().map(|(addr, dialing, problem)| PeerRow {
-            link: if dialing { LinkPhase::Connecting } else { LinkPhase::Down },
-            addr: Some(addr),
-            problem: problem.cloned(),
-            ..empty.clone()
-        }));
-        rows.extend(self.seeds.names.missing().map(|(name, problem)| PeerRow {
-            label: name.to_owned(),
-            problem: problem.cloned(),
-            ..empty.clone()
+        rows.retain(|row| row.banned || row.id.is_none_or(|id| self.is_shown(&id)));
+        let seeds_count = !self.knows_members();
+        rows.extend(self.seeds.unsolved().filter(|_| seeds_count).map(
+            |(addr, dialing, problem)| PeerRow {
+                link: if dialing { LinkPhase::Connecting } else { LinkPhase::Down },
+                addr: Some(addr),
+                problem: problem.cloned(),
+                ..empty.clone()
+            },
+        ));
+        rows.extend(self.seeds.names.missing().filter(|_| seeds_count).map(|(name, problem)| {
+            PeerRow { label: name.to_owned(), problem: problem.cloned(), ..empty.clone() }
         }));
         let unknown = |id: &NodeId| self.known.get(id).is_none();
         let refused = self.refusals.nodes().filter(|(id, ..)| unknown(id));
@@ -118,6 +119,13 @@ impl Peers {
             ..empty.clone()
         }));
         rows
+    }
+
+    /// With a member list, a node that is not on it is shown only while it is online or is being refused.
+    fn is_shown(&self, id: &NodeId) -> bool {
+        let is_here = self.known.get(id).is_some_and(|peer| peer.alive || peer.up().is_some());
+        let is_news = is_here || self.refusals.reason(id).is_some();
+        !self.access.is_removed(id) && (!self.access.is_outsider(id) || is_news)
     }
 
     fn row(&self, id: NodeId, peer: &KnownPeer) -> PeerRow {
@@ -159,12 +167,14 @@ impl Peers {
     pub fn problems(&self) -> Vec<String> {
         let refused = self.refusals.nodes().map(|(.., reason)| reason.clone());
         let foreign = self.refusals.foreign().map(|(.., reason)| reason);
-        // A member's seeds are the addresses of its inviter, which may be switched off, moved or removed.
-        let mut problems: Vec<String> = if self.access.roster.is_some() && self.known.links() > 0 {
-            self.seeds.refusals().collect()
+        let mut problems: Vec<String> = if self.knows_members() {
+            self.isolation().into_iter().collect()
         } else {
             self.seeds.problems().collect()
         };
+        if !self.joined() && !self.knows_members() {
+            problems.push("not connected to any configured peer yet".into());
+        }
         problems.extend(refused.chain(foreign));
         problems.extend(self.known.refusing());
         if self.status.health > 0 {

@@ -405,11 +405,6 @@ impl Seeds {
     pub(super) fn problems(&self) -> impl Iterator<Item = String> {
         self.names.problems().cloned().chain(self.seeds.iter().filter_map(Seed::problem))
     }
-
-    /// The problems of the seeds at which one end has refused the other.
-    pub(super) fn refusals(&self) -> impl Iterator<Item = String> {
-        self.seeds.iter().filter(|seed| seed.refusals > 0).filter_map(Seed::problem)
-    }
 }
 
 fn dialled_by(seeds: &mut [Seed], conn: ConnId) -> Option<&mut Seed> {
@@ -495,11 +490,11 @@ mod tests {
         seeds.linked(BOB, Some(addr(1)));
         assert_eq!(dial(&mut seeds, alone(now), None), 1);
         seeds.dial_failed(now, 1, &ConnectionEnd::Refused, false, &mut rng, &mut Vec::new());
-        assert_eq!((seeds.problems().count(), seeds.refusals().count()), (1, 0));
+        assert_eq!((seeds.problems().count(), seeds.any_refused()), (1, false));
         let later = now + DELAY.1;
         assert_eq!(dial(&mut seeds, alone(later), None), 1);
         seeds.dial_failed(later, 1, &ConnectionEnd::WrongNetwork, false, &mut rng, &mut Vec::new());
-        assert_eq!(seeds.refusals().count(), 1);
+        assert!(seeds.any_refused());
     }
 
     #[test]

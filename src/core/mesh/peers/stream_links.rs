@@ -104,13 +104,18 @@ impl Peers {
         let mut lost: Vec<_> =
             self.known.iter().filter(|(id, peer)| self.is_lost_neighbor(id, peer)).collect();
         lost.sort_by_key(|(_, peer)| Reverse(peer.since));
+        lost.truncate(NEIGHBORS_MAX);
+        let ids: Vec<NodeId> = lost.iter().map(|(id, _)| **id).collect();
         let mut targets = Vec::new();
-        for (id, peer) in lost.into_iter().take(NEIGHBORS_MAX) {
+        for (id, peer) in lost {
             let addrs: Vec<_> = peer.addrs.to_dial().into_iter().collect();
             // The best address is dialled in each round, and the others take turns.
             let Some((best, others)) = addrs.split_first() else { continue };
             let other = self.stream_links.rounds.checked_rem(others.len()).map(|at| others[at]);
             targets.extend([*best].into_iter().chain(other).map(|addr| (*id, addr)));
+        }
+        for id in ids {
+            self.look_up_hosts(now, id, out);
         }
         let limits = self.dial_limits().for_retries();
         for (id, addr) in targets {

@@ -8,7 +8,7 @@ use crate::mesh::record::RecordKind;
 use crate::mesh::topology::{Effect, Event, Identity, Policy, Topology};
 use crate::mesh::{Core, Time};
 
-fn policy() -> Policy {
+pub(super) fn policy() -> Policy {
     Policy {
         period: Some(Duration::from_secs(3600)),
         limits: GraphLimits {
@@ -25,6 +25,7 @@ fn policy() -> Policy {
 
 pub(super) fn topology(n: u8) -> Topology {
     let identity = Identity {
+        hosts: Vec::new(),
         card: Card {
             network: Text::new("test").expect("short"),
             label: Text::new(format!("node{n}")).expect("short"),

@@ -1,10 +1,12 @@
 //! Tests of the cores one by one. The simulator (`tests/sim`) tests them together.
 
+mod absent;
 mod announcer;
 mod anti_entropy;
 mod carried;
 mod dial_back;
 mod dialing;
+mod directory;
 mod failure_detector;
 mod first_contact;
 mod graph;

@@ -24,6 +24,7 @@ const PARTIAL: NeighborPolicy =
 /// The topology core of a node without links.
 pub(super) fn core(n: usize, nodes_max: usize) -> Topology {
     let identity = Identity {
+        hosts: Vec::new(),
         card: Card {
             network: Text::new("test").expect("short"),
             label: Text::new(format!("n{n}")).expect("short"),
@@ -160,6 +161,7 @@ impl Net {
                         Gossip::Versions { have, .. } => ("versions", have.len()),
                         Gossip::Want(_) => ("wants", 1),
                         Gossip::Evened(_) => ("evened", 1),
+                        Gossip::Directory(_) => ("directory", 1),
                         Gossip::Push(pushed) => ("pushed", pushed.len()),
                         Gossip::IHave(names) => ("names", names.len()),
                         Gossip::Graft(_) => ("grafts", 1),

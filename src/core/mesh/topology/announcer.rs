@@ -188,9 +188,13 @@ impl Announcer {
         out: &mut Vec<Effect>,
     ) {
         if self.own.outbid(now, record, out) {
-            self.card_due = Some(now);
-            self.links_changed(now, graph);
+            self.sign_again(now, graph);
         }
+    }
+
+    fn sign_again(&mut self, now: Time, graph: &Graph) {
+        self.card_due = Some(now);
+        self.links_changed(now, graph);
     }
 
     /// Signs a ping, or a `shout` of a person.
@@ -209,11 +213,14 @@ impl Announcer {
     pub(super) fn next_wake(&self) -> Option<Time> {
         // A refresh waits until a pending announcement is sent.
         let refresh = self.links_pending.is_none().then_some(self.refresh_at);
-        self.due().into_iter().chain(refresh).min()
+        self.due().into_iter().chain(refresh).chain(self.own.claim_at()).min()
     }
 
     /// Whether to call [`Announcer::announce`] now.
-    pub(super) fn wake(&mut self, now: Time, graph: &Graph) -> bool {
+    pub(super) fn wake(&mut self, now: Time, graph: &Graph, out: &mut Vec<Effect>) -> bool {
+        if self.own.claim(now, out) {
+            self.sign_again(now, graph);
+        }
         if now >= self.refresh_at {
             self.links_changed(now, graph);
         }

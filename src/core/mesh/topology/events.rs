@@ -11,6 +11,7 @@ use crate::mesh::graph::{GraphLimits, NodeChange};
 use crate::mesh::neighbor_selection::{LinkAdvice, NeighborPolicy};
 use crate::mesh::record::{CARD_KEYS_BYTES_MAX, CAST_BYTES_MAX, Card, Direction, Record};
 use crate::mesh::route::message::{TraceError, TraceReport};
+use crate::mesh::view::NodeView;
 use crate::wire::bounded::{Blob, Text};
 
 /// The inputs of the topology core.
@@ -131,6 +132,13 @@ pub enum Effect {
     Changed(Vec<NodeChange>),
     /// The current states and cards of some nodes, for the registry. They may be unchanged.
     NodeStates(Vec<NodeChange>),
+    /// The offline members, the latest contact first. [`super::Topology::view`] has changed, too.
+    Absent(Vec<NodeView>),
+    /// The directory has changed. [`super::Topology::saved_directory`] returns what to save.
+    SaveDirectory {
+        /// The size of the directory.
+        entries: usize,
+    },
     /// Advice to the registry: which nodes to link with, and which links to give up.
     LinkAdvice(Box<LinkAdvice>),
     /// Another node has lost its link with this peer.
@@ -208,6 +216,8 @@ pub struct Policy {
 pub struct Identity {
     /// The parts of this node's card that stay the same. The topology core fills in the others.
     pub card: Card,
+    /// The host names at which this node can be dialled, as `host:port`.
+    pub hosts: Vec<String>,
     /// The epoch of this boot.
     pub epoch: u64,
     /// Unix milliseconds at time 0.

@@ -1,4 +1,4 @@
-//! The topology core: keeps the graph. It announces our own records, spreads the records of other nodes, requests
+//! The topology core: keeps the graph and the directory. It announces our own records, spreads the records of other nodes, requests
 //! missing ones, and passes on broadcasts and routed messages. In a full mesh, the author of a new record sends it over
 //! each of its own links. In a partial mesh, new records go over a tree.
 //!
@@ -8,6 +8,7 @@
 mod announcer;
 mod cut_off;
 mod derivations;
+mod devices;
 pub(in crate::mesh) mod events;
 mod own_records;
 mod pinger;
@@ -24,6 +25,7 @@ use self::pinger::Pinger;
 use crate::mesh::access::Access;
 use crate::mesh::anti_entropy::AntiEntropy;
 use crate::mesh::dial_back::DialBacks;
+use crate::mesh::directory::{Directory, DirectorySync};
 use crate::mesh::gossip::Gossip;
 use crate::mesh::graph::Graph;
 use crate::mesh::links::Links;
@@ -43,6 +45,8 @@ pub struct Topology {
     crypto: Arc<dyn Crypto + Send + Sync>,
     pub(in crate::mesh) graph: Graph,
     pub(in crate::mesh) links: Links,
+    directory: Directory,
+    directory_sync: DirectorySync,
     announcer: Announcer,
     pinger: Pinger,
     derivations: Derivations,
@@ -72,6 +76,7 @@ impl Topology {
         let mut links = Links::new(policy.limits);
         let selection = NeighborSelection::new(policy.plan, policy.degree_max);
         let dial_backs = DialBacks::new(crypto.clone(), identity.card.network.clone());
+        let directory = Directory::new(me, identity.card.network.clone());
         let mut own = OwnRecords::new(identity, crypto.clone());
         own.card.carries = policy.carries;
         own.card.low_power = policy.low_power;
@@ -81,6 +86,8 @@ impl Topology {
             crypto,
             graph,
             links,
+            directory,
+            directory_sync: DirectorySync::default(),
             announcer,
             pinger: Pinger::new(Time(0), policy.period),
             derivations: Derivations::default(),
@@ -97,9 +104,11 @@ impl Topology {
         topology
     }
 
-    /// The graph as users see it, from [`Graph::view`].
+    /// The network as users see it: [`Graph::view`], completed by the directory.
     pub fn view(&self) -> View {
-        self.graph.view().of_members(&self.access)
+        let mut view = self.graph.view();
+        self.directory.complete(&mut view);
+        view.of_members(&self.access)
     }
 
     /// The graph. Cheaper than [`Topology::view`] for a single question.
@@ -140,6 +149,7 @@ impl Topology {
 
     fn derive(&mut self, now: Time, out: &mut Vec<Effect>) {
         let derived = self.graph.derive(now);
+        self.nodes_changed(now, &derived.nodes);
         self.derivations.derived(now, derived.next, self.graph.listed());
         if self.is_partial() {
             self.plumtree.graph_derived(now, &self.graph);
@@ -270,6 +280,7 @@ impl Topology {
         self.plumtree.link_down(peer, self.is_partial());
         self.router.link_down(peer);
         self.anti_entropy.link_down(peer);
+        self.directory_sync.link_down(peer);
         if confirmed {
             self.announcer.link_changed(now, lost, &self.graph);
         }
@@ -353,6 +364,7 @@ impl Core for Topology {
                 let confirmed = self.links.insert(now, peer, dir, rtt_us, addr);
                 self.plumtree.link_up(peer, rtt_us, self.is_partial());
                 self.link_up(now, peer, dir, confirmed, out);
+                self.neighbor_met(now, &card, out);
                 if new && self.is_partial() {
                     // A node gives its card to its neighbors in the handshake and does not announce it. So each
                     // neighbor must spread the card.
@@ -374,7 +386,7 @@ impl Core for Topology {
                     self.announce(now, out);
                 }
             }
-            Event::Access(access) => self.access = access,
+            Event::Access(access) => self.access_changed(now, access),
             Event::Reachable { addrs } => {
                 if self.announcer.set_addrs(now, addrs, &self.links) {
                     self.announce(now, out);
@@ -406,6 +418,7 @@ impl Core for Topology {
             Event::Configure(policy) => self.configure(now, &policy),
         }
         self.plumtree.flush(now, out);
+        self.flush_directory(now, out);
     }
 
     fn next_wake(&self) -> Option<Time> {
@@ -416,6 +429,7 @@ impl Core for Topology {
             self.next_review(),
             self.plumtree.next_wake(),
             self.router.next_wake(),
+            self.directory_sync.next_wake(),
         ];
         timers.into_iter().flatten().min()
     }
@@ -428,7 +442,7 @@ impl Core for Topology {
     }
 
     fn wake(&mut self, now: Time, out: &mut Vec<Effect>) {
-        if self.announcer.wake(now, &self.graph) {
+        if self.announcer.wake(now, &self.graph, out) {
             self.announce(now, out);
         }
         if self.derivations.next_at().is_some_and(|at| now >= at) {
@@ -445,5 +459,6 @@ impl Core for Topology {
         self.plumtree.follow_graph(now, &self.graph);
         self.plumtree.wake(now);
         self.plumtree.flush(now, out);
+        self.flush_directory(now, out);
     }
 }

@@ -9,7 +9,8 @@ use crate::backoff;
 use crate::mesh::neighbor_selection::LinkCapacity;
 use crate::mesh::record::{
     ADDRS_MAX, Broadcast, CAPABILITIES, CARD_KEYS_BYTES_MAX, CARRIES, CAST_BYTES_MAX, Card, Crypto,
-    EPOCH_MAX, LINKS_MAX, LOST_MAX, LOW_POWER, LinkEntry, LinkState, Record, RecordBody,
+    EPOCH_MAX, HOST_TAG, HOSTS_MAX, LINKS_MAX, LIST_TAG, LOST_MAX, LOW_POWER, LinkEntry, LinkState,
+    Record, RecordBody, SIGNED_TAG,
 };
 use crate::mesh::{NodeId, Time, Ver};
 use crate::wire::bounded::{Blob, List, Text};
@@ -47,6 +48,8 @@ pub(super) struct OwnRecords {
     copies: u32,
     /// Until when another daemon with our key keeps our id.
     yield_until: Time,
+    /// The epoch of a newer record with our id that is not superseded yet.
+    rival_epoch: Option<u64>,
 }
 
 impl OwnRecords {
@@ -59,6 +62,7 @@ impl OwnRecords {
             identity,
             copies: 0,
             yield_until: Time(0),
+            rival_epoch: None,
         }
     }
 
@@ -74,8 +78,14 @@ impl OwnRecords {
         let carries = carries.then_some(CARRIES);
         let capabilities =
             CAPABILITIES.into_iter().chain(carries).chain(low_power.then_some(LOW_POWER));
+        let hosts = self.identity.hosts.iter().take(HOSTS_MAX);
+        let mut values: Vec<String> = hosts.map(|host| format!("{HOST_TAG}={host}")).collect();
+        // Only members pass on the cards of offline nodes, whose time is then their last contact.
+        let is_listed = member_tags.split(' ').any(|tag| tag.starts_with(LIST_TAG));
+        values.extend(is_listed.then(|| format!("{SIGNED_TAG}={}", now_ms / 1000)));
         // If the tags do not fit, the oldest successors are left out.
         let mut words: Vec<&str> = capabilities.chain(member_tags.split_whitespace()).collect();
+        words.extend(values.iter().map(String::as_str));
         let first_successor = words.len();
         words.extend(tags.split_whitespace());
         let tags = loop {
@@ -119,8 +129,8 @@ impl OwnRecords {
         self.ver
     }
 
-    /// Handles a record with our id that came from another node. Returns true if it is newer than our own records and
-    /// `yield_until` has passed. Our records must then be signed again. Either a second daemon with our key signed the
+    /// Handles a record with our id that came from another node. Returns true if our records must be signed again
+    /// now, because it is newer. Either a second daemon with our key signed the
     /// newer record, or we signed it before our disk was restored from a backup.
     pub(super) fn outbid(&mut self, now: Time, record: &Record, out: &mut Vec<Effect>) -> bool {
         // Shortly after the start, an older card may be from our last boot. Later, an older card proves that another
@@ -129,15 +139,40 @@ impl OwnRecords {
         if settled && record.card().is_some() && record.ver().epoch < self.ver.epoch {
             out.push(Effect::DuplicateKey);
         }
-        if record.ver() <= self.ver || now < self.yield_until {
+        if record.ver() <= self.ver {
             return false;
         }
+        if record.card().is_some_and(|card| card.leaving_ms.is_some()) {
+            // The daemon that signed it has stopped, so there is nobody to yield to.
+            self.supersede(record.ver().epoch, out);
+            return true;
+        }
+        self.rival_epoch = self.rival_epoch.max(Some(record.ver().epoch));
+        self.claim(now, out)
+    }
+
+    fn supersede(&mut self, epoch: u64, out: &mut Vec<Effect>) {
+        self.ver = Ver { epoch: (epoch + 1).min(EPOCH_MAX), seq: 0 };
+        self.rival_epoch.take_if(|rival| *rival <= epoch);
+        out.push(Effect::Epoch(self.ver.epoch));
+    }
+
+    /// When to call [`OwnRecords::claim`].
+    pub(super) fn claim_at(&self) -> Option<Time> {
+        self.rival_epoch.map(|_| self.yield_until)
+    }
+
+    /// Supersedes a newer record with our id, once `yield_until` has passed. Returns true if our records must be signed
+    /// again.
+    pub(super) fn claim(&mut self, now: Time, out: &mut Vec<Effect>) -> bool {
+        let Some(epoch) = self.rival_epoch.filter(|_| now >= self.yield_until) else {
+            return false;
+        };
         // The first newer record may be from before our disk was restored. If more of them come, two daemons with our
         // key outbid each other. In each round all nodes lose their link with us, so the time between rounds grows.
         self.yield_until = now + backoff::doubled(YIELD, self.copies.min(YIELD_DOUBLINGS_MAX));
-        self.ver = Ver { epoch: (record.ver().epoch + 1).min(EPOCH_MAX), seq: 0 };
+        self.supersede(epoch, out);
         self.copies += 1;
-        out.push(Effect::Epoch(self.ver.epoch));
         if self.copies > 1 {
             out.push(Effect::DuplicateKey);
             out.push(Effect::Notice(format!(
@@ -164,6 +199,7 @@ mod tests {
                 label: Text::default(),
                 ..Card::default()
             },
+            hosts: Vec::new(),
             epoch: 1,
             start_ms: 0,
         };
@@ -187,6 +223,7 @@ mod tests {
                 label: Text::new("one").expect("short"),
                 ..Card::default()
             },
+            hosts: Vec::new(),
             epoch: 1,
             start_ms: 0,
         };

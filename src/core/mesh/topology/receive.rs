@@ -52,6 +52,7 @@ impl Topology {
             Gossip::Cast(signed) => return self.broadcast_received(now, peer, signed, None, out),
             Gossip::Push(pushed) => return self.push_received(now, peer, pushed.into_vec(), out),
             Gossip::Route(message) => return self.route_received(now, peer, message, out),
+            Gossip::Directory(message) => return self.directory_received(now, peer, message, out),
             Gossip::IHave(names) => return self.names_received(now, &peer, &names),
             Gossip::Graft(names) => return plumtree.graft_received(now, &peer, &names, graph),
             Gossip::Prune => return plumtree.pruned(now, &peer),
@@ -167,7 +168,7 @@ impl Topology {
         }
     }
 
-    fn forged_received(&mut self, now: Time, peer: &NodeId) {
+    pub(super) fn forged_received(&mut self, now: Time, peer: &NodeId) {
         self.dropped_records += 1;
         self.links.charge_forged(now, peer);
     }

@@ -19,6 +19,7 @@ fn book() -> AddressBook {
         entries: BTreeMap::from([(id(0xa1), alice)]),
         label_pins: BTreeMap::from([("alice".into(), id(0xa1))]),
         addr_pins: BTreeMap::from([(v4, id(0xa1)), (v6, id(0xb0))]),
+        hosts: BTreeMap::new(),
         trusted: BTreeSet::from([id(0xb0)]),
         banned: BTreeMap::from([(id(0xc0), 1_800_000_000_002)]),
         forwarded_port: None,

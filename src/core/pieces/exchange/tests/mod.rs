@@ -91,7 +91,7 @@ pub fn view(alive: impl IntoIterator<Item = usize>) -> View {
         |n| NodeView { id: id(n), state: NodeState::Alive, since_ms: 0, card: Arc::default() };
     let mut nodes: Vec<NodeView> = alive.into_iter().map(node).collect();
     nodes.sort_by_key(|node| node.id);
-    View { me: id(0), nodes, links: Vec::new(), changed_ms: 0 }
+    View { me: id(0), nodes, former: Vec::new(), links: Vec::new(), changed_ms: 0 }
 }
 
 impl Exchange {

@@ -166,7 +166,8 @@ impl World {
         nodes.sort_by_key(|node| node.id);
         for n in 0..self.nodes.len() {
             let nodes = nodes.clone();
-            let view = View { me: id(n), nodes, links: Vec::new(), changed_ms: 0 };
+            let view =
+                View { me: id(n), nodes, former: Vec::new(), links: Vec::new(), changed_ms: 0 };
             self.tell(n, Duration::ZERO, Event::Graph(Arc::new(view)));
         }
     }

@@ -213,6 +213,7 @@ impl Host {
             names: self.names.clone(),
         };
         let identity = topology::Identity {
+            hosts: Vec::new(),
             card: Card {
                 network: Text::new("sim").expect("short"),
                 label: Text::new(label).expect("short"),

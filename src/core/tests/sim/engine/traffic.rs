@@ -143,7 +143,7 @@ fn gossip_bytes(gossip: &Gossip) -> (Kind, u64) {
             (Kind::Names, 1 + number(names.len() as u64) + names.iter().map(name).sum::<u64>())
         }
         Gossip::Prune => (Kind::Names, 1),
-        Gossip::Evened(_) => (Kind::Comparing, encoded(gossip)),
+        Gossip::Evened(_) | Gossip::Directory(_) => (Kind::Comparing, encoded(gossip)),
         Gossip::Route(_) => (Kind::Routed, encoded(gossip)),
     }
 }

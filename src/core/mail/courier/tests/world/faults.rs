@@ -163,6 +163,6 @@ impl World {
         };
         let mut links: Vec<LinkView> = self.links.keys().map(confirmed).collect();
         links.sort_by_key(|link| (link.from, link.to));
-        View { me: id(0), nodes, links, changed_ms: 0 }
+        View { me: id(0), nodes, former: Vec::new(), links, changed_ms: 0 }
     }
 }

@@ -244,7 +244,13 @@ fn pair(a: usize, b: usize) -> (usize, usize) {
 impl World {
     /// A world whose nodes are not started yet; see [`World::start_all`].
     pub fn new(count: usize, seed: u64, policy: Policy) -> World {
-        let nobody = |n| View { me: id(n), nodes: Vec::new(), links: Vec::new(), changed_ms: 0 };
+        let nobody = |n| View {
+            me: id(n),
+            nodes: Vec::new(),
+            former: Vec::new(),
+            links: Vec::new(),
+            changed_ms: 0,
+        };
         let node = |n| Node {
             core: None,
             policy,

@@ -1,0 +1,149 @@
+//! The members that are offline: which of them are dialled, and what people are told when none can be reached.
+//!
+//! A member that comes back dials the others. It needs a dial from this node only if it cannot reach this one. So only
+//! a few are dialled, and the traffic does not grow with the number of offline members.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::addresses::is_dialable;
+use super::known_peers::KnownPeer;
+use super::{CloseReason, Effect, Peers};
+use crate::mesh::ip_scope::is_public;
+use crate::mesh::record::Card;
+use crate::mesh::view::{NodeState, NodeView};
+use crate::mesh::{NodeId, Time};
+use crate::text::program::KITH;
+
+/// Maximum number of offline members that are dialled because they were online last.
+const RECENT_MAX: usize = 8;
+/// Maximum number of offline members that are dialled because they have a public address or a host name.
+const PUBLIC_MAX: usize = 8;
+/// A member that has vanished without a goodbye is sought eagerly for this long, because the network may have split.
+const SPLIT_FOR: Duration = Duration::from_secs(600);
+/// How long this node has no link before that counts as a problem.
+const ALONE_FOR: Duration = Duration::from_secs(10);
+
+/// The offline members.
+#[derive(Debug, Default)]
+pub(super) struct AbsentMembers {
+    /// Those that are not dialled regularly. They take turns while this node has no link.
+    dormant: Vec<NodeView>,
+    turn: usize,
+}
+
+impl AbsentMembers {
+    /// The card of a dormant member.
+    pub(super) fn card(&self, id: &NodeId) -> Option<&Arc<Card>> {
+        self.dormant.iter().find(|node| node.id == *id).map(|node| &node.card)
+    }
+}
+
+fn is_reachable_from_afar(card: &Card) -> bool {
+    card.hosts().next().is_some() || card.addrs.iter().any(|addr| is_public(addr.ip()))
+}
+
+impl Peers {
+    /// Takes the offline members from the directory, the latest contact first.
+    pub(super) fn absent_changed(&mut self, now: Time, absent: Vec<NodeView>) {
+        let public = absent.iter().filter(|node| {
+            let known = self.known.get(&node.id);
+            is_reachable_from_afar(&node.card) || known.is_some_and(|peer| peer.addrs.is_public())
+        });
+        let sought = absent.iter().take(RECENT_MAX).chain(public.take(PUBLIC_MAX));
+        let sought: BTreeSet<NodeId> = sought.map(|node| node.id).collect();
+        self.absent.dormant.clear();
+        for node in absent {
+            if sought.contains(&node.id) {
+                self.seek_member(now, &node);
+                continue;
+            }
+            if let Some(peer) = self.known.get_mut(&node.id) {
+                peer.dormant = true;
+                peer.dials.next = None;
+            }
+            self.absent.dormant.push(node);
+        }
+    }
+
+    /// Keeps dialling a member, even after its goodbye: when it comes back, it may be unable to dial this node.
+    fn seek_member(&mut self, now: Time, node: &NodeView) {
+        let is_new = self.known.get(&node.id).is_none();
+        let partial = self.status.partial;
+        let Some(peer) = self.known.get_or_add(now, node.id, &self.policy, partial) else { return };
+        peer.dormant = false;
+        if peer.alive || peer.up().is_some() {
+            return;
+        }
+        let is_signed = node.card.id() == node.id;
+        let moved = is_signed && peer.learn(&node.card);
+        peer.left |= node.state == NodeState::Left;
+        if peer.held || peer.dials.rebuffed || !peer.is_idle() {
+            return;
+        }
+        if is_new || moved || self.status.is_young(now) && peer.dials.backoff.fails() == 0 {
+            peer.dials.next = Some(now);
+        } else if peer.dials.next.is_none() {
+            self.retry_later(now, node.id, self.policy.peers.delay);
+        }
+    }
+
+    /// Whether a goodbye ends the dials to a peer. A member is only switched off.
+    pub(super) fn has_gone(&self, peer: &KnownPeer) -> bool {
+        peer.left && self.access.roster.is_none()
+    }
+
+    /// Whether a lost peer is worth dials beyond its backoff.
+    pub(super) fn may_heal(&self, now: Time, peer: &KnownPeer, alone: bool) -> bool {
+        if self.access.roster.is_none() {
+            return !peer.left;
+        }
+        let has_vanished = !peer.left && now.since(peer.since) < SPLIT_FOR;
+        !peer.dormant && (alone || has_vanished || peer.addrs.is_public())
+    }
+
+    /// Dials the next dormant member once.
+    pub(super) fn dial_dormant(&mut self, now: Time, out: &mut Vec<Effect>) {
+        let AbsentMembers { dormant, turn } = &self.absent;
+        let Some(at) = turn.checked_rem(dormant.len()) else { return };
+        let node = &dormant[at];
+        let round = turn / dormant.len();
+        let addr = round.checked_rem(node.card.addrs.len()).map(|at| node.card.addrs[at]);
+        let held = self.known.get(&node.id).is_some_and(|peer| peer.held);
+        if let Some(addr) = addr.filter(is_dialable)
+            && !held
+            && self.access.permits(&node.id)
+            && self.conns.may_dial(now, self.dial_limits().for_retries())
+        {
+            self.conns.dial(now, addr, Some(node.id), None, out);
+        }
+        self.absent.turn = self.absent.turn.wrapping_add(1);
+    }
+
+    /// Whether the member list has led this node to other devices. Their addresses then replace the seeds, which are
+    /// the former addresses of an inviter.
+    pub(super) fn knows_members(&self) -> bool {
+        self.access.roster.is_some() && !self.book.entries.is_empty()
+    }
+
+    /// The problem of a member that reaches no other. There is none if it has seen all the others leave.
+    pub(super) fn isolation(&self) -> Option<String> {
+        let roster = self.access.roster.as_ref()?;
+        let me = self.home.me;
+        if !roster.members.contains_key(&me) || !self.knows_members() || self.known.links() > 0 {
+            return None;
+        }
+        let members = || self.known.iter().filter(|(id, _)| roster.members.contains_key(id));
+        let (_, last) = members().max_by_key(|(_, peer)| peer.since)?;
+        let saw_it_leave = self.status.first_link.is_some()
+            && last.turned_away == Some(CloseReason::Leaving)
+            && !self.status.has_moved_since(last.since);
+        (!saw_it_leave && self.status.now.since(last.since) >= ALONE_FOR).then(|| {
+            format!(
+                "no other device can be reached; if one is on, its address has changed: run {KITH} connect \
+                 ADDRESS, and see {KITH} doctor"
+            )
+        })
+    }
+}
