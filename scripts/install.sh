@@ -107,6 +107,14 @@ try_binary() {
     die "if $dir is mounted with noexec, choose another directory with --dir"
 }
 
+# Fails if the new binary rejects settings that the installed one accepts: kith would not start again after a reboot.
+try_settings() {
+    "$dir/kith" check >/dev/null 2>&1 </dev/null || return 0
+    problems=$("$work/kith" check 2>&1 </dev/null) && return
+    warn "$problems"
+    die "$version rejects your settings, so $dir/kith was not replaced"
+}
+
 main() {
     location='' dir='' target=''
     while [ $# -gt 0 ]; do
@@ -159,6 +167,7 @@ main() {
     tar -xzOf "$work/$archive" "${archive%.tar.gz}/kith" >"$work/kith" || die "cannot extract kith from $archive"
     chmod 755 "$work/kith"
     try_binary
+    try_settings
     # After a power failure, the name must not point to an empty file.
     sync "$work/kith" 2>/dev/null || sync
 

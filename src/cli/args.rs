@@ -27,7 +27,7 @@ pub use self::members::{
 };
 pub use self::open::OpenArgs;
 pub use self::receive::{MsgArgs, ReceiveArgs};
-pub use self::setup::{ConfigVerb, LogsArgs, UpArgs};
+pub use self::setup::{ConfigVerb, LogsArgs, RelaunchArgs, StopArgs, UpArgs};
 pub use folders::{
     AcceptArgs, FolderMode, FolderVerb, OneFolder, OnePath, RestoreArgs, ShareArgs, WaitArgs,
 };
@@ -267,7 +267,10 @@ pub enum Verb {
     #[command(after_help = setup::UP)]
     Up(UpArgs),
     /// Stop kith, and do not start it at boot
-    Down,
+    Down(StopArgs),
+    /// Restart kith, to apply settings or an upgrade
+    #[command(after_help = setup::RESTART)]
+    Restart,
     /// Show this node's status and problems
     #[command(after_help = help::STATUS)]
     Status {
@@ -395,7 +398,10 @@ pub enum Verb {
     /// Print the daemon's log
     Logs(LogsArgs),
     /// Stop kith and remove its service; your files and data are kept
-    Uninstall,
+    Uninstall(StopArgs),
+    /// Replace the running daemon, as up and restart do
+    #[command(hide = true)]
+    Relaunch(RelaunchArgs),
     /// Run the daemon with a log file, as up does
     #[command(hide = true)]
     Serve {
@@ -428,7 +434,7 @@ pub enum Verb {
     /// Reload the configuration
     Reload,
     /// Stop the daemon
-    Stop,
+    Stop(StopArgs),
     /// Measure the round-trip time to a node
     Ping {
         /// Node name, id (at least 8 digits), or IP:port

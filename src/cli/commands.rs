@@ -48,17 +48,16 @@ pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
             let leaving: Leaving = parse(&client.stop("leave")?)?;
             format!("left the network and stopped\n{}", rejoin(leaving.rejoin.as_ref()))
         }
-        Verb::Stop => {
-            client.stop("stop")?;
-            "stopped".into()
-        }
         Verb::Status { .. }
         | Verb::Peers { .. }
         | Verb::Top
         | Verb::Up(_)
-        | Verb::Down
+        | Verb::Down(_)
+        | Verb::Stop(_)
+        | Verb::Restart
+        | Verb::Relaunch(_)
         | Verb::Logs(_)
-        | Verb::Uninstall
+        | Verb::Uninstall(_)
         | Verb::Serve { .. }
         | Verb::Msg(_)
         | Verb::Inbox(_)

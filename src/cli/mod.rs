@@ -36,6 +36,7 @@ mod queries;
 mod receive;
 mod send;
 mod setup;
+mod ssh;
 mod summary;
 mod table;
 mod terminal_style;
@@ -73,9 +74,12 @@ fn perform(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Result<(), Cl
     let style = terminal_style::TerminalStyle::of_stdout();
     match verb {
         Verb::Up(args) => setup::up(flags, args),
-        Verb::Down => setup::down(flags),
+        Verb::Down(args) => setup::down(flags, *args),
+        Verb::Stop(args) => setup::stop(flags, *args),
+        Verb::Restart => setup::restart(flags),
+        Verb::Relaunch(args) => setup::relaunch(flags, args),
         Verb::Logs(args) => setup::logs(flags, args),
-        Verb::Uninstall => setup::uninstall(flags),
+        Verb::Uninstall(args) => setup::uninstall(flags, *args),
         Verb::Check { json } => offline::check(&daemon::or_own_node(flags), effective, *json),
         Verb::Config { verb: Some(verb), .. } => config::config(flags, verb),
         Verb::Config { json, origin, running: false, .. } => {

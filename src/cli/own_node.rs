@@ -72,6 +72,12 @@ impl OwnNode {
         })
     }
 
+    /// The system service, unless the flags name another configuration directory.
+    pub fn system(flags: &Flags) -> Result<OwnNode, CliError> {
+        let config = flags.config.clone().or_else(|| Some(SYSTEM_CONFIG.into()));
+        OwnNode::of(&Flags { config, ..flags.clone() })
+    }
+
     /// Like [`OwnNode::of`], but prefers an existing profile to a new one.
     pub fn existing(flags: &Flags) -> Result<OwnNode, CliError> {
         if flags.control.is_some() {

@@ -37,6 +37,8 @@ pub struct Traits {
     pub has_cron: bool,
     /// Whether [`UserService::restart`] waits until the daemon is ready.
     pub awaits_readiness: bool,
+    /// Whether [`UserService::restart`] stops a running daemon, and finishes even if its caller is ended.
+    pub restart_stops: bool,
     /// Whether the daemon must detach itself and capture its own output.
     pub needs_detach: bool,
 }
@@ -161,7 +163,12 @@ impl UserService {
         manager.0.is_active(&self.0)
     }
 
-    /// Starts the service with its current file. The caller has stopped a daemon that was running.
+    /// The program that the manager would start. Only systemd tells.
+    pub fn program(&self, manager: &Manager) -> Option<PathBuf> {
+        manager.0.program(&self.0)
+    }
+
+    /// Starts the service with its current file. Without [`Traits::restart_stops`], the caller has stopped the daemon.
     pub fn restart(&self, manager: &Manager) -> Result<(), ServiceError> {
         manager.0.restart(&self.0)
     }
@@ -205,6 +212,16 @@ pub fn journal(unit: &str, of_system: bool, lines: usize, follow: bool) -> Optio
     command.arg(if of_system { "--unit" } else { "--user-unit" }).arg(unit);
     command.args(["--no-pager", "--lines", &lines.to_string()]).args(follow.then_some("--follow"));
     Some(command)
+}
+
+/// Restarts a system service of systemd.
+pub fn restart_system_service(unit: &OsStr) -> Result<(), ServiceError> {
+    let failed = |message| ServiceError::Command { command: "systemctl restart".into(), message };
+    let output = Command::new("systemctl").args(["restart", "--"]).arg(unit).output();
+    match output.map_err(|error| failed(error.to_string()))? {
+        output if output.status.success() => Ok(()),
+        output => Err(failed(String::from_utf8_lossy(&output.stderr).trim().into())),
+    }
 }
 
 pub(crate) fn file_error(path: &Path, source: io::Error) -> ServiceError {

@@ -194,6 +194,19 @@ fn a_bad_release_leaves_the_old_binary() {
 }
 
 #[test]
+fn a_release_that_rejects_working_settings_is_not_installed() {
+    let machine = Machine::new();
+    machine.installs(&["release"]);
+    let name = "kith-1.2.3-linux-x86_64";
+    machine.sh(&format!(
+        "echo '[ $1 != check ]' >>{name}/kith; cd release; tar -C .. -czf {name}.tar.gz {name}; sha256sum kith-* >SHA256SUMS"
+    ));
+    let done = machine.install(&["release"]);
+    assert!(done.code == Some(1) && done.stderr.contains("rejects your settings"), "{done:?}");
+    machine.sh(&format!("'./{INSTALLED}' check"));
+}
+
+#[test]
 fn a_running_binary_is_replaced() {
     let machine = Machine::new();
     machine.sh(&format!("mkdir -p 'my home/.local/bin' && cp /bin/sh '{INSTALLED}'"));

@@ -1,4 +1,6 @@
-//! The arguments of `up`, `logs` and the subcommands of `config`.
+//! The arguments of `up`, `stop`, `logs` and the subcommands of `config`.
+
+use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 
@@ -12,6 +14,10 @@ Examples:
   kith up
   kith up kithjoin2...
   kith up --port 9000 -s label=garage";
+
+pub(super) const RESTART: &str = "\
+It checks the settings first, and leaves kith running if it could not start with them. The restart completes even if it
+ends the ssh connection over which you typed it. A service stays a service; any other daemon continues in the background.";
 
 /// Arguments of `up`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
@@ -27,6 +33,25 @@ pub struct UpArgs {
     /// Run in the background without installing a service
     #[arg(long)]
     pub no_service: bool,
+}
+
+/// Arguments of the commands that stop the daemon.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Args)]
+pub struct StopArgs {
+    /// Do not ask, even if this ends your own ssh connection
+    #[arg(short, long)]
+    pub yes: bool,
+}
+
+/// Arguments of `relaunch`.
+#[derive(Clone, Debug, PartialEq, Eq, Args)]
+pub struct RelaunchArgs {
+    /// State directory of the running daemon
+    #[arg(long, value_name = "DIR")]
+    pub running: PathBuf,
+    /// Start the service instead of a background process
+    #[arg(long)]
+    pub service: bool,
 }
 
 /// Arguments of `logs`.

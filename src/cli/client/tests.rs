@@ -123,7 +123,7 @@ fn verbs_that_show_find_their_answer() {
     let odd = Verb::Why { who: "no one/[::1]:1".into(), show: once };
     let nobody = queries::show(&client, &odd, TerminalStyle::default()).unwrap().unwrap_err();
     assert_eq!(nobody.report(), Exit::Failed);
-    assert_eq!(queries::show(&client, &Verb::Stop, TerminalStyle::default()), None);
+    assert_eq!(queries::show(&client, &Verb::Reload, TerminalStyle::default()), None);
     let gone = Verb::Letters(one_letter("99999999", false));
     let gone = queries::show(&client, &gone, TerminalStyle::default()).unwrap().unwrap_err();
     assert_eq!(gone.report(), Exit::Failed);

@@ -1,6 +1,6 @@
 //! `kith members`, `kith remove` and `kith rename`.
 
-mod prompt;
+pub(super) mod prompt;
 mod remove;
 
 pub use self::remove::remove;

@@ -1,22 +1,27 @@
-//! `up`, `down`, `logs` and `uninstall`: setting up a node and keeping it running.
+//! `up`, `restart`, `stop`, `down`, `logs` and `uninstall`: setting up a node and keeping it running.
 //!
-//! Reading order: `up` (the steps), `profile` (the configuration), `runner` (service or background process), `logs`.
+//! Reading order: `up` (the steps), `profile` (the configuration), `runner` (service or background process),
+//! `preflight` and `restart` (replacing a running daemon), `logs`.
 
 mod logs;
+mod preflight;
 mod profile;
+mod restart;
 mod runner;
 mod up;
 
 pub use self::logs::logs;
+pub use self::restart::{relaunch, restart};
 pub use self::up::up;
 
 use self::runner::Runner;
-use super::args::Flags;
+use super::args::{Flags, StopArgs};
+use super::client::Client;
 use super::config_file::shown;
-use super::daemon;
 use super::error::{CliError, Exit};
 use super::own_node::OwnNode;
 use super::terminal_style::print;
+use super::{daemon, ssh};
 use crate::os::service::TRAITS;
 use crate::store::log_file::LOG_FILE;
 use crate::text::program::{KITH, PROGRAM};
@@ -26,9 +31,18 @@ pub fn is_set_up(flags: &Flags) -> bool {
     daemon::state_dir(flags).is_some_and(|dir| dir.join(LOG_FILE).exists())
 }
 
+/// Stops the daemon.
+pub fn stop(flags: &Flags, args: StopArgs) -> Result<(), CliError> {
+    let client = Client::to(daemon::find(flags)?);
+    ssh::confirm_stop(flags, args.yes)?;
+    client.stop("stop")?;
+    print("stopped\n")
+}
+
 /// Stops the node, and keeps it from starting at boot.
-pub fn down(flags: &Flags) -> Result<(), CliError> {
+pub fn down(flags: &Flags, args: StopArgs) -> Result<(), CliError> {
     let node = existing_node(flags)?;
+    ssh::confirm_stop(&node.flags, args.yes)?;
     let runner = Runner::of(&node)?;
     let state = if runner.disable()? { "stopped" } else { "not running" };
     let boot = if runner.has_unit() || !TRAITS.has_cron {
@@ -40,8 +54,9 @@ pub fn down(flags: &Flags) -> Result<(), CliError> {
 }
 
 /// Stops the node and removes its service. Deletes none of the user's data.
-pub fn uninstall(flags: &Flags) -> Result<(), CliError> {
+pub fn uninstall(flags: &Flags, args: StopArgs) -> Result<(), CliError> {
     let node = existing_node(flags)?;
+    ssh::confirm_stop(&node.flags, args.yes)?;
     let runner = Runner::of(&node)?;
     let mut text =
         String::from(if runner.disable()? { "stopped kith\n" } else { "kith is not running\n" });
@@ -68,7 +83,7 @@ pub fn uninstall(flags: &Flags) -> Result<(), CliError> {
     print(&text)
 }
 
-/// Like [`user_node`], for a command that removes something: fails if there is no such node.
+/// Like [`user_node`], for a command that creates no node: fails if there is no such node.
 fn existing_node(flags: &Flags) -> Result<OwnNode, CliError> {
     let node = user_node(flags, "disable --now")?;
     if node.file.exists() || daemon::state_dir(&node.flags).is_some_and(|dir| dir.exists()) {
@@ -83,9 +98,7 @@ fn existing_node(flags: &Flags) -> Result<OwnNode, CliError> {
 /// The node that the flags name. Refuses the system service, for which `systemctl ACTION` does the job.
 fn user_node(flags: &Flags, action: &str) -> Result<OwnNode, CliError> {
     let node = OwnNode::existing(flags)?;
-    let is_named = flags.config.is_some() || flags.profile.is_some();
-    let means_system = !is_named && !node.file.exists() && daemon::system_service_answers();
-    if node.environment.is_none() && !means_system {
+    if !is_system_service(flags, &node) {
         return Ok(node);
     }
     let remedy = format!(
@@ -96,4 +109,11 @@ fn user_node(flags: &Flags, action: &str) -> Result<OwnNode, CliError> {
         "this command manages only user services",
         &remedy,
     ))
+}
+
+/// Whether the flags mean the system service. `node`: the node that they name among the user's own.
+fn is_system_service(flags: &Flags, node: &OwnNode) -> bool {
+    let is_named = flags.config.is_some() || flags.profile.is_some();
+    node.environment.is_some()
+        || !is_named && !node.file.exists() && daemon::system_service_answers()
 }

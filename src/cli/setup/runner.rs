@@ -1,5 +1,6 @@
 //! Runs the daemon as a user service, or as a background process where there is no service manager.
 
+use std::ffi::OsString;
 use std::path::{Path, PathBuf, absolute};
 use std::process::Command;
 use std::time::Duration;
@@ -7,15 +8,15 @@ use std::time::Duration;
 use sha2::{Digest, Sha256};
 
 use super::logs::LogReader;
-use super::profile;
+use super::{preflight, profile};
 use crate::api::requests::Reload;
-use crate::cli::args::Flags;
+use crate::cli::args::{Flags, RelaunchArgs};
 use crate::cli::client::{Client, poll};
 use crate::cli::config_file::shown;
-use crate::cli::daemon;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::own_node::{HOME, OwnNode, user_config_dir};
 use crate::cli::program_name::selecting_flags;
+use crate::cli::{daemon, ssh};
 use crate::os::places;
 use crate::os::program::{self, Background};
 use crate::os::service::{
@@ -29,6 +30,8 @@ use crate::text::program::KITH;
 
 /// How long a start may take. A large folder index on a slow disk needs most of it.
 const START_TIMEOUT: Duration = Duration::from_secs(120);
+/// How long a restart may take: the wait for a daemon that is still starting, its stop, and the next start.
+const RELAUNCH_TIMEOUT: Duration = Duration::from_secs(300);
 /// How long a service that reports readiness may take to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Number of log lines shown after a failed start.
@@ -71,16 +74,35 @@ impl<'a> Runner<'a> {
     /// complete "is running".
     pub fn start(&self, as_service: bool) -> Result<(Client, String), CliError> {
         let dir = profile::state_dir(&self.node.settings()?)?.to_owned();
+        preflight::check(self.node)?;
         match &self.manager {
-            Some(manager) if as_service => self.start_service(manager, &dir),
+            Some(manager) if as_service => self.install_service(manager, &dir),
             manager => {
+                let is_managed = self.active_service().is_none()
+                    && !lock_holder(&dir).is_some_and(program::is_attached);
+                let keeps =
+                    |client: &Client| Ok(is_managed && self.is_current(client, &dir, true)?);
+                let client = self.run(&dir, None, keeps)?;
                 if manager.is_some() {
                     self.service.disable(manager.as_ref()).map_err(service_failed)?;
                 }
-                let client = self.start_background(&dir)?;
                 Ok((client, self.background_advice(as_service)))
             }
         }
+    }
+
+    /// Restarts the daemon without changing its service, or starts it. Returns words that follow "kith".
+    pub fn restart(&self) -> Result<String, CliError> {
+        let dir = profile::state_dir(&self.node.settings()?)?.to_owned();
+        if self.running(&dir)?.is_none() {
+            return Ok(format!("is running {}", self.start(self.has_unit())?.1));
+        }
+        let manager = self.manager.as_ref().filter(|manager| self.service.is_active(manager));
+        self.relaunch(&dir, manager)?;
+        Ok(match manager {
+            Some(_) => format!("has restarted as the {} {}", TRAITS.service, self.service.name()),
+            None => "has restarted in the background".into(),
+        })
     }
 
     /// Words that complete "is running" for a daemon without a service.
@@ -102,27 +124,15 @@ impl<'a> Runner<'a> {
         format!("in the background{why}\nto start it at boot, add to crontab -e: @reboot {command}")
     }
 
-    fn start_service(&self, manager: &Manager, dir: &Path) -> Result<(Client, String), CliError> {
+    fn install_service(&self, manager: &Manager, dir: &Path) -> Result<(Client, String), CliError> {
         let mut launch = self.launch(dir)?;
         launch.args.extend(TRAITS.needs_detach.then(|| "--detach".into()));
         let installed = self.service.install(manager, &launch).map_err(service_failed)?;
         let is_managed = installed != Installed::Written && self.service.is_active(manager);
-        let client = match self.keep_or_stop(dir, is_managed, installed != Installed::Custom)? {
-            Some(client) => client,
-            None => {
-                let log = LogReader::at_end(dir);
-                let started = self.service.restart(manager).map_err(|error| error.to_string());
-                let answered = started.and_then(|()| match self.wait_for_service(manager) {
-                    Ok(Some(client)) => Ok(client),
-                    _ => Err(format!("{} does not run this node", shown(self.service.file()))),
-                });
-                answered.or_else(|why| {
-                    // Otherwise the manager would retry every few seconds.
-                    self.service.disable(Some(manager)).map_err(service_failed)?;
-                    Err(not_started(log, why))
-                })?
-            }
-        };
+        let is_our_program = installed != Installed::Custom;
+        let client = self.run(dir, Some(manager), |client| {
+            Ok(is_managed && self.is_current(client, dir, is_our_program)?)
+        })?;
         let mut how = format!("as the {} {}", TRAITS.service, self.service.name());
         how += &match manager.enable_autostart() {
             Autostart::Enabled => format!(", which starts at {}", TRAITS.starts_at),
@@ -134,6 +144,81 @@ impl<'a> Runner<'a> {
             how += &format!("\nkept your own {} {}", TRAITS.file, shown(self.service.file()));
         }
         Ok((client, how))
+    }
+
+    /// Starts the daemon, as a service if there is a manager. A running one is replaced unless `keeps` says otherwise.
+    fn run(
+        &self,
+        dir: &Path,
+        manager: Option<&Manager>,
+        keeps: impl FnOnce(&Client) -> Result<bool, CliError>,
+    ) -> Result<Client, CliError> {
+        match (self.running(dir)?, manager) {
+            (Some(client), _) if keeps(&client)? => Ok(client),
+            (Some(_), _) => self.relaunch(dir, manager),
+            (None, Some(manager)) => self.start_service(manager, dir).or_else(|error| {
+                // Otherwise the manager would retry every few seconds.
+                self.service.disable(Some(manager)).map_err(service_failed)?;
+                Err(error)
+            }),
+            (None, None) => self.start_background(dir),
+        }
+    }
+
+    /// Has a process of its own replace the running daemon, because this one may end with the daemon.
+    fn relaunch(&self, dir: &Path, manager: Option<&Manager>) -> Result<Client, CliError> {
+        if let Some(program) = manager.and_then(|manager| self.service.program(manager)) {
+            preflight::check_program(&program, &self.node.flags)?;
+        }
+        let running = daemon::find(&self.node.flags)?.dir.unwrap_or_else(|| dir.into());
+        let running =
+            absolute(running).map_err(|error| failed("cannot find the state directory", &error))?;
+        let mut args = self.portable_flags(dir)?.words();
+        args.extend(["relaunch".into(), "--running".into(), running.into()]);
+        args.extend(manager.map(|_| "--service".into()));
+        ssh::announce_restart(&self.node.flags);
+        let log = LogReader::at_end(dir);
+        let mut child = self.spawn(args)?;
+        let exited = poll(RELAUNCH_TIMEOUT, || {
+            child.try_wait().map_err(|error| failed("cannot wait for the restart", &error))
+        })?;
+        match exited.filter(|status| status.code() != Some(Exit::TimedOut as i32)) {
+            None => Err(not_ready()),
+            Some(status) => daemon::answering(&self.node.flags)
+                .filter(|_| status.success())
+                .ok_or_else(|| not_started(log, format!("the restart ended with {status}"))),
+        }
+    }
+
+    /// The work of the process that [`Runner::relaunch`] starts. If a service fails to start, its manager keeps trying.
+    pub fn stop_and_start(&self, dir: &Path, args: &RelaunchArgs) -> Result<(), CliError> {
+        let manager = self.manager.as_ref().filter(|_| args.service);
+        let is_active = self.active_service().is_some();
+        // A manager that does both steps completes them even if this process is ended with the user's session.
+        if !(is_active && manager.is_some() && TRAITS.restart_stops) {
+            let set = vec![format!("state.dir={}", args.running.display())];
+            let running = daemon::find(&Flags { set, ..self.node.flags.clone() })?;
+            Client::to(running).stop("stop")?;
+        }
+        match manager {
+            Some(manager) => self.start_service(manager, dir).map(drop),
+            None => {
+                if is_active {
+                    self.service.disable(self.manager.as_ref()).map_err(service_failed)?;
+                }
+                self.start_background(dir).map(drop)
+            }
+        }
+    }
+
+    fn start_service(&self, manager: &Manager, dir: &Path) -> Result<Client, CliError> {
+        let log = LogReader::at_end(dir);
+        let started = self.service.restart(manager).map_err(|error| error.to_string());
+        let answered = started.and_then(|()| match self.wait_for_service(manager) {
+            Ok(Some(client)) => Ok(client),
+            _ => Err(format!("{} does not run this node", shown(self.service.file()))),
+        });
+        answered.map_err(|why| not_started(log, why))
     }
 
     /// Waits until a service that has just been started answers.
@@ -149,50 +234,40 @@ impl<'a> Runner<'a> {
     }
 
     fn start_background(&self, dir: &Path) -> Result<Client, CliError> {
-        let is_managed = !lock_holder(dir).is_some_and(program::is_attached);
-        if let Some(client) = self.keep_or_stop(dir, is_managed, true)? {
-            return Ok(client);
-        }
         // The daemon could not report this error.
         LogFile::open(dir, Streams::Shared)
             .map_err(|error| failed(&format!("cannot write to {}", shown(dir)), &error))?;
         let log = LogReader::at_end(dir);
+        let mut args = self.launch(dir)?.args;
+        args.push("--detach".into());
+        match self.wait(START_TIMEOUT, Some(&mut self.spawn(args)?)) {
+            Ok(client) => client.ok_or_else(not_ready),
+            Err(error) => Err(not_started(log, error.in_short())),
+        }
+    }
+
+    /// Runs this program in the background, without the variables that a service would not see either.
+    fn spawn(&self, args: Vec<OsString>) -> Result<Background, CliError> {
         let mut command = Command::new(&self.program);
-        command.args(self.launch(dir)?.args).arg("--detach");
+        command.args(args);
         for (name, _) in process_environment() {
             if name.to_lowercase().contains("kith__") || name == "RUST_LOG" {
                 command.env_remove(name);
             }
         }
-        let mut child =
-            Background::start(command).map_err(|error| failed("cannot start kith", &error))?;
-        match self.wait(START_TIMEOUT, Some(&mut child)) {
-            Ok(Some(client)) => Ok(client),
-            Ok(None) => {
-                let remedy = format!("it is still starting; {KITH} logs shows its progress");
-                Err(CliError::new(Exit::TimedOut, "kith is not ready yet", String::new(), &remedy))
-            }
-            Err(error) => Err(not_started(log, error.in_short())),
-        }
+        Background::start(command).map_err(|error| failed("cannot start kith", &error))
     }
 
-    /// Returns a client of the running daemon if it can keep running. Otherwise stops it.
-    fn keep_or_stop(
+    /// Reloads the settings. Returns whether the running daemon then has all of them, and the current program.
+    fn is_current(
         &self,
+        client: &Client,
         dir: &Path,
-        is_managed: bool,
         is_our_program: bool,
-    ) -> Result<Option<Client>, CliError> {
-        let Some(client) = self.running(dir)? else { return Ok(None) };
+    ) -> Result<bool, CliError> {
         let is_outdated = |pid| is_our_program && program::runs_other_file(pid, &self.program);
-        if is_managed
-            && !lock_holder(dir).is_some_and(is_outdated)
-            && client.post::<Reload>("reload", &())?.needs_restart.is_empty()
-        {
-            return Ok(Some(client));
-        }
-        client.stop("stop")?;
-        Ok(None)
+        Ok(!lock_holder(dir).is_some_and(is_outdated)
+            && client.post::<Reload>("reload", &())?.needs_restart.is_empty())
     }
 
     /// A client of the daemon. If it holds the state directory but is still starting or stopping, waits for that.
@@ -246,6 +321,14 @@ impl<'a> Runner<'a> {
 
     /// The command that starts this node from any directory and in any environment.
     fn launch(&self, dir: &Path) -> Result<Launch, CliError> {
+        let mut args = self.portable_flags(dir)?.words();
+        args.push("serve".into());
+        let environment = places::for_service(&process_environment());
+        Ok(Launch { program: self.program.clone(), args, environment })
+    }
+
+    /// The flags that select this node from any directory.
+    fn portable_flags(&self, dir: &Path) -> Result<Flags, CliError> {
         let mut flags = self.absolute_flags()?;
         // Some state directories are found relative to the working directory.
         let base = flags.config.as_deref().map(|config| config.parent().unwrap_or(config));
@@ -253,11 +336,9 @@ impl<'a> Runner<'a> {
             .is_some_and(|base| base == Path::new("/") || !dir.starts_with(base.join("profiles")))
         {
             flags.set.push(format!("state.dir={}", dir.display()));
+            flags.set.dedup();
         }
-        let mut args = flags.words();
-        args.push("serve".into());
-        let environment = places::for_service(&process_environment());
-        Ok(Launch { program: self.program.clone(), args, environment })
+        Ok(flags)
     }
 
     fn absolute_flags(&self) -> Result<Flags, CliError> {
@@ -293,6 +374,11 @@ fn not_started(mut log: LogReader, fallback: String) -> CliError {
         "fix the cause, for example with {KITH} config set KEY VALUE, and run {KITH} up again"
     );
     CliError::new(Exit::Failed, "kith did not start", String::new(), &remedy).because(reasons)
+}
+
+fn not_ready() -> CliError {
+    let remedy = format!("it is still starting; {KITH} logs shows its progress");
+    CliError::new(Exit::TimedOut, "kith is not ready yet", String::new(), &remedy)
 }
 
 fn service_failed(error: ServiceError) -> CliError {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::runner::Runner;
-use super::{profile, user_node};
+use super::{preflight, profile, user_node};
 use crate::api::members::Members;
 use crate::api::shapes::{LinkWord, Peers, Shaped, Status};
 use crate::cli::args::{Flags, UpArgs};
@@ -24,7 +24,9 @@ pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
         args.invitation.as_deref().map(|text| join::read_invitation(Some(text))).transpose()?;
     let mut flags = flags.clone();
     flags.running.port = args.port.or(flags.running.port);
-    let node = profile::save_transient(user_node(&flags, "enable --now")?)?;
+    let node = user_node(&flags, "enable --now")?;
+    preflight::check(&node)?;
+    let node = profile::save_transient(node)?;
     profile::check_running(&node)?;
     let runner = Runner::of(&node)?;
     match &invitation {

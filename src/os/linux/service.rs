@@ -19,6 +19,7 @@ pub(crate) const TRAITS: Traits = Traits {
     starts_at: "boot",
     has_cron: true,
     awaits_readiness: true,
+    restart_stops: true,
     needs_detach: false,
 };
 pub(crate) const JOURNAL: Option<&str> = Some("journalctl");
@@ -43,8 +44,9 @@ pub(crate) fn disable(service: &Service, manager: Option<&Manager>) -> Result<()
     if state.trim() != "LoadState=loaded" {
         return Ok(());
     }
-    manager.systemctl(&["stop", &service.name])?;
-    manager.systemctl(&["disable", &service.name]).map(drop)
+    // The caller may end with a running daemon, if that forwards its ssh connection.
+    let steps = if manager.is_active(service) { ["disable", "stop"] } else { ["stop", "disable"] };
+    steps.into_iter().try_for_each(|step| manager.systemctl(&[step, &service.name]).map(drop))
 }
 
 pub(crate) struct Manager {
@@ -86,6 +88,13 @@ impl Manager {
 
     pub(crate) fn is_active(&self, service: &Service) -> bool {
         self.systemctl(&["is-active", &service.name]).is_ok()
+    }
+
+    pub(crate) fn program(&self, service: &Service) -> Option<PathBuf> {
+        let start = self.systemctl(&["show", &service.name, "--property=ExecStart"]).ok()?;
+        let (path, _) = start.strip_prefix("ExecStart={ path=")?.split_once(" ; argv[]=")?;
+        // systemd searches its own directories for a bare name.
+        Some(PathBuf::from(path)).filter(|path| path.is_absolute())
     }
 
     pub(crate) fn restart(&self, service: &Service) -> Result<(), ServiceError> {

@@ -18,6 +18,7 @@ pub(crate) const TRAITS: Traits = Traits {
     starts_at: "login",
     has_cron: true,
     awaits_readiness: false,
+    restart_stops: false,
     needs_detach: false,
 };
 pub(crate) const JOURNAL: Option<&str> = None;
@@ -79,6 +80,10 @@ impl Manager {
         self.unload(service)?;
         launchctl(&["bootstrap", &self.domain, &service.file.to_string_lossy()])?;
         launchctl(&["kickstart", &self.target(service)]).map(drop)
+    }
+
+    pub(crate) fn program(&self, _service: &Service) -> Option<std::path::PathBuf> {
+        None
     }
 
     pub(crate) fn forget(&self, service: &Service) -> Result<(), ServiceError> {

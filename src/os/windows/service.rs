@@ -21,6 +21,7 @@ pub(crate) const TRAITS: Traits = Traits {
     starts_at: "login",
     has_cron: false,
     awaits_readiness: false,
+    restart_stops: false,
     needs_detach: true,
 };
 pub(crate) const JOURNAL: Option<&str> = None;
@@ -78,6 +79,10 @@ impl Manager {
 
     pub(crate) fn restart(&self, service: &Service) -> Result<(), ServiceError> {
         supervisor::restart(&service.file).map_err(|source| file_error(&service.file, source))
+    }
+
+    pub(crate) fn program(&self, _service: &Service) -> Option<std::path::PathBuf> {
+        None
     }
 
     pub(crate) fn forget(&self, service: &Service) -> Result<(), ServiceError> {

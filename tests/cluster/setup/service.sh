@@ -59,10 +59,29 @@ laptop up
 [[ $(pid) != "$first" ]]
 
 laptop config set listen.addr 192.0.2.1
+first=$(pid)
+says 'cannot listen on 192.0.2.1' laptop up
+says 'cannot listen on 192.0.2.1' laptop restart
+[[ $(pid) == "$first" ]]
+laptop stop
 says 'cannot listen on 192.0.2.1' laptop up
 says inactive session systemctl --user is-active kith
 laptop config set listen.addr 127.0.0.1
 laptop up
+
+first=$(pid)
+says 'has restarted as the user service kith.service' laptop restart
+[[ $(pid) != "$first" ]]
+# The service's program is damaged, and the command is another copy.
+first=$(pid)
+mv "$bin/kith" "$bin/other" && install -m 755 /bin/false "$bin/kith"
+says 'cannot run' session XDG_DATA_HOME="$home/data" other restart
+[[ $(pid) == "$first" ]]
+mv "$bin/other" "$bin/kith"
+says 'in the background' laptop up --no-service
+says disabled session systemctl --user is-enabled kith
+says 'has restarted in the background' laptop restart
+says 'as the user service' laptop up
 
 laptop down
 says disabled session systemctl --user is-enabled kith

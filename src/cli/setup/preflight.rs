@@ -1,0 +1,106 @@
+//! Checks that a daemon could start with the current settings, while the old one still runs.
+
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use crate::api::shapes::{Shaped, Status};
+use crate::cli::args::Flags;
+use crate::cli::config_file::shown;
+use crate::cli::daemon;
+use crate::cli::error::{CliError, Exit};
+use crate::cli::own_node::OwnNode;
+use crate::os::program::is_named;
+use crate::settings::Loaded;
+use crate::store::identity::Identity;
+use crate::store::log_file::{LogFile, Streams};
+use crate::store::state_dir::StateDir;
+use crate::text::program::KITH;
+
+/// Fails if the node is running, and could not start again.
+pub fn check(node: &OwnNode) -> Result<(), CliError> {
+    let loaded = node.settings()?;
+    let Ok(running) = daemon::find(&node.flags) else { return Ok(()) };
+    let Some(client) = daemon::answering(&node.flags) else { return Ok(()) };
+    let listening = client.get::<Shaped<Status>>("status")?.body.listen;
+    check_listener(&loaded, &listening)?;
+    check_address(loaded.settings.control.listen, &[running.addr])?;
+    check_key(&loaded)?;
+    match &loaded.state_dir {
+        // The directories of a system service belong to another user.
+        Some(dir) if node.environment.is_none() => check_state(dir, running.dir.as_deref()),
+        _ => Ok(()),
+    }
+}
+
+/// Fails if the program of a service is gone, or is a kith that cannot run or rejects the settings.
+pub fn check_program(program: &Path, flags: &Flags) -> Result<(), CliError> {
+    let remedy = format!("install it again, or use this program instead: {KITH} up");
+    let failed = |why: &dyn std::fmt::Display| {
+        refused(format!("cannot run {}: {why}", shown(program)), &remedy)
+    };
+    if !is_named(program.as_os_str(), "kith") {
+        return program.metadata().map(drop).map_err(|error| failed(&error));
+    }
+    let mut command = Command::new(program);
+    command.args(flags.words()).arg("check").stdin(Stdio::null());
+    let output = command.output().map_err(|error| failed(&error))?;
+    if output.status.success() {
+        return Ok(());
+    }
+    Err(failed(&format!("{}; {}", output.status, String::from_utf8_lossy(&output.stderr).trim())))
+}
+
+fn check_listener(loaded: &Loaded, listening: &[SocketAddr]) -> Result<(), CliError> {
+    let listen = &loaded.settings.network.controller.listen;
+    // The daemon moves on from a default port that is in use.
+    let is_default = loaded.origin("network.controller.listen.port") == Some("default");
+    let wanted = listen.addr.at(if is_default { 0 } else { listen.port });
+    let mut wanted =
+        wanted.map_err(|error| unusable(format!("cannot listen on {}: {error}", listen.addr)))?;
+    // The daemon also does without IPv6.
+    if wanted.ip().is_unspecified() {
+        wanted.set_ip(Ipv4Addr::UNSPECIFIED.into());
+    }
+    check_address(wanted, listening)
+}
+
+/// `released`: the addresses that the old daemon gives up.
+fn check_address(wanted: SocketAddr, released: &[SocketAddr]) -> Result<(), CliError> {
+    let mut probe = wanted;
+    if released.iter().any(|addr| addr.port() == wanted.port()) {
+        probe.set_port(0);
+    }
+    let place = if probe.port() == 0 { wanted.ip().to_string() } else { wanted.to_string() };
+    let bound = TcpListener::bind(probe).map(drop);
+    bound.map_err(|error| unusable(format!("cannot listen on {place}: {error}")))
+}
+
+fn check_key(loaded: &Loaded) -> Result<(), CliError> {
+    let network = &loaded.settings.network;
+    if network.key.as_os_str().is_empty() {
+        return Ok(());
+    }
+    let cert = (!network.cert.as_os_str().is_empty()).then_some(network.cert.as_path());
+    let identity = Identity::from_pem(&network.key, cert).map(drop);
+    identity.map_err(|error| unusable(format!("cannot load the key of this node: {error}")))
+}
+
+fn check_state(dir: &Path, in_use: Option<&Path>) -> Result<(), CliError> {
+    let failed =
+        |why: &dyn std::fmt::Display| unusable(format!("cannot use {}: {why}", shown(dir)));
+    let real = |dir: &Path| crate::os::canonical(dir).ok();
+    if real(dir) != in_use.and_then(real) || !dir.exists() {
+        StateDir::open(dir).map_err(|error| failed(&error))?;
+    }
+    LogFile::open(dir, Streams::Shared).map(drop).map_err(|error| failed(&error))
+}
+
+fn unusable(why: String) -> CliError {
+    let remedy = format!("fix the cause, for example with {KITH} config set KEY VALUE");
+    refused(why, &remedy)
+}
+
+fn refused(why: String, remedy: &str) -> CliError {
+    CliError::new(Exit::Failed, "kith keeps running, because it could not start again", why, remedy)
+}

@@ -1,0 +1,113 @@
+//! Warns before a command ends the ssh connection over which it was typed.
+
+use std::io::{IsTerminal, stdin};
+use std::net::IpAddr;
+use std::time::Duration;
+
+use super::args::Flags;
+use super::client::{Client, poll};
+use super::daemon;
+use super::error::CliError;
+use super::letters::print_note;
+use super::members::prompt::confirm;
+use crate::api::requests::Forwards;
+use crate::text::program::KITH;
+
+const SSH_PORT: u16 = 22;
+/// How long a warning gets to pass through the connection that is about to end.
+const DELIVERY: Duration = Duration::from_millis(500);
+
+/// Warns if stopping the daemon ends the user's ssh connection. On a terminal it also asks, unless `yes` is set.
+pub fn confirm_stop(flags: &Flags, yes: bool) -> Result<(), CliError> {
+    let Some(forwards) = forwards(flags) else { return Ok(()) };
+    if has_outgoing_session(&forwards) {
+        print_note("warning: this ends the ssh connections that kith forwards from this machine");
+    }
+    if !carries_this_session(&forwards) {
+        return Ok(());
+    }
+    print_note(&format!(
+        "warning: kith forwards your ssh connection. Stopping it disconnects you, and you cannot connect this way until \
+         it is started on this machine. To apply settings or an upgrade instead: {KITH} restart"
+    ));
+    if !yes && stdin().is_terminal() {
+        return confirm(false, "", "Stop kith anyway?");
+    }
+    await_delivery();
+    Ok(())
+}
+
+/// Says that a restart ends the user's ssh connection, if it does.
+pub fn announce_restart(flags: &Flags) {
+    if forwards(flags).is_some_and(|forwards| carries_this_session(&forwards)) {
+        print_note(
+            "restarting; this ends your ssh connection, which kith forwards. Connect again in a few seconds",
+        );
+        await_delivery();
+    }
+}
+
+/// None if no daemon answers, which the command itself then reports, or if the daemon is too old to forward ports.
+fn forwards(flags: &Flags) -> Option<Forwards> {
+    Client::to(daemon::find(flags).ok()?).get("forwards").ok()
+}
+
+fn await_delivery() {
+    // A check that finds nothing cannot fail.
+    drop(poll::<()>(DELIVERY, || Ok(None)));
+}
+
+fn has_outgoing_session(forwards: &Forwards) -> bool {
+    let ports = forwards.forwards.iter().map(|forward| (forward.port, forward.connections));
+    let stdio = forwards.stdio.iter().map(|forward| (forward.port, forward.connections));
+    ports.chain(stdio).any(|(port, connections)| port == SSH_PORT && connections > 0)
+}
+
+fn carries_this_session(forwards: &Forwards) -> bool {
+    let port = match std::env::var("SSH_CONNECTION") {
+        Ok(connection) => port_if_local(&connection),
+        // sudo drops the variable.
+        Err(_) => std::env::var_os("SUDO_USER").map(|_| SSH_PORT),
+    };
+    let Some(port) = port else { return false };
+    let mut in_use = forwards.offers.iter().filter(|offer| !offer.clients.is_empty());
+    in_use.any(|offer| offer.service.ends_with(&format!(":{port}")))
+}
+
+/// The server's port in `CLIENT_IP CLIENT_PORT SERVER_IP SERVER_PORT`, if the client is on this machine, as the daemon
+/// is. The client's port is of no use: in tmux or screen, the variable describes an earlier connection.
+fn port_if_local(connection: &str) -> Option<u16> {
+    let words: Vec<&str> = connection.split_whitespace().collect();
+    let [client, _, server, port] = words[..] else { return None };
+    let is_loopback = client.parse::<IpAddr>().is_ok_and(|ip| ip.to_canonical().is_loopback());
+    port.parse().ok().filter(|_| is_loopback || client == server)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_connection_from_this_machine_can_be_forwarded() {
+        for (connection, port) in [
+            ("127.0.0.1 50000 127.0.0.1 22", Some(22)),
+            ("::1 50000 ::1 2200", Some(2200)),
+            ("::ffff:127.0.0.1 50000 127.0.0.2 22", Some(22)),
+            ("192.0.2.7 50000 192.0.2.7 22", Some(22)),
+            ("192.0.2.8 50000 192.0.2.7 22", None),
+            ("127.0.0.1 50000 127.0.0.1 65536", None),
+            ("127.0.0.1 50000 22", None),
+            ("", None),
+        ] {
+            assert_eq!(port_if_local(connection), port, "{connection}");
+        }
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn a_port_is_only_taken_from_the_last_word(text in "(([0-9.:]{0,9}|::1|\\PC) ){0,5}") {
+            let last = text.split_whitespace().last().and_then(|word| word.parse().ok());
+            proptest::prop_assert!(port_if_local(&text).is_none_or(|port| Some(port) == last));
+        }
+    }
+}
