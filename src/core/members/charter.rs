@@ -112,6 +112,7 @@ impl Members {
             return Err(Refusal::NotMember);
         }
         let remove = Statement::Remove { id, revokes };
+        let time = self.date_removal(id, key.as_ref());
         let statements = if self.is_admin(&id) || since_ms.is_some() {
             let mut admins: Vec<NodeId> =
                 list.admins().iter().copied().filter(|admin| *admin != id).collect();
@@ -141,6 +142,7 @@ impl Members {
         } else {
             vec![Signed::new(self.administered()?.id(), &remove, &*self.home.crypto)]
         };
+        let statements: Vec<Signed> = statements.into_iter().chain(time).collect();
         let removal = self.foresee(list, id, &statements);
         Ok((statements, removal))
     }

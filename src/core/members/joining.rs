@@ -254,7 +254,8 @@ impl Members {
         };
         let remove = replaces.map(|id| Statement::Remove { id, revokes: false });
         let admit = Statement::Admit(Admit { id, name, serial: 0, invited_by: self.me, replaces });
-        let statements: Vec<Statement> = remove.into_iter().chain([admit]).collect();
+        let time = replaces.map(|id| super::removal_time::removed_at(id, self.now_ms()));
+        let statements: Vec<Statement> = remove.into_iter().chain(time).chain([admit]).collect();
         self.sign(&statements, out).map(drop).map_err(|_| Rejection::NotAdmin)
     }
 

@@ -113,6 +113,7 @@ impl MemberList {
             former_names,
             ..Roster::default()
         };
+        roster.dated_removals = self.dated_removals(&roster.removed);
         roster.successors = self.successors(&roster);
         roster.names = self.names(&roster);
         self.inherit_restrictions(&mut roster);

@@ -17,6 +17,7 @@ pub mod list;
 mod membership;
 mod owner_key;
 pub mod presence;
+mod removal_time;
 mod report;
 mod saved;
 mod saving;

@@ -37,6 +37,17 @@ pub struct Roster {
     pub successors: BTreeMap<NodeId, NodeId>,
     /// Restrictions, by folder id and node.
     pub folders: BTreeMap<([u8; 16], NodeId), FolderRole>,
+    /// The removed nodes for which the list has the time of the removal.
+    pub dated_removals: BTreeMap<NodeId, DatedRemoval>,
+}
+
+/// A removal whose time is known.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DatedRemoval {
+    /// The time by the clock of the admin, in Unix milliseconds.
+    pub at_ms: u64,
+    /// The names that the node has had, the last one first.
+    pub names: Vec<String>,
 }
 
 /// The members whose folders, ports and messages wait, because this node may have missed their removal.
