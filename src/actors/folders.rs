@@ -261,6 +261,7 @@ impl Driver for FoldersDriver {
             Effect::Shared { job, result } => actor.shared(job, result),
             Effect::Scan { folder, scan, scope } => actor.scan(folder, scan, scope, ctx),
             Effect::Reopen(folder) => actor.open(folder, ctx),
+            Effect::Review { folder, removed } => actor.review(folder, removed, ctx),
             Effect::Tidy { folder, tidy } => actor.tidy(folder, tidy, ctx),
             Effect::Save { folder, path, update, at_ms } => {
                 actor.enqueue(folder, ctx, |batch| batch.rows.push((path, update, at_ms)))

@@ -6,7 +6,7 @@ use crate::folders::event as folders;
 use crate::mail::event as courier;
 use crate::members;
 use crate::mesh::access::Access;
-use crate::mesh::record::{DELTAS, FOLDERS, HISTORY, MEMBERS, Record, SHARING};
+use crate::mesh::record::{DELTAS, FOLDERS, HISTORY, MEMBERS, REMOVALS, Record, SHARING};
 use crate::mesh::{NodeId, failure_detector, peers, topology};
 use crate::pieces::event as exchange;
 use crate::streams::forwarder;
@@ -111,6 +111,7 @@ fn folders_link_up(peer: NodeId, card: &Record, relayed: bool) -> Signal {
         history: speaks(HISTORY),
         sharing: speaks(SHARING),
         deltas: speaks(DELTAS),
+        removals: speaks(REMOVALS),
         relayed,
     })
 }

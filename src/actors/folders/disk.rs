@@ -10,6 +10,7 @@ use crate::folders::FolderId;
 use crate::folders::event::{Apply, Event, Reader, RowUpdate, Tidy};
 use crate::folders::history::Cursor;
 use crate::folders::index::FolderPath;
+use crate::folders::removal::Removed;
 use crate::folders::state::FolderState;
 use crate::store::folders::FolderStore;
 use crate::store::unix_ms;
@@ -126,6 +127,16 @@ impl Folders {
                 Event::History { folder, reader, page: page.map_err(|error| error.to_string()) },
                 ctx,
             );
+        });
+    }
+
+    pub(super) fn review(&mut self, folder: FolderId, removed: Removed, ctx: &mut Context<Self>) {
+        let call = move |store: &FolderStore| (store.review(&folder, &removed), removed);
+        self.ports.looks.run(ctx, call, move |actor, (accepted, removed), ctx| {
+            if let Err(error) = &accepted {
+                log::warn!("cannot read the index of {}: {error}", actor.name_of(folder));
+            }
+            actor.handle_event(Event::Reviewed { folder, removed, accepted: accepted.ok() }, ctx);
         });
     }
 

@@ -172,10 +172,13 @@ pub(crate) fn problems(row: &FolderRow, unsaved: Option<String>) -> Vec<Problem>
         HoldReason::Unmounted => "local changes are held: a file system is not mounted",
         HoldReason::MassChange => "local changes are held: a mass change needs confirmation",
     });
+    let late = row.after_removal.first();
+    let late = late.map(|late| format!("{} changed files after it was removed", late.name));
     let all = [
         ("unshared", unshared.map(str::to_owned)),
         ("stopped", stopped),
         ("held", held.map(str::to_owned)),
+        ("removed_device", late),
         ("history_fills_disk", row.history.fills_disk.then(|| "old versions fill the disk".into())),
         ("unsaved", unsaved.map(|why| format!("cannot save the index: {why}"))),
         ("limit_reached", row.limit_reached.then(|| "too many paths; new ones are skipped".into())),

@@ -138,7 +138,7 @@ async fn confirm_folder(
     control(&context, "confirm the changes in", &body.folder, FolderAction::Confirm).await
 }
 
-/// Dismisses the alerts about mass changes in a folder
+/// Dismisses the alerts about mass changes in a folder, and accepts what removed devices have changed
 #[utoipa::path(post, path = "/api/v1/folders/dismiss", tag = "files", request_body = AskAboutFolder, responses(
     (status = 200, description = "done", body = Shaped<FolderResult>),
     (status = 409, description = "the request was refused", body = Refusal),

@@ -42,6 +42,9 @@ pub struct AskRestore {
     /// Restore the state at this time, Unix milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at_ms: Option<u64>,
+    /// Undo what removed devices have changed after their removal. Files that they added go to the history.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub removed: bool,
     /// An absolute directory that receives the files. The folder then stays as it is, and nothing is overwritten.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
@@ -65,7 +68,13 @@ pub struct Restored {
     /// The first 1,000 of them.
     #[serde(default)]
     pub files: Vec<PathVersion>,
-    /// Number of existing files that were replaced. They are in the history now.
+    /// Number of paths that a removed device had added, and that were deleted.
+    #[serde(default)]
+    pub deleted: u64,
+    /// The first 1,000 of them.
+    #[serde(default)]
+    pub deleted_paths: Vec<String>,
+    /// Number of existing files that were replaced or deleted. They are in the history now.
     #[serde(default)]
     pub replaced: u64,
     /// Number of paths that were already in the requested state.
@@ -176,8 +185,8 @@ pub struct FolderChange {
 
 /// Restores a file, a directory or a whole folder from the history of this node and its members
 ///
-/// Without `version` and `at_ms`, a file gets its previous version, and a directory gets its deleted files back.
-/// Nothing is removed: replaced files go to the history. The response comes when the files are on the disk.
+/// Without `version`, `at_ms` and `removed`, a file gets its previous version, and a directory gets its deleted files back.
+/// Nothing is lost: replaced files go to the history. The response comes when the files are on the disk.
 #[utoipa::path(post, path = "/api/v1/folders/restore", tag = "files", request_body = AskRestore, responses(
     (status = 200, description = "what was restored, and what failed", body = Shaped<Restored>),
     (status = 409, description = "nothing could be restored", body = Refusal),
@@ -198,7 +207,9 @@ async fn restore_file(
         ask_patiently(&context, "folders", &context.services.restore_file, message).await?;
     let report = report.map_err(|why| Failure::refused(&what, why))?;
     // Clients that restore a single file take the status 200 to mean that it is back.
-    if let ([(path, why)], 0, 0) = (report.failures.as_slice(), report.restored, report.unchanged) {
+    if let ([(path, why)], 0) =
+        (report.failures.as_slice(), report.restored + report.deleted + report.unchanged)
+    {
         return Err(Failure::refused(&what, Refused { why: format!("{path}: {why}") }));
     }
     let names = Names::of(&context, &report.unasked).await;
@@ -208,6 +219,8 @@ async fn restore_file(
         restored: report.restored,
         bytes: report.bytes,
         files: report.files.into_iter().map(|file| names.version(file)).collect(),
+        deleted: report.deleted,
+        deleted_paths: report.deleted_paths,
         replaced: report.replaced,
         unchanged: report.unchanged,
         approximate: report.approximate,
@@ -220,6 +233,10 @@ async fn restore_file(
 
 fn selection(ask: &AskRestore) -> Result<Select, Failure> {
     match (ask.version, ask.at_ms) {
+        (None, None) if ask.removed => Ok(Select::BeforeRemoval),
+        _ if ask.removed => {
+            Err(Failure::usage("removed conflicts with version and at_ms", "send only one"))
+        }
         (Some(_), Some(_)) => Err(Failure::usage("version and at_ms conflict", "send only one")),
         (Some(number), None) => Ok(Select::Number(number)),
         (None, Some(at_ms)) if at_ms > unix_ms() + CLOCK_SLACK_MS => {

@@ -5,9 +5,9 @@ use actix_web::web;
 use super::notices::notices;
 use super::offers::offers;
 use super::shapes::{
-    Folder, FolderAccess, FolderHistory, FolderHold, FolderMember, FolderState, FolderStop,
-    Folders, HoldCause, LocalChange, MassChangeAlert, MemberPresence, MemberProgress, PathAction,
-    PollingReason,
+    ChangesAfterRemoval, Folder, FolderAccess, FolderHistory, FolderHold, FolderMember,
+    FolderState, FolderStop, Folders, HoldCause, LocalChange, MassChangeAlert, MemberPresence,
+    MemberProgress, PathAction, PollingReason,
 };
 use crate::actors::messages::{FoldersWanted, PeerRow, PeersWanted, ShownFolder};
 use crate::api::answers::{Answer, answer, ask};
@@ -17,7 +17,8 @@ use crate::api::route_group::routes;
 use crate::api::shapes::{HexId, Shaped};
 use crate::folders::FolderRow;
 use crate::folders::status::{
-    Action, HistoryUsage, Hold, HoldReason, MassChange, MemberStatus, Polling, Presence, Stop,
+    Action, AfterRemoval, HistoryUsage, Hold, HoldReason, MassChange, MemberStatus, Polling,
+    Presence, Stop,
 };
 use crate::mesh::NodeId;
 use crate::mesh::access::FolderRole;
@@ -90,11 +91,10 @@ pub(in crate::api) fn described(shown: ShownFolder, view: &View, peers: &[PeerRo
         stopped: row.stopped.as_ref().map(FolderStop::from),
         members: row.members.iter().map(|member| progress(member, view, peers)).collect(),
         local_changes: row.local.count as u64,
-        local_paths: (row.local.paths.into_iter())
-            .map(|(path, action)| LocalChange { path, action: action.into() })
-            .collect(),
+        local_paths: changes(row.local.paths),
         holds: row.holds.into_iter().map(FolderHold::from).collect(),
         alerts: row.alerts.into_iter().filter(|alert| !alert.dismissed).map(Into::into).collect(),
+        after_removal: row.after_removal.into_iter().map(Into::into).collect(),
         busy: row.busy,
         polling: row.polling.map(PollingReason::from),
         limit_reached: row.limit_reached,
@@ -112,6 +112,10 @@ pub(in crate::api) fn described(shown: ShownFolder, view: &View, peers: &[PeerRo
     };
     folder.notices = notices(&folder);
     folder
+}
+
+fn changes(paths: Vec<(String, Action)>) -> Vec<LocalChange> {
+    paths.into_iter().map(|(path, action)| LocalChange { path, action: action.into() }).collect()
 }
 
 fn with_reason((path, why): &(String, String)) -> String {
@@ -203,6 +207,14 @@ impl From<MassChange> for MassChangeAlert {
     fn from(change: MassChange) -> MassChangeAlert {
         let MassChange { before_ms, until_ms, deleted, rewritten, by, .. } = change;
         MassChangeAlert { before_ms, until_ms, deleted, rewritten, by }
+    }
+}
+
+impl From<AfterRemoval> for ChangesAfterRemoval {
+    fn from(report: AfterRemoval) -> ChangesAfterRemoval {
+        let AfterRemoval { node, name, removed_ms, deleted, written, paths } = report;
+        let id = HexId(node);
+        ChangesAfterRemoval { id, name, removed_ms, deleted, written, paths: changes(paths) }
     }
 }
 

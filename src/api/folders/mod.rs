@@ -33,9 +33,9 @@ pub use offers::{
 };
 pub use roster::{FolderParticipant, FolderParticipants, OfferState};
 pub use shapes::{
-    Folder, FolderAccess, FolderHistory, FolderHold, FolderMember, FolderState, FolderStop,
-    Folders, HoldCause, LocalChange, MassChangeAlert, MemberPresence, MemberProgress, PathAction,
-    PollingReason,
+    ChangesAfterRemoval, Folder, FolderAccess, FolderHistory, FolderHold, FolderMember,
+    FolderState, FolderStop, Folders, HoldCause, LocalChange, MassChangeAlert, MemberPresence,
+    MemberProgress, PathAction, PollingReason,
 };
 pub use sharing::{AskShareFolder, AskUnshareFolder, FolderShared, ShareOutcome, SharedWith};
 pub use wait::{AskFolderWait, FolderWait, FolderWaited, WAIT_TIMEOUT_MS_MAX};

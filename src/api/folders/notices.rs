@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::shapes::{
-    Folder, FolderAccess, FolderHold, FolderStop, HoldCause, MassChangeAlert, MemberPresence,
-    MemberProgress, PollingReason,
+    ChangesAfterRemoval, Folder, FolderAccess, FolderHold, FolderStop, HoldCause, MassChangeAlert,
+    MemberPresence, MemberProgress, PollingReason,
 };
 use crate::text::program::KITH;
 use crate::text::{in_shell, size};
@@ -53,6 +53,8 @@ pub enum NoticeKind {
     Unshared,
     /// The member list lets this node only read the folder.
     ReadOnly,
+    /// A removed device has changed files after its removal.
+    RemovedDevice,
     /// Clients use this kind for kinds that they do not know.
     #[serde(other)]
     Other,
@@ -84,6 +86,9 @@ pub struct FolderFix {
     pub path: Option<String>,
     /// For `restore`, the time in Unix milliseconds.
     pub at_ms: Option<u64>,
+    /// For `restore`, whether it undoes the changes of removed devices.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub removed: bool,
 }
 
 /// The action of a remedy.
@@ -148,6 +153,7 @@ pub(super) fn notices(folder: &Folder) -> Vec<FolderNotice> {
     all.extend(unshared(folder));
     all.extend(stopped(folder));
     all.extend(held(folder));
+    all.extend(folder.after_removal.iter().map(|changes| after_removal(folder, changes)));
     // A stopped folder cannot restore anything.
     let alerts = folder.alerts.iter().filter(|_| folder.stopped.is_none());
     all.extend(alerts.map(|alert| mass_change(folder, alert)));
@@ -223,25 +229,42 @@ fn hold_reason(hold: &FolderHold) -> String {
 }
 
 fn mass_change(folder: &Folder, alert: &MassChangeAlert) -> FolderNotice {
-    let counts = [("deleted", alert.deleted), ("rewrote", alert.rewritten)];
-    let done = counts.iter().filter(|(_, count)| *count > 0);
-    let done: Vec<String> =
-        done.map(|(verb, count)| format!("{verb} {}", quantity(*count, "file"))).collect();
+    let done = deeds([("deleted", alert.deleted), ("rewrote", alert.rewritten)]);
     let who = if alert.by.is_empty() { "a member" } else { &alert.by };
-    let text = format!("mass change: {who} {}", done.join(" and "));
-    let command = restore_command(&folder.path, alert.before_ms);
-    // A receive-only copy cannot publish the restored files.
-    let undo = if folder.receive_only {
+    let undo = undo(folder, restore_command(&folder.path, alert.before_ms));
+    let fixes = vec![FolderFix { at_ms: Some(alert.before_ms), ..undo }, dismiss(folder)];
+    FolderNotice::problem(NoticeKind::MassChange, format!("mass change: {who} {done}"), fixes)
+}
+
+fn after_removal(folder: &Folder, changes: &ChangesAfterRemoval) -> FolderNotice {
+    let done = deeds([("deleted", changes.deleted), ("wrote", changes.written)]);
+    let named = changes.paths.iter().take(PATHS_NAMED).map(|change| change.path.as_str());
+    let named = Vec::from_iter(named).join(", ");
+    let more = if changes.paths.len() > PATHS_NAMED { " and others" } else { "" };
+    let text = format!("{} {done} after it was removed ({named}{more})", changes.name);
+    let undo = undo(folder, format!("{KITH} folder restore {} --removed", in_shell(&folder.path)));
+    let fixes = vec![FolderFix { removed: true, ..undo }, dismiss(folder)];
+    FolderNotice::problem(NoticeKind::RemovedDevice, text, fixes)
+}
+
+/// Such as `deleted 2 files and wrote 1 file`.
+fn deeds(counts: [(&str, u64); 2]) -> String {
+    let done = counts.iter().filter(|(_, count)| *count > 0);
+    Vec::from_iter(done.map(|(verb, count)| format!("{verb} {}", quantity(*count, "file"))))
+        .join(" and ")
+}
+
+/// The remedy of a restore command. A receive-only copy cannot publish the restored files.
+fn undo(folder: &Folder, command: String) -> FolderFix {
+    if folder.receive_only {
         fix(FixAction::Restore, "recover the earlier files", format!("{command} --to DIR"))
     } else {
         fix(FixAction::Restore, "undo it", command)
-    };
-    let dismiss = format!("{KITH} folder dismiss {}", root(folder));
-    let fixes = vec![
-        FolderFix { at_ms: Some(alert.before_ms), ..undo },
-        fix(FixAction::Dismiss, "accept it", dismiss),
-    ];
-    FolderNotice::problem(NoticeKind::MassChange, text, fixes)
+    }
+}
+
+fn dismiss(folder: &Folder) -> FolderFix {
+    fix(FixAction::Dismiss, "accept it", format!("{KITH} folder dismiss {}", root(folder)))
 }
 
 fn storage_problems(folder: &Folder, all: &mut Vec<FolderNotice>) {
@@ -331,7 +354,7 @@ pub(super) fn lag(member: &MemberProgress) -> Option<String> {
 }
 
 fn fix(action: FixAction, effect: &str, command: String) -> FolderFix {
-    FolderFix { action, effect: effect.into(), command, path: None, at_ms: None }
+    FolderFix { action, effect: effect.into(), command, path: None, at_ms: None, removed: false }
 }
 
 /// The folder as an argument of a command. Names may be ambiguous or look like flags; paths cannot.

@@ -129,6 +129,9 @@ pub struct Folder {
     /// Mass changes of the last day that have not been dismissed, newest first.
     #[serde(default)]
     pub alerts: Vec<MassChangeAlert>,
+    /// What removed devices have changed after their removal, until it is undone, overwritten or dismissed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub after_removal: Vec<ChangesAfterRemoval>,
     /// Files that change too often to be published; at most 100.
     #[serde(default)]
     pub busy: Vec<String>,
@@ -259,7 +262,7 @@ impl PathAction {
     }
 }
 
-/// A local change that is not published.
+/// A change of a path on this machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LocalChange {
     /// The path in the folder.
@@ -304,6 +307,23 @@ pub struct MassChangeAlert {
     pub rewritten: u64,
     /// The name of the node that made the change.
     pub by: String,
+}
+
+/// The paths that are as a removed device has left them after its removal. A restore with `removed` undoes that.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ChangesAfterRemoval {
+    /// The device.
+    pub id: HexId,
+    /// Its last name.
+    pub name: String,
+    /// When it was removed, Unix milliseconds.
+    pub removed_ms: u64,
+    /// Number of paths that it has deleted.
+    pub deleted: u64,
+    /// Number of paths that it has added or modified.
+    pub written: u64,
+    /// The first 100 of all these paths. Added ones count as `modified`.
+    pub paths: Vec<LocalChange>,
 }
 
 /// Why a folder is polled.

@@ -113,7 +113,7 @@ pub enum FolderVerb {
     Confirm(OneFolder),
     /// Discard held or receive-only changes, and fetch the members' files
     Revert(OneFolder),
-    /// Dismiss the alerts about mass changes
+    /// Dismiss the alerts about mass changes and about changes of removed devices
     Dismiss(OneFolder),
     /// Move a folder's directory, or record that it has been moved
     Move {
@@ -228,7 +228,11 @@ pub struct AcceptArgs {
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub struct RestoreArgs {
     /// A file gets its previous version; a directory gets its deleted files back
-    pub path: PathBuf,
+    #[arg(required_unless_present = "removed")]
+    pub path: Option<PathBuf>,
+    /// Undo what removed devices changed after their removal; without PATH, in all folders
+    #[arg(long, conflicts_with_all = ["version", "at"])]
+    pub removed: bool,
     /// Restore this version of a file, as numbered by folder versions
     #[arg(long, value_name = "N", conflicts_with = "at")]
     pub version: Option<u32>,
@@ -236,7 +240,7 @@ pub struct RestoreArgs {
     #[arg(long, value_name = "TIME")]
     pub at: Option<String>,
     /// Restore into this directory and leave the folder unchanged
-    #[arg(long, value_name = "DIR")]
+    #[arg(long, value_name = "DIR", requires = "path")]
     pub to: Option<PathBuf>,
     /// Only show what would be restored
     #[arg(long)]

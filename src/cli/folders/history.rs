@@ -8,12 +8,13 @@ use jiff::tz::TimeZone;
 use super::naming::{SANDBOXED, absolute, is_missing, name_or_path, path_or_name};
 use super::time::parse_time;
 use super::{post_and_print, print_answer};
-use crate::api::folders::{AskRestore, Restored, quantity};
+use crate::api::folders::{AskRestore, Folders, Restored, quantity};
 use crate::cli::args::RestoreArgs;
 use crate::cli::client::{Client, segment};
 use crate::cli::error::{CliError, Exit};
 use crate::cli::table;
-use crate::cli::terminal_style::TerminalStyle;
+use crate::cli::terminal_style::{TerminalStyle, print};
+use crate::text::escape;
 
 pub fn versions(
     client: &Client,
@@ -44,8 +45,32 @@ pub fn log(
 }
 
 pub fn restore(client: &Client, args: &RestoreArgs) -> Result<(), CliError> {
+    if let Some(path) = &args.path {
+        return restore_path(client, path_or_name(client, path)?, args);
+    }
+    let mut folders = client.get::<Folders>("folders")?.folders;
+    folders.retain(|folder| !folder.after_removal.is_empty());
+    if folders.is_empty() {
+        let why = "nothing is reported as changed by a removed device".into();
+        return Err(CliError::new(Exit::Failed, "nothing to undo", why, "").in_json(args.json));
+    }
+    let mut result = Ok(());
+    for folder in folders {
+        if !args.json {
+            print(&format!("{}:\n", escape(&folder.name)))?;
+        }
+        // One folder that fails must not keep the others from being restored.
+        if let Err(error) = restore_path(client, folder.path, args) {
+            result = Err(CliError::silent(error.report()));
+        }
+    }
+    result
+}
+
+fn restore_path(client: &Client, path: String, args: &RestoreArgs) -> Result<(), CliError> {
     let ask = AskRestore {
-        path: path_or_name(client, &args.path)?,
+        path,
+        removed: args.removed,
         version: args.version,
         at_ms: args.at.as_deref().map(time_ms).transpose()?,
         to: args.to.as_deref().map(absolute).transpose()?,

@@ -44,7 +44,8 @@ fn an_unknown_name_or_an_impossible_date_reaches_no_folder() {
     assert_eq!(control::revert(&client, &one).unwrap_err().exit(), Exit::Usage);
     assert_eq!(membership::leave(&client, "nots").unwrap_err().exit(), Exit::Failed);
     let args = RestoreArgs {
-        path: "/srv/notes".into(),
+        path: Some("/srv/notes".into()),
+        removed: false,
         version: None,
         at: Some("2026-02-30".into()),
         to: None,

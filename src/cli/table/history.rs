@@ -92,6 +92,13 @@ pub fn restored(ask: &AskRestore, report: &Restored) -> String {
     if shown > 0 && report.restored > shown as u64 {
         text += &format!("  and {} more\n", report.restored - shown as u64);
     }
+    if report.deleted > 0 {
+        let verb = if ask.dry_run { "would move" } else { "moved" };
+        text += &format!("{verb} {} to the history\n", quantity(report.deleted, "added file"));
+        for path in report.deleted_paths.iter().take(most) {
+            text += &format!("  {}\n", sentence(path));
+        }
+    }
     for failure in &report.failures {
         text += &format!("  ! {}: {}\n", sentence(&failure.path), sentence(&failure.why));
     }
@@ -235,6 +242,7 @@ mod tests {
             path: "/srv/bob's notes".into(),
             version: None,
             at_ms: None,
+            removed: false,
             to: None,
             dry_run: false,
         };

@@ -10,6 +10,7 @@ use super::history::{Cursor, Fate, Page};
 use super::index::{FolderPath, Index, Row, Stamp};
 use super::key::{FolderId, FolderKey};
 use super::layout::Part;
+use super::removal::{Accepted, Removed};
 use super::restore::{Refusal, RestoreOptions, RestoreReport, Versions};
 pub use super::scan::Found;
 use super::scan::{Conditions, Notice, ScanReport, Scope};
@@ -57,7 +58,7 @@ pub enum Command {
     Confirm,
     /// Scan the whole folder, then replace unpublished local changes with the members' files.
     Revert,
-    /// Dismiss the alerts about mass changes.
+    /// Dismiss the alerts about mass changes, and accept what removed nodes have changed.
     Dismiss,
     /// List the versions at and below a path.
     Versions(FolderPath),
@@ -171,6 +172,8 @@ pub enum Event {
         sharing: bool,
         /// Whether it also understands [`FolderFrame::AskMany`], and the parts of delta transfers.
         deltas: bool,
+        /// Whether it also understands [`FolderFrame::Accepted`].
+        removals: bool,
         /// Whether a relay carries the link.
         relayed: bool,
     },
@@ -297,6 +300,15 @@ pub enum Event {
         scan: u64,
         /// What is left to do, or why the folder cannot run.
         report: Result<ScanReport, Stop>,
+    },
+    /// [`Effect::Review`] is done.
+    Reviewed {
+        /// The folder.
+        folder: FolderId,
+        /// The removed node.
+        removed: Removed,
+        /// Its changes that came before its removal; none if the index cannot be read.
+        accepted: Option<Accepted>,
     },
     /// [`Effect::Prune`] is done.
     Pruned(FolderId),
@@ -529,6 +541,13 @@ pub enum Effect {
         path: FolderPath,
         /// Where the page begins.
         cursor: Cursor,
+    },
+    /// Pass each saved entry to [`Removed::review`]. `Reviewed` follows.
+    Review {
+        /// The folder.
+        folder: FolderId,
+        /// The removed node.
+        removed: Removed,
     },
     /// The answer to a [`Command`].
     Answer {

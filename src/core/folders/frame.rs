@@ -18,6 +18,7 @@ use super::history::{Cursor, Page};
 use super::index::BUCKETS;
 use super::key::FolderId;
 use super::layout::Part;
+use super::removal::Accepted;
 use super::sharing::{Offer, OfferReply};
 use crate::mesh::NodeId;
 use crate::pieces::frame::Reject;
@@ -197,6 +198,18 @@ pub enum FolderFrame {
         /// The parts.
         parts: List<NamedPart, PARTS_MAX>,
     },
+    /// The changes of a removed node that the sender does not report. A receiver that knows more answers with its own.
+    /// Only for peers whose card says [`REMOVALS`](crate::mesh::record::REMOVALS).
+    Accepted {
+        /// The folder.
+        folder: FolderId,
+        /// The removed node.
+        node: NodeId,
+        /// The time of the removal on the sender's member list. The frame is ignored if the receiver's has another.
+        at_ms: u64,
+        /// The changes.
+        accepted: Accepted,
+    },
 }
 
 impl FolderFrame {
@@ -213,6 +226,7 @@ impl FolderFrame {
             | FolderFrame::Gone { folder, .. }
             | FolderFrame::AskHistory { folder, .. }
             | FolderFrame::History { folder, .. }
+            | FolderFrame::Accepted { folder, .. }
             | FolderFrame::Synced { folder, .. } => Some(*folder),
             // A request always gets an answer.
             FolderFrame::Ask { .. }

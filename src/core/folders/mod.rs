@@ -27,6 +27,7 @@ mod member;
 mod outbox;
 pub mod packed;
 mod peer;
+pub mod removal;
 mod requests;
 pub mod restore;
 pub mod retention;
@@ -235,7 +236,7 @@ impl Folders {
 
     fn route(&mut self, event: Event, out: &mut Vec<Effect>) {
         match event {
-            Event::LinkUp { peer, speaks, history, sharing, deltas, relayed } => {
+            Event::LinkUp { peer, speaks, history, sharing, deltas, removals, relayed } => {
                 self.link_down(&peer, out);
                 self.links.link_up(peer, speaks && history && relayed, self.now);
                 if !relayed {
@@ -244,7 +245,7 @@ impl Folders {
                     self.links.forget_failures(|_| self.direct.len() == 1);
                 }
                 if speaks {
-                    self.peers.insert(peer, Peer::new(history, sharing, deltas));
+                    self.peers.insert(peer, Peer::new(history, sharing, deltas, removals));
                     if deltas {
                         self.requests.allow_bundles(peer);
                     }
@@ -326,6 +327,9 @@ impl Folders {
             }
             Event::Scanned { folder, scan, report } => {
                 self.tell(folder, out, |folder, turn| folder.scanned(scan, report, turn))
+            }
+            Event::Reviewed { folder, removed, accepted } => {
+                self.tell(folder, out, |folder, turn| folder.reviewed(&removed, accepted, turn))
             }
             Event::Pruned(folder) => self.tell(folder, out, |folder, _| folder.pruned()),
             Event::Tidied { folder, usage, open } => {
@@ -529,6 +533,11 @@ impl Folders {
             }
             FolderFrame::Synced { folder, digest, members } => {
                 self.tell(folder, out, |folder, turn| folder.synced(&peer, digest, &members, turn));
+            }
+            FolderFrame::Accepted { folder, node, at_ms, accepted } => {
+                self.tell(folder, out, |folder, turn| {
+                    folder.member_accepts(peer, (node, at_ms), &accepted, turn)
+                });
             }
             FolderFrame::Release => {
                 // A new link may have just become old enough to need a slot.

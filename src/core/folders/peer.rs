@@ -17,13 +17,15 @@ pub(super) struct Peer {
     pub sharing: bool,
     /// Whether it understands requests for several parts, and the parts of delta transfers.
     pub deltas: bool,
+    /// Whether it compares which changes of removed nodes are accepted.
+    pub removals: bool,
     /// The folder ids that it has sent in greetings on this link. Sending one of them back reveals nothing new.
     named: BTreeSet<FolderId>,
 }
 
 impl Peer {
-    pub fn new(history: bool, sharing: bool, deltas: bool) -> Peer {
-        Peer { history, sharing, deltas, named: BTreeSet::new() }
+    pub fn new(history: bool, sharing: bool, deltas: bool, removals: bool) -> Peer {
+        Peer { history, sharing, deltas, removals, named: BTreeSet::new() }
     }
 
     /// Notes that the peer knows a folder id.

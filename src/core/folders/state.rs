@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::removal::RemovalRecord;
 use super::status::{MassChange, Presence};
 use crate::mesh::NodeId;
 
@@ -29,6 +30,9 @@ pub struct FolderState {
     pub members: BTreeMap<NodeId, MemberRecord>,
     /// Mass changes, oldest first. The history protects the state before each.
     pub mass_changes: Vec<MassChange>,
+    /// What is known about the changes of removed nodes. It is saved separately, so that older versions can read the rest.
+    #[serde(skip)]
+    pub removals: BTreeMap<NodeId, RemovalRecord>,
 }
 
 /// A member as it was last seen.
@@ -54,6 +58,13 @@ impl FolderState {
     /// The state of a folder that was just added or joined.
     pub fn joining() -> FolderState {
         FolderState { adopting: true, ..FolderState::default() }
+    }
+
+    /// The intervals, in Unix milliseconds, whose first change of each path the user may still want to undo.
+    pub fn protected(&self) -> Vec<(u64, u64)> {
+        let mass = self.mass_changes.iter().map(|change| (change.before_ms, change.until_ms));
+        let reported = self.removals.values().filter(|record| record.reported);
+        mass.chain(reported.map(|record| (record.at_ms, u64::MAX))).collect()
     }
 
     /// Adds or updates a mass change. Returns whether it is new.

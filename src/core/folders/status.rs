@@ -46,6 +46,8 @@ pub struct FolderRow {
     pub holds: Vec<Hold>,
     /// Mass changes of the last day that the user has not dismissed, newest first.
     pub alerts: Vec<MassChange>,
+    /// What removed nodes have changed after their removal.
+    pub after_removal: Vec<AfterRemoval>,
     /// Why the folder is polled, if change notifications do not cover it.
     pub polling: Option<Polling>,
     /// Whether paths were left out because the index is full.
@@ -74,6 +76,7 @@ impl FolderRow {
             local: LocalChanges::default(),
             holds: Vec::new(),
             alerts: Vec::new(),
+            after_removal: Vec::new(),
             polling: None,
             limit_reached: false,
             history: HistoryUsage::default(),
@@ -161,6 +164,23 @@ pub struct MassChange {
     pub by: String,
     /// Whether the user has dismissed the alert.
     pub dismissed: bool,
+}
+
+/// The paths that are as a removed node has left them after its removal.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AfterRemoval {
+    /// The node.
+    pub node: NodeId,
+    /// Its last name.
+    pub name: String,
+    /// When it was removed, Unix milliseconds.
+    pub removed_ms: u64,
+    /// Number of paths that it has deleted.
+    pub deleted: u64,
+    /// Number of paths that it has added or modified.
+    pub written: u64,
+    /// The first of all these paths. Added ones count as modified.
+    pub paths: Vec<(String, Action)>,
 }
 
 /// Why a folder is polled.

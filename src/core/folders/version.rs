@@ -115,6 +115,16 @@ impl Version {
         self.0.is_sorted_by(|(a, _), (b, _)| a < b)
     }
 
+    /// The changes of one node: each of its runs, with its counter.
+    pub fn counters_of(&self, node: &NodeId) -> impl Iterator<Item = (u32, u64)> + use<'_> {
+        let author = Author::new(node, 0);
+        let own = self
+            .0
+            .iter()
+            .filter(move |(id, time)| author.is_same_node(*id) && *time != FINGERPRINT);
+        own.map(|(id, time)| (*id as u32, *time))
+    }
+
     /// Number of authors.
     pub fn authors(&self) -> usize {
         self.0.len()

@@ -39,7 +39,7 @@ pub const EPOCH_MAX: u64 = 1 << 53;
 
 /// What this version of the program can do beyond version 0.1.0, as words on a node's card. A node closes a link on
 /// which an unknown frame arrives. So newer frames are only sent to nodes whose card has the word for them.
-pub const CAPABILITIES: [&str; 15] = [
+pub const CAPABILITIES: [&str; 16] = [
     STREAMS,
     FOLDERS,
     WITHDRAWALS,
@@ -55,6 +55,7 @@ pub const CAPABILITIES: [&str; 15] = [
     DELIVERIES,
     INVITATIONS,
     DIRECTORY,
+    REMOVALS,
 ];
 /// The key of the tag that names a node's member list and its digest.
 pub const LIST_TAG: &str = "list";
@@ -86,6 +87,8 @@ pub const LASTING_MAIL: &str = "lasting-mail";
 pub const DELIVERIES: &str = "deliveries";
 /// The node shares which invitations are used or revoked.
 pub const INVITATIONS: &str = "invitations";
+/// The node reports which changes of a removed node had reached a folder before the removal.
+pub const REMOVALS: &str = "removals";
 /// The node deletes an unread letter when its sender withdraws it.
 pub const WITHDRAWALS: &str = "withdrawals";
 /// The node confirms read receipts.

@@ -57,6 +57,7 @@ pub use crate::folders::filter::RULES_FILE;
 use crate::folders::history::{Cursor, Page};
 use crate::folders::index::FolderPath;
 use crate::folders::layout::Part;
+use crate::folders::removal::{Accepted, Removed};
 use crate::folders::scan::{Conditions, Notice, ScanReport, Scope};
 use crate::folders::state::FolderState;
 use crate::folders::status::{HistoryUsage, LogEntry, Stop};
@@ -173,7 +174,7 @@ impl FolderStore {
             log::debug!("interrupted changes in {} are not finished: {error}", site.root.display());
         }
         let read = || {
-            let state = tables.item(id, Item::State)?.unwrap_or_default();
+            let state = tables.state(id)?;
             let Folder { key, receive_only, .. } = site.folder;
             Ok(OpenFolder {
                 key,
@@ -398,6 +399,16 @@ impl FolderStore {
         member: bool,
     ) -> io::Result<Page> {
         History(&*self.site_or_error(id)?).page(path, cursor, member)
+    }
+
+    /// The changes of a removed node that were on this disk before its removal.
+    pub fn review(&self, id: &FolderId, removed: &Removed) -> Result<Accepted, DbError> {
+        let mut accepted = Accepted::default();
+        self.0.shared.tables.visit_rows_after(id, "", "", |_, row, since_ms| {
+            removed.review(&row.entry, since_ms, &mut accepted);
+            std::ops::ControlFlow::Continue(())
+        })?;
+        Ok(accepted)
     }
 
     /// Removes all stored versions at and below a path. Returns their number and size.

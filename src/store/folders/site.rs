@@ -106,7 +106,7 @@ impl Site {
     pub fn load(folder: Folder, shared: Arc<Shared>) -> Result<Site, DbError> {
         let id = folder.key.id();
         let tables = &shared.tables;
-        let state: FolderState = tables.item(&id, Item::State)?.unwrap_or_default();
+        let state = tables.state(&id)?;
         let site = Site {
             id,
             root: folder.root(),
@@ -124,7 +124,7 @@ impl Site {
             age_at_start: (tables.item(&id, Item::Age)?.unwrap_or(0), boot_ms()),
             shared,
         };
-        site.history.protect(&state.mass_changes);
+        site.history.protect(state.protected());
         Ok(site)
     }
 
@@ -175,8 +175,11 @@ impl Site {
     pub fn save(&self, changes: Vec<Change>, state: Option<&FolderState>) -> Result<(), DbError> {
         let mut items = Vec::new();
         if let Some(state) = state {
-            self.history.protect(&state.mass_changes);
+            self.history.protect(state.protected());
             items.push((Item::State, encode(state)));
+            if !state.removals.is_empty() {
+                items.push((Item::Removals, encode(&state.removals)));
+            }
         }
         if !changes.is_empty() {
             items.push((Item::Age, encode(&self.age_ms())));

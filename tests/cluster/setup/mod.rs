@@ -2,6 +2,7 @@
 
 mod config;
 mod everyday;
+mod removal;
 mod restart;
 mod service;
 mod up;

@@ -120,8 +120,9 @@ export const wait: Action = async (folder, changed) => {
 };
 
 /** The action of a remedy that the daemon proposes; none if this page does not know it. */
-export function actionOf({ action, path, at_ms: atMs }: FolderFix): Action | undefined {
+export function actionOf({ action, path, at_ms: atMs, removed }: FolderFix): Action | undefined {
   if (action === "include") return path ? (_, changed) => include(path, changed) : undefined;
+  if (action === "restore" && removed) return (folder, changed) => openHistory(folder, changed, { removed });
   if (action === "restore") return (folder, changed) => openHistory(folder, changed, typeof atMs === "number" ? { atMs } : {});
   return { confirm, revert, move, dismiss, purge, resume, other: undefined }[action];
 }

@@ -41,15 +41,17 @@ interface Preset {
   file?: string;
   /** Starts with a preview of the folder at this time. */
   atMs?: number;
+  /** Undoes what removed devices have changed, starting with a preview. */
+  removed?: boolean;
 }
 
 /** Opens the dialog for versions and restores. */
-export function openHistory(folder: Folder, changed: () => void, { path = "", file, atMs }: Preset = {}): void {
+export function openHistory(folder: Folder, changed: () => void, { path = "", file, atMs, removed = false }: Preset = {}): void {
   const at = h("input", { type: "datetime-local", name: "at", step: "0.001" });
   const result = h("div", { class: "result", role: "status" });
   const controls = h("fieldset", {},
     field({ name: "path", label: "File or directory (empty: the whole folder)", hint: "photos/2026", max: 4096 }),
-    h("label", { class: "field" }, h("span", {}, "Point in time (empty: a file's previous version, or a directory's deleted files)"), at),
+    !removed && h("label", { class: "field" }, h("span", {}, "Point in time (empty: a file's previous version, or a directory's deleted files)"), at),
     field({ name: "to", label: "Restore into another directory (optional)", hint: "~/restored", max: 4096, beside: browseButton({ title: "Choose a directory", folders: true }) }),
     h("div", { class: "buttons" },
       h("button", { type: "submit", name: "versions" }, "List versions"),
@@ -70,6 +72,7 @@ export function openHistory(folder: Folder, changed: () => void, { path = "", fi
         undoMs ? button("Undo", "small", () => restore({ path: ask.path, at_ms: undoMs }), { name: "undo" }) : "",
         rows([
           ...(report.failures ?? []).map((failure) => row(failure.path, `failed: ${visible(failure.why, PATH_MAX)}`)),
+          ...(report.deleted_paths ?? []).map((added) => row(added, "added by a removed device")),
           ...(report.files ?? []).map((file) => row(file.path, versionLine(file))),
         ]),
       ];
@@ -81,7 +84,7 @@ export function openHistory(folder: Folder, changed: () => void, { path = "", fi
     if (!form.reportValidity()) return;
     // A local time is ambiguous when the clocks go back, so an unchanged preset keeps its exact time.
     const chosenMs = at.value === preset ? atMs : new Date(at.value).getTime();
-    restore({ path: chosenPath(), ...(at.value && chosenMs !== undefined ? { at_ms: chosenMs } : {}), ...target(), dry_run: preview });
+    restore({ path: chosenPath(), ...(at.value && chosenMs !== undefined ? { at_ms: chosenMs } : {}), ...(removed ? { removed } : {}), ...target(), dry_run: preview });
   }
 
   function versionRow(version: PathVersion): HTMLElement {
@@ -105,8 +108,11 @@ export function openHistory(folder: Folder, changed: () => void, { path = "", fi
   if (atMs !== undefined) at.value = localInput(atMs);
   const preset = at.value;
   const title = file ? `Versions of ${visible(file.slice(folder.path.length + 1), PATH_MAX)}` : `Restore in ${visible(folder.name, 80)}`;
-  sheet(title, muted("Restoring deletes nothing: replaced files are kept in the history."), form, result).classList.add("wide");
-  if (atMs !== undefined) restoreChosen(true);
+  const about = removed
+    ? "This undoes what removed devices changed after their removal. Their versions are kept in the history."
+    : "Restoring deletes nothing: replaced files are kept in the history.";
+  sheet(title, muted(about), form, result).classList.add("wide");
+  if (atMs !== undefined || removed) restoreChosen(true);
   else if (file) listVersions();
 }
 

@@ -65,6 +65,7 @@ impl Folder {
         self.own_role = own_role(&access, &self.id, turn.me);
         self.access = access;
         self.follow_own_role(turn);
+        self.follow_removals(turn.now);
         let changed = before.into_iter().filter(|(id, terms)| self.terms(id) != *terms);
         let mut changed: Vec<NodeId> = changed.map(|(id, _)| id).collect();
         if changed.is_empty() {

@@ -164,6 +164,7 @@ impl Folder {
             want.add_holder(peer);
         }
         self.name_writers(peer, turn);
+        self.compare_removals(peer, false, turn);
     }
 
     /// Compares a member's digest with the index.
@@ -172,6 +173,7 @@ impl Folder {
             member.digest(&self.index, buckets, turn.now);
             // The list may have been lost, and a member with a `Read` key ignores writers that nobody has named.
             self.name_writers(*peer, turn);
+            self.compare_removals(*peer, true, turn);
         } else {
             self.repeat_gone(*peer, turn);
         }

@@ -4,6 +4,7 @@
 //! - `access` applies the member list, and `writers` tracks who has which key.
 //! - `members` exchanges entries with linked members, and `contacts` decides when the others need a link.
 //! - `puller` brings their changes to this disk, with `fetcher` for the content and `conflicts` for what loses.
+//! - `removals` reports what removed nodes have changed.
 //! - `restoring` lists and restores versions; `upkeep` removes what is not needed any more.
 //!
 //! A remote entry comes into the index only after its content is on this disk.
@@ -16,6 +17,7 @@ mod members;
 mod moves;
 mod publisher;
 mod puller;
+mod removals;
 mod restoring;
 mod scanning;
 mod status;
@@ -32,6 +34,7 @@ use self::contacts::News;
 pub(super) use self::fetcher::Miss;
 use self::moves::Moves;
 use self::publisher::Settling;
+use self::removals::Removals;
 use self::restoring::Job;
 use self::scanning::AfterScan;
 use self::upkeep::Upkeep;
@@ -202,6 +205,7 @@ pub(super) struct Folder {
     wants: Wants,
     jobs: BTreeMap<u64, Job>,
     upkeep: Upkeep,
+    removals: Removals,
 }
 
 impl Folder {
@@ -231,7 +235,7 @@ impl Folder {
         }
         // After a crash, the index may have changes that the state has not counted.
         state.changes += u64::from(state.digest != index.digest());
-        Folder {
+        let mut folder = Folder {
             id: key.id(),
             key,
             name,
@@ -272,7 +276,10 @@ impl Folder {
             wants: Wants::default(),
             jobs: BTreeMap::new(),
             upkeep: Upkeep::new(now),
-        }
+            removals: Removals::default(),
+        };
+        folder.follow_removals(now);
+        folder
     }
 
     fn is_active(&self) -> bool {
@@ -307,7 +314,7 @@ impl Folder {
         }
         match command {
             Command::Dismiss => {
-                let dismissed = self.dismiss_alerts(turn);
+                let dismissed = self.dismiss_alerts(turn) + self.accept_late_changes(turn);
                 turn.answer(job, Ok(Answer::Done(dismissed)));
             }
             _ if !self.is_active() => turn.answer(job, Err(Refusal::NotRunning)),
@@ -336,6 +343,7 @@ impl Folder {
             self.keep_in_contact(turn);
         }
         self.begin_scans(turn);
+        self.review_removals(turn);
         if self.save_at.is_some_and(|at| at <= turn.now) {
             self.save_state_now(turn);
         }
@@ -376,7 +384,7 @@ impl Folder {
                     .min()
             }
         };
-        own.into_iter().chain(self.save_at).min()
+        own.into_iter().chain(self.save_at).chain(self.removals.review_at).min()
     }
 
     fn is_ignored(&self, path: &str, directory: bool) -> bool {
@@ -426,6 +434,7 @@ impl Folder {
             self.state.changes += 1;
             self.state_changed(now);
         }
+        self.note_author(path, &row);
         if row.is_blank() {
             self.index.remove(path);
         } else {
@@ -440,6 +449,7 @@ impl Folder {
 
     fn save_state_now(&mut self, turn: &mut Turn) {
         self.record_members(turn);
+        self.record_removals();
         self.state.digest = self.index.digest();
         self.save_at = None;
         self.saved_at = Some(turn.now);

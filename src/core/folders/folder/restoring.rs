@@ -13,6 +13,7 @@ use crate::folders::history::{Cursor, Page};
 use crate::folders::index::{FolderPath, is_within};
 use crate::folders::restore::catalog::{Catalog, Source};
 use crate::folders::restore::plan::{Plan, plan};
+use crate::folders::restore::undo::Undo;
 use crate::folders::restore::{Refusal, RestoreOptions, RestoreReport, Select};
 use crate::mesh::{NodeId, Time};
 use crate::pieces::deadline::PATIENCE;
@@ -280,7 +281,11 @@ impl Folder {
         let Some(options) = &job.options else {
             return Ok(Some(Answer::Versions(catalog.versions(&job.path, &self.index, unasked))));
         };
-        let planned = plan(&catalog, &self.index, &job.path, options, self.state.tracked_since_ms);
+        let planned = if options.select == Select::BeforeRemoval {
+            self.plan_undo(&catalog, &job.path, options, unasked.is_empty(), turn)
+        } else {
+            plan(&catalog, &self.index, &job.path, options, self.state.tracked_since_ms)
+        };
         let (mut plan, report) = planned.map_err(|refusal| match refusal {
             Refusal::NoVersion if !unasked.is_empty() => Refusal::NoVersionInReach,
             other => other,
@@ -330,6 +335,41 @@ impl Folder {
         }
         job.step = Step::Restoring { plan, report };
         Ok(None)
+    }
+
+    /// Plans the undo of what removed nodes have changed, and settles the paths that need no change.
+    fn plan_undo(
+        &mut self,
+        catalog: &Catalog,
+        scope: &str,
+        options: &RestoreOptions,
+        is_complete: bool,
+        turn: &mut Turn,
+    ) -> Result<(Plan, RestoreReport), Refusal> {
+        let exports = options.to.is_some();
+        if self.late_changes(scope).next().is_none() {
+            return Err(Refusal::NothingAfterRemoval);
+        }
+        if self.receive_only && !exports {
+            return Err(Refusal::ReceiveOnly);
+        }
+        let mut undo = Undo {
+            plan: Plan::empty(catalog, &self.index, scope),
+            report: RestoreReport::default(),
+            unchanged: BTreeSet::new(),
+        };
+        for change in self.late_changes(scope) {
+            // What is on its way may be the later work of a member.
+            if self.wants.get(change.path).is_some() {
+                undo.report.failed(change.path, "it is being changed; try again");
+            } else {
+                undo.add(&change, catalog, (is_complete, exports), turn.unix_ms);
+            }
+        }
+        if !exports && !options.dry_run {
+            self.adopt(undo.unchanged, turn);
+        }
+        Ok((undo.plan, undo.report))
     }
 
     /// Reports the files that a copy of `scope` at a time lacks, because they wait and have never been on this disk.
@@ -413,6 +453,13 @@ impl Folder {
                 change.dismissed = true;
             }
             self.state_changed(turn.now);
+        }
+        if let Ok(Answer::Restored(RestoreReport { failed: 0, .. })) = &answer
+            && let Some(RestoreOptions { select: Select::BeforeRemoval, to: None, dry_run: false }) =
+                job.options
+            && job.path.is_empty()
+        {
+            self.end_undone_alerts(turn);
         }
         turn.answer(number, answer);
     }

@@ -243,6 +243,7 @@ impl Folder {
     pub(super) fn park(&mut self, path: &FolderPath, turn: &mut Turn) {
         self.save(path, RowUpdate::Park, turn);
         self.index.remove(path);
+        self.removals.forget(path);
         for member in self.members.values_mut() {
             member.contested.remove(path);
         }

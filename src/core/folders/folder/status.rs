@@ -57,6 +57,7 @@ impl Folder {
             },
             holds,
             alerts: self.alerts(unix_ms).take(ALERTS_SHOWN).cloned().collect(),
+            after_removal: self.after_removal(),
             polling: self.schedule.polling,
             limit_reached: self.limit_reached,
             history: self.upkeep.usage,

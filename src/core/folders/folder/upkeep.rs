@@ -105,7 +105,8 @@ impl Folder {
                 None => self.tidy(turn),
             }
         }
-        if self.index.tombstones() >= TOMBSTONES_MAX && self.is_confirmed_by_all() {
+        let is_crowded = self.index.tombstones() >= TOMBSTONES_MAX;
+        if is_crowded && !self.removals.are_reported() && self.is_confirmed_by_all() {
             self.collect_tombstones(turn);
         }
         if self.limit_reached && self.index.len() + self.wants.len() < PATHS_MAX - PATHS_MAX / 64 {

@@ -34,6 +34,8 @@ pub struct Candidate {
     pub record: Record,
     /// Whether this node has recorded it. Its times are then exact for this disk.
     pub local: bool,
+    /// When the first of the members had it, Unix milliseconds; 0 if unknown.
+    pub first_seen_ms: u64,
     vouched: bool,
     here: bool,
     holders: Vec<NodeId>,
@@ -104,6 +106,7 @@ impl Catalog {
                 return;
             }
             let candidate = Candidate {
+                first_seen_ms: record.since_ms,
                 record,
                 local: true,
                 vouched: true,
@@ -112,6 +115,10 @@ impl Catalog {
             };
             return self.push(&path, candidate);
         };
+        if record.since_ms > 0 {
+            record.since_ms = record.since_ms.saturating_sub_signed(ahead_ms);
+        }
+        let first_seen_ms = if trusted { record.since_ms } else { u64::MAX };
         let mut known = false;
         for candidate in self.paths.get_mut(&*path).into_iter().flatten() {
             if available
@@ -122,19 +129,24 @@ impl Catalog {
             }
             if candidate.record.seen == record.seen {
                 candidate.vouched |= trusted;
+                candidate.first_seen_ms = candidate.first_seen_ms.min(first_seen_ms);
                 known = true;
             }
         }
         if !known && record.fate != Fate::Current && (trusted || self.unvouched < UNVOUCHED_MAX) {
             self.unvouched += usize::from(!trusted);
             record.until_ms = record.until_ms.saturating_sub_signed(ahead_ms);
-            if record.since_ms > 0 {
-                record.since_ms = record.since_ms.saturating_sub_signed(ahead_ms);
-            }
             let holders = Vec::from_iter(available.then_some(id));
             self.push(
                 &path,
-                Candidate { record, local: false, vouched: trusted, here: false, holders },
+                Candidate {
+                    record,
+                    local: false,
+                    first_seen_ms,
+                    vouched: trusted,
+                    here: false,
+                    holders,
+                },
             );
         }
     }
@@ -171,6 +183,14 @@ impl Catalog {
                 && listed.insert((&seen.kind, seen.modified_ns))
         });
         (1..).zip(distinct)
+    }
+
+    /// The number under which a version is listed; 0 if it is not.
+    pub fn number_of(&self, path: &str, row: Option<&Row>, version: &Candidate) -> u32 {
+        let mut numbered = self.numbered(path, row);
+        numbered
+            .find(|(_, listed)| listed.record.seen == version.record.seen)
+            .map_or(0, |(number, _)| number)
     }
 
     /// The listing for `folder versions`. A file without earlier versions is listed only if it was asked for by name.

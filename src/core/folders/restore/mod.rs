@@ -3,6 +3,7 @@
 pub(super) mod catalog;
 pub(super) mod plan;
 mod request;
+pub(super) mod undo;
 
 pub use self::request::{FileVersion, Refusal, RestoreOptions, RestoreReport, Select, Versions};
 

@@ -18,6 +18,15 @@ pub struct Plan {
 }
 
 impl Plan {
+    /// A plan without items for a restore of `scope`.
+    pub fn empty(catalog: &Catalog, index: &Index, scope: &str) -> Plan {
+        let prefix = match scope.rfind('/') {
+            _ if !scope.is_empty() && !is_file(catalog, index, scope) => scope.len() + 1,
+            slash => slash.map_or(0, |slash| slash + 1),
+        };
+        Plan { items: BTreeMap::new(), prefix }
+    }
+
     /// Where a path goes in the target directory.
     pub fn relative<'a>(&self, path: &'a str) -> &'a str {
         path.get(self.prefix..).unwrap_or_default()
@@ -26,9 +35,16 @@ impl Plan {
 
 impl RestoreReport {
     pub(in crate::folders) fn restored(&mut self, version: FileVersion, replaced: bool) {
+        self.replaced += u64::from(replaced);
+        if !version.kind.is_live() {
+            self.deleted += 1;
+            if self.deleted_paths.len() < LISTED_MAX {
+                self.deleted_paths.push(version.path);
+            }
+            return;
+        }
         self.restored += 1;
         self.bytes += version.kind.bytes();
-        self.replaced += u64::from(replaced);
         if self.files.len() < LISTED_MAX {
             self.files.push(version);
         }
@@ -67,11 +83,7 @@ pub fn plan(
     let is_file = is_file(catalog, index, scope);
     let paths =
         if is_file { BTreeSet::from([scope.clone()]) } else { paths_below(catalog, index, scope) };
-    let prefix = match scope.rfind('/') {
-        _ if !is_file && !scope.is_empty() => scope.len() + 1,
-        slash => slash.map_or(0, |slash| slash + 1),
-    };
-    let mut plan = Plan { items: BTreeMap::new(), prefix };
+    let mut plan = Plan::empty(catalog, index, scope);
     let mut report = RestoreReport::default();
     for path in &paths {
         let row = index.get(path);
@@ -82,6 +94,7 @@ pub fn plan(
                 let since_ms = catalog.current_since_ms.get(path).copied().unwrap_or(0);
                 at(candidates, row, since_ms, at_ms, tracked_since_ms)
             }
+            Select::BeforeRemoval => return Err(Refusal::NothingAfterRemoval),
             Select::Previous if is_file => previous(catalog, path, row),
             Select::Previous => deleted(candidates, row),
             Select::Number(_) if !is_file => return Err(Refusal::NumberOfDirectory),
@@ -99,12 +112,7 @@ pub fn plan(
                 continue;
             }
             Choice::Exact(candidate) | Choice::Older(candidate) if !candidate.is_current(row) => {
-                let same =
-                    |(_, listed): &(u32, &Candidate)| listed.record.seen == candidate.record.seen;
-                Some(candidate.describe(
-                    path,
-                    catalog.numbered(path, row).find(same).map_or(0, |(number, _)| number),
-                ))
+                Some(candidate.describe(path, catalog.number_of(path, row, candidate)))
             }
             _ => row.filter(|_| options.to.is_some()).map(|row| describe_current(path, row)),
         };

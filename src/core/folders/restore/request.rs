@@ -12,6 +12,8 @@ pub enum Select {
     Number(u32),
     /// The state at this time, Unix milliseconds.
     At(u64),
+    /// For each path that is as a removed node has left it after its removal, the state before.
+    BeforeRemoval,
 }
 
 /// What to restore.
@@ -69,7 +71,11 @@ pub struct RestoreReport {
     pub bytes: u64,
     /// The first 1,000 of them.
     pub files: Vec<FileVersion>,
-    /// Number of existing files that were replaced. They are in the history now.
+    /// Number of paths that a removed node had added, and that were deleted.
+    pub deleted: u64,
+    /// The first 1,000 of them.
+    pub deleted_paths: Vec<String>,
+    /// Number of existing files that were replaced or deleted. They are in the history now.
     pub replaced: u64,
     /// Number of paths that were already in the requested state.
     pub unchanged: u64,
@@ -108,6 +114,9 @@ pub enum Refusal {
     /// The path did not exist at the requested time.
     #[error("no history has a version of this path at that time")]
     NothingAtThatTime,
+    /// There is nothing to undo.
+    #[error("nothing here is reported as changed by a removed device")]
+    NothingAfterRemoval,
     /// The path is ignored or excluded on this machine.
     #[error("this path is ignored or excluded on this machine")]
     Ignored,

@@ -17,7 +17,6 @@ use crate::folders::entry::Content;
 use crate::folders::history::Fate;
 use crate::folders::index::{FolderPath, above};
 use crate::folders::retention::weight;
-use crate::folders::status::MassChange;
 use crate::os::{Dir, File, FileType, Meta, unless_gone};
 use crate::pieces::names::real;
 use crate::store::pieces::place::split;
@@ -45,7 +44,7 @@ pub(super) struct HistoryState {
 struct Ledger {
     /// Whether the records are known to match the files.
     reconciled: bool,
-    /// The intervals of mass changes.
+    /// The intervals of changes that the user may want to undo.
     protected: Vec<(u64, u64)>,
     /// Paths with new records.
     touched: BTreeSet<FolderPath>,
@@ -63,9 +62,8 @@ struct Ledger {
 }
 
 impl HistoryState {
-    pub fn protect(&self, mass_changes: &[MassChange]) {
-        locked(&self.ledger).protected =
-            mass_changes.iter().map(|change| (change.before_ms, change.until_ms)).collect();
+    pub fn protect(&self, intervals: Vec<(u64, u64)>) {
+        locked(&self.ledger).protected = intervals;
     }
 
     /// There may be files without records.

@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 pub(super) use self::records::{HistoryRow, Source, StoredFile};
 pub(super) use self::rows::Change;
 use self::rows::Unsaved;
+use crate::folders::state::FolderState;
 use crate::folders::{FolderId, FolderKey};
 use crate::mesh::NodeId;
 use crate::store::database::{
@@ -86,6 +87,8 @@ pub(super) enum Item {
     Age = 4,
     /// When the folder was left, Unix milliseconds.
     Left = 5,
+    /// [`FolderState::removals`].
+    Removals = 6,
 }
 
 /// Number of left folders whose entries are kept, in case they are joined again.
@@ -163,6 +166,12 @@ impl Tables {
         decode(&bytes)
             .map(Some)
             .ok_or_else(|| DbError::Broken(self.path.clone().unwrap_or_default()))
+    }
+
+    /// The state of the core for a folder.
+    pub fn state(&self, id: &FolderId) -> Result<FolderState, DbError> {
+        let removals = self.item(id, Item::Removals)?.unwrap_or_default();
+        Ok(FolderState { removals, ..self.item(id, Item::State)?.unwrap_or_default() })
     }
 
     /// Saves an item at once. If that fails, nothing has changed.

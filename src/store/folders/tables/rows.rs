@@ -341,7 +341,9 @@ impl<'a> Writer<'a> {
         let kept = old.as_ref().zip(new).filter(|((old, _), new)| {
             old.kind() == new_kind && (old.seen() == new.seen() || !new_kind.has_content())
         });
-        let since_ms = kept.map_or(change.at_ms, |((_, since_ms), _)| *since_ms);
+        // A file may have been created and deleted again elsewhere, so another tombstone is a new state.
+        let lasting = kept.filter(|((old, _), new)| new_kind.is_live() || old.entry == new.entry);
+        let since_ms = lasting.map_or(change.at_ms, |((_, since_ms), _)| *since_ms);
         match new {
             Some(row) => drop(self.rows.insert(&at[..], &encode(&(row, since_ms))[..])?),
             None => drop(self.rows.remove(&at[..])?),

@@ -127,3 +127,18 @@ fn the_list_is_made_with_the_first_folder() {
     let folders = bench.store.folders();
     assert_eq!(bench.restart().store.folders(), folders);
 }
+
+#[test]
+fn what_is_known_about_removed_nodes_is_saved_beside_a_state_that_older_versions_read() {
+    use crate::folders::removal::RemovalRecord;
+    use crate::folders::state::FolderState;
+    use crate::store::database::encode;
+    let bench = Bench::new();
+    let plain = FolderState { changes: 7, ..FolderState::default() };
+    let record = RemovalRecord { at_ms: 5, reviewed: true, ..RemovalRecord::default() };
+    let state = FolderState { removals: [(NodeId([2; 32]), record)].into(), ..plain.clone() };
+    assert_eq!(encode(&state), encode(&plain));
+    bench.store.save(&bench.id, Vec::new(), Some(&state)).unwrap();
+    let bench = bench.restart();
+    assert_eq!(bench.store.recall(&bench.id).unwrap().state, state);
+}

@@ -42,6 +42,7 @@ impl Receiver {
             history: false,
             sharing: false,
             deltas: false,
+            removals: false,
             relayed: false,
         });
         let (proof, writer) = (KEY.proof(&peer, &id_of(0)), KEY.writer_proof(&peer, &id_of(0)));

@@ -10,6 +10,7 @@ mod offers;
 mod on_demand;
 mod privacy;
 mod progress;
+mod removal;
 mod restore;
 mod tombstones;
 

@@ -99,7 +99,8 @@ impl Db {
         let is_same = |old: &Row| {
             old.kind() == row.kind() && (!old.kind().has_content() || old.seen() == row.seen())
         };
-        if !old.as_ref().is_some_and(is_same) {
+        let is_other_tombstone = |old: &Row| !row.kind().is_live() && old.entry != row.entry;
+        if !old.as_ref().is_some_and(|old| is_same(old) && !is_other_tombstone(old)) {
             let since_ms = self.since.insert(path.clone(), at_ms).unwrap_or(0);
             if let Some(old) = old.filter(|old| old.kind().is_live()) {
                 let is_free = |ms: &u64| !self.history.contains_key(&(path.clone(), *ms));

@@ -319,6 +319,14 @@ impl World {
             Effect::Tidy { folder, .. } => {
                 Event::Tidied { folder, usage: works.then(|| store.tidy()), open: false }
             }
+            Effect::Review { folder, removed } => {
+                let mut accepted = Default::default();
+                for (path, row) in &store.db.rows {
+                    let since_ms = store.db.since.get(path).copied().unwrap_or(0);
+                    removed.review(&row.entry, since_ms, &mut accepted);
+                }
+                Event::Reviewed { folder, removed, accepted: Some(accepted) }
+            }
             Effect::ReadHistory { folder, reader, path, cursor } => {
                 let page = works.then(|| store.page(&path, &cursor, reader.peer.is_none()));
                 Event::History { folder, reader, page: page.ok_or_else(|| IO_ERROR.into()) }

@@ -77,8 +77,15 @@ impl World {
             let relayed = self.setup.relay.is_some();
             // A legacy machine greets every peer. `send_frame` adds the folder id.
             let sharing = history || self.machines[i].legacy;
-            let linked =
-                Event::LinkUp { peer, speaks: true, history, sharing, deltas: history, relayed };
+            let linked = Event::LinkUp {
+                peer,
+                speaks: true,
+                history,
+                sharing,
+                deltas: history,
+                removals: history,
+                relayed,
+            };
             self.tell(i, if up { linked } else { Event::LinkDown { peer } });
         }
     }
@@ -94,6 +101,7 @@ impl World {
         let new = matches!(
             frame,
             FolderFrame::Synced { .. }
+                | FolderFrame::Accepted { .. }
                 | FolderFrame::Release
                 | FolderFrame::BlindJoin { .. }
                 | FolderFrame::Offer(_)

@@ -1,0 +1,263 @@
+//! Reports what a removed node has changed after its removal, and lets the user undo or accept that.
+//! [`removal`](crate::folders::removal) explains how such changes are recognised.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::{Folder, Turn};
+use crate::folders::event::Effect;
+use crate::folders::frame::FolderFrame;
+use crate::folders::index::{FolderPath, Row, is_within};
+use crate::folders::removal::{Accepted, RemovalRecord, Removed};
+use crate::folders::restore::undo::LateChange;
+use crate::folders::status::{Action, AfterRemoval, PATHS_SHOWN};
+use crate::mesh::{NodeId, Time};
+
+/// Wait before the index is read again after a failure.
+const REVIEW_AGAIN_AFTER: Duration = Duration::from_secs(60);
+
+/// The removed nodes, and the paths that are as they left them.
+#[derive(Debug, Default)]
+pub(super) struct Removals {
+    nodes: Vec<Removed>,
+    /// For each node that has any, its paths, and whether each exists.
+    paths: BTreeMap<NodeId, BTreeMap<FolderPath, bool>>,
+    /// When the disk is asked what it had before the removals that are not reviewed yet.
+    pub review_at: Option<Time>,
+}
+
+impl Removals {
+    pub fn are_reported(&self) -> bool {
+        !self.paths.is_empty()
+    }
+
+    /// A path has changed, or has left the index.
+    pub fn forget(&mut self, path: &str) {
+        self.paths.retain(|_, paths| {
+            paths.remove(path);
+            !paths.is_empty()
+        });
+    }
+}
+
+impl Folder {
+    /// Takes the removals from the member list.
+    pub(super) fn follow_removals(&mut self, now: Time) {
+        let nodes = Removed::latest(&self.access, &self.me);
+        if nodes != self.removals.nodes {
+            self.removals.nodes = nodes;
+            self.removals.review_at = Some(now);
+            self.find_late_changes();
+        }
+    }
+
+    fn record_of(&self, removed: &Removed) -> Option<&RemovalRecord> {
+        self.state.removals.get(&removed.node).filter(|known| known.at_ms == removed.removal.at_ms)
+    }
+
+    fn removed(&self, node: &NodeId, at_ms: u64) -> Option<&Removed> {
+        let mut nodes = self.removals.nodes.iter();
+        nodes.find(|removed| removed.node == *node && removed.removal.at_ms == at_ms)
+    }
+
+    /// A node that joined the folder after a removal has nothing to review. It reports nothing until a member has told
+    /// it what was there before.
+    pub(super) fn review_removals(&mut self, turn: &mut Turn) {
+        if self.removals.review_at.take_if(|at| *at <= turn.now).is_none() {
+            return;
+        }
+        for removed in &self.removals.nodes {
+            let is_reviewed = self.record_of(removed).is_some_and(|record| record.reviewed);
+            if !is_reviewed && self.state.tracked_since_ms <= removed.removal.at_ms {
+                turn.out.push(Effect::Review { folder: self.id, removed: removed.clone() });
+            }
+        }
+    }
+
+    /// The disk reports what it had before a removal; none if it cannot be read.
+    pub fn reviewed(&mut self, removed: &Removed, accepted: Option<Accepted>, turn: &mut Turn) {
+        let Some(accepted) = accepted else {
+            self.removals.review_at = Some(turn.now + REVIEW_AGAIN_AFTER);
+            return;
+        };
+        let at_ms = removed.removal.at_ms;
+        if self.removed(&removed.node, at_ms).is_some() {
+            self.accept(removed.node, at_ms, &accepted, turn);
+            self.state.removals.entry(removed.node).and_modify(|record| record.reviewed = true);
+            self.state_changed(turn.now);
+        }
+    }
+
+    /// Handles a member's [`FolderFrame::Accepted`].
+    pub fn member_accepts(
+        &mut self,
+        peer: NodeId,
+        (node, at_ms): (NodeId, u64),
+        theirs: &Accepted,
+        turn: &mut Turn,
+    ) {
+        let Some(removed) = self.removed(&node, at_ms).cloned() else { return };
+        if !self.members.contains_key(&peer) || !self.may_write(&peer) {
+            return;
+        }
+        let is_news = self.accept(node, at_ms, theirs, turn);
+        if !is_news && self.record_of(&removed).is_some_and(|ours| ours.accepted != *theirs) {
+            self.tell_accepted(peer, &removed, turn);
+        }
+    }
+
+    /// Adds to the accepted changes of a node. If that changes anything, tells the members and returns true.
+    fn accept(&mut self, node: NodeId, at_ms: u64, more: &Accepted, turn: &mut Turn) -> bool {
+        let Some(removed) = self.removed(&node, at_ms).cloned() else { return false };
+        let is_new = self.record_of(&removed).is_none();
+        if is_new {
+            let nodes = &self.removals.nodes;
+            self.state.removals.retain(|id, _| nodes.iter().any(|removed| removed.node == *id));
+            self.state.removals.insert(node, RemovalRecord { at_ms, ..RemovalRecord::default() });
+        }
+        let record = self.state.removals.get_mut(&node);
+        if !record.is_some_and(|record| record.accepted.join(more)) && !is_new {
+            return false;
+        }
+        self.find_late_changes();
+        self.state_changed(turn.now);
+        for peer in self.members.keys() {
+            self.tell_accepted(*peer, &removed, turn);
+        }
+        true
+    }
+
+    /// Tells a member what is accepted. While changes are reported, this is repeated, because the member answers if it
+    /// knows more, and a frame may have been lost.
+    pub(super) fn compare_removals(&self, peer: NodeId, is_repeat: bool, turn: &mut Turn) {
+        for removed in &self.removals.nodes {
+            if !is_repeat || self.removals.paths.contains_key(&removed.node) {
+                self.tell_accepted(peer, removed, turn);
+            }
+        }
+    }
+
+    fn tell_accepted(&self, peer: NodeId, removed: &Removed, turn: &mut Turn) {
+        let understands = turn.peers.get(&peer).is_some_and(|peer| peer.removals);
+        if let Some(record) = self.record_of(removed).filter(|_| understands) {
+            let frame = FolderFrame::Accepted {
+                folder: self.id,
+                node: removed.node,
+                at_ms: record.at_ms,
+                accepted: record.accepted.clone(),
+            };
+            turn.out.push(Effect::Send { peer, frame });
+        }
+    }
+
+    /// The removed node that has left a row as it is, after its removal.
+    fn late_author(&self, row: &Row) -> Option<NodeId> {
+        let is_author = |removed: &&Removed| {
+            let record = self.record_of(removed);
+            record.is_some_and(|known| removed.has_made(&row.entry, &known.accepted, &self.access))
+        };
+        let author = self.removals.nodes.iter().find(is_author);
+        author.filter(|_| row.stray.is_none()).map(|removed| removed.node)
+    }
+
+    fn find_late_changes(&mut self) {
+        let mut paths: BTreeMap<NodeId, BTreeMap<FolderPath, bool>> = BTreeMap::new();
+        if self.removals.nodes.iter().any(|removed| self.record_of(removed).is_some()) {
+            for (path, row) in self.index.iter() {
+                if let Some(node) = self.late_author(&row) {
+                    paths.entry(node).or_default().insert(path, row.kind().is_live());
+                }
+            }
+        }
+        self.removals.paths = paths;
+    }
+
+    /// A row is about to come into the index.
+    pub(super) fn note_author(&mut self, path: &FolderPath, row: &Row) {
+        self.removals.forget(path);
+        if let Some(node) = self.late_author(row) {
+            self.removals.paths.entry(node).or_default().insert(path.clone(), row.kind().is_live());
+        }
+    }
+
+    /// Copies into the state which removals are reported.
+    pub(super) fn record_removals(&mut self) {
+        for removed in &self.removals.nodes {
+            let record = self.state.removals.entry(removed.node);
+            record.and_modify(|record| {
+                record.reported = self.removals.paths.contains_key(&removed.node)
+            });
+        }
+    }
+
+    /// The changes at and below a path that an undo concerns.
+    pub(super) fn late_changes<'a>(
+        &'a self,
+        scope: &'a str,
+    ) -> impl Iterator<Item = LateChange<'a>> {
+        self.removals.nodes.iter().flat_map(move |removed| {
+            let paths = self.removals.paths.get(&removed.node).into_iter().flat_map(BTreeMap::keys);
+            paths.filter(move |path| is_within(path, scope)).filter_map(move |path| {
+                let row = self.index.get(path)?;
+                let late = removed.unaccepted(&row.entry, &self.record_of(removed)?.accepted);
+                let has_past = row.entry.version.authors() > late;
+                Some(LateChange { path, row, removed, has_past })
+            })
+        })
+    }
+
+    /// Publishes these paths as they are, which ends their report on all members.
+    pub(super) fn adopt(&mut self, paths: BTreeSet<FolderPath>, turn: &mut Turn) {
+        for path in paths {
+            if let Some(row) = self.index.get(&path).filter(|_| self.wants.get(&path).is_none()) {
+                self.put(&path, Row::new(turn.successor(Some(&row), row.seen()), row.stamp), turn);
+            }
+        }
+    }
+
+    /// Ends the alerts of the mass changes that removed nodes have made after their removal.
+    pub(super) fn end_undone_alerts(&mut self, turn: &mut Turn) {
+        self.review_bursts(true, turn);
+        for removed in &self.removals.nodes {
+            for change in &mut self.state.mass_changes {
+                change.dismissed |= removed.is_named(&change.by)
+                    && self.access.member_named(&change.by).is_none()
+                    && change.before_ms >= removed.removal.at_ms;
+            }
+        }
+        self.state_changed(turn.now);
+    }
+
+    /// Accepts all reported changes. Returns the number of reports.
+    pub(super) fn accept_late_changes(&mut self, turn: &mut Turn) -> u64 {
+        let mut all: BTreeMap<(NodeId, u64), Accepted> = BTreeMap::new();
+        for LateChange { row, removed, .. } in self.late_changes("") {
+            let accepted = all.entry((removed.node, removed.removal.at_ms)).or_default();
+            accepted.extend(row.entry.version.counters_of(&removed.node));
+        }
+        for ((node, at_ms), accepted) in &all {
+            self.accept(*node, *at_ms, accepted, turn);
+        }
+        all.len() as u64
+    }
+
+    /// The reports, latest removal first.
+    pub(super) fn after_removal(&self) -> Vec<AfterRemoval> {
+        let report = |removed: &Removed| {
+            let paths = self.removals.paths.get(&removed.node)?;
+            let written = paths.values().filter(|exists| **exists).count();
+            let shown = paths.iter().take(PATHS_SHOWN).map(|(path, exists)| {
+                (path.to_string(), if *exists { Action::Modified } else { Action::Deleted })
+            });
+            Some(AfterRemoval {
+                node: removed.node,
+                name: removed.removal.names.first()?.clone(),
+                removed_ms: removed.removal.at_ms,
+                deleted: (paths.len() - written) as u64,
+                written: written as u64,
+                paths: shown.collect(),
+            })
+        };
+        self.removals.nodes.iter().filter_map(report).collect()
+    }
+}

@@ -1,0 +1,91 @@
+//! Plans the undo of what removed nodes have changed after their removal.
+
+use std::collections::BTreeSet;
+
+use super::catalog::{Candidate, Catalog, describe_current};
+use super::plan::Plan;
+use super::{FileVersion, RestoreReport};
+use crate::folders::entry::Kind;
+use crate::folders::index::{FolderPath, Row, Seen};
+use crate::folders::removal::Removed;
+
+/// A path that is as a removed node has left it.
+pub struct LateChange<'a> {
+    pub path: &'a FolderPath,
+    pub row: Row,
+    pub removed: &'a Removed,
+    /// Whether its version shows that the path was used before that.
+    pub has_past: bool,
+}
+
+/// What an undo does.
+pub struct Undo {
+    pub plan: Plan,
+    pub report: RestoreReport,
+    /// The paths that are as they were before already.
+    pub unchanged: BTreeSet<FolderPath>,
+}
+
+/// What was at a path before.
+enum Before<'a> {
+    Version(&'a Candidate),
+    Nothing,
+    Unknown,
+}
+
+impl Undo {
+    /// Adds a path. `is_complete`: whether the catalog has the history of every member. `exports`: whether the files go to
+    /// another directory.
+    pub fn add(
+        &mut self,
+        change: &LateChange,
+        catalog: &Catalog,
+        (is_complete, exports): (bool, bool),
+        unix_ms: u64,
+    ) {
+        let LateChange { path, row, .. } = change;
+        let version = match before(change, catalog, is_complete) {
+            Before::Version(earlier) if earlier.is_current(Some(row)) => None,
+            Before::Version(earlier) if earlier.is_available() => {
+                Some(earlier.describe(path, catalog.number_of(path, Some(row), earlier)))
+            }
+            Before::Version(_) | Before::Unknown => {
+                return self.report.failed(path, "no connected member has the earlier version");
+            }
+            Before::Nothing => (row.kind().is_live() && !exports).then(|| FileVersion {
+                kind: Kind::Deleted,
+                modified_ns: Seen::deleted(unix_ms).modified_ns,
+                ..describe_current(path, row)
+            }),
+        };
+        match version {
+            Some(version) => drop(self.plan.items.insert((*path).clone(), version)),
+            None => {
+                self.report.unchanged += 1;
+                self.unchanged.insert((*path).clone());
+            }
+        }
+    }
+}
+
+/// The last state that is not the work of the removed node after its removal.
+fn before<'a>(change: &LateChange, catalog: &'a Catalog, is_complete: bool) -> Before<'a> {
+    let at_ms = change.removed.removal.at_ms;
+    let candidates = catalog.paths.get(change.path).map_or(&[][..], Vec::as_slice);
+    let is_late = |candidate: &Candidate| {
+        change.removed.is_named(&candidate.record.by) && candidate.first_seen_ms > at_ms
+    };
+    let others = candidates.iter().filter(|candidate| !is_late(candidate));
+    match others.max_by_key(|candidate| candidate.record.since_ms) {
+        Some(last) if last.record.fate.left_nothing() && last.record.until_ms <= at_ms => {
+            Before::Nothing
+        }
+        Some(last) => Before::Version(last),
+        None if !change.has_past => Before::Nothing,
+        // Every deletion has a past, even that of a file which the node had created itself.
+        None if !change.row.kind().is_live() && (is_complete || !candidates.is_empty()) => {
+            Before::Nothing
+        }
+        None => Before::Unknown,
+    }
+}
