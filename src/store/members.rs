@@ -1,8 +1,8 @@
-//! The file with the member list, the invitations and the owner key: a header, the postcard encoding of [`Saved`], and
-//! its SHA-256.
+//! The file with the member list, the invitations and the owner key: a header, the postcard encoding of [`Saved`] and
+//! of its absences if there are any, and the SHA-256 of that encoding.
 
 use std::io::ErrorKind;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use sha2::{Digest, Sha256};
@@ -43,20 +43,7 @@ impl MemberStore {
 
     /// Reads the file, and applies the setting. A missing file is empty.
     pub fn load(&self) -> Result<Saved, Unreadable> {
-        let mut saved = Saved::default();
-        if let Some(state) = &self.state {
-            let path = state.path().join(MEMBERS_FILE);
-            let read = match std::fs::read(&path) {
-                Ok(bytes) => decode(&Zeroizing::new(bytes)).map_err(str::to_owned),
-                Err(error) if error.kind() == ErrorKind::NotFound => Ok(Saved::default()),
-                Err(error) => Err(error.to_string()),
-            };
-            saved = read.map_err(|why| Unreadable { path, why })?;
-        }
-        Ok(match self.setting {
-            ListSetting::List(list) => saved.configured(list),
-            ListSetting::Stored | ListSetting::Off => saved,
-        })
+        read(self.state.as_deref().map(StateDir::path), self.setting)
     }
 
     /// Replaces the file and syncs it.
@@ -66,8 +53,30 @@ impl MemberStore {
     }
 }
 
+/// Like [`MemberStore::load`], for a state directory that a running daemon may hold.
+pub fn read(dir: Option<&Path>, setting: ListSetting) -> Result<Saved, Unreadable> {
+    let mut saved = Saved::default();
+    if let Some(dir) = dir.filter(|_| setting != ListSetting::Off) {
+        let path = dir.join(MEMBERS_FILE);
+        let read = match std::fs::read(&path) {
+            Ok(bytes) => decode(&Zeroizing::new(bytes)).map_err(str::to_owned),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(Saved::default()),
+            Err(error) => Err(error.to_string()),
+        };
+        saved = read.map_err(|why| Unreadable { path, why })?;
+    }
+    Ok(match setting {
+        ListSetting::List(list) => saved.configured(list),
+        ListSetting::Stored | ListSetting::Off => saved,
+    })
+}
+
 fn encode(saved: &Saved) -> Zeroizing<Vec<u8>> {
-    let body = Zeroizing::new(postcard::to_stdvec(saved).expect("plain data always encodes"));
+    let body = match saved.absences.is_empty() {
+        true => postcard::to_stdvec(saved),
+        false => postcard::to_stdvec(&(saved, &saved.absences)),
+    };
+    let body = Zeroizing::new(body.expect("plain data always encodes"));
     Zeroizing::new([HEADER, &body, &Sha256::digest(&*body)].concat())
 }
 
@@ -75,7 +84,14 @@ fn decode(bytes: &[u8]) -> Result<Saved, &'static str> {
     let rest = bytes.strip_prefix(HEADER).ok_or("it is damaged, or a newer version wrote it")?;
     let checked =
         rest.split_last_chunk::<32>().filter(|(body, hash)| Sha256::digest(body)[..] == hash[..]);
-    checked.and_then(|(body, _)| postcard::from_bytes(body).ok()).ok_or("it is damaged")
+    checked.and_then(|(body, _)| decode_body(body).ok()).ok_or("it is damaged")
+}
+
+fn decode_body(body: &[u8]) -> postcard::Result<Saved> {
+    match postcard::take_from_bytes(body)? {
+        (saved, []) => Ok(saved),
+        (saved, rest) => Ok(Saved { absences: postcard::from_bytes(rest)?, ..saved }),
+    }
 }
 
 #[cfg(test)]
@@ -97,6 +113,17 @@ mod tests {
             flipped[at] ^= 1;
             assert!(decode(&flipped).is_err() && decode(&bytes[..at]).is_err(), "byte {at}");
         }
+    }
+
+    #[test]
+    fn absences_keep_their_bytes_behind_the_fields_that_version_0_3_reads() {
+        let absences = [1, 0xe8, 0x07, 100, 120];
+        let with = Saved { absences: postcard::from_bytes(&absences).unwrap(), ..saved() };
+        let bytes = encode(&with);
+        assert_eq!(decode(&bytes), Ok(with));
+        let body = &bytes[HEADER.len()..bytes.len() - 32];
+        assert_eq!(postcard::from_bytes::<Saved>(body), Ok(saved()));
+        assert_eq!(body, [&postcard::to_stdvec(&saved()).unwrap()[..], &absences].concat());
     }
 
     #[test]

@@ -49,6 +49,7 @@ pub fn outcome(command: Command) -> Outcome {
             used_by: Vec::new(),
             revoked: false,
             fresh: true,
+            expired: false,
         }),
         Command::ExportKey => Outcome::Key(OwnerKey::from_seed([7; 32])),
         _ => Outcome::Done,

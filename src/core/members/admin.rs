@@ -87,7 +87,7 @@ impl Members {
     }
 
     pub(super) fn check_room(&self) -> Result<(), Refusal> {
-        if self.list()?.entries().len() < STATEMENTS_MAX { Ok(()) } else { Err(Refusal::Full) }
+        if self.list()?.changes().count() < STATEMENTS_MAX { Ok(()) } else { Err(Refusal::Full) }
     }
 
     pub(super) fn check_member(&self, id: &NodeId) -> Result<(), Refusal> {
@@ -159,18 +159,18 @@ impl Members {
             return Err(Refusal::NotListed);
         }
         // A long list gets room by forgetting removed nodes. They stay out, because they are not admitted.
-        let is_short = old.entries().len() < STATEMENTS_MAX / 2;
+        let is_short = old.changes().count() < STATEMENTS_MAX / 2;
         let matters = |id: &NodeId| {
             is_short || roster.members.contains_key(id) || roster.successors.contains_key(id)
         };
         let removed = roster.removed.iter().filter(|id| matters(id));
         let removed = removed.map(|id| Statement::Remove { id: *id, revokes: false });
-        let carried = old.entries().filter(|(_, entry)| {
+        let carried = old.changes().filter(|entry| {
             !matches!(entry.statement, Statement::Remove { .. })
                 && entry.subject().is_some_and(|id| matters(&id))
         });
         let statements: Vec<Statement> =
-            carried.map(|(_, entry)| entry.statement.clone()).chain(removed).collect();
+            carried.map(|entry| entry.statement.clone()).chain(removed).collect();
         let old = old.id();
         self.owner_keys.retain(|key| key.list() != old);
         Ok(self.found(key, &statements, out))
@@ -303,9 +303,17 @@ impl Members {
                 self.invitations.iter().position(|issued| issued.check(None, created_ms).is_err());
             self.invitations.remove(ended.ok_or(Refusal::TooManyInvitations(INVITATIONS_MAX))?);
         }
-        let issued =
-            Issued { token, terms, created_ms, used_by: Vec::new(), revoked: false, fresh: true };
+        let issued = Issued {
+            token,
+            terms,
+            created_ms,
+            used_by: Vec::new(),
+            revoked: false,
+            fresh: true,
+            expired: false,
+        };
         self.invitations.push(issued.clone());
+        self.plan_review();
         Ok(Outcome::Invited(issued))
     }
 
@@ -318,6 +326,7 @@ impl Members {
             issued.revoked = true;
             result = Ok(Outcome::Done);
         }
+        self.plan_review();
         result
     }
 }

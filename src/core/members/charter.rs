@@ -43,7 +43,7 @@ impl Members {
         let mut kept: Vec<(&StatementId, &Entry)> =
             list.entries().filter(|(_, entry)| needs_keeping(entry)).collect();
         // If a stolen admin has flooded the list, the older statements are the real ones.
-        kept.sort_by_key(|(_, entry)| entry.seen_ms);
+        kept.sort_by_key(|(_, entry)| (entry.statement.is_mark(), entry.seen_ms));
         let mut kept = List::<_, { super::statement::KEPT_MAX }>::first_of(
             kept.into_iter().map(|(id, _)| *id),
         )
@@ -129,6 +129,11 @@ impl Members {
             let is_void = |entry: &Entry| {
                 entry.signer() == id && since_ms.is_some_and(|since| entry.seen_ms >= since)
             };
+            let voided = list.changes().filter(|entry| is_void(entry));
+            if let Some(absence) = since_ms.and_then(|ms| self.absences.obscuring(ms, voided, list))
+            {
+                return Err(Refusal::Undated(absence));
+            }
             let charter = Statement::Charter(self.next_charter(admins, is_void)?);
             vec![Signed::new(list.id(), &charter, &key), Signed::new(list.id(), &remove, &key)]
         } else if id == self.me {

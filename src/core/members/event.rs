@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::absences::Absence;
 use super::frame::{MemberFrame, Redemption, Rejection};
 use super::invitation::{Issued, Terms, Token};
 use super::owner_key::OwnerKey;
@@ -48,6 +49,8 @@ pub enum Event {
     Graph(Arc<View>),
     /// The access check has changed.
     Access(Arc<Access>),
+    /// Whether the clocks of the peers contradict this node's.
+    ClockDoubted(bool),
     /// A command from a person. [`Effect::Answer`] follows.
     Command {
         /// The number that the answer repeats.
@@ -259,6 +262,9 @@ pub enum Refusal {
     /// No admin would be left.
     #[error("it is the last admin; promote another member first ({KITH} members promote WHO)")]
     LastAdmin,
+    /// The statements that `--since` would void cannot be dated.
+    #[error("{}", undated(.0))]
+    Undated(Absence),
     /// There are too many admins.
     #[error("a list can have at most {ADMINS_MAX} admins")]
     TooManyAdmins,
@@ -317,4 +323,19 @@ pub enum Refusal {
     /// The disk has failed.
     #[error("the change applies, but is not saved yet: {0}")]
     NotSaved(String),
+}
+
+fn undated(absence: &Absence) -> String {
+    let time = |ms: u64| format!("@{}.{:03}", ms / 1000, ms % 1000);
+    let after = time(absence.until_ms + 1);
+    let (why, undo) = match absence.from_ms {
+        0 => ("joined after that time", String::new()),
+        from_ms => {
+            ("was offline at that time", format!(", or --since {} to undo them all", time(from_ms)))
+        }
+    };
+    format!(
+        "this node {why}, so it cannot tell which of the changes that it has caught up on are older; run this on a member \
+         that was online then, or use --since {after} to keep those changes{undo}"
+    )
 }

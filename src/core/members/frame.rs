@@ -83,6 +83,10 @@ pub enum Rejection {
     /// The node that answered has banned the newcomer.
     #[error("this machine is banned there")]
     Banned,
+    /// The invitation gives a name or a place to a new key, and the newcomer's key is a member. Members pass this on only
+    /// if their card says [`INVITATIONS`](crate::mesh::record::INVITATIONS).
+    #[error("the invitation is for a new device, but this one has the key of a member")]
+    Member,
 }
 
 /// A message about the member list.

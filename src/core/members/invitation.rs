@@ -18,6 +18,8 @@ use crate::wire::bounded::{List, Text};
 
 /// The character after `kithjoin` in these invitations.
 pub const VERSION: char = '2';
+/// A clock that is further than this before the creation of an invitation has gone back, by an unknown amount.
+const CLOCK_STEP_MAX_MS: u64 = 60 * 1000;
 
 /// The secret of an invitation: 128 random bits.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -107,6 +109,9 @@ pub struct Issued {
     /// Whether it was made after the current hold began, so that no removal that this node has missed concerns it.
     #[serde(skip)]
     pub fresh: bool,
+    /// Whether it is known to have expired, whatever the clock says now. A mark on the list stores this.
+    #[serde(skip)]
+    pub expired: bool,
 }
 
 impl Issued {
@@ -117,16 +122,21 @@ impl Issued {
 
     /// Whether it admits a key now. A key that has used it may repeat an interrupted join.
     pub fn check(&self, newcomer: Option<&NodeId>, now_ms: u64) -> Result<(), Rejection> {
-        let exhausted = self.terms.uses.is_some_and(|uses| self.used_by.len() >= uses as usize);
-        if exhausted && newcomer.is_none_or(|id| !self.used_by.contains(id)) {
+        let earliest_ms = self.created_ms.saturating_sub(CLOCK_STEP_MAX_MS);
+        let is_in_time = self.expires_ms().is_none_or(|end| (earliest_ms..end).contains(&now_ms));
+        if self.is_exhausted() && newcomer.is_none_or(|id| !self.used_by.contains(id)) {
             Err(Rejection::Used)
         } else if self.revoked {
             Err(Rejection::Revoked)
-        } else if self.expires_ms().is_some_and(|expires_ms| now_ms >= expires_ms) {
+        } else if self.expired || !is_in_time {
             Err(Rejection::Expired)
         } else {
             Ok(())
         }
+    }
+
+    pub(super) fn is_exhausted(&self) -> bool {
+        self.terms.uses.is_some_and(|uses| self.used_by.len() >= uses as usize)
     }
 
     pub(super) fn is_proved_by(&self, newcomer: &NodeId, request: &Redemption) -> bool {

@@ -6,12 +6,13 @@
 use std::time::Duration;
 
 use super::frame::{MemberFrame, Redemption, Rejection};
-use super::invitation::Token;
+use super::invitation::{Issued, Token};
 use super::membership::{check_name, unique_name};
 use super::saving::Waiter;
 use super::statement::{Admit, Name, Statement};
 use super::{Effect, Members};
 use crate::mesh::access::Hold;
+use crate::mesh::record::INVITATIONS;
 use crate::mesh::{NodeId, Time};
 
 /// Maximum number of requests that wait for an inviter.
@@ -57,20 +58,30 @@ impl Relay {
 }
 
 impl Members {
-    /// The decision that the list alone allows. A member may always join again, so an interrupted join can finish
-    /// without the inviter.
+    /// Whether a key that is not on the list might have an invitation from this node.
+    pub fn may_join(&self, id: &NodeId) -> bool {
+        let now_ms = self.now_ms();
+        !self.is_member(id)
+            && !self.is_removed(id)
+            && self.invitations.iter().any(|issued| issued.check(Some(id), now_ms).is_ok())
+    }
+
+    /// The decision that the list alone allows. If the inviter cannot be asked, a member may join again, so that an
+    /// interrupted join can finish.
     fn judge_by_list(
         &self,
         newcomer: &NodeId,
         request: &Redemption,
     ) -> Option<Result<(), Rejection>> {
+        let inviter = &request.inviter;
+        let can_ask = self.is_admin(inviter) && (*inviter == self.me || self.speaks(inviter));
         if self.list().ok().is_none_or(|list| list.id() != request.list) {
             Some(Err(Rejection::OtherList))
         } else if self.is_removed(newcomer) {
             Some(Err(Rejection::Removed))
-        } else if self.is_member(newcomer) {
+        } else if self.is_member(newcomer) && !can_ask {
             Some(Ok(()))
-        } else if !self.is_admin(&request.inviter) {
+        } else if !self.is_admin(inviter) {
             Some(Err(Rejection::NotAdmin))
         } else {
             None
@@ -171,11 +182,15 @@ impl Members {
         if let Some(result) = self.judge_by_list(&newcomer, request) {
             return self.reply(reply, result, out);
         }
-        let Some(index) =
-            self.invitations.iter().position(|issued| issued.is_proved_by(&newcomer, request))
-        else {
-            return self.reply(reply, Err(Rejection::Unknown), out);
-        };
+        self.review_invitations(out);
+        let index =
+            self.invitations.iter().position(|issued| issued.is_proved_by(&newcomer, request));
+        if self.is_member(&newcomer)
+            && let Some(result) = judge_member(&newcomer, index.map(|i| &self.invitations[i]))
+        {
+            return self.reply(reply, result, out);
+        }
+        let Some(index) = index else { return self.reply(reply, Err(Rejection::Unknown), out) };
         let token = self.invitations[index].token;
         if let Err(rejection) = self.check_invitation(&token, &newcomer) {
             return self.reply(reply, Err(rejection), out);
@@ -213,6 +228,10 @@ impl Members {
             .find(|issued| issued.token == *token)
             .ok_or(Rejection::Unknown)?;
         issued.check(Some(newcomer), self.now_ms())?;
+        if self.clock_is_doubted && !issued.fresh && issued.expires_ms().is_some() {
+            // It may have expired while this node was off.
+            return Err(Rejection::Expired);
+        }
         self.administered().map_err(|_| Rejection::NotAdmin)?;
         self.check_room().map_err(|_| Rejection::Full)?;
         let replaces = issued.terms.replaces;
@@ -229,6 +248,7 @@ impl Members {
 
     pub(super) fn admit_newcomer(&mut self, admission: Admission, out: &mut Vec<Effect>) {
         let reply = admission.reply;
+        self.plan_review();
         match self.sign_admission(admission, out) {
             Ok(()) => self.saving.then(Waiter::Admitted(reply)),
             Err(rejection) => self.reply(reply, Err(rejection), out),
@@ -262,6 +282,12 @@ impl Members {
     pub(super) fn reply(&self, reply: Reply, result: Result<(), Rejection>, out: &mut Vec<Effect>) {
         match reply {
             Reply::Relay { peer, number } => {
+                let is_current =
+                    self.graph.node(&peer).is_some_and(|node| node.card.speaks(INVITATIONS));
+                let result = result.map_err(|rejection| match rejection {
+                    Rejection::Member if !is_current => Rejection::Unknown,
+                    rejection => rejection,
+                });
                 out.push(Effect::Send { peer, frame: MemberFrame::Decided { number, result } })
             }
             Reply::Direct { job, newcomer, commit } => {
@@ -275,4 +301,15 @@ impl Members {
             }
         }
     }
+}
+
+/// The inviter's decision about a key that is a member already. None if it uses the invitation as a newcomer would, for
+/// example to get a changed secret.
+fn judge_member(member: &NodeId, issued: Option<&Issued>) -> Option<Result<(), Rejection>> {
+    // The invitation with which it has joined may have made room for newer ones.
+    let Some(issued) = issued.filter(|issued| !issued.used_by.contains(member)) else {
+        return Some(Ok(()));
+    };
+    let is_for_new_key = issued.terms.name.is_some() || issued.terms.replaces.is_some();
+    is_for_new_key.then_some(Err(Rejection::Member))
 }

@@ -116,6 +116,11 @@ impl MemberList {
         self.entries.iter().map(|(id, entry)| (id, &**entry))
     }
 
+    /// The statements that count, without the marks of invitations.
+    pub(super) fn changes(&self) -> impl Iterator<Item = &Entry> {
+        self.entries().map(|(_, entry)| entry).filter(|entry| !entry.statement.is_mark())
+    }
+
     /// Hashes of the statements, for comparing lists.
     pub fn summary(&self) -> &Summary {
         &self.summary

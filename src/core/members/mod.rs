@@ -4,8 +4,9 @@
 //!
 //! Read in this order: [`statement`] (what is signed), [`list`] (which statements count), `membership` (what they
 //! mean), then the core: `sync` (spreading them), `hold` (waiting for news), `admin` and `charter` (commands), and
-//! `joining` (invitations). The result is enforced by [`crate::mesh::access`].
+//! `joining` and `marks` (invitations). The result is enforced by [`crate::mesh::access`].
 
+mod absences;
 mod admin;
 mod charter;
 mod event;
@@ -14,6 +15,7 @@ mod hold;
 pub mod invitation;
 mod joining;
 pub mod list;
+mod marks;
 mod membership;
 mod owner_key;
 pub mod presence;
@@ -21,6 +23,7 @@ mod removal_time;
 mod report;
 mod saved;
 mod saving;
+mod standing;
 pub mod statement;
 mod sync;
 #[cfg(test)]
@@ -30,6 +33,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use self::absences::Away;
+pub use self::absences::{Absence, Absences};
 pub use self::event::{Command, Effect, Event, Outcome, Refusal, Removal};
 use self::frame::MemberFrame;
 pub use self::hold::HOLD_MAX;
@@ -43,6 +48,7 @@ use self::presence::{Contact, Enforcement};
 pub use self::report::{MemberRow, Report, Role};
 pub use self::saved::{ListSetting, Saved};
 use self::saving::Saving;
+pub use self::standing::Standing;
 pub use self::statement::ListId;
 use self::statement::{Signed, Statement};
 use self::sync::{Candidate, Repair};
@@ -82,6 +88,12 @@ pub struct Members {
     retired: Vec<ListId>,
     owner_keys: Vec<OwnerKey>,
     invitations: Vec<Issued>,
+    /// When the invitations are next compared with the list's marks.
+    review_at: Option<Time>,
+    /// Whether the clocks of the peers contradict this node's.
+    clock_is_doubted: bool,
+    away: Away,
+    absences: Absences,
     contacts: BTreeMap<NodeId, Contact>,
     /// The linked peers, and whether each understands [`MemberFrame`].
     links: BTreeMap<NodeId, bool>,
@@ -121,7 +133,11 @@ impl Members {
             configured: saved.configured,
             retired: saved.retired,
             owner_keys: saved.owner_keys,
+            review_at: (!saved.invitations.is_empty()).then_some(Time(0)),
             invitations: saved.invitations,
+            clock_is_doubted: false,
+            away: Away::since(saved.contacts.values().map(|c| c.seen_ms).max().unwrap_or(0)),
+            absences: saved.absences,
             contacts: saved.contacts,
             links: BTreeMap::new(),
             isolated_at: None,
@@ -217,14 +233,14 @@ impl Members {
         if added.is_empty() {
             return;
         }
+        if let Some(absence) = from.and(self.away.catching_up(now_ms)) {
+            self.absences.record(now_ms, absence, list);
+        }
         let revokes = list.entries().any(|(id, entry)| {
             added.contains(id) && matches!(entry.statement, Statement::Remove { revokes: true, .. })
         });
         if revokes {
-            let open = self
-                .invitations
-                .iter_mut()
-                .filter(|issued| issued.check(None, now_ms) != Err(frame::Rejection::Expired));
+            let open = self.invitations.iter_mut().filter(|issued| !issued.expired);
             open.for_each(|issued| issued.revoked = true);
         }
         let before = self.roster.replace(Arc::new(list.roster()));
@@ -255,6 +271,7 @@ impl Members {
         out.push(Effect::Enforce { roster: Some(roster), hold: self.published });
         self.note_contacts();
         self.repair.restart(self.now);
+        self.plan_review();
         self.saving.changed();
     }
 
@@ -306,6 +323,7 @@ impl Members {
                 self.links.insert(peer, speaks);
                 self.isolated_at = None;
                 self.confirmation.contact(self.now);
+                self.away.end(self.now_ms());
                 self.seek_witnesses(out);
                 self.offer_summary(peer, out);
                 self.pass_on_redemptions(out);
@@ -314,6 +332,7 @@ impl Members {
                 self.links.remove(&peer);
                 if self.links.is_empty() && self.list.is_some() {
                     self.isolated_at = Some(self.now + ISOLATED_AFTER);
+                    self.away.begin(self.now_ms());
                 }
             }
             Event::FromPeer { peer, frame } => match frame {
@@ -343,6 +362,7 @@ impl Members {
                 self.note_contacts();
                 self.plan_repair();
             }
+            Event::ClockDoubted(is_doubted) => self.clock_is_doubted = is_doubted,
             Event::Access(access) => self.access = access,
             Event::Command { job, command } => self.command(job, command, out),
             Event::Redeem { job, newcomer, request } => self.redeem(job, newcomer, request, out),
@@ -365,6 +385,7 @@ impl Members {
 
     fn end_turn(&mut self, out: &mut Vec<Effect>) {
         self.confirmation.expire(self.now, &self.handshakes, &self.graph);
+        self.review_invitations(out);
         if self.published != self.hold() {
             self.published = self.hold();
             out.push(Effect::Enforce { roster: self.roster.clone(), hold: self.published });
@@ -388,6 +409,7 @@ impl Core for Members {
         let candidate = self.candidate.as_ref().map(Candidate::next_wake);
         let timers = [
             self.isolated_at,
+            self.review_at,
             self.confirmation.until(),
             self.repair.at(),
             self.saving.next_wake(),
@@ -404,6 +426,17 @@ impl Core for Members {
     }
 
     fn read_clock(&mut self, now: Time, reading: ClockReading) {
-        self.slept |= self.calendar.read(now, reading).slept;
+        let before_ms = self.calendar.unix_ms(now);
+        let change = self.calendar.read(now, reading);
+        self.slept |= change.slept;
+        if change.slept {
+            self.away.begin(before_ms);
+            if !self.links.is_empty() {
+                self.away.end(reading.unix_ms);
+            }
+        }
+        if change.is_any() {
+            self.plan_review();
+        }
     }
 }

@@ -174,6 +174,12 @@ impl Members {
                 "{name} was removed, but has the owner key on its disk and can undo that; run {KITH} members reset"
             ));
         }
+        if self.own_key().is_some() && charter.key_holder != Some(self.me) {
+            problems.push(format!(
+                "the owner key was deleted here, but a restored backup has brought it back; run {KITH} members \
+                 recovery-code --delete-key"
+            ));
+        }
         if self.tie == Some(charter.generation) {
             problems.push(format!("the owner key has changed the admins twice at the same time, and only one change counts; \
                  check {KITH} members"));

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::absences::Absences;
 use super::invitation::Issued;
 use super::owner_key::OwnerKey;
 use super::presence::Contact;
@@ -62,6 +63,9 @@ pub struct Saved {
     pub invitations: Vec<Issued>,
     /// What was last seen of each member.
     pub contacts: BTreeMap<NodeId, Contact>,
+    /// When this node was away. The store appends them to the other fields, where version 0.3 ignores them.
+    #[serde(skip)]
+    pub absences: Absences,
 }
 
 impl Saved {

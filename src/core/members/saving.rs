@@ -107,6 +107,7 @@ impl Members {
             owner_keys: self.owner_keys.clone(),
             invitations: self.invitations.clone(),
             contacts: self.contacts.clone(),
+            absences: self.absences.clone(),
         })));
     }
 

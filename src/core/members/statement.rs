@@ -105,7 +105,7 @@ pub enum Statement {
         /// Whether all admins revoke their open invitations, because the node may have copies.
         revokes: bool,
     },
-    /// Limits what a member may do in a folder, whatever ticket it has.
+    /// Limits what a member may do in a folder, whatever ticket it has. With serial 0, it is the mark of an invitation.
     Folder {
         /// The id of the folder.
         folder: [u8; 16],

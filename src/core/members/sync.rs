@@ -77,7 +77,7 @@ impl Members {
         MemberFrame::pack(list.id(), statements)
     }
 
-    fn speaks(&self, peer: &NodeId) -> bool {
+    pub(super) fn speaks(&self, peer: &NodeId) -> bool {
         self.links.get(peer) == Some(&true)
     }
 

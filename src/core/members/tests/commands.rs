@@ -2,7 +2,7 @@
 
 use super::world::{START_MS, World};
 use super::{add, id, key, name, owner, remove, remove_with_code, set_admin};
-use crate::members::{Command, Event, HOLD_MAX, Outcome, Refusal};
+use crate::members::{Absence, Command, Event, HOLD_MAX, Outcome, Refusal};
 use crate::mesh::access::FolderRole;
 use crate::mesh::{ClockReading, Core};
 
@@ -310,4 +310,65 @@ fn a_charter_signed_without_knowing_of_a_removal_does_not_bring_the_admin_back()
         assert_eq!(w.names(n), ["n0", "n1", "n2"]);
     }
     assert!(matches!(w.command(3, add(9)), Err(Refusal::NotAdmin(_))));
+}
+
+#[test]
+fn since_is_refused_where_the_time_of_a_change_is_unknown() {
+    let mut w = World::unlisted(4, 1);
+    let now_ms = |w: &World| START_MS + w.now.as_ms();
+    let nodes = (1..4).map(|n| (id(n), format!("n{n}"))).collect();
+    w.command(0, Command::Enable { key: owner(), nodes }).unwrap();
+    for n in [1, 2] {
+        w.command(n, Command::Accept(owner().list())).unwrap();
+    }
+    w.run(15);
+    let left_ms = now_ms(&w);
+    w.isolate(2);
+    w.command(0, add(8)).unwrap();
+    w.run(5);
+    let since = Some(now_ms(&w));
+    w.run(5);
+    w.command(0, add(9)).unwrap();
+    w.link_all();
+    w.command(3, Command::Accept(owner().list())).unwrap();
+    w.crash(2);
+    let until_ms = now_ms(&w);
+    for (n, from_ms) in [(2, left_ms), (3, 0)] {
+        let refusal = Refusal::Undated(Absence { from_ms, until_ms });
+        assert_eq!(w.command(n, remove_with_code(0, since)), Err(refusal));
+    }
+    w.command(2, remove_with_code(0, Some(left_ms - 1_000))).unwrap();
+    assert_eq!(w.names(2), ["n1", "n2", "n3"]);
+    w.command(1, remove_with_code(0, since)).unwrap();
+    assert_eq!(w.names(1), ["n1", "n2", "n3", "n8"]);
+}
+
+#[test]
+fn an_owner_key_that_a_backup_brings_back_is_reported() {
+    let mut w = World::new(2, 1);
+    let backup = w.hosts[0].disk.clone();
+    w.command(0, Command::DeleteKey(owner())).unwrap();
+    w.restore(0, &backup);
+    w.link_all();
+    assert!(w.hosts[0].core.problems()[0].contains("--delete-key"));
+    w.command(0, Command::DeleteKey(owner())).unwrap();
+    assert!(w.hosts[0].core.problems().is_empty());
+}
+
+#[test]
+fn since_is_refused_for_what_was_signed_during_a_sleep() {
+    let mut w = World::new(3, 1);
+    w.run(15);
+    let now = w.now;
+    let from_ms = START_MS + now.as_ms();
+    for slept_ms in [0, 3_600_000] {
+        let reading =
+            ClockReading { unix_ms: from_ms + slept_ms, running_ms: now.as_ms() + slept_ms };
+        w.hosts[2].core.read_clock(now, reading);
+    }
+    w.isolate(2);
+    w.command(0, add(8)).unwrap();
+    w.link_all();
+    let refusal = Refusal::Undated(Absence { from_ms, until_ms: from_ms + 3_600_000 });
+    assert_eq!(w.command(2, remove_with_code(0, Some(from_ms + 1_000))), Err(refusal));
 }

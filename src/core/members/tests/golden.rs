@@ -56,3 +56,28 @@ fn formats_keep_their_bytes() {
     lines.extend(frames.map(|frame| HEXLOWER.encode(&encode(&Frame::Members(frame)).unwrap())));
     insta::assert_snapshot!(lines.join("\n"));
 }
+
+#[test]
+fn marks_keep_their_bytes() {
+    let mut w = World::new(1, 1);
+    let tokens = [1, 2, 3].map(|n| Token([n; 16]));
+    for token in tokens {
+        let terms = Terms { uses: Some(1), lifetime_ms: Some(9), name: None, replaces: None };
+        w.command(0, Command::Invite { token, terms }).unwrap();
+    }
+    let line = MemberInvitation {
+        network: name("home"),
+        list: owner().list(),
+        inviter: id(0),
+        token: tokens[0],
+        places: List::default(),
+    };
+    w.knock(0, id(8), line.redemption(&id(8), name("pi"), true));
+    w.command(0, Command::Revoke(tokens[1].id())).unwrap();
+    w.run(1);
+    let marks = w.hosts[0].core.list().unwrap().select(|_, entry| entry.statement.is_mark());
+    let bodies: Vec<String> = marks.iter().map(|signed| HEXLOWER.encode(&signed.body)).collect();
+    insta::assert_snapshot!(bodies.join("\n"));
+    let rejected = encode(&Frame::Members(MemberFrame::Rejected(Rejection::Member))).unwrap();
+    assert!(rejected.ends_with(&[6, 12]));
+}

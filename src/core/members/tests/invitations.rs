@@ -1,10 +1,10 @@
 //! Redeeming invitations.
 
-use super::world::World;
-use super::{id, name, owner, remove, remove_with_code, set_admin};
+use super::world::{START_MS, World};
+use super::{id, key, name, owner, remove, remove_with_code, set_admin};
 use crate::members::frame::Rejection;
 use crate::members::invitation::{MemberInvitation, Terms, Token};
-use crate::members::{Command, Event, Refusal};
+use crate::members::{Command, Event, Refusal, Standing};
 use crate::mesh::access::{Access, FolderRole};
 
 const ONCE: Terms = Terms { uses: Some(1), lifetime_ms: Some(60_000), name: None, replaces: None };
@@ -196,4 +196,77 @@ fn a_member_that_may_have_been_removed_or_is_banned_does_not_get_the_secret_agai
     assert_eq!(join(&mut w, 2, &line, 8), Err(Rejection::Removed));
     w.tell(2, Event::Access(Access { banned: [id(1)].into(), ..Access::default() }.into()));
     assert_eq!(join(&mut w, 2, &line, 1), Err(Rejection::Banned));
+}
+
+#[test]
+fn a_restored_admin_learns_from_any_member_which_invitations_have_ended() {
+    let mut w = World::new(2, 1);
+    let lasting = Terms { lifetime_ms: None, ..ONCE };
+    let used = invite(&mut w, 0, lasting.clone());
+    let half_used = invite(&mut w, 0, Terms { uses: Some(2), ..lasting.clone() });
+    let revoked = invite(&mut w, 0, Terms { uses: None, ..lasting });
+    let expired = invite(&mut w, 0, ONCE);
+    let backup = w.hosts[0].disk.clone();
+    assert_eq!([join(&mut w, 0, &used, 7), join(&mut w, 1, &half_used, 8)], [Ok(true); 2]);
+    w.command(0, Command::Revoke(revoked.token.id())).unwrap();
+    w.run(61);
+    w.restore(0, &backup);
+    w.set_clock(0, START_MS + 5_000);
+    w.link_all();
+    assert_eq!(join(&mut w, 0, &used, 9), Err(Rejection::Used));
+    assert_eq!(join(&mut w, 0, &revoked, 9), Err(Rejection::Revoked));
+    assert_eq!(join(&mut w, 0, &expired, 9), Err(Rejection::Expired));
+    assert_eq!([9, 10].map(|n| join(&mut w, 0, &half_used, n)), [Ok(true), Err(Rejection::Used)]);
+    assert!(w.hosts[1].access.roster.as_ref().unwrap().folders.is_empty());
+}
+
+#[test]
+fn no_clock_revives_an_invitation() {
+    let mut w = World::new(1, 1);
+    let expired = invite(&mut w, 0, ONCE);
+    let long = invite(&mut w, 0, Terms { lifetime_ms: Some(u64::MAX), ..ONCE });
+    w.run(61);
+    w.crash(0);
+    w.set_clock(0, START_MS + 5_000);
+    assert_eq!(join(&mut w, 0, &expired, 8), Err(Rejection::Expired), "it was seen to expire");
+    w.set_clock(0, 100_000);
+    assert_eq!(join(&mut w, 0, &long, 8), Err(Rejection::Expired), "its age is unknown");
+    w.set_clock(0, START_MS + 70_000);
+    w.tell(0, Event::ClockDoubted(true));
+    assert_eq!(join(&mut w, 0, &long, 8), Err(Rejection::Expired), "the peers disagree");
+    let new = invite(&mut w, 0, ONCE);
+    assert_eq!(join(&mut w, 0, &new, 9), Ok(true));
+    w.tell(0, Event::ClockDoubted(false));
+    assert_eq!(join(&mut w, 0, &long, 8), Ok(true), "the clock is right again");
+}
+
+#[test]
+fn a_member_cannot_take_a_name_or_a_place_and_uses_up_a_plain_invitation() {
+    let mut w = World::new(4, 1);
+    let named = invite(&mut w, 0, Terms { name: Some(name("garage")), ..ONCE });
+    let replacing = invite(&mut w, 0, Terms { replaces: Some(id(3)), ..ONCE });
+    for (at, line) in [(0, &named), (1, &named), (0, &replacing), (1, &replacing)] {
+        assert_eq!(join(&mut w, at, line, 2), Err(Rejection::Member));
+    }
+    assert_eq!([8, 8].map(|n| join(&mut w, 1, &named, n)), [Ok(true); 2]);
+    let plain = invite(&mut w, 0, ONCE);
+    assert_eq!([2, 9].map(|n| join(&mut w, 0, &plain, n)), [Ok(true), Err(Rejection::Used)]);
+
+    let standing = |n| Standing::of(w.hosts[1].disk.clone(), id(n), &key(n)).unwrap();
+    assert_eq!(
+        [&named, &plain].map(|it| standing(8).has_used(&it.token)),
+        [Some(true), Some(false)]
+    );
+    assert_eq!(standing(1).has_used(&plain.token), None);
+    assert!(standing(0).is_only_admin && !standing(1).is_only_admin);
+}
+
+#[test]
+fn only_an_admin_with_an_open_invitation_expects_unknown_keys() {
+    let mut w = World::new(2, 1);
+    assert!(!w.hosts[0].core.may_join(&id(8)));
+    invite(&mut w, 0, ONCE);
+    assert!(w.hosts[0].core.may_join(&id(8)) && !w.hosts[0].core.may_join(&id(1)));
+    w.run(61);
+    assert!(!w.hosts[0].core.may_join(&id(8)));
 }

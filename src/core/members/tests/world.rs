@@ -8,10 +8,10 @@ use super::{id, key, owner};
 use crate::members::frame::{MemberFrame, Redemption, Rejection};
 use crate::members::{Command, Effect, Event, LocalNode, Members, Outcome, Refusal, Saved};
 use crate::mesh::access::Access;
-use crate::mesh::record::{Card, Crypto, MEMBERS};
+use crate::mesh::record::{Card, Crypto, INVITATIONS, MEMBERS};
 use crate::mesh::seeded_rng::SeededRng;
 use crate::mesh::view::{NodeState, NodeView, View};
-use crate::mesh::{Core, NodeId, Time};
+use crate::mesh::{ClockReading, Core, NodeId, Time};
 use crate::wire::bounded::Text;
 use crate::wire::{Frame, encode};
 
@@ -120,8 +120,8 @@ impl World {
 
     pub fn finish_write(&mut self, n: usize) {
         if let Some(saved) = self.hosts[n].writing.take() {
-            self.hosts[n].disk =
-                postcard::from_bytes(&postcard::to_stdvec(&saved).unwrap()).unwrap();
+            let stored = postcard::from_bytes(&postcard::to_stdvec(&saved).unwrap()).unwrap();
+            self.hosts[n].disk = Saved { absences: saved.absences, ..stored };
             self.tell(n, Event::Saved(Ok(())));
         }
     }
@@ -216,6 +216,18 @@ impl World {
         self.hosts[n] = host(n, self.hosts[n].disk.clone());
     }
 
+    /// Restarts a node from a backup, without links.
+    pub fn restore(&mut self, n: usize, backup: &Saved) {
+        self.hosts[n].disk = backup.clone();
+        self.crash(n);
+    }
+
+    /// Sets a node's clock.
+    pub fn set_clock(&mut self, n: usize, unix_ms: u64) {
+        let reading = ClockReading { unix_ms, running_ms: self.now.as_ms() };
+        self.hosts[n].core.read_clock(self.now, reading);
+    }
+
     /// Lets time pass. Each node sees the cards of its neighbors.
     pub fn run(&mut self, seconds: u64) {
         for _ in 0..seconds {
@@ -280,6 +292,6 @@ impl World {
 }
 
 fn card(host: &Host) -> Arc<Card> {
-    let tags = Text::new(format!("{MEMBERS} {}", &**host.core.tags())).unwrap();
+    let tags = Text::new(format!("{MEMBERS} {INVITATIONS} {}", &**host.core.tags())).unwrap();
     Arc::new(Card { key: Crypto::key(&*host.core.home.crypto), tags, ..Card::default() })
 }

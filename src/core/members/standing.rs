@@ -1,0 +1,48 @@
+//! What the stored list says about its own node. Commands ask this before the node joins or leaves a network, also while
+//! the daemon is stopped.
+
+use super::invitation::Token;
+use super::list::MemberList;
+use super::marks::Marks;
+use super::{ListId, Saved};
+use crate::mesh::NodeId;
+use crate::mesh::record::Crypto;
+
+/// A member's place on its list.
+pub struct Standing {
+    /// The list.
+    pub list: ListId,
+    /// The member's name. Hostile text until it is escaped.
+    pub name: String,
+    /// The number of other members.
+    pub others: usize,
+    /// Whether no other member is an admin.
+    pub is_only_admin: bool,
+    /// Whether the owner key is on its disk.
+    pub has_owner_key: bool,
+    me: NodeId,
+    marks: Marks,
+}
+
+impl Standing {
+    /// None if the node `me` is not a member of the stored list. `crypto` only verifies.
+    pub fn of(saved: Saved, me: NodeId, crypto: &dyn Crypto) -> Option<Standing> {
+        let mut list = MemberList::new(saved.list?);
+        list.merge(saved.statements, crypto);
+        let mut members = list.roster().members;
+        Some(Standing {
+            list: list.id(),
+            name: members.remove(&me)?,
+            others: members.len(),
+            is_only_admin: list.admins() == [me],
+            has_owner_key: saved.owner_keys.iter().any(|key| key.list() == list.id()),
+            me,
+            marks: Marks::of(&list),
+        })
+    }
+
+    /// Whether the member has used this invitation; none if the list does not say how it has joined.
+    pub fn has_used(&self, token: &Token) -> Option<bool> {
+        self.marks.has_used(&self.me, token)
+    }
+}
