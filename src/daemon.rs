@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};
 
-use socket2::{Domain, Socket, Type};
 use tokio::sync::watch;
 
 use crate::actors::StdoutPrinter;
@@ -29,6 +28,7 @@ use crate::mesh::view::View;
 use crate::net::cadence::Cadence;
 use crate::net::counters::LinkCounters;
 use crate::net::interfaces::dialable;
+use crate::net::listening::bind;
 use crate::net::session::{Clock, LinkContext};
 use crate::net::tls::Tls;
 use crate::os::Faults;
@@ -49,8 +49,6 @@ use crate::store::{random_secret, unix_ms};
 use crate::text::program::{KITH, PROGRAM};
 use crate::wire::bounded::Text;
 
-/// Maximum number of connections waiting to be accepted.
-const BACKLOG: i32 = 1024;
 /// Number of ports to try after the default port, if the default port is in use. A configured port is never replaced.
 const MORE_PORTS: u16 = 16;
 /// Timeout for closing the databases when the process ends.
@@ -158,6 +156,10 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
     let state = open_state(flags, &loaded)?;
     let _long_start = LongStart::watch();
     let identity = identity(settings, state.as_deref())?;
+    state.as_deref().map_or(Ok(()), crate::store::departure::complete).map_err(|error| {
+        let remedy = "check that the state directory is writable";
+        failed("cannot drop the offers and pins of the previous network", &chain(&error), remedy)
+    })?;
     let (book_db, mut book) = open_book(state.as_deref())?;
     let member_store = MemberStore::new(state.clone(), settings.network.member_list);
     let members = member_store.load().map_err(|error| {
@@ -413,28 +415,7 @@ fn listen(settings: &Settings, any_port: bool) -> Result<(TcpListener, SocketAdd
         let remedy = "-s network.controller.listen.addr=ADDRESS with an address of this machine";
         failed(&format!("cannot listen on {}", listen.addr), &error, remedy)
     })?;
-    let bind = |addr: SocketAddr| -> std::io::Result<TcpListener> {
-        let socket = Socket::new(Domain::for_address(addr), Type::STREAM, None)?;
-        crate::os::net::prepare_listener(&socket)?;
-        if addr.is_ipv6() && addr.ip().is_unspecified() {
-            socket.set_only_v6(false)?;
-        }
-        socket.set_nonblocking(true)?;
-        socket.bind(&addr.into())?;
-        socket.listen(BACKLOG)?;
-        Ok(socket.into())
-    };
-    let everywhere = SocketAddr::from(([0, 0, 0, 0], listen.port));
     let bound = bind(wanted).or_else(|error| {
-        // Without IPv6, listens on all IPv4 addresses.
-        let no_v6 = wanted.is_ipv6() && wanted.ip().is_unspecified();
-        if no_v6 && error.kind() != std::io::ErrorKind::AddrInUse {
-            bind(everywhere)
-        } else {
-            Err(error)
-        }
-    });
-    let bound = bound.or_else(|error| {
         let more = match error.kind() {
             std::io::ErrorKind::AddrInUse if any_port => MORE_PORTS,
             _ => 0,

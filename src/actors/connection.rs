@@ -2,6 +2,7 @@
 //! restarted. Instead, the PeerRegistry dials again.
 
 mod membership;
+mod newcomers;
 
 use std::cell::RefCell;
 use std::convert::Infallible;
@@ -34,9 +35,7 @@ use crate::mesh::token_bucket::TokenBucket;
 use crate::mesh::topology::Event as TopologyEvent;
 use crate::mesh::{ConnId, Core, Time};
 use crate::net::lanes::{Lanes, Link};
-use crate::net::session::{
-    Clock, Greeted, Incoming, LinkContext, LinkReader, LinkWriter, Origin, Session, establish,
-};
+use crate::net::session::{Clock, Incoming, LinkContext, LinkReader, LinkWriter, Origin, Session};
 use crate::pieces::event::Event as ExchangeEvent;
 use crate::pieces::frame::PieceFrame;
 use crate::wire::bounded::List;
@@ -166,15 +165,7 @@ async fn live(
     let dialled = origin.is_dialled();
     let handshake = async {
         let reaching = membership::Reaching::new(&origin, ports);
-        let answered = || reaching.answered();
-        let greeted = establish(&ports.shared, origin, &card, &*ports.crypto, &answered).await?;
-        let mut session = match greeted {
-            Greeted::Peer(session) => session,
-            Greeted::Newcomer(newcomer) => {
-                Box::pin(membership::serve_newcomer(*newcomer, ports)).await?;
-                return Err(ConnectionEnd::Ours);
-            }
-        };
+        let mut session = newcomers::greet(origin, &card, ports, &|| reaching.answered()).await?;
         Box::pin(membership::compare_lists(&mut session, &card, dialled, ports)).await?;
         if !dialled {
             session.await_ready(&*ports.crypto).await?;

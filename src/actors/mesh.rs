@@ -215,6 +215,7 @@ impl Mesh {
                 summary: to(&self.members),
                 statements: to(&self.members),
                 redeem: to(&self.members),
+                may_join: to(&self.members),
             },
             wholes: outputs.wholes.clone(),
             folder_wholes: outputs.folder_wholes.clone(),

@@ -45,6 +45,7 @@ pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
         }
         Verb::Reload => reload(&client.post("reload", &())?),
         Verb::Leave => {
+            super::members::last_admin::confirm_running(client)?;
             let leaving: Leaving = parse(&client.stop("leave")?)?;
             format!("left the network and stopped\n{}", rejoin(leaving.rejoin.as_ref()))
         }

@@ -93,7 +93,7 @@ fn reach_warning(invitation: &Invitation) -> Option<String> {
     };
     let mut text = if invitation.private_only {
         format!(
-            "Warning: this invitation only has private addresses ({}), so it only works in this local network or VPN.\n",
+            "Warning: this invitation only has private addresses ({}), so machines outside this local network or VPN cannot dial this one.\n",
             escape(&invitation.addrs.join(", "))
         )
     } else if problem.is_some() && !invitation.addrs.iter().any(needs_no_router) {
@@ -107,8 +107,8 @@ fn reach_warning(invitation: &Invitation) -> Option<String> {
             escape(why).trim_end_matches('.')
         );
     }
-    text += "To invite a machine elsewhere, enable UPnP or PCP on the router, forward the port and set \
-             network.controller.listen.advertise, or invite from a machine with a public address.\n";
+    text += "A machine with a public address can still join: it prints a command to run here. For others, enable UPnP or \
+             PCP on the router, or forward the port and set network.controller.listen.advertise.\n";
     Some(text)
 }
 

@@ -4,24 +4,33 @@
 //! settings are loaded as a test. If they have no effect, the old settings are restored.
 
 mod contact;
+mod departure;
 mod edit;
 mod redeem;
+mod waiting;
 
 use std::fs;
 use std::io::{self, BufRead, ErrorKind, IsTerminal, Read, Write};
+use std::path::PathBuf;
 use std::process::Command;
 
+use self::departure::Departure;
+use self::redeem::Failure;
+pub use self::redeem::NodeKey;
+use self::waiting::Waiting;
+pub use self::waiting::connect_command;
 use super::args::{Flags, JoinArgs};
 use super::client::Client;
 use super::config_file::{content, replace, unwritten};
 use super::daemon::{self, start_line};
 use super::error::{CliError, Exit};
+use super::members::last_admin;
 use super::own_node::{HOME, OwnNode};
 use super::terminal_style::print;
 use crate::api::members::Members;
-use crate::api::shapes::{Peers, Shaped};
-use crate::members::ListSetting;
+use crate::api::shapes::{Peers, Shaped, Status};
 use crate::members::invitation::MemberInvitation;
+use crate::members::{ListId, ListSetting, Standing};
 use crate::mesh::invitation::{BadInvitation, Invitation, Place};
 use crate::os::ownership::is_mine;
 use crate::os::program::{host_name, replace_with};
@@ -109,6 +118,15 @@ pub enum Line {
     Secret(Invitation),
     /// An admin must redeem it.
     Member(MemberInvitation),
+}
+
+impl Line {
+    fn list(&self) -> Option<ListId> {
+        match self {
+            Line::Secret(_) => None,
+            Line::Member(line) => Some(line.list),
+        }
+    }
 }
 
 impl std::str::FromStr for Line {
@@ -228,23 +246,54 @@ impl OwnNode {
     /// user has typed.
     pub fn enter(&self, line: &Line, replace: bool, command: &str) -> Result<Entered, CliError> {
         let before = self.settings()?;
-        let approve = |same: bool| {
-            if same || replace { Ok(()) } else { self.refuse_to_leave(&before, command) }
+        let standing = match self.has_member_list(&before) {
+            true => NodeKey::of(self, &before)?.standing(&before)?,
+            false => None,
+        };
+        let is_listed = line.list().is_some_and(|list| {
+            before.settings.network.member_list == ListSetting::List(list)
+                || standing.as_ref().is_some_and(|standing| standing.list == list)
+        });
+        let stays = is_listed || matches!(line, Line::Secret(secret) if is_of(&before, secret));
+        let listed = standing.as_ref().map_or(0, |standing| standing.others);
+        let known = if stays { None } else { self.known().map(|met| met.max(listed)) };
+        let departure = Departure::new(&before, self.state_dir(), known != Some(0));
+        if replace && !stays {
+            departure.check()?;
+            last_admin::confirm(standing.as_ref(), false)?;
+        }
+        let may_leave = || match stays || replace {
+            true => Ok(()),
+            false => self.refuse_to_leave(&before, known, standing.as_ref(), command),
         };
         let (invitation, list) = match line {
             Line::Secret(invitation) => {
-                let same = is_of(&before, invitation);
-                approve(same)?;
+                may_leave()?;
                 // The list of the old network would refuse everybody in the new one.
-                let list = (!same && self.has_member_list(&before)).then_some(ListSetting::Off);
+                let list = (!stays && self.has_member_list(&before)).then_some(ListSetting::Off);
                 (invitation.clone(), list)
             }
             Line::Member(line) => {
-                (self.redeem(line, &before, approve)?, Some(ListSetting::List(line.list)))
+                let invitation = self.redeem(line, &before, standing.as_ref(), may_leave)?;
+                (invitation, Some(ListSetting::List(line.list)))
             }
         };
-        self.write(&invitation, list, !is_of(&before, &invitation))?;
+        let replaces = !is_of(&before, &invitation);
+        // After `members reset`, the secret shows that the network is the same. Without a secret, only the list does.
+        let leaves = !stays && (replaces || invitation.secret.is_empty() && standing.is_some());
+        let departure = leaves.then_some(departure);
+        self.write(&invitation, list, replaces, departure.as_ref())?;
+        print(&departure.map(|departure| departure.report()).unwrap_or_default())?;
         Ok(Entered { before, invitation, list })
+    }
+
+    /// The state directory of the running daemon, or else of the next one.
+    fn state_dir(&self) -> Option<PathBuf> {
+        let status = self.running().and_then(|client| client.get::<Shaped<Status>>("status").ok());
+        match status {
+            Some(status) => status.body.state_dir.map(PathBuf::from),
+            None => daemon::state_dir(&self.flags),
+        }
     }
 
     /// The command that restarts the node's systemd service. The unit has the same name as the settings directory.
@@ -290,45 +339,74 @@ impl OwnNode {
         &self,
         line: &MemberInvitation,
         settings: &Loaded,
-        approve: impl FnOnce(bool) -> Result<(), CliError>,
+        standing: Option<&Standing>,
+        may_leave: impl Fn() -> Result<(), CliError>,
     ) -> Result<Invitation, CliError> {
-        let key = redeem::NodeKey::of(self, settings)?;
+        let key = NodeKey::of(self, settings)?;
         let network = &settings.settings.network;
         let has_joined = key.is_saved && network.member_list == ListSetting::List(line.list);
-        match redeem::redeem(line, &self.wanted_name(settings), &key, settings, |same| {
-            approve(same || has_joined)
-        }) {
+        // A copied disk cannot be told from its original, so a member may only repeat its own join. The exception is a
+        // member that lacks the current secret.
+        let needless = standing.filter(|standing| {
+            standing.list == line.list && !standing.has_used(&line.token).unwrap_or(has_joined)
+        });
+        let refuse_needless = || {
+            needless.map_or(Ok(()), |Standing { name, .. }| {
+                let why = format!("this machine has the key of the member {}", escape(name));
+                Err(key.already_member(&why, line))
+            })
+        };
+        let approve = |same: bool| if same { refuse_needless() } else { may_leave() };
+        let wait = || {
+            refuse_needless()?;
+            let Some(command) = connect_command(settings).filter(|_| !has_joined) else {
+                return Ok(None);
+            };
+            may_leave()?;
+            Waiting::begin(self, settings, command).map(Some)
+        };
+        let name = self.wanted_name(settings);
+        match redeem::redeem(line, &name, &key, settings, approve, wait) {
             Ok((welcome, answered)) => {
                 print(&format!("joined as {}\n", escape(&welcome.name)))?;
                 // A private address of another network would be reported as a problem for ever.
-                let usable = |place: &&Place| **place == answered || place.may_be_public();
+                let usable =
+                    |place: &&Place| answered.as_ref() == Some(place) || place.may_be_public();
                 let places = List::first_of(line.places.iter().filter(usable).cloned());
                 Ok(Invitation { places, ..with_secret(line, &welcome.secret) })
             }
             // A container runs the same command at every start, also while the other members are offline.
-            Err(redeem::Failure::Unreachable(_)) if has_joined => {
+            Err(Failure::Unreachable { .. }) if has_joined => {
                 print("no member answers, but this node has joined before\n")?;
                 Ok(with_secret(line, network.secret.expose()))
             }
-            Err(redeem::Failure::Unreachable(error) | redeem::Failure::Final(error)) => Err(error),
+            Err(failure) => Err(failure.into()),
         }
     }
 
-    /// Fails if joining would make this node lose its current network.
-    fn refuse_to_leave(&self, settings: &Loaded, command: &str) -> Result<(), CliError> {
-        let known = match self.known() {
+    /// Fails if joining would make this node lose its current network, in which it knows `known` other nodes.
+    fn refuse_to_leave(
+        &self,
+        settings: &Loaded,
+        known: Option<usize>,
+        standing: Option<&Standing>,
+        command: &str,
+    ) -> Result<(), CliError> {
+        let known = match known {
             Some(0) => return Ok(()),
             Some(1) => "1 other node".into(),
             Some(many) => format!("{many} other nodes"),
             None => "perhaps other nodes".into(),
         };
         let name = escape(&settings.settings.network.name);
-        let why = format!("it belongs to a network \"{name}\" and knows {known}");
+        let mut why = vec![format!("it belongs to a network \"{name}\" and knows {known}")];
+        why.extend(standing.and_then(last_admin::warning));
         let remedy = format!(
             "to leave that network: {} {command} --replace INVITATION; to be in both, run a second node: {PROGRAM} -p NAME {command} INVITATION",
             start_line(&self.flags)
         );
-        Err(CliError::new(Exit::Failed, "this node is in another network", why, &remedy))
+        let what = "this node is in another network";
+        Err(CliError::new(Exit::Failed, what, String::new(), &remedy).because(why))
     }
 
     /// The number of other nodes that this one knows; `None` if unknown.
@@ -361,6 +439,7 @@ impl OwnNode {
         invitation: &Invitation,
         list: Option<ListSetting>,
         replaces: bool,
+        departure: Option<&Departure<'_>>,
     ) -> Result<(), CliError> {
         let member_list = list.map(String::from);
         let old = content(&self.file)?;
@@ -381,7 +460,7 @@ impl OwnNode {
                 renamed.transpose().map_err(|error| unwritten(&self.file, &error))?.unwrap_or(text);
         }
         let text = edit::settings(&text, network);
-        let text = text.ok_or_else(|| {
+        let mut text = text.ok_or_else(|| {
             let why = format!(
                 "the sections of {} differ from those of default.toml",
                 self.file.display()
@@ -391,12 +470,23 @@ impl OwnNode {
                 "write network.name, network.secret and network.controller.target.connect by hand",
             )
         })?;
-        let mut written = vec![(&self.file, old)];
-        replace(&self.file, &text, self.environment.is_none())?;
+        let mut written = Vec::new();
+        if let Some(departure) = departure {
+            text = departure.edit_profile(text, &self.file)?;
+            // These come first, so that an interruption cannot leave the old offers in the new network.
+            for (file, new) in departure.files()? {
+                written.push((file.clone(), content(&file)?));
+                replace(&file, &new, false)?;
+            }
+        }
+        if let Err(error) = replace(&self.file, &text, self.environment.is_none()) {
+            return restore(written).and(Err(error));
+        }
+        written.push((self.file.clone(), old));
         if let Some(file) = self.environment.as_ref().filter(|_| replaces) {
             let old = content(file)?;
             let text = edit::environment(old.as_deref().unwrap_or_default(), &invitation.secret);
-            written.push((file, old));
+            written.push((file.clone(), old));
             replace(file, &text, true)?;
         }
         let Err(trouble) =
@@ -404,12 +494,7 @@ impl OwnNode {
         else {
             return Ok(());
         };
-        for (file, old) in written {
-            match old {
-                Some(text) => replace(file, &text, false)?,
-                None => fs::remove_file(file).map_err(|error| unwritten(file, &error))?,
-            }
-        }
+        restore(written)?;
         Err(trouble)
     }
 
@@ -445,6 +530,14 @@ impl OwnNode {
         command.args(self.flags.words());
         unstarted(&replace_with(command))
     }
+}
+
+/// Gives files their old content back, the last one first. `None` stands for a file that did not exist.
+fn restore(written: Vec<(PathBuf, Option<String>)>) -> Result<(), CliError> {
+    written.into_iter().rev().try_for_each(|(file, old)| match old {
+        Some(text) => replace(&file, &text, false),
+        None => fs::remove_file(&file).map_err(|error| unwritten(&file, &error)),
+    })
 }
 
 /// The configuration of a new node. Its label is the host name, because the default profile has the same name on

@@ -12,6 +12,7 @@ pub mod discovery;
 mod goodbye;
 pub mod interfaces;
 pub mod lanes;
+pub mod listening;
 pub mod names;
 pub mod pending_requests;
 pub mod port_mapping;

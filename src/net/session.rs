@@ -274,7 +274,7 @@ async fn exchange_hellos(
     let mut reader = FrameReader::new(reader, UNTRUSTED_BYTES_MAX);
     let theirs = match reader.next().await? {
         Frame::Hello(hello) => hello,
-        Frame::Members(MemberFrame::Redeem(request)) if role == Role::Acceptor => {
+        Frame::Members(MemberFrame::Redeem(request)) => {
             return Ok(Greeted::Newcomer(Box::new(Newcomer { id: peer, request, reader, writer })));
         }
         // The peer has not proven its network yet, so its cards are ignored.

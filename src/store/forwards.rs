@@ -2,7 +2,7 @@
 //! so saving one neither rewrites nor overrides the user's files.
 
 use std::io::ErrorKind;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use serde::{Deserialize, Serialize};
@@ -28,6 +28,19 @@ pub struct SavedForwards {
     /// The keys of the names in all offers, including those in the settings.
     #[serde(skip_serializing_if = "Grants::is_empty")]
     pub keys: Grants,
+}
+
+impl SavedForwards {
+    /// Reads the file in this state directory. A missing file is empty.
+    pub fn read(dir: &Path) -> Result<SavedForwards, ForwardsError> {
+        let path = dir.join(FORWARDS_FILE);
+        let saved = match std::fs::read_to_string(&path) {
+            Ok(text) => toml::from_str(&text).map_err(|error| error.message().to_owned()),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(SavedForwards::default()),
+            Err(error) => Err(error.to_string()),
+        };
+        saved.map_err(|why| ForwardsError::Unreadable { path, why })
+    }
 }
 
 /// Why the file cannot be used.
@@ -59,13 +72,7 @@ pub struct ForwardsFile {
 impl ForwardsFile {
     /// Reads the file. A missing file is empty.
     pub fn open(state: Arc<StateDir>) -> Result<(ForwardsFile, SavedForwards), ForwardsError> {
-        let path = state.path().join(FORWARDS_FILE);
-        let saved = match std::fs::read_to_string(&path) {
-            Ok(text) => toml::from_str(&text).map_err(|error| error.message().to_owned()),
-            Err(error) if error.kind() == ErrorKind::NotFound => Ok(SavedForwards::default()),
-            Err(error) => Err(error.to_string()),
-        };
-        let saved = saved.map_err(|why| ForwardsError::Unreadable { path, why })?;
+        let saved = SavedForwards::read(state.path())?;
         Ok((ForwardsFile { state, written: Mutex::new(0) }, saved))
     }
 

@@ -8,6 +8,7 @@ pub mod book_db;
 pub mod certificate;
 mod checked;
 pub mod database;
+pub mod departure;
 pub mod directory;
 pub mod folders;
 pub mod forwards;

@@ -1,20 +1,18 @@
-//! What a connection does for the member list before it can become a link: it compares lists with a peer, or serves a
-//! newcomer that has an invitation.
+//! What a connection does for the member list before it can become a link: it compares lists with a peer.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use actix::{MailboxError, Recipient};
 
 use super::Ports;
-use crate::actors::messages::{Redeem, StatementsWanted, SummaryWanted, Tell};
+use crate::actors::messages::{MayJoin, Redeem, StatementsWanted, SummaryWanted, Tell};
 use crate::members::Event;
 use crate::members::frame::{MemberFrame, Summary};
 use crate::members::presence::list_of;
 use crate::mesh::NodeId;
 use crate::mesh::peers::ConnectionEnd;
 use crate::mesh::record::Record;
-use crate::net::session::{Newcomer, Origin, Session};
-use crate::wire::bounded::Text;
+use crate::net::session::{Origin, Session};
 use crate::wiring::Signal;
 
 /// Maximum number of frames with statements before a link: three times what a full list needs.
@@ -29,6 +27,8 @@ pub struct MemberPorts {
     pub statements: Recipient<StatementsWanted>,
     /// Decides about a newcomer.
     pub redeem: Recipient<Redeem>,
+    /// Says whether a key might be a newcomer.
+    pub may_join: Recipient<MayJoin>,
 }
 
 /// Tells the Members actor for how long a handshake with a dialled member is under way, because other peers may be
@@ -65,7 +65,7 @@ impl Drop for Reaching<'_> {
     }
 }
 
-fn stopping(_: MailboxError) -> ConnectionEnd {
+pub(super) fn stopping(_: MailboxError) -> ConnectionEnd {
     ConnectionEnd::Ours
 }
 
@@ -128,35 +128,4 @@ async fn receive_statements(session: &mut Session, ports: &Ports) -> Result<(), 
         }
     }
     Err(unexpected())
-}
-
-/// Answers a newcomer, which may check its invitation once and then use it.
-pub(super) async fn serve_newcomer(
-    mut newcomer: Newcomer,
-    ports: &Ports,
-) -> Result<(), ConnectionEnd> {
-    let mut answer = decide(&newcomer, ports).await?;
-    if answer == [MemberFrame::Valid] {
-        newcomer.answer(answer).await?;
-        newcomer.next_request().await?;
-        answer = decide(&newcomer, ports).await?;
-    }
-    newcomer.answer(answer).await?;
-    newcomer.finish().await;
-    Ok(())
-}
-
-async fn decide(newcomer: &Newcomer, ports: &Ports) -> Result<Vec<MemberFrame>, ConnectionEnd> {
-    let redeem = Redeem { newcomer: newcomer.id, request: newcomer.request.clone() };
-    Ok(match ports.members.redeem.send(redeem).await.map_err(stopping)? {
-        Ok(Some(proof)) => {
-            // The settings allow only secrets that are text and fit.
-            let secret = Text::first_of(&String::from_utf8_lossy(&ports.shared.secret));
-            let mut frames = MemberFrame::pack(newcomer.request.list, proof);
-            frames.push(MemberFrame::Welcome { secret });
-            frames
-        }
-        Ok(None) => vec![MemberFrame::Valid],
-        Err(rejection) => vec![MemberFrame::Rejected(rejection)],
-    })
 }

@@ -43,3 +43,9 @@ pub struct Redeem {
     /// Its request.
     pub request: Redemption,
 }
+
+/// To the Members actor, from a connection that has found an unexpected key at an address: say whether that key might
+/// be waiting with an invitation.
+#[derive(Message)]
+#[rtype(result = "bool")]
+pub struct MayJoin(pub NodeId);

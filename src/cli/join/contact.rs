@@ -14,7 +14,7 @@ use crate::text::escape;
 
 /// What to do if nobody answers.
 const REMEDY: &str = "check that kith runs on the other machine and that its port is open; a private address only \
-                      works inside its own network";
+                      works inside its own network. If only this machine is reachable, connect from there";
 
 /// Makes the running node dial the addresses. If that node already has links, only a note is printed.
 pub fn connect(client: &Client, addrs: &[String]) -> Result<(), CliError> {

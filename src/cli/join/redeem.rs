@@ -6,16 +6,18 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 
+use super::waiting::Waiting;
 use crate::api::shapes::{Shaped, Status};
 use crate::cli::daemon;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::own_node::OwnNode;
-use crate::members::HOLD_MAX;
 use crate::members::frame::{Redemption, Rejection};
 use crate::members::invitation::MemberInvitation;
 use crate::members::statement::Name;
+use crate::members::{HOLD_MAX, Standing};
 use crate::mesh::invitation::Place;
 use crate::mesh::peers::ConnectionEnd;
 use crate::mesh::proxy::Proxy;
@@ -25,9 +27,10 @@ use crate::net::session::{Clock, LinkContext, RedeemError, Sponsor, Welcome};
 use crate::net::tls::Tls;
 use crate::settings::Loaded;
 use crate::store::identity::{Identity, KEY_FILE};
+use crate::store::members;
 use crate::store::state_dir::StateDir;
-use crate::text::escape;
-use crate::text::program::PROGRAM;
+use crate::text::program::{KITH, PROGRAM};
+use crate::text::{escape, in_shell};
 use crate::wire::bounded::Text;
 
 /// Maximum time for one request, including the connection.
@@ -40,7 +43,7 @@ const ADDRS_PER_NAME: usize = 4;
 /// Why a join has failed.
 pub enum Failure {
     /// No member gave a final answer.
-    Unreachable(CliError),
+    Unreachable { reasons: Vec<String>, remedy: String },
     /// Trying again would not help.
     Final(CliError),
 }
@@ -48,6 +51,15 @@ pub enum Failure {
 impl From<CliError> for Failure {
     fn from(error: CliError) -> Failure {
         Failure::Final(error)
+    }
+}
+
+impl From<Failure> for CliError {
+    fn from(failure: Failure) -> CliError {
+        match failure {
+            Failure::Unreachable { reasons, remedy } => cannot("", &remedy).because(reasons),
+            Failure::Final(error) => error,
+        }
     }
 }
 
@@ -103,6 +115,48 @@ impl NodeKey {
         Ok(key)
     }
 
+    /// What the stored member list says about this key; none if it is not a member.
+    pub fn standing(&self, settings: &Loaded) -> Result<Option<Standing>, CliError> {
+        let saved = members::read(self.state_dir.as_deref(), settings.settings.network.member_list);
+        let saved = saved.map_err(|error| {
+            CliError::new(
+                Exit::Failed,
+                "cannot read the member list",
+                error.to_string(),
+                "move it away",
+            )
+        })?;
+        Ok(Standing::of(saved, self.identity.id(), &self.identity))
+    }
+
+    /// How a machine gets rid of this key.
+    fn start_afresh(&self) -> String {
+        let Some(dir) = &self.state_dir else { return "set another network.key".into() };
+        let aside = format!("{}.old", dir.display());
+        format!(
+            "run {KITH} down, move the synced folders aside, and move {} to {}",
+            in_shell(dir.display()),
+            in_shell(aside)
+        )
+    }
+
+    /// The error for an invitation that would admit nobody, because this key is a member.
+    pub fn already_member(&self, why: &str, invitation: &MemberInvitation) -> CliError {
+        let connect = invitation.places.first().map(|place| {
+            format!(
+                ", and if it finds no members, {KITH} connect {}",
+                in_shell(escape(&place.to_string()))
+            )
+        });
+        let remedy = format!(
+            "if this disk is a copy of another device, {}; then use the same invitation again. Otherwise it needs no \
+             invitation: run {KITH} up{}",
+            self.start_afresh(),
+            connect.unwrap_or_default()
+        );
+        cannot(why, &remedy)
+    }
+
     fn owns_state_dir(&self) -> bool {
         self.state_dir.as_deref().is_some_and(crate::os::ownership::is_mine)
     }
@@ -123,14 +177,15 @@ impl NodeKey {
 }
 
 /// Uses the invitation, and also returns the place that answered. `approve` is told whether the node is in that network
-/// already, before anything changes.
+/// already, before anything changes. If no place answers, `wait` may offer a port on which a member can dial this node.
 pub fn redeem(
     invitation: &MemberInvitation,
     name: &str,
     key: &NodeKey,
     settings: &Loaded,
     approve: impl FnOnce(bool) -> Result<(), CliError>,
-) -> Result<(Welcome, Place), Failure> {
+    wait: impl FnOnce() -> Result<Option<Waiting>, CliError>,
+) -> Result<(Welcome, Option<Place>), Failure> {
     let network = &settings.settings.network;
     let shared = LinkContext {
         tls: Tls::new(&key.identity).map_err(|error| cannot(error, ""))?,
@@ -150,7 +205,13 @@ pub fn redeem(
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime.map_err(|error| cannot(error, ""))?.block_on(async {
-        let (sponsor, place) = attempt.find_sponsor().await?;
+        let Found { sponsor, place } = match attempt.find_sponsor().await {
+            Err(Failure::Unreachable { reasons, remedy }) => match wait()? {
+                Some(waiting) => waiting.find_sponsor(&attempt, reasons).await?,
+                None => return Err(Failure::Unreachable { reasons, remedy }),
+            },
+            found => found?,
+        };
         approve(sponsor.same_network)?;
         key.save()?;
         match timeout(ANSWER_WITHIN, sponsor.redeem(&key.identity, attempt.request(true))).await {
@@ -164,7 +225,15 @@ pub fn redeem(
     })
 }
 
-struct Attempt<'a> {
+/// A member that finds the invitation valid.
+pub struct Found {
+    pub sponsor: Sponsor,
+    /// Where it was dialled; none if it has dialled this node.
+    pub place: Option<Place>,
+}
+
+/// One run of a join.
+pub struct Attempt<'a> {
     invitation: &'a MemberInvitation,
     shared: LinkContext,
     key: &'a NodeKey,
@@ -178,7 +247,7 @@ impl Attempt<'_> {
     }
 
     /// Asks at all addresses at once, and takes the first member that finds the invitation valid.
-    async fn find_sponsor(&self) -> Result<(Sponsor, Place), Failure> {
+    pub async fn find_sponsor(&self) -> Result<Found, Failure> {
         let places = self.invitation.places.iter().map(|place| (place, place.to_string()));
         let mut asked: FuturesUnordered<_> = places
             .map(|(place, text)| async move { (self.ask_patiently(&text).await, place, text) })
@@ -186,7 +255,7 @@ impl Attempt<'_> {
         let mut reasons = Vec::new();
         while let Some((result, place, text)) = asked.next().await {
             match result {
-                Ok(sponsor) => return Ok((sponsor, place.clone())),
+                Ok(sponsor) => return Ok(Found { sponsor, place: Some(place.clone()) }),
                 Err(RedeemError::Rejected(rejection)) if is_final(rejection) => {
                     return Err(self.rejected(rejection));
                 }
@@ -195,7 +264,13 @@ impl Attempt<'_> {
         }
         let remedy = "nothing was changed; check that kith runs on the inviting machine and that this one can reach it, \
                       then use the same invitation again";
-        Err(Failure::Unreachable(cannot("", remedy).because(reasons)))
+        Err(Failure::Unreachable { reasons, remedy: remedy.into() })
+    }
+
+    /// Has the invitation checked by whoever has dialled this node.
+    pub async fn answer(&self, tcp: TcpStream) -> Result<Sponsor, RedeemError> {
+        let asked = Sponsor::accept(&self.shared, &self.key.identity, tcp, self.request(false));
+        timeout(ANSWER_WITHIN, asked).await.unwrap_or(Err(ConnectionEnd::TimedOut.into()))
     }
 
     /// An inviter that has just started is busy until it knows that its list is current.
@@ -233,20 +308,27 @@ impl Attempt<'_> {
         Err(last.into())
     }
 
-    fn rejected(&self, rejection: Rejection) -> Failure {
-        let remedy = match (rejection, &self.key.state_dir) {
-            (Rejection::Removed, Some(dir)) => format!(
-                "to join as a new machine, stop kith, move {} and the synced folders aside, and use a new invitation",
-                dir.display()
-            ),
-            _ => format!("ask an admin for a new invitation: {PROGRAM} invite"),
-        };
-        Failure::Final(cannot(rejection, &remedy))
+    pub fn rejected(&self, rejection: Rejection) -> Failure {
+        let invite = format!("ask an admin for a new invitation: {PROGRAM} invite");
+        Failure::Final(match rejection {
+            Rejection::Member => self.key.already_member(&rejection.to_string(), self.invitation),
+            Rejection::Removed => {
+                let afresh = self.key.start_afresh();
+                cannot(
+                    rejection,
+                    &format!("to join as a new machine, {afresh}; then use a new invitation"),
+                )
+            }
+            Rejection::Expired => {
+                cannot(rejection, &format!("check the clock of the inviting machine, or {invite}"))
+            }
+            _ => cannot(rejection, &invite),
+        })
     }
 }
 
 /// Whether another address, or another try, would give the same answer.
-fn is_final(rejection: Rejection) -> bool {
+pub fn is_final(rejection: Rejection) -> bool {
     !matches!(
         rejection,
         Rejection::Banned
@@ -259,12 +341,16 @@ fn is_final(rejection: Rejection) -> bool {
 
 fn interrupted(why: &str) -> Failure {
     let remedy = "run the same command again on this machine; the invitation is still valid for it";
-    Failure::Unreachable(cannot(format!("the join was interrupted: {why}"), remedy))
+    let reasons = vec![format!("the join was interrupted: {why}")];
+    Failure::Unreachable { reasons, remedy: remedy.into() }
 }
 
-fn describe(error: &RedeemError) -> String {
+pub fn describe(error: &RedeemError) -> String {
     match error {
         RedeemError::Rejected(rejection) => rejection.to_string(),
+        RedeemError::TooOld => {
+            "it needs kith 0.4 or later to admit a machine that it has dialled".into()
+        }
         RedeemError::Failed(ConnectionEnd::Refused) => "kith is not running there".into(),
         RedeemError::Failed(ConnectionEnd::TimedOut) => "no answer in time".into(),
         RedeemError::Failed(ConnectionEnd::Broken(why)) => escape(why),

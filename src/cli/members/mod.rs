@@ -1,5 +1,6 @@
 //! `kith members`, `kith remove` and `kith rename`.
 
+pub(super) mod last_admin;
 pub(super) mod prompt;
 mod remove;
 

@@ -57,6 +57,7 @@ pub fn down(flags: &Flags, args: StopArgs) -> Result<(), CliError> {
 pub fn uninstall(flags: &Flags, args: StopArgs) -> Result<(), CliError> {
     let node = existing_node(flags)?;
     ssh::confirm_stop(&node.flags, args.yes)?;
+    super::members::last_admin::confirm_stored(&node, args.yes)?;
     let runner = Runner::of(&node)?;
     let mut text =
         String::from(if runner.disable()? { "stopped kith\n" } else { "kith is not running\n" });

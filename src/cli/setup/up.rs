@@ -9,14 +9,16 @@ use crate::api::shapes::{LinkWord, Peers, Shaped, Status};
 use crate::cli::args::{Flags, UpArgs};
 use crate::cli::client::{Client, poll};
 use crate::cli::error::{CliError, Exit};
-use crate::cli::join;
 use crate::cli::letters::print_note;
 use crate::cli::terminal_style::print;
+use crate::cli::{daemon, join};
 use crate::text::escape;
 use crate::text::program::KITH;
 
 /// How long to wait for the first connection after joining.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(45);
+/// After this part of that time, the user is told how to connect from the other side.
+const HINT_AFTER: Duration = Duration::from_secs(5);
 
 /// Runs `up`.
 pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
@@ -29,11 +31,20 @@ pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
     let node = profile::save_transient(node)?;
     profile::check_running(&node)?;
     let runner = Runner::of(&node)?;
-    match &invitation {
-        Some(invitation) => drop(node.enter(invitation, args.replace, "up")?),
-        None => profile::create_network_if_new(&node)?,
+    if invitation.is_none() {
+        profile::create_network_if_new(&node)?;
     }
     profile::choose_port(&node)?;
+    if let Some(invitation) = &invitation {
+        let is_running = || daemon::answering(&node.flags).is_some();
+        let was_running = is_running();
+        let entered = node.enter(invitation, args.replace, "up");
+        // Waiting to be dialled stops the daemon.
+        if entered.is_err() && was_running && !is_running() {
+            runner.start(!args.no_service)?;
+        }
+        entered?;
+    }
     let (client, how) = runner.start(!args.no_service)?;
     let is_new = profile::finish_network(&node, &client)?;
     if is_new {
@@ -42,7 +53,8 @@ pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
     let Shaped { body: status, .. } = client.get::<Shaped<Status>>("status")?;
     print(&format!("{} ({}) is running {how}\n", escape(&status.label), status.id.0.short()))?;
     if invitation.is_some() {
-        return print(&format!("connected to {}\n", wait_for_peers(&client)?));
+        let peers = wait_for_peers(&client, join::connect_command(&node.settings()?))?;
+        return print(&format!("connected to {peers}\n"));
     }
     if client.get::<Members>("members")?.list.is_none()
         && node.settings()?.settings.network.secret.is_empty()
@@ -62,15 +74,23 @@ pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
     Ok(())
 }
 
-/// Waits until a peer is connected, and returns the names of the connected peers.
-fn wait_for_peers(client: &Client) -> Result<String, CliError> {
-    let connected = poll(CONNECT_TIMEOUT, || {
+/// Waits until a peer is connected, and returns the names of the connected peers. `connect` is the command that makes a
+/// peer dial this node.
+fn wait_for_peers(client: &Client, connect: Option<String>) -> Result<String, CliError> {
+    let connected = || {
         let peers = client.get::<Shaped<Peers>>("peers")?.body.peers;
         let up = peers.iter().filter(|peer| peer.link == LinkWord::Up && !peer.label.is_empty());
         let names: Vec<String> = up.take(10).map(|peer| escape(&peer.label)).collect();
         Ok((!names.is_empty()).then(|| names.join(", ")))
-    })?;
-    if let Some(names) = connected {
+    };
+    if let Some(names) = poll(HINT_AFTER, connected)? {
+        return Ok(names);
+    }
+    if let Some(command) = connect {
+        print_note("no connection yet; if only this machine is reachable, run on the other one:");
+        print_note(&format!("  {command}"));
+    }
+    if let Some(names) = poll(CONNECT_TIMEOUT - HINT_AFTER, connected)? {
         return Ok(names);
     }
     let peers = client.get::<Shaped<Peers>>("peers")?.body.peers;

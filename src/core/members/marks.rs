@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::invitation::Token;
 use super::list::MemberList;
+use super::removal_time::time_in;
 use super::statement::{Signed, Statement, hash};
 use super::{Effect, Members};
 use crate::mesh::NodeId;
@@ -48,7 +49,9 @@ impl Statement {
     /// The tag and the subject, if this is a mark.
     fn as_mark(&self) -> Option<([u8; 16], NodeId)> {
         match *self {
-            Statement::Folder { folder, id, serial: 0, role: FolderRole::Write } => {
+            Statement::Folder { folder, id, serial: 0, role: FolderRole::Write }
+                if time_in(self).is_none() =>
+            {
                 Some((folder, id))
             }
             _ => None,

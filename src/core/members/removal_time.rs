@@ -21,7 +21,7 @@ pub(super) fn removed_at(id: NodeId, at_ms: u64) -> Statement {
     Statement::Folder { folder, id, serial: 0, role: FolderRole::Write }
 }
 
-fn time_in(statement: &Statement) -> Option<(NodeId, u64)> {
+pub(super) fn time_in(statement: &Statement) -> Option<(NodeId, u64)> {
     let Statement::Folder { folder, id, .. } = statement else { return None };
     Some((*id, u64::from_be_bytes(folder.strip_prefix(&MARK)?.try_into().ok()?)))
 }

@@ -105,7 +105,8 @@ pub enum Statement {
         /// Whether all admins revoke their open invitations, because the node may have copies.
         revokes: bool,
     },
-    /// Limits what a member may do in a folder, whatever ticket it has. With serial 0, it is the mark of an invitation.
+    /// Limits what a member may do in a folder, whatever ticket it has. With serial 0, it is the mark of an invitation or
+    /// the time of a removal.
     Folder {
         /// The id of the folder.
         folder: [u8; 16],

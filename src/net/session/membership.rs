@@ -5,18 +5,24 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use tokio::io::AsyncWriteExt;
+use tokio::net::TcpStream;
 
 use super::dial::dial;
 use super::shared_stream::SharedStream;
-use super::{LinkContext, Session};
+use super::tuning::configure;
+use super::{Encrypted, LinkContext, Session, tls_error};
 use crate::members::frame::{MemberFrame, Redemption, Rejection};
 use crate::members::list::MemberList;
+use crate::members::presence::list_of;
 use crate::mesh::NodeId;
 use crate::mesh::peers::ConnectionEnd;
 use crate::mesh::proxy::Proxy;
-use crate::mesh::record::{Crypto, MEMBERS};
+use crate::mesh::record::{Crypto, INVITATIONS, MEMBERS};
+use crate::net::counted::Counted;
 use crate::net::proof::{Role, proof_fits};
 use crate::net::reader::FrameReader;
+use crate::net::stream::Stream;
+use crate::net::transport::Transport;
 use crate::wire::{Frame, LINK_BYTES_MAX, encode};
 
 /// Maximum number of frames in the answer to a newcomer.
@@ -99,6 +105,8 @@ impl Newcomer {
 pub enum RedeemError {
     /// A member has answered with a refusal.
     Rejected(Rejection),
+    /// A member has dialled whose version serves only newcomers that dial it.
+    TooOld,
     /// The connection has failed.
     Failed(ConnectionEnd),
 }
@@ -135,20 +143,50 @@ impl Sponsor {
         check: Redemption,
     ) -> Result<Sponsor, RedeemError> {
         let stream = dial(shared, addr, None, proxy, &|| ()).await?.stream;
+        Sponsor::ask(shared, crypto, stream, Role::Dialler, check).await
+    }
+
+    /// Like [`Sponsor::connect`], with a member that has dialled. Other callers are not shown the request.
+    pub async fn accept(
+        shared: &LinkContext,
+        crypto: &dyn Crypto,
+        tcp: TcpStream,
+        check: Redemption,
+    ) -> Result<Sponsor, RedeemError> {
+        configure(&tcp)?;
+        let tcp = Counted::new(Transport::Tcp(tcp), shared.counters.clone());
+        let stream = Stream::accept(shared.tls.server(), tcp).await.map_err(|e| tls_error(&e))?;
+        Sponsor::ask(shared, crypto, stream, Role::Acceptor, check).await
+    }
+
+    async fn ask(
+        shared: &LinkContext,
+        crypto: &dyn Crypto,
+        stream: Encrypted,
+        role: Role,
+        check: Redemption,
+    ) -> Result<Sponsor, RedeemError> {
         let broken = |error: crate::net::tls::TlsError| ConnectionEnd::Broken(error.to_string());
         let (peer, _) = stream.peer_id().map_err(broken)?;
         let bound = stream.exporter().map_err(broken)?;
         let mut writer = SharedStream::new(stream);
         let mut reader = FrameReader::new(writer.clone(), LINK_BYTES_MAX);
-        send(&mut writer, [MemberFrame::Redeem(check)]).await?;
         let Frame::Hello(hello) = reader.next().await? else { return Err(unexpected().into()) };
-        let card = Arc::new(hello.card).open(crypto).map_err(|_| unexpected())?;
-        if !card.card().is_some_and(|card| card.speaks(MEMBERS)) {
+        let record = Arc::new(hello.card).open(crypto).map_err(|_| unexpected())?;
+        let card = record.card().ok_or_else(unexpected)?;
+        if role == Role::Acceptor && list_of(card).is_none_or(|(list, _)| list != check.list) {
+            return Err(unexpected().into());
+        }
+        if role == Role::Acceptor && !card.speaks(INVITATIONS) {
+            return Err(RedeemError::TooOld);
+        }
+        if !card.speaks(MEMBERS) {
             return Err(RedeemError::Rejected(Rejection::OtherList));
         }
+        send(&mut writer, [MemberFrame::Redeem(check)]).await?;
         let me = NodeId::of_key(&crypto.key());
         let same_secret = hello.proof.map_or(shared.secret.is_empty(), |proof| {
-            proof_fits(&proof, &shared.secret, &bound, Role::Dialler, me, peer)
+            proof_fits(&proof, &shared.secret, &bound, role, me, peer)
         });
         match receive(&mut reader).await? {
             MemberFrame::Valid => Ok(Sponsor {

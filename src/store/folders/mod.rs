@@ -42,7 +42,7 @@ pub use self::admin::{AddError, NewFolder};
 use self::applier::Applier;
 use self::history::History;
 pub use self::leftovers::{FoundFile, Leftovers, LostVersion, TrashedFile};
-pub use self::offers::OffersFile;
+pub use self::offers::{OFFERS_FILE, OffersFile};
 use self::scanner::Scanner;
 pub use self::site::Options;
 use self::site::{Shared, Site, locked};

@@ -9,7 +9,7 @@ use crate::store::database::{decode, encode};
 use crate::store::state_dir::{Durability, StateDir, StateError};
 
 /// The name of the file in the state directory. It contains folder keys.
-const OFFERS_FILE: &str = "folder-offers";
+pub const OFFERS_FILE: &str = "folder-offers";
 /// The first bytes of the file. The book follows, in postcard.
 const HEADER: &[u8] = b"kith folder offers 1\n";
 

@@ -2,6 +2,7 @@
 
 mod config;
 mod everyday;
+mod joining;
 mod removal;
 mod restart;
 mod service;

@@ -1,0 +1,145 @@
+//! Joining in the other direction: a machine that cannot reach any member listens on its port until a member dials it.
+
+use std::collections::BTreeSet;
+use std::io::{self, IsTerminal};
+use std::net::{SocketAddr, TcpListener};
+use std::pin::pin;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use tokio::time::sleep;
+
+use super::redeem::{Attempt, Failure, Found, describe, is_final};
+use crate::api::shapes::{Shaped, Status};
+use crate::cli::error::{CliError, Exit};
+use crate::cli::letters::print_note;
+use crate::cli::own_node::OwnNode;
+use crate::net::interfaces::{dialable, is_public};
+use crate::net::listening::bind;
+use crate::net::session::RedeemError;
+use crate::settings::Loaded;
+use crate::text::in_shell;
+use crate::text::program::{KITH, PROGRAM};
+
+/// How long to wait for a person to run the command on the other machine.
+const WAIT_ON_TERMINAL: Duration = Duration::from_secs(10 * 60);
+/// How long a script waits: twice the longest pause of a member that keeps dialling this address.
+const WAIT_IN_SCRIPT: Duration = Duration::from_secs(60);
+/// Pause before the addresses of the invitation are tried again.
+const REDIAL_AFTER: Duration = Duration::from_secs(5);
+/// Maximum number of incoming connections that are examined at once.
+const CALLERS_MAX: usize = 16;
+
+/// The node's port, while this command listens on it.
+pub struct Waiting {
+    listener: TcpListener,
+    /// What a member has to run.
+    command: String,
+}
+
+/// The address on which the daemon will listen; none if its port changes with each start.
+fn listen_addr(settings: &Loaded) -> Option<SocketAddr> {
+    let listen = &settings.settings.network.controller.listen;
+    listen.addr.at(listen.port).ok().filter(|addr| addr.port() != 0)
+}
+
+/// The command that makes a member dial this node; none if other machines cannot dial it.
+pub fn connect_command(settings: &Loaded) -> Option<String> {
+    let advertise = &settings.settings.network.controller.listen.advertise;
+    let addrs = dialable(listen_addr(settings)?, &advertise.addrs()).ok()?;
+    let addr = addrs.iter().min_by_key(|addr| (!is_public(addr.ip()), addr.is_ipv6()));
+    let best = advertise.hosts().into_iter().next().or(addr.map(ToString::to_string))?;
+    Some(format!("{PROGRAM} connect {}", in_shell(best)))
+}
+
+fn cannot_wait(why: impl ToString, remedy: &str) -> CliError {
+    let why = format!(
+        "no address of the invitation answers, and this machine cannot wait to be dialled: {}",
+        why.to_string()
+    );
+    CliError::new(Exit::Failed, "cannot join", why, remedy)
+}
+
+impl Waiting {
+    /// Takes the node's port. A daemon that has it is stopped, unless it has connections: one of them may carry the
+    /// user's session.
+    pub fn begin(node: &OwnNode, settings: &Loaded, command: String) -> Result<Waiting, CliError> {
+        let addr = listen_addr(settings).ok_or_else(|| cannot_wait("it has no fixed port", ""))?;
+        if let Some(client) = node.running() {
+            if client.get::<Shaped<Status>>("status")?.body.links > 0 {
+                let remedy = format!("run {KITH} stop, which ends its connections, and join again");
+                return Err(cannot_wait("kith is using the port", &remedy));
+            }
+            client.stop("stop")?;
+            print_note("stopped kith to use its port");
+        }
+        let listener = bind(addr).map_err(|error| {
+            let remedy = format!("choose another port: {KITH} config set listen.port PORT");
+            cannot_wait(format!("cannot listen on {addr}: {error}"), &remedy)
+        })?;
+        Ok(Waiting { listener, command })
+    }
+
+    /// Waits until a member dials and finds the invitation valid, or an address of the invitation answers after all.
+    /// `reasons` say why none has so far.
+    pub(super) async fn find_sponsor(
+        self,
+        attempt: &Attempt<'_>,
+        reasons: Vec<String>,
+    ) -> Result<Found, Failure> {
+        let Waiting { listener, command } = self;
+        let failed = |error: io::Error| cannot_wait(error, "");
+        let listener = tokio::net::TcpListener::from_std(listener).map_err(failed)?;
+        print_note(&format!("cannot reach the inviting machine ({})", reasons.join("; ")));
+        print_note(
+            "waiting for it to connect; run there, with the address at which it reaches this machine:",
+        );
+        print_note(&format!("  {command}"));
+        let limit = if io::stderr().is_terminal() { WAIT_ON_TERMINAL } else { WAIT_IN_SCRIPT };
+        let mut deadline = pin!(sleep(limit));
+        let mut redial = pin!(redial(attempt));
+        let mut callers = FuturesUnordered::new();
+        let mut noted = BTreeSet::new();
+        loop {
+            tokio::select! {
+                accepted = listener.accept(), if callers.len() < CALLERS_MAX => match accepted {
+                    Ok((tcp, _)) => callers.push(attempt.answer(tcp)),
+                    Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {}
+                    Err(error) => return Err(failed(error).into()),
+                },
+                Some(answer) = callers.next() => match answer {
+                    Ok(sponsor) => return Ok(Found { sponsor, place: None }),
+                    Err(RedeemError::Rejected(rejection)) if is_final(rejection) => {
+                        return Err(attempt.rejected(rejection));
+                    }
+                    // Anybody may connect to an open port.
+                    Err(RedeemError::Failed(_)) => {}
+                    Err(error) => {
+                        let why = describe(&error);
+                        if noted.insert(why.clone()) {
+                            print_note(&format!("a member has connected, but {why}; still waiting"));
+                        }
+                    }
+                },
+                found = &mut redial => return found,
+                () = &mut deadline => break,
+            }
+        }
+        let remedy = format!(
+            "nothing was changed; check that kith runs on the inviting machine, and use the same invitation again. If \
+             only this machine is reachable, run there while it waits: {command}"
+        );
+        Err(Failure::Unreachable { reasons, remedy })
+    }
+}
+
+async fn redial(attempt: &Attempt<'_>) -> Result<Found, Failure> {
+    loop {
+        sleep(REDIAL_AFTER).await;
+        match attempt.find_sponsor().await {
+            Err(Failure::Unreachable { .. }) => {}
+            decided => return decided,
+        }
+    }
+}
