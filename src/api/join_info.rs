@@ -2,9 +2,9 @@
 
 use std::net::SocketAddr;
 
-use crate::mesh::invitation::Place;
+use crate::mesh::invitation::{PLACES_MAX, Place};
+use crate::mesh::record::{Card, HOSTS_MAX};
 use crate::mesh::view::View;
-use crate::net::interfaces;
 use crate::settings::{Loaded, Secret};
 use crate::text::address::is_host;
 use crate::wire::bounded::Text;
@@ -39,17 +39,32 @@ impl JoinInfo {
         }
     }
 
-    /// The addresses at which new nodes can dial the network, the best first. They are the addresses of this node
-    /// (`own`), then the configured host names, then public addresses of a few other nodes. New nodes
-    /// can dial these public addresses even if this node is behind a router.
+    /// The places at which new nodes can dial the network, the best first: the addresses of this node (`own`), the
+    /// configured host names, and a few other nodes that can be dialled even if this one is behind a router. Host names
+    /// outlast addresses, so they always get room.
     pub fn places(&self, own: impl Iterator<Item = SocketAddr>, view: &View) -> Vec<Place> {
-        let hosts = self.hosts.iter().filter_map(|host| Text::new(host.as_str()).ok());
-        let public = |addr: &&SocketAddr| interfaces::is_public(addr.ip());
+        let room = PLACES_MAX - self.hosts.len().min(HOSTS_MAX);
+        let mut places: Vec<Place> = own.take(room).map(Place::Addr).collect();
+        let hosts = self.hosts.iter().filter_map(|name| host(name));
         let others = view.alive().filter(|node| node.id != view.me);
-        let others = others.filter_map(|node| node.card.addrs.iter().find(public).copied());
-        let own = own.map(Place::Addr);
-        own.chain(hosts.map(Place::Host)).chain(others.take(OTHERS_MAX).map(Place::Addr)).collect()
+        let others = others.filter_map(|node| public_place(&node.card)).take(OTHERS_MAX);
+        for place in hosts.chain(others) {
+            if !places.contains(&place) {
+                places.push(place);
+            }
+        }
+        places
     }
+}
+
+fn host(name: &str) -> Option<Place> {
+    Text::new(name).ok().map(Place::Host)
+}
+
+/// Where a node may be reachable from the internet, preferably by name.
+fn public_place(card: &Card) -> Option<Place> {
+    let addrs = card.addrs.iter().copied().map(Place::Addr);
+    card.hosts().filter_map(host).chain(addrs).find(Place::may_be_public)
 }
 
 #[cfg(test)]
@@ -92,5 +107,25 @@ mod tests {
             .find(|node| node.id != me && node.state == crate::mesh::view::NodeState::Alive);
         dialled_at(other.unwrap(), [[10, 0, 0, 7], [203, 0, 113, 7]]);
         assert_eq!(told(&view), ["192.168.1.5:8100", "home.example:8100", "203.0.113.7:8100"]);
+    }
+
+    #[test]
+    fn host_names_are_preferred_and_never_crowded_out() {
+        let entrance = JoinInfo {
+            network: "home".into(),
+            secret: Secret::default(),
+            advertise: Vec::new(),
+            hosts: vec!["home.example:8100".into()],
+        };
+        let mut view = samples::view();
+        let me = view.me;
+        for node in view.nodes.iter_mut().filter(|node| node.id != me) {
+            dialled_at(node, [[203, 0, 113, 7]]);
+            Arc::make_mut(&mut node.card).tags = Text::first_of("host=vps.example:8100");
+        }
+        let own = (1..9).map(|n| SocketAddr::from(([192, 168, n, 5], 8100)));
+        let places: Vec<String> =
+            entrance.places(own, &view).iter().map(Place::to_string).collect();
+        assert_eq!(places[PLACES_MAX - 1..], ["home.example:8100", "vps.example:8100"]);
     }
 }

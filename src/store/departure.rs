@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use super::book_db::BookDb;
 use super::database::DbError;
+use super::directory::DIRECTORY_FILE;
 use super::folders::OFFERS_FILE;
 use super::forwards::FORWARDS_FILE;
 use super::state_dir::StateDir;
@@ -46,7 +47,7 @@ pub fn complete(state: &StateDir) -> Result<(), DepartureError> {
     if !marker.try_exists().map_err(at(&marker))? {
         return Ok(());
     }
-    for name in [FORWARDS_FILE, WEB_GRANTS_FILE, OFFERS_FILE] {
+    for name in [FORWARDS_FILE, WEB_GRANTS_FILE, OFFERS_FILE, DIRECTORY_FILE] {
         let path = state.path().join(name);
         let aside = state.path().join(format!("{name}.{SUFFIX}"));
         unless_gone(rename::replace(&path, &aside)).map_err(at(&path))?;

@@ -5,9 +5,9 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use sha2::{Digest, Sha256};
 use zeroize::Zeroizing;
 
+use super::checked;
 use super::state_dir::{Durability, StateDir, StateError};
 use crate::members::{ListSetting, Saved};
 
@@ -72,25 +72,16 @@ pub fn read(dir: Option<&Path>, setting: ListSetting) -> Result<Saved, Unreadabl
 }
 
 fn encode(saved: &Saved) -> Zeroizing<Vec<u8>> {
-    let body = match saved.absences.is_empty() {
-        true => postcard::to_stdvec(saved),
-        false => postcard::to_stdvec(&(saved, &saved.absences)),
-    };
-    let body = Zeroizing::new(body.expect("plain data always encodes"));
-    Zeroizing::new([HEADER, &body, &Sha256::digest(&*body)].concat())
+    match saved.absences.is_empty() {
+        true => checked::encode(HEADER, saved),
+        false => checked::encode(HEADER, &(saved, &saved.absences)),
+    }
 }
 
 fn decode(bytes: &[u8]) -> Result<Saved, &'static str> {
-    let rest = bytes.strip_prefix(HEADER).ok_or("it is damaged, or a newer version wrote it")?;
-    let checked =
-        rest.split_last_chunk::<32>().filter(|(body, hash)| Sha256::digest(body)[..] == hash[..]);
-    checked.and_then(|(body, _)| decode_body(body).ok()).ok_or("it is damaged")
-}
-
-fn decode_body(body: &[u8]) -> postcard::Result<Saved> {
-    match postcard::take_from_bytes(body)? {
-        (saved, []) => Ok(saved),
-        (saved, rest) => Ok(Saved { absences: postcard::from_bytes(rest)?, ..saved }),
+    match checked::decode(HEADER, bytes) {
+        Ok((saved, absences)) => Ok(Saved { absences, ..saved }),
+        Err(_) => checked::decode(HEADER, bytes),
     }
 }
 

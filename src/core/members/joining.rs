@@ -198,6 +198,7 @@ impl Members {
         // A removal that this node has missed would have revoked the invitation.
         let doubtful = self.hold() != Hold::Nobody && !self.invitations[index].fresh;
         if doubtful || self.saving.is_crowded() {
+            self.confirmation.contact(self.now);
             self.seek_witnesses(out);
             return self.reply(reply, Err(Rejection::Busy), out);
         }

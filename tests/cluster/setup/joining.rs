@@ -107,3 +107,14 @@ fn the_only_admin_is_warned_and_takes_no_offer_or_peer_into_another_network() {
     );
     assert!(!laptop.ok(&["peers"]).contains("nas"));
 }
+
+#[test]
+fn an_invitation_leads_to_the_host_name_that_the_admin_advertises() {
+    let port = free_port();
+    let home = reachable("home", port);
+    let advertised = format!("[\"127.0.0.1:{}\", \"localhost:{port}\"]", free_port());
+    home.ok(&["config", "set", "listen.advertise", &advertised]);
+    home.ok(&["up"]);
+    let laptop = home.add("laptop");
+    assert!(laptop.ok(&["config", "get", "target.connect"]).contains(&format!("localhost:{port}")));
+}

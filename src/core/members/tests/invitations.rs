@@ -262,6 +262,16 @@ fn a_member_cannot_take_a_name_or_a_place_and_uses_up_a_plain_invitation() {
 }
 
 #[test]
+fn a_newcomer_does_not_wait_for_members_that_are_off() {
+    let mut w = World::new(2, 1);
+    let line = invite(&mut w, 0, ONCE);
+    w.crash(0);
+    assert_eq!(join(&mut w, 0, &line, 8), Err(Rejection::Busy));
+    w.run(1);
+    assert_eq!(join(&mut w, 0, &line, 8), Ok(true));
+}
+
+#[test]
 fn only_an_admin_with_an_open_invitation_expects_unknown_keys() {
     let mut w = World::new(2, 1);
     assert!(!w.hosts[0].core.may_join(&id(8)));
