@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Compares kith with other systems in alternating runs: meshes (bench_mesh/), files and forwarded ports
 # (bench_pieces/), folders (bench_folders/), letters (bench_mail/), hashing (bench_hash/), tunnels (bench_tunnels/),
-# the member list (bench_members/).
+# the member list (bench_members/), offline members (bench_offline/).
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -19,6 +19,7 @@ usage: scripts/bench.sh mesh [N...] [--rounds R] [--trials T] [--idle SECONDS]
        scripts/bench.sh folders [--help for more]   synced folders: home line, fast link, scale, idle cost
        scripts/bench.sh tunnels [--help for more]   forwarded ports: latency, throughput, memory, outages
        scripts/bench.sh members [--help for more]   the member list: join time, removal time, memory
+       scripts/bench.sh offline [--help for more]   offline members: time from a start or wake, memory, idle traffic
        scripts/bench.sh hash [--help for more]
        scripts/bench.sh mail [--help for more]
 
@@ -124,13 +125,14 @@ if [[ $1 == members ]]; then
     in_own_network python3 "$ROOT/scripts/bench_members" "$@"
 fi
 
-if [[ $1 == tunnels ]]; then
+if [[ $1 == tunnels || $1 == offline ]]; then
+    program=$ROOT/scripts/bench_$1
     shift
     command -v python3 >/dev/null || die 'python3 is missing'
-    [[ "$*" != *--help* ]] || exec python3 "$ROOT/scripts/bench_tunnels" --help
-    ((EUID == 0)) || die 'the tunnel benchmarks need root, for network namespaces and sshd'
+    [[ "$*" != *--help* ]] || exec python3 "$program" --help
+    ((EUID == 0)) || die 'this benchmark needs root, for network namespaces'
     build
-    with_named_networks python3 "$ROOT/scripts/bench_tunnels" "$@"
+    with_named_networks python3 "$program" "$@"
 fi
 
 # LXMF in a virtual environment, which is created if necessary.
