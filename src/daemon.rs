@@ -33,7 +33,8 @@ use crate::net::session::{Clock, LinkContext};
 use crate::net::tls::Tls;
 use crate::os::Faults;
 use crate::settings::{
-    Loaded, Problems, Settings, Sources, Trust, config_home, data_dir, known_by, load,
+    Loaded, Problems, Settings, Sources, Trust, config_home, configured_download_dir, data_dir,
+    default_download_dir, known_by, load,
 };
 use crate::store::book_db::BookDb;
 use crate::store::database::DbError;
@@ -210,14 +211,15 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
     let store = open_pieces(settings, state.as_deref())?;
     let folders =
         open_folders(state.as_deref(), private_paths(&sources, &loaded, state.as_deref()))?;
-    let downloads = downloads(settings, state.as_deref())?;
+    let downloads = state.as_ref().map(|state| default_download_dir(state.path(), &sources.env));
     let voice = StdoutPrinter::new().map_err(|e| failed("cannot start a thread", &e, ""))?;
     let alarms = Alarms::default();
     let tally = shared.counters.clone();
     // Without a configuration directory, verbs find this daemon by its state directory.
     let known_by = known_by(&sources).or_else(|| loaded.state_dir.clone());
     let control = control(&loaded, state.clone(), &said, id, listen, tally, alarms.clone())?;
-    let control = ControlConfig { known_by, ..control };
+    let mut control = ControlConfig { known_by, ..control };
+    control.facts.downloads = configured_download_dir(settings).or_else(|| downloads.clone());
     log::info!(
         "node {} ({}) listens on {listen}",
         crate::text::escape(&said.card.label),
@@ -359,21 +361,6 @@ fn open_letters(
     Ok((store, recalled))
 }
 
-/// The default directory for downloads. `None` if `pieces.dir` is empty and there is no state directory.
-fn downloads(settings: &Settings, state: Option<&StateDir>) -> Result<Option<PathBuf>, CliError> {
-    let set = &settings.pieces.dir;
-    let dir = match state {
-        _ if !set.as_os_str().is_empty() => set.clone(),
-        Some(state) => state.path().join("received"),
-        None => return Ok(None),
-    };
-    // The path is made absolute, because transfers outlive this process and its working directory.
-    let absolute = std::path::absolute(dir);
-    absolute
-        .map(Some)
-        .map_err(|e| failed("pieces.dir cannot be used", &e, "write an absolute path"))
-}
-
 fn identity(settings: &Settings, state: Option<&StateDir>) -> Result<Identity, CliError> {
     let network = &settings.network;
     let cert = (!network.cert.as_os_str().is_empty()).then_some(network.cert.as_path());
@@ -455,7 +442,6 @@ fn control(
     tally: Arc<LinkCounters>,
     alarms: Alarms,
 ) -> Result<ControlConfig, CliError> {
-    let downloads = downloads(&loaded.settings, state.as_deref())?;
     let (has_state, runtime_dir) = (state.is_some(), || {
         // A daemon without a state directory writes its address and token to a runtime directory, so that verbs find
         // it.
@@ -485,7 +471,7 @@ fn control(
             label: said.card.label.to_string(),
             listen: vec![listen],
             state_dir: loaded.state_dir.clone(),
-            downloads,
+            downloads: None,
             started: Instant::now(),
             token: Token::new(&token),
             tally,

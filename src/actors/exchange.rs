@@ -1,6 +1,7 @@
 //! The Exchange: the actor around [`crate::pieces::exchange`]. Its worker threads write received pieces, and read the
 //! pieces to send.
 
+mod deliveries;
 mod disk;
 mod reading;
 mod requests;
@@ -15,6 +16,7 @@ use std::time::Duration;
 use actix::{ActorFutureExt, AsyncContext, Context, fut};
 use tokio::sync::watch;
 
+use self::deliveries::{DeliveryWork, is_held};
 pub use self::disk::FileWorkers;
 use self::disk::Progress;
 use self::store_pieces::ReceivedPiece;
@@ -33,10 +35,11 @@ use crate::mesh::view::View;
 use crate::net::lanes::SendError;
 use crate::pieces::FileId;
 use crate::pieces::attributes::AttributesId;
+use crate::pieces::deliveries::Deliveries;
 use crate::pieces::event::{Effect, Event, TransferId};
 use crate::pieces::exchange::Exchange as ExchangeCore;
 use crate::pieces::frame::{PieceFrame, Reject};
-use crate::settings::Settings;
+use crate::settings::{Settings, configured_download_dir};
 use crate::store::pieces::{Download, PieceStore, Target};
 use crate::store::unix_ms;
 use crate::wire::Frame;
@@ -66,7 +69,7 @@ pub struct Ports {
 pub struct Place {
     /// The shared files and downloads.
     pub store: PieceStore,
-    /// The default directory for downloads.
+    /// The download directory, unless the settings name one.
     pub dir: Option<PathBuf>,
     /// This node's id.
     pub me: NodeId,
@@ -130,16 +133,23 @@ pub struct ExchangeDriver {
     /// Whether a timer will close idle files.
     closing: bool,
     notices: Notices,
+    deliveries: Deliveries,
+    delivery_work: DeliveryWork,
+    /// The download directory that the settings name.
+    configured_dir: Option<PathBuf>,
 }
 
 impl ExchangeDriver {
     /// An exchange without links.
-    pub fn new(ports: Ports, place: Place, limits: &Limits) -> ExchangeDriver {
+    pub fn new(ports: Ports, place: Place, settings: &Settings) -> ExchangeDriver {
+        let store = &place.store;
+        let deliveries =
+            Deliveries::new(store.deliveries(), |peer, file| is_held(store, peer, file));
         ExchangeDriver {
             ports,
             place,
             blocks: Blocks::default(),
-            limited: limits.any(),
+            limited: Limits::of(&settings.pieces.exchange).any(),
             gathering: Gathering::default(),
             gets: BTreeMap::new(),
             shares: BTreeMap::new(),
@@ -150,11 +160,18 @@ impl ExchangeDriver {
             ticking: false,
             closing: false,
             notices: Notices::default(),
+            deliveries,
+            delivery_work: DeliveryWork::default(),
+            configured_dir: configured_download_dir(settings),
         }
     }
 }
 
 impl Exchange {
+    fn download_dir(&self) -> Option<PathBuf> {
+        self.configured_dir.clone().or_else(|| self.place.dir.clone())
+    }
+
     fn name_transfer(&mut self) -> TransferId {
         self.next_transfer += 1;
         self.next_transfer - 1
@@ -261,6 +278,7 @@ impl Driver for ExchangeDriver {
     fn configure(actor: &mut Exchange, settings: &Settings, ctx: &mut Context<Exchange>) {
         actor.place.store.set_limits(policy::files(settings));
         actor.limited = Limits::of(&settings.pieces.exchange).any();
+        actor.configured_dir = configured_download_dir(settings);
         actor.handle_event(Event::Configure(settings.pieces.exchange), ctx);
     }
 
@@ -285,6 +303,7 @@ impl Driver for ExchangeDriver {
             Event::Graph(view) => actor.graph = Some(view.clone()),
             _ => {}
         }
+        actor.observe_for_deliveries(&event, ctx);
         actor.handle_event(event, ctx);
     }
 

@@ -242,7 +242,7 @@ impl Generation {
         };
         let place = exchange::Place { store: config.store.clone(), dir: config.downloads, me };
         let limits = Limits::of(&settings.pieces.exchange);
-        let driver = ExchangeDriver::new(ports, place, &limits);
+        let driver = ExchangeDriver::new(ports, place, settings);
         exchange_ctx.run(Exchange::new(core, driver, &shared, lifeline(Child::Exchange)));
 
         let letters = || Workers::new(1, config.letters.clone(), lifelines(Child::Letterbox));
@@ -355,6 +355,9 @@ impl Generation {
             stop_transfer: to(&self.exchange),
             clear_transfers: to(&self.exchange),
             forget: to(&self.exchange),
+            files_sent: to(&self.exchange),
+            decline_files: to(&self.exchange),
+            deliveries: to(&self.exchange),
             push: to(&self.courier),
             letters: to(&self.courier),
             letter: to(&self.courier),

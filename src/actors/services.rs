@@ -5,12 +5,13 @@ use actix::Recipient;
 use super::messages::{
     AcceptFolder, Acknowledge, AddFolder, AddOffer, ChangeMembers, ChangeSetting, ChangeSharing,
     ClearTransfers, CloseForward, ConfigWanted, Connect, ControlFolder, ConversationWanted, Decide,
-    DeleteLetters, FiguresWanted, FindLetters, FolderLogWanted, FolderOffersWanted, FoldersWanted,
-    Forget, ForwardsWanted, GetFile, LeaveFolder, LeftoversWanted, LetterWanted, LettersWanted,
-    MembersWanted, OpenForward, OpenPort, PeersWanted, PendingRestartWanted, PinsWanted,
-    PlanSharing, Probe, Pull, Push, RefreshRouterPort, RelaysWanted, Reload, RestoreFile,
-    SettingsWanted, Share, Shout, Shutdown, StatusWanted, StopOffer, StopTransfer, Trace,
-    UnpinLabel, VersionsWanted, WebUiAccess, WhyWanted,
+    DeclineFiles, DeleteLetters, DeliveriesWanted, FiguresWanted, FilesSent, FindLetters,
+    FolderLogWanted, FolderOffersWanted, FoldersWanted, Forget, ForwardsWanted, GetFile,
+    LeaveFolder, LeftoversWanted, LetterWanted, LettersWanted, MembersWanted, OpenForward,
+    OpenPort, PeersWanted, PendingRestartWanted, PinsWanted, PlanSharing, Probe, Pull, Push,
+    RefreshRouterPort, RelaysWanted, Reload, RestoreFile, SettingsWanted, Share, Shout, Shutdown,
+    StatusWanted, StopOffer, StopTransfer, Trace, UnpinLabel, VersionsWanted, WebUiAccess,
+    WhyWanted,
 };
 use crate::hooks::Dispatcher;
 
@@ -50,6 +51,12 @@ pub struct Services {
     pub clear_transfers: Recipient<ClearTransfers>,
     /// Exchange: forgets a file.
     pub forget: Recipient<Forget>,
+    /// Exchange: begins the deliveries of a sent message.
+    pub files_sent: Recipient<FilesSent>,
+    /// Exchange: declines the files of deleted messages.
+    pub decline_files: Recipient<DeclineFiles>,
+    /// Exchange: lists the deliveries.
+    pub deliveries: Recipient<DeliveriesWanted>,
     /// Courier: sends a letter.
     pub push: Recipient<Push>,
     /// Courier: lists the letters sent from here, and the conversations.

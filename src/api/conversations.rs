@@ -7,6 +7,7 @@ use utoipa::IntoParams;
 use super::answers::{Answer, answer, ask};
 use super::context::ApiContext;
 use super::correspondents::{self, Names};
+use super::deliveries::note_deleted;
 use super::failure::{Failure, Refusal};
 use super::letters::{INBOX_BYTES, bounded, done, typed_digits, unknown};
 use super::read::Named;
@@ -162,6 +163,7 @@ async fn delete(context: web::Data<ApiContext>, body: web::Json<AskDelete>) -> A
         all.there += count(Deletion::There);
         // The sent letters of a long conversation are deleted in parts, until none is left.
         if sent.is_empty() || matches!(which, Deleting::Letters(_)) {
+            note_deleted(&context, &which).await?;
             return answer(all);
         }
     }

@@ -14,6 +14,7 @@ use utoipa::IntoParams;
 use super::answers::{Answer, answer, ask};
 use super::context::ApiContext;
 use super::correspondents::{self, Names};
+use super::deliveries::{note_sent, ticketed_files};
 use super::failure::{Code, Failure, Refusal};
 use super::pieces::WAIT_MS_MAX;
 use super::requests::{Acknowledged, AskAcknowledge, AskPush, Came};
@@ -120,11 +121,13 @@ async fn push(context: web::Data<ApiContext>, body: web::Json<AskPush>) -> Answe
         let remedy = &format!("choose another node; {KITH} peers lists them");
         return Err(Failure::new(status, Code::Usage, "cannot send the message", why, remedy));
     }
+    let files = ticketed_files(&body);
     let message = Push(Draft { to: reader, body, key, hops, shards, ttl_s });
     let sent = ask("courier", &context.services.push, message).await?;
     let letter = done(&format!("cannot send a message to {}", reader.short()), sent)?;
+    let unsaved = note_sent(&context, &letter, files).await;
     let letter = shape(&context, &letter).await;
-    answer(Pushed { letter, warnings: warning.into_iter().collect() })
+    answer(Pushed { letter, warnings: warning.into_iter().chain(unsaved).collect() })
 }
 
 /// Converts the refusal of the Courier to an error answer.

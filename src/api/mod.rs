@@ -18,6 +18,7 @@ mod context;
 pub mod control;
 mod conversations;
 mod correspondents;
+mod deliveries;
 mod events;
 pub mod export;
 pub mod failure;

@@ -13,13 +13,13 @@ use utoipa::IntoParams;
 
 use super::answers::{Answer, answer, ask, on_disk};
 use super::context::ApiContext;
-use super::correspondents;
 use super::failure::{Code, Failure, Refusal};
 use super::local_path::{absolute, portable};
 use super::requests::{AskFile, AskGet, AskShare, Begun, Forgotten, ShareBegun, UploadedCopy};
 use super::resolve_file;
 use super::route_group::routes;
 use super::shapes::{File, HexFile, HexId, Pieces, Shaped, Transfer, Transfers};
+use super::{correspondents, deliveries};
 use crate::actors::messages::{
     self, ClearTransfers, FoldersWanted, Forget, GetFile, PiecesView, Refused, Share, StopTransfer,
 };
@@ -99,23 +99,35 @@ async fn get_file(
     body: web::Json<AskGet>,
 ) -> Result<HttpResponse, Failure> {
     let AskGet { ticket, out, force } = body.into_inner();
-    let ticket = Ticket::pasted(&ticket).map_err(|error| {
-        Failure::usage(error.to_string(), "copy the whole ticket again, as share printed it")
-    })?;
-    let what = format!("cannot get {}", ticket.file.short());
+    let ticket = parse_ticket(&ticket)?;
     let out = out.as_deref().map(absolute).transpose()?;
-    let message = GetFile { ticket, out, force };
+    download(&context, GetFile { ticket, out, force, sent_by: None }).await
+}
+
+pub(super) fn parse_ticket(text: &str) -> Result<Ticket, Failure> {
+    Ticket::pasted(text).map_err(|error| {
+        Failure::usage(error.to_string(), "copy the whole ticket again, as share printed it")
+    })
+}
+
+/// Starts a download, and makes the response.
+pub(super) async fn download(
+    context: &ApiContext,
+    message: GetFile,
+) -> Result<HttpResponse, Failure> {
+    let what = format!("cannot get {}", message.ticket.file.short());
     let refused = ask("exchange", &context.services.get_file, message).await?;
     refused.map(begun).map_err(|refused| Failure::refused(&what, refused))
 }
 
-/// Lists shares and downloads
+/// Lists shares, downloads and sent files
 #[utoipa::path(get, path = "/api/v1/transfers", tag = "files", responses(
     (status = 200, description = "running transfers, and the last 64 that have ended", body = Shaped<Transfers>),
 ))]
 async fn transfers(context: web::Data<ApiContext>) -> Answer<Transfers> {
+    let sent = deliveries::recently_sent(&context).await?;
     let view = context.pieces();
-    answer(Transfers { transfers: view.transfers.iter().map(Transfer::from).collect() })
+    answer(Transfers { transfers: view.transfers.iter().map(Transfer::from).collect(), sent })
 }
 
 #[derive(Deserialize, IntoParams)]
@@ -148,10 +160,7 @@ async fn transfer(
     numbered: web::Path<Numbered>,
     query: web::Query<Wait>,
 ) -> Answer<Transfer> {
-    if query.wait_ms > WAIT_MS_MAX {
-        let why = format!("wait_ms is at most {WAIT_MS_MAX}, this is {}", query.wait_ms);
-        return Err(Failure::usage(why, "use a shorter wait and repeat the request"));
-    }
+    check_wait(query.wait_ms)?;
     let number = numbered.transfer;
     let find =
         |view: &PiecesView| view.transfers.iter().find(|t| t.row.transfer == number).cloned();
@@ -176,6 +185,14 @@ async fn transfer(
             format!("run {KITH} transfers"),
         )),
     }
+}
+
+pub(super) fn check_wait(wait_ms: u64) -> Result<(), Failure> {
+    if wait_ms > WAIT_MS_MAX {
+        let why = format!("wait_ms is at most {WAIT_MS_MAX}, this is {wait_ms}");
+        return Err(Failure::usage(why, "use a shorter wait and repeat the request"));
+    }
+    Ok(())
 }
 
 fn is_over(transfer: &messages::Transfer) -> bool {

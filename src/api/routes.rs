@@ -9,9 +9,9 @@ use super::bodies::{self, LETTER_BODY_BYTES_MAX};
 use super::failure::Failure;
 use super::route_group::{Group, ServedRoute};
 use super::{
-    browse, commands, conversations, events, folders, forwards, hooks, invitation, leftovers,
-    letters, members, metrics, openapi, pieces, read, remote_ui, save, session, settings, tickets,
-    uploads,
+    browse, commands, conversations, deliveries, events, folders, forwards, hooks, invitation,
+    leftovers, letters, members, metrics, openapi, pieces, read, remote_ui, save, session,
+    settings, tickets, uploads,
 };
 
 /// Path parameters that match the rest of the path including slashes, because labels may contain slashes.
@@ -32,6 +32,7 @@ pub(super) fn all() -> Vec<Group> {
         uploads::routes(),
         settings::routes(),
         pieces::routes(),
+        deliveries::routes(),
         tickets::routes().body_max("/api/v1/tickets/parse", tickets::BODY_BYTES_MAX),
         letters::routes().body_max("/api/v1/letters", LETTER_BODY_BYTES_MAX),
         conversations::routes(),

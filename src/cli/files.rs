@@ -132,7 +132,7 @@ fn end_share(
     until: Option<Instant>,
 ) -> Result<(), CliError> {
     let awaited = Awaited { transfer: begun.transfer, kind: Kind::Share, file: None };
-    let Some(done) = wait(client, &awaited, follow, until)? else { return Ok(()) };
+    let Some(done) = wait(client, &awaited, follow, &mut patient(until))? else { return Ok(()) };
     let done = shared(done)?;
     if follow.json {
         return json(done);
@@ -158,7 +158,7 @@ pub(super) fn until_shared(
     follow: &Follow,
 ) -> Result<Transfer, CliError> {
     let awaited = Awaited { transfer: begun.transfer, kind: Kind::Share, file: None };
-    let done = wait(client, &awaited, follow, None)?;
+    let done = wait(client, &awaited, follow, &mut patient(None))?;
     done.ok_or_else(|| unsaid("the daemon did not report whether the file is shared"))
 }
 
@@ -238,8 +238,19 @@ pub(super) fn get_one(
 ) -> Result<(), CliError> {
     let until = deadline(follow);
     let begun: Begun = client.post("get", ask)?;
+    until_downloaded(client, &begun, file, follow, &mut patient(until))
+}
+
+/// Waits until a download is verified, and prints its path.
+pub(super) fn until_downloaded(
+    client: &Client,
+    begun: &Begun,
+    file: FileId,
+    follow: &Follow,
+    patience: Patience,
+) -> Result<(), CliError> {
     let awaited = Awaited { transfer: begun.transfer, kind: Kind::Get, file: Some(file) };
-    let Some(done) = wait(client, &awaited, follow, until)? else { return Ok(()) };
+    let Some(done) = wait(client, &awaited, follow, patience)? else { return Ok(()) };
     let Some(file_id) = done.file_id.filter(|_| done.verified) else {
         return Err(unsaid("the daemon reported the download as done, but not as verified"));
     };
@@ -288,6 +299,14 @@ fn deadline(follow: &Follow) -> Option<Instant> {
     follow.timeout.map(|seconds| Instant::now() + Duration::from_secs(seconds.into()))
 }
 
+/// Decides how many milliseconds to wait for the next change of a running transfer, or gives up.
+pub(super) type Patience<'a> = &'a mut dyn FnMut(&Transfer) -> Result<u64, CliError>;
+
+/// The patience that lasts until a deadline.
+fn patient(until: Option<Instant>) -> impl FnMut(&Transfer) -> Result<u64, CliError> {
+    move |now| wait_ms_until(until).ok_or_else(|| too_long(now))
+}
+
 /// The transfer that a verb waits for.
 pub(super) struct Awaited {
     transfer: u64,
@@ -324,7 +343,7 @@ fn wait(
     client: &Client,
     awaited: &Awaited,
     follow: &Follow,
-    until: Option<Instant>,
+    patience: Patience,
 ) -> Result<Option<Transfer>, CliError> {
     let (transfer, kind) = (awaited.transfer, awaited.kind);
     if follow.no_wait {
@@ -335,7 +354,7 @@ fn wait(
         return Ok(None);
     }
     let mut shown = ProgressDisplay::new(follow.progress, kind)?;
-    let last = until_over(client, awaited, until, &mut shown);
+    let last = until_over(client, awaited, patience, &mut shown);
     shown.end();
     let last = last?;
     for line in &last.left_out {
@@ -403,7 +422,7 @@ fn summary(done: &Transfer) -> String {
 fn until_over(
     client: &Client,
     awaited: &Awaited,
-    until: Option<Instant>,
+    patience: Patience,
     shown: &mut ProgressDisplay,
 ) -> Result<Transfer, CliError> {
     let (mut wait_ms, mut since_ms) = (0, None);
@@ -418,7 +437,7 @@ fn until_over(
         if now.phase.is_over() {
             return Ok(now);
         }
-        wait_ms = wait_ms_until(until).ok_or_else(|| too_long(&now))?;
+        wait_ms = patience(&now)?;
     }
 }
 

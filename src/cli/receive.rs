@@ -3,64 +3,73 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use serde::Serialize;
 
-use super::args::{Flags, Follow, ReceiveArgs};
+use super::args::{Flags, Follow, Progress, ReceiveArgs};
 use super::client::{Client, segment};
 use super::error::{CliError, Exit};
-use super::letters::json;
-use super::table::{Column, Table, sentence};
+use super::letters::{json, print_note};
+use super::table::{self, Column, Table, sentence};
 use super::terminal_style::{TerminalStyle, print};
 use super::{daemon, files};
-use crate::api::requests::AskGet;
+use crate::api::requests::Begun;
 use crate::api::shapes::{
-    Conversation, Correspondence, HexFile, HexId, HexLetter, Letters, NodeState, Peers, Pieces,
-    Shaped,
+    AskReceive, Deliveries, Delivery, DeliveryState, HexFile, HexId, HexLetter, Shaped, Transfer,
 };
-use crate::pieces::FileId;
-use crate::pieces::ticket::Ticket;
-use crate::store::unix_ms;
 use crate::text::program::KITH;
-use crate::text::{escape, size};
+use crate::text::size;
 
-/// How long a sent file counts as waiting.
-const WAITING_MS: u64 = 30 * 24 * 3600 * 1000;
-/// Maximum number of conversations that are searched, newest first.
-const CONVERSATIONS_MAX: usize = 100;
-/// Maximum number of messages that are searched in one conversation, newest first.
-const MESSAGES_MAX: usize = 1000;
+/// How long to wait for a sender that is online, but cannot be reached. The daemon gives up sooner on a sender that is
+/// connected.
+const UNREACHABLE: Duration = Duration::from_secs(40);
+/// How often a download without progress checks whether its sender is still online, milliseconds.
+const POLL_MS: u64 = 1000;
 
-/// A file that was sent to this node and has not been downloaded.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct WaitingFile {
-    /// The name that the message gives; only for display.
-    name: String,
+/// A file in `receive --list --json`.
+#[derive(Serialize)]
+struct ListedFile<'a> {
+    name: &'a str,
     bytes: u64,
     from: HexId,
-    label: String,
+    label: &'a str,
     message: HexLetter,
     file_id: HexFile,
-    ticket: String,
+    ticket: Option<&'a str>,
+    state: DeliveryState,
+    why: &'a str,
+}
+
+impl<'a> From<&'a Delivery> for ListedFile<'a> {
+    fn from(file: &'a Delivery) -> ListedFile<'a> {
+        ListedFile {
+            name: &file.name,
+            bytes: file.bytes,
+            from: file.with,
+            label: &file.label,
+            message: file.message,
+            file_id: file.file_id,
+            ticket: file.ticket.as_deref(),
+            state: file.state,
+            why: &file.why,
+        }
+    }
 }
 
 #[derive(Serialize)]
 struct ListOutput<'a> {
-    files: &'a [WaitingFile],
+    files: Vec<ListedFile<'a>>,
 }
 
 /// Runs `receive`. A failed download does not stop the others.
 pub fn receive(flags: &Flags, args: &ReceiveArgs, style: TerminalStyle) -> Result<(), CliError> {
     let client = Client::to(daemon::find(flags)?);
-    let senders = match &args.from {
-        Some(who) => vec![who.clone()],
-        None => {
-            recent_senders(&client.get::<Shaped<Letters>>("letters?limit=1")?.body.conversations)
-        }
-    };
-    let waiting = waiting_files(&client, &senders)?;
+    let all = deliveries(&client, args.from.as_deref())?;
+    let mut waiting = unreceived(&all.incoming);
     if args.json && (args.list || waiting.is_empty()) {
-        return print(&json(ListOutput { files: &waiting }, true)?);
+        let files = waiting.into_iter().map(ListedFile::from).collect();
+        return print(&json(ListOutput { files }, true)?);
     }
     if waiting.is_empty() {
         return print("no files are waiting\n");
@@ -68,128 +77,138 @@ pub fn receive(flags: &Flags, args: &ReceiveArgs, style: TerminalStyle) -> Resul
     if args.list {
         return print(&list(&waiting, style));
     }
-    let out = files::target(Some(&directory(args.out.as_deref())?))?;
+    let out = directory(args.out.as_deref(), all.download_dir.is_some())?;
     let follow = Follow { progress: args.progress, json: args.json, ..Follow::default() };
     files::interrupt_says(&follow, Default::default());
-    let mut failed = 0;
-    for file in &waiting {
-        let ask = AskGet { ticket: file.ticket.clone(), out: Some(out.clone()), force: args.force };
-        match check_available(&client, file)
-            .and_then(|()| files::get_one(&client, &ask, file.file_id.0, &follow))
-        {
-            Ok(()) => {}
-            Err(error) if matches!(error.exit(), Exit::NoDaemon | Exit::Done) => return Err(error),
-            Err(error) => {
-                error.report();
-                failed += 1;
+    // Failed files are tried last, because their senders may take a while to refuse them.
+    waiting.sort_by_key(|file| file.state == DeliveryState::Failed);
+    let in_json = args.progress == Progress::Json;
+    let mut failed = false;
+    for file in waiting {
+        let ask = AskReceive {
+            from: file.with,
+            message: file.message,
+            ticket: file.ticket.clone().unwrap_or_default(),
+            out: out.clone(),
+            force: args.force,
+        };
+        let Err(error) = download(&client, file, &ask, &follow) else { continue };
+        if matches!(error.exit(), Exit::NoDaemon | Exit::Done) {
+            return Err(error);
+        }
+        match current(&client, file)?.filter(|now| now.refused) {
+            // Only the sender can mend this, so it is an error just once.
+            Some(_) if file.refused && in_json => {}
+            Some(now) if file.refused => print_note(&format!("skipped {}: {}", now.name, now.why)),
+            Some(now) if now.online => {
+                let remedy = format!("ask {} to send it again", table::other_end(file));
+                cannot_receive(file, now.why, &remedy).in_json(in_json).report();
+                failed = true;
+            }
+            _ => {
+                error.in_json(in_json).report();
+                failed = true;
             }
         }
     }
-    if failed == 0 { Ok(()) } else { Err(CliError::silent(Exit::Failed)) }
+    if failed { Err(CliError::silent(Exit::Failed)) } else { Ok(()) }
 }
 
-/// The ids of the nodes whose messages may carry waiting files.
-pub fn recent_senders(conversations: &[Conversation]) -> Vec<String> {
-    let since_ms = unix_ms().saturating_sub(WAITING_MS);
-    let recent = conversations.iter().filter(|with| with.received > 0 && with.last_ms >= since_ms);
-    recent.take(CONVERSATIONS_MAX).map(|with| with.with.0.to_string()).collect()
+fn deliveries(client: &Client, with: Option<&str>) -> Result<Deliveries, CliError> {
+    let query = with.map(|who| format!("?with={}", segment(who))).unwrap_or_default();
+    Ok(client.get::<Shaped<Deliveries>>(&format!("deliveries{query}"))?.body)
 }
 
-/// The files from these nodes that this node does not have.
-pub fn waiting_files(client: &Client, senders: &[String]) -> Result<Vec<WaitingFile>, CliError> {
-    let since_ms = unix_ms().saturating_sub(WAITING_MS);
-    let mut sent = Vec::new();
-    for who in senders {
-        let path = format!("conversation/{}?limit={MESSAGES_MAX}", segment(who));
-        sent.extend(sent_files(&client.get::<Shaped<Correspondence>>(&path)?.body, since_ms));
-    }
-    if sent.is_empty() {
-        return Ok(sent);
-    }
-    let known = client.get::<Shaped<Pieces>>("pieces")?.body.pieces;
-    let complete = known.iter().filter(|file| !file.unfinished);
-    let mut seen: BTreeSet<FileId> = complete.map(|file| file.file_id.0).collect();
-    sent.retain(|file| seen.insert(file.file_id.0));
-    Ok(sent)
+/// The present state of an incoming file; None if its message was deleted.
+fn current(client: &Client, file: &Delivery) -> Result<Option<Delivery>, CliError> {
+    let all = deliveries(client, Some(&file.with.0.to_string()))?.incoming;
+    Ok(all.into_iter().find(|now| now.message == file.message && now.file_id == file.file_id))
 }
 
-/// The files in the received messages of a conversation. Strangers' messages are left out.
-fn sent_files(conversation: &Correspondence, since_ms: u64) -> Vec<WaitingFile> {
-    let mut files = Vec::new();
-    for message in &conversation.letters {
-        if message.sent || message.request || message.at_ms < since_ms {
-            continue;
-        }
-        let mut previous = "";
-        for line in message.text.as_deref().unwrap_or_default().lines() {
-            for ticket in Ticket::all_in(line) {
-                // `send` writes "NAME (SIZE)" above each ticket.
-                let name = previous.strip_suffix(&format!(" ({})", size(ticket.bytes)));
-                files.push(WaitingFile {
-                    name: name.map_or_else(|| ticket.file.short(), str::to_owned),
-                    bytes: ticket.bytes,
-                    from: conversation.with,
-                    label: conversation.label.clone(),
-                    message: message.id,
-                    file_id: HexFile(ticket.file),
-                    ticket: ticket.to_string(),
-                });
-            }
-            previous = line;
-        }
-    }
+/// The files that are not received. One that a sender has sent several times counts once, with its last message.
+pub fn unreceived(incoming: &[Delivery]) -> Vec<&Delivery> {
+    let mut seen = BTreeSet::new();
+    let last = incoming.iter().rev().filter(|file| seen.insert((file.with.0, file.file_id)));
+    let mut files: Vec<_> = last.filter(|file| file.state != DeliveryState::Received).collect();
+    files.reverse();
     files
 }
 
-/// Fails if the sender is offline, because the download would wait for it and hold up the other files.
-fn check_available(client: &Client, file: &WaitingFile) -> Result<(), CliError> {
-    let peers = client.get::<Shaped<Peers>>("peers")?.body.peers;
-    if peers.iter().any(|peer| peer.id == Some(file.from) && peer.state == NodeState::Alive) {
-        return Ok(());
+/// Downloads one file. It does not wait for a sender that is away, because that would hold up the other files.
+fn download(
+    client: &Client,
+    file: &Delivery,
+    ask: &AskReceive,
+    follow: &Follow,
+) -> Result<(), CliError> {
+    let sender = table::other_end(file);
+    if !file.online {
+        let remedy = format!(
+            "run {KITH} receive again when it is online, or drop the file: {KITH} messages delete {}",
+            file.message.0.short()
+        );
+        return Err(cannot_receive(file, format!("{sender} is offline"), &remedy));
     }
-    let remedy = format!(
-        "run {KITH} receive again when it is online, or drop the file: {KITH} messages delete {}",
-        file.message.0.short()
-    );
-    Err(CliError::new(
-        Exit::Failed,
-        format!("cannot receive {}", file.name),
-        format!("{} is offline", file.label),
-        &remedy,
-    ))
+    let begun: Begun = client.post("deliveries/receive", ask)?;
+    let mut served_at = Instant::now();
+    let mut patience = |now: &Transfer| {
+        if !now.unheld {
+            served_at = Instant::now();
+            return Ok(POLL_MS);
+        }
+        let why = if current(client, file)?.is_some_and(|now| !now.online) {
+            format!("{sender} is offline")
+        } else if served_at.elapsed() >= UNREACHABLE {
+            format!("{sender} cannot be reached")
+        } else {
+            return Ok(POLL_MS);
+        };
+        let remedy = format!("the download continues when it is back; {KITH} transfers shows it");
+        Err(cannot_receive(file, why, &remedy))
+    };
+    files::until_downloaded(client, &begun, file.file_id.0, follow, &mut patience)
 }
 
-/// The directory for the files, which is created if it is missing. The sender chooses the names, so the home directory
-/// is only used if it is asked for.
-fn directory(out: Option<&Path>) -> Result<PathBuf, CliError> {
+fn cannot_receive(file: &Delivery, why: String, remedy: &str) -> CliError {
+    CliError::new(Exit::Failed, format!("cannot receive {}", file.name), why, remedy)
+}
+
+/// The directory for the files, which is created if it is missing; None for the daemon's download directory. The sender
+/// chooses the names, so the home directory is only used if it is asked for.
+fn directory(out: Option<&Path>, has_download_dir: bool) -> Result<Option<String>, CliError> {
     let home = std::env::home_dir().and_then(|home| crate::os::canonical(&home).ok());
-    let dir = match out {
+    let at_home = home.is_some() && home == crate::os::canonical(Path::new(".")).ok();
+    let dir: PathBuf = match out {
         Some(out) => out.to_owned(),
-        None if home.is_some() && home == crate::os::canonical(Path::new(".")).ok() => {
-            "Downloads".into()
-        }
+        None if at_home && has_download_dir => return Ok(None),
+        None if at_home => "Downloads".into(),
         None => ".".into(),
     };
     fs::create_dir_all(&dir).map_err(|error| {
         let what = format!("cannot use {}", dir.display());
         CliError::new(Exit::Failed, what, error.to_string(), "choose another directory with --out")
     })?;
-    Ok(dir)
+    files::target(Some(&dir)).map(Some)
 }
 
-fn list(waiting: &[WaitingFile], style: TerminalStyle) -> String {
+fn list(files: &[&Delivery], style: TerminalStyle) -> String {
     let columns = [
         Column::new("NAME").cut(12),
         Column::new("SIZE"),
         Column::new("FROM").cut(8),
         Column::new("MESSAGE"),
+        Column::new("STATE").cut(16),
     ];
     let mut table = Table::new(&columns, style);
-    for file in waiting {
-        table.row(
-            [sentence(&file.name), size(file.bytes), escape(&file.label), file.message.0.short()]
-                .map(Into::into),
-        );
+    for file in files {
+        let cells = [
+            sentence(&file.name),
+            size(file.bytes),
+            table::other_end(file),
+            file.message.0.short(),
+            table::delivery_state(file),
+        ];
+        table.row(cells.map(Into::into));
     }
     table.lines()
 }

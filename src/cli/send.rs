@@ -1,25 +1,35 @@
 //! `msg`, and `send`, which shares files with one node and sends it their tickets in a message.
 
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
 use serde::Serialize;
 
-use super::args::{Flags, Follow, MsgArgs, PushArgs, SendArgs};
-use super::client::Client;
-use super::error::CliError;
+use super::args::{Flags, Follow, MsgArgs, Progress, PushArgs, SendArgs};
+use super::client::{Client, wait_ms_until};
+use super::error::{CliError, Exit};
 use super::files::{self, ShareOutput};
 use super::letters::{self, json, print_note};
 use super::terminal_style::print;
-use super::{daemon, table};
+use super::{daemon, interrupt, table};
 use crate::api::requests::{AskPush, AskShare, ShareBegun};
-use crate::api::shapes::{Pushed, Shaped, Transfer};
+use crate::api::shapes::{
+    Deliveries, Delivery, DeliveryState, HexLetter, Pushed, Shaped, Transfer,
+};
 use crate::os::shell::expand_wildcards;
 use crate::pieces::ticket::Ticket;
 use crate::text::program::KITH;
+
+/// Minimum interval between two lines about the progress of one file.
+const LINE_EVERY: Duration = Duration::from_secs(1);
 
 /// `kith send --json`
 #[derive(Serialize)]
 struct SendOutput {
     letter: Pushed,
     files: Vec<ShareOutput>,
+    /// The state of each file.
+    deliveries: Vec<Delivery>,
 }
 
 /// `kith msg WHO TEXT…`
@@ -68,11 +78,91 @@ pub fn send(flags: &Flags, args: &SendArgs) -> Result<(), CliError> {
     for warning in &letter.warnings {
         print_note(&format!("warning: {warning}"));
     }
+    let message = letter.letter.id;
+    if !args.json {
+        print(&table::sent(&letter, &shared))?;
+    }
+    let deliveries = match (args.wait, args.json) {
+        (true, _) => wait(&client, message, args)?,
+        (false, true) => states(&client, message, 0)?,
+        (false, false) => return Ok(()),
+    };
+    let verdict = if args.wait { verdict(&deliveries) } else { Ok(()) };
     if args.json {
         let files = shared.into_iter().map(files::shared).collect::<Result<_, _>>()?;
-        return print(&json(SendOutput { letter, files }, true)?);
+        print(&json(SendOutput { letter, files, deliveries }, true)?)?;
+    } else {
+        for file in deliveries.iter().filter(|file| file.state == DeliveryState::Received) {
+            print(&format!(
+                "{} received {}\n",
+                table::other_end(file),
+                table::sentence(&file.name)
+            ))?;
+        }
     }
-    print(&table::sent(&letter, &shared))
+    verdict.map_err(|error| error.in_json(args.progress == Progress::Json))
+}
+
+fn states(client: &Client, message: HexLetter, wait_ms: u64) -> Result<Vec<Delivery>, CliError> {
+    let path = format!("deliveries?message={}&wait_ms={wait_ms}", message.0);
+    Ok(client.get::<Shaped<Deliveries>>(&path)?.body.sent)
+}
+
+/// Waits until each file of a message is received or has failed, or until the timeout. Returns the last states.
+fn wait(client: &Client, message: HexLetter, args: &SendArgs) -> Result<Vec<Delivery>, CliError> {
+    interrupt::says(|| {
+        format!("stopped waiting; the files can still be received: {KITH} transfers shows them")
+    });
+    let until = args.timeout.map(|seconds| Instant::now() + Duration::from_secs(seconds.into()));
+    let mut shown: BTreeMap<_, (Instant, Delivery)> = BTreeMap::new();
+    let mut wait_ms = 0;
+    loop {
+        let files = states(client, message, wait_ms)?;
+        for file in &files {
+            let is_news = shown.get(&file.file_id).is_none_or(|(at, last)| {
+                let line_differs = table::delivery_state(last) != table::delivery_state(file);
+                last.state != file.state || line_differs && at.elapsed() >= LINE_EVERY
+            });
+            if is_news {
+                show(file, args.progress)?;
+                shown.insert(file.file_id, (Instant::now(), file.clone()));
+            }
+        }
+        match wait_ms_until(until) {
+            Some(left) if !files.iter().all(|file| file.state.is_over()) => wait_ms = left,
+            _ => return Ok(files),
+        }
+    }
+}
+
+/// Shows the state of a file on standard error.
+fn show(file: &Delivery, progress: Progress) -> Result<(), CliError> {
+    match progress {
+        Progress::Json => print_note(json(file, false)?.trim_end()),
+        Progress::Auto if file.state != DeliveryState::Received => {
+            print_note(&format!("{}: {}", file.name, table::delivery_state(file)));
+        }
+        Progress::Auto | Progress::None => {}
+    }
+    Ok(())
+}
+
+/// Fails unless all files are received.
+fn verdict(files: &[Delivery]) -> Result<(), CliError> {
+    if let Some(file) = files.iter().find(|file| file.state == DeliveryState::Failed) {
+        let what = format!("{} was not received", file.name);
+        return Err(CliError::new(Exit::Failed, what, file.why.clone(), "send it again"));
+    }
+    if let Some(file) = files.iter().find(|file| !file.state.is_over()) {
+        let why = format!("{} is still {}", file.name, table::delivery_state(file));
+        let remedy = format!("it can still be received; {KITH} transfers shows its state");
+        return Err(CliError::new(Exit::TimedOut, "timed out", why, &remedy));
+    }
+    if files.is_empty() {
+        let why = "they were changed or forgotten while the message was being sent".into();
+        return Err(CliError::new(Exit::Failed, "the files were not sent", why, "send them again"));
+    }
+    Ok(())
 }
 
 /// Whether every member can download a shared file.

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use super::client::Client;
 use super::error::CliError;
-use super::receive::{recent_senders, waiting_files};
+use super::receive::unreceived;
 use crate::api::folders::{FolderState, Folders, quantity};
-use crate::api::shapes::{Letters, NodeState, Peer, Peers, Shaped};
+use crate::api::shapes::{Deliveries, DeliveryState, Letters, NodeState, Peer, Peers, Shaped};
 use crate::text::escape;
 use crate::text::program::KITH;
 
@@ -18,13 +18,13 @@ pub fn rows(client: &Client) -> Vec<(&'static str, String)> {
     let peers = client.get::<Shaped<Peers>>("peers");
     let conversations =
         client.get::<Shaped<Letters>>("letters?limit=1").map(|all| all.body.conversations);
-    let unread = conversations.clone().map(|all| all.iter().map(|with| with.unread).sum());
-    let files = conversations.and_then(|all| waiting_files(client, &recent_senders(&all)));
+    let unread = conversations.map(|all| all.iter().map(|with| with.unread).sum());
+    let deliveries = client.get::<Shaped<Deliveries>>("deliveries");
     let rows = [
         ("devices", peers.map(|peers| devices(&peers.body.peers))),
         ("folders", client.get::<Shaped<Folders>>("folders").map(|all| folders(&all.body))),
         ("messages", unread.map(|unread| pending(unread, "unread", "inbox"))),
-        ("files", files.map(|files| pending(files.len() as u64, "waiting", "receive"))),
+        ("files", deliveries.map(|all| files(&all.body))),
     ];
     rows.into_iter().map(|(key, text)| (key, text.unwrap_or_else(unavailable))).collect()
 }
@@ -80,6 +80,20 @@ fn folders(all: &Folders) -> String {
         parts.push(format!("{} ({KITH} folder list)", quantity(all.offers.len() as u64, "offer")));
     }
     if parts.is_empty() { "none".into() } else { parts.join(", ") }
+}
+
+fn files(all: &Deliveries) -> String {
+    let incoming = unreceived(&all.incoming);
+    let failed = incoming.iter().filter(|file| file.state == DeliveryState::Failed).count();
+    let mut parts = vec![pending((incoming.len() - failed) as u64, "waiting", "receive")];
+    if failed > 0 {
+        parts.push(pending(failed as u64, "failed", "receive --list"));
+    }
+    let under_way = all.sent.iter().filter(|file| !file.state.is_over()).count();
+    if under_way > 0 {
+        parts.push(pending(under_way as u64, "sent and not yet received", "transfers"));
+    }
+    parts.join(", ")
 }
 
 fn pending(count: u64, state: &str, command: &str) -> String {

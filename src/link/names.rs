@@ -1,11 +1,9 @@
 //! Turns the names that browsers send into safe file names. PURE.
 
-use crate::pieces::names::check_name;
+use crate::pieces::names::{self, check_name};
 
 /// Maximum length of a name in bytes. It leaves room for a number within the 255 bytes that file systems allow.
 const NAME_BYTES_MAX: usize = 230;
-/// Maximum length of an extension in bytes, including its dot.
-const EXTENSION_BYTES_MAX: usize = 16;
 
 /// A name that is one path component, is not hidden, cannot be mistaken for a command-line option, has no control or
 /// invisible characters, and is valid on FAT and Windows file systems.
@@ -30,8 +28,7 @@ pub(super) fn safe(name: &str) -> String {
 
 /// `photo (2).jpg` for `photo.jpg` and 2. The number 1 leaves the name unchanged.
 pub(super) fn numbered(name: &str, number: u32) -> String {
-    let (stem, extension) = split_extension(name);
-    if number == 1 { name.into() } else { format!("{stem} ({number}){extension}") }
+    String::from_utf8_lossy(&names::numbered(name.as_bytes(), number)).into_owned()
 }
 
 fn is_allowed(c: char) -> bool {
@@ -39,9 +36,7 @@ fn is_allowed(c: char) -> bool {
 }
 
 fn split_extension(name: &str) -> (&str, &str) {
-    let dot = name.rfind('.').filter(|dot| *dot > 0 && name.len() - dot <= EXTENSION_BYTES_MAX);
-    let dot = dot.map(|dot| name[..dot].strip_suffix(".tar").map_or(dot, str::len));
-    name.split_at(dot.unwrap_or(name.len()))
+    name.split_at(names::extension_start(name.as_bytes()))
 }
 
 #[cfg(test)]

@@ -10,6 +10,7 @@ use super::check::ValueType;
 use super::files::profiles;
 use super::layer::RawSetting;
 use super::load::{Sources, load};
+use super::sections::Settings;
 use super::table::find;
 use crate::os::{self, places};
 
@@ -19,6 +20,8 @@ const STATE_FILES: [&str; 2] = ["identity.key", "kith.redb"];
 /// System directories. A configuration directory directly inside one of them belongs to a service or container, whose
 /// state is elsewhere.
 const SYSTEM: [&str; 2] = ["/", "/etc"];
+/// Services and containers keep their state below this directory. They have no home that a user would look in.
+const SERVICE_STATE: &str = "/var/lib";
 
 /// The state directory as an absolute path; `None` keeps state in memory only.
 ///
@@ -70,6 +73,32 @@ pub fn data_dir(environment: &[(String, OsString)]) -> Option<PathBuf> {
 /// `network/default.toml` and `network/<profile>.toml` like any configuration directory.
 pub fn config_home(environment: &[(String, OsString)]) -> Option<PathBuf> {
     places::config_dir(environment)
+}
+
+/// The download directory that the settings name: `pieces.dir`, or else `mail.files_dir`. It is absolute, because
+/// transfers outlive the daemon and its working directory.
+pub fn configured_download_dir(settings: &Settings) -> Option<PathBuf> {
+    // An empty path has no absolute form.
+    [&settings.pieces.dir, &settings.mail.files_dir].into_iter().find_map(|dir| absolute(dir).ok())
+}
+
+/// The download directory of a node whose settings name none: `Downloads` in the user's home.
+///
+/// A service or container uses `STATE-downloads` beside its state directory, if that was created for it. Otherwise
+/// the state directory is the only lasting place that it can write to.
+pub fn default_download_dir(state: &Path, environment: &[(String, OsString)]) -> PathBuf {
+    let state = absolute(state).unwrap_or_else(|_| state.to_path_buf());
+    let is_personal = |home: &PathBuf| {
+        let in_service_state = state.starts_with(SERVICE_STATE) && !state.starts_with(home);
+        home.parent().is_some() && home.is_dir() && !home.starts_with(&state) && !in_service_state
+    };
+    if let Some(home) = places::home(environment).filter(is_personal) {
+        return home.join("Downloads");
+    }
+    let mut name = state.file_name().unwrap_or_default().to_owned();
+    name.push("-downloads");
+    let beside = state.with_file_name(name);
+    if beside.is_dir() { beside } else { state.join("received") }
 }
 
 /// The canonical path of a directory, or its absolute path if the directory does not exist.
@@ -308,5 +337,25 @@ mod tests {
             fs::write(tmp.path().join(format!("network/{name}.toml")), text).unwrap();
         }
         assert_eq!(ports(tmp.path()).into_iter().collect::<Vec<_>>(), [8090, 8091, 8100]);
+    }
+
+    #[test]
+    fn downloads_go_to_the_users_home_and_a_service_keeps_a_lasting_place() {
+        let top = tempfile::tempdir().unwrap();
+        let (home, state) = (top.path().join("me"), top.path().join("state"));
+        fs::create_dir(&home).unwrap();
+        fs::create_dir(&state).unwrap();
+        let with_home = |state: &Path, home: &Path| {
+            default_download_dir(state, &[(places::HOME_VARIABLE.into(), home.into())])
+        };
+        assert_eq!(with_home(&state, &home), home.join("Downloads"));
+        assert_eq!(with_home(&home.join("profiles/alice"), &home), home.join("Downloads"));
+        for unusable in [&state, &top.path().join("missing"), Path::new("/")] {
+            assert_eq!(with_home(&state, unusable), state.join("received"), "{unusable:?}");
+        }
+        let container = Path::new(SERVICE_STATE).join("kith-test");
+        assert_eq!(with_home(&container, &home), container.join("received"));
+        fs::create_dir(top.path().join("state-downloads")).unwrap();
+        assert_eq!(default_download_dir(&state, &[]), top.path().join("state-downloads"));
     }
 }

@@ -39,7 +39,10 @@ pub use environment::process_environment;
 pub use explained::explained;
 pub use hooks::{DEFAULT_HOLD, EventKind, HOOKS_MAX, Hook, HookCommand};
 pub use load::{Loaded, SettingLine, Sources, load};
-pub use locations::{config_home, data_dir, in_settings, known_by, ports, state_dir};
+pub use locations::{
+    config_home, configured_download_dir, data_dir, default_download_dir, in_settings, known_by,
+    ports, state_dir,
+};
 pub use overrides::{OverriddenSetting, overridden};
 pub use problem::{ProblemParts, Problems, SettingProblem};
 pub use reload::{SettingChange, SettingsDiff, diff, in_force};

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 
 use crate::os::space::Space;
 use crate::os::sync::sync_dir_of;
-use crate::os::{File, Meta, Open, canonical, name, path_from, rename};
-use crate::pieces::names::{BadName, NAME_BYTES_MAX, portable, real};
+use crate::os::{File, Meta, Open, canonical, name, path_bytes, path_from, rename};
+use crate::pieces::names::{BadName, numbered, portable, real};
 
 /// Maximum number of uploads at once.
 pub const UPLOADS_MAX: usize = 64;
@@ -262,21 +262,8 @@ fn disk(path: &Path, source: io::Error) -> UploadError {
 
 /// Reserves a free name in this directory with an empty file: `film.mkv`, `film (2).mkv` and so on.
 fn free_name(dir: &Path, name: &Path) -> io::Result<PathBuf> {
-    let text = name.to_string_lossy();
-    let (stem, ending) = match text.rfind('.').filter(|dot| *dot > 0) {
-        Some(dot) => text.split_at(dot),
-        None => (&*text, ""),
-    };
     for number in 1..=NAMES_MAX {
-        let path = match number {
-            1 => dir.join(name),
-            _ => {
-                let behind = format!(" ({number}){ending}");
-                let room = NAME_BYTES_MAX.saturating_sub(behind.len());
-                let cut = (0..=room.min(stem.len())).rev().find(|at| stem.is_char_boundary(*at));
-                dir.join(format!("{}{behind}", &stem[..cut.unwrap_or(0)]))
-            }
-        };
+        let path = dir.join(&*path_from(&numbered(path_bytes(name), number)));
         match OpenOptions::new().write(true).create_new(true).open(&path) {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
             taken => return taken.map(|_| path),

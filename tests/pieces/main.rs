@@ -4,6 +4,7 @@ mod changing;
 #[path = "../common/mod.rs"]
 mod common;
 mod crashing;
+mod deliveries;
 mod fetching;
 mod files;
 mod full;

@@ -11,6 +11,7 @@ use tokio::sync::watch;
 use super::super::messages::{Forget, GetFile, PeersWanted, PiecesView, StopTransfer, Wanted};
 use super::Courier;
 use crate::mail::rows::InLetter;
+use crate::pieces::deliveries::SentBy;
 use crate::pieces::event::TransferId;
 use crate::pieces::ticket::Ticket;
 use crate::settings::Settings;
@@ -135,7 +136,8 @@ async fn accept(ports: ParcelPorts, rules: Rules, letter: InLetter, tickets: Vec
         Err(_) => return,
     }
     log::info!("downloading files from {name} to {}", dir.display());
-    let gets = tickets.into_iter().map(|ticket| get(ports.clone(), ticket, dir.clone()));
+    let sent_by = SentBy { peer: letter.from, message: letter.id.0 };
+    let gets = tickets.into_iter().map(|ticket| get(ports.clone(), ticket, sent_by, dir.clone()));
     futures_util::future::join_all(gets).await;
 }
 
@@ -144,9 +146,9 @@ fn is_pinned(row: &crate::actors::messages::PeerRow, letter: &InLetter) -> bool 
 }
 
 /// Downloads one file, and gives up if the file is larger than its ticket says.
-async fn get(mut ports: ParcelPorts, ticket: Ticket, out: PathBuf) {
+async fn get(mut ports: ParcelPorts, ticket: Ticket, sent_by: SentBy, out: PathBuf) {
     let (file, bytes) = (ticket.file, ticket.bytes);
-    let message = GetFile { ticket, out: Some(out), force: false };
+    let message = GetFile { ticket, out: Some(out), force: false, sent_by: Some(sent_by) };
     let transfer = match ports.get_file.send(message).await {
         Ok(Ok(transfer)) => transfer,
         Ok(Err(refused)) => {

@@ -9,6 +9,7 @@ use actix::{AsyncContext, Context};
 use super::super::worker::Workers;
 use super::{Exchange, Get};
 use crate::pieces::FileId;
+use crate::pieces::deliveries::{DownloadOrigin, Obstacle};
 use crate::pieces::event::{DownloadError, Event, Hindrance, KnownFile, TransferId};
 use crate::pieces::ticket::Hints;
 use crate::store::pieces::{
@@ -86,10 +87,12 @@ impl Exchange {
             }
             let transfer = self.name_transfer();
             log::info!("resuming the download of {}", crate::text::escape(&name));
-            let target = Target { path, directory: false, force };
+            let target = Target { path, directory: false, force, rename: false };
             let get = Get::new(file, target, unix_ms());
             self.gets.insert(transfer, Get { resuming: true, ..get });
             let sender = self.place.store.audience_of(&file).and_then(|audience| audience.sender());
+            let origin = DownloadOrigin::Resumed;
+            self.deliveries.download_begun(unix_ms(), transfer, (file, sender), origin);
             self.handle_event(Event::Resume { transfer, file, sender }, ctx);
             self.resume(transfer, ctx);
         }
@@ -124,7 +127,15 @@ impl Exchange {
             }
             exchange.hashed_so_far(transfer, ctx);
             let result = answer.map_err(|error| error.to_string());
-            exchange.handle_event(Event::Shared { transfer, result }, ctx);
+            exchange.handle_event(Event::Shared { transfer, result: result.clone() }, ctx);
+            if let Ok(shared) = result {
+                for file in shared.replaced {
+                    exchange.report_obstacle(file, Obstacle::Changed, ctx);
+                }
+                for known in std::iter::once(&shared.known).chain(shared.same.as_deref()) {
+                    exchange.report_listed(known.file, ctx);
+                }
+            }
             exchange.show_end(ctx);
         });
         self.tick(ctx);
@@ -374,19 +385,29 @@ impl Exchange {
     pub(super) fn rehash(&mut self, file: FileId, ctx: &mut Context<Self>) {
         let call = move |store: &PieceStore| store.rehash(&file, &|_, _| true);
         self.ports.files.long.run(ctx, call, move |exchange, answer, ctx| {
-            let event = match answer {
-                Rehashed::Same(mut known) => {
-                    exchange.update_audience(&mut known);
-                    log::info!("file {} is unchanged, and is being served", file.short());
-                    Event::Serve(known)
-                }
-                Rehashed::Stopped => return,
-                Rehashed::Forgotten => Event::Withdraw { file },
-                Rehashed::Different(why) | Rehashed::Gone(why) => Event::Away { file, why },
-            };
-            exchange.handle_event(event, ctx);
+            exchange.rehashed(file, answer, ctx);
             exchange.show_files(ctx);
         });
+    }
+
+    /// Serves a file that was checked, or stops serving it.
+    pub(super) fn rehashed(&mut self, file: FileId, answer: Rehashed, ctx: &mut Context<Self>) {
+        let (event, obstacle) = match answer {
+            Rehashed::Same(mut known) => {
+                self.update_audience(&mut known);
+                log::info!("file {} is unchanged, and is being served", file.short());
+                (Event::Serve(known), None)
+            }
+            Rehashed::Stopped => return,
+            Rehashed::Forgotten => (Event::Withdraw { file }, None),
+            Rehashed::Different(why) => (Event::Away { file, why }, Some(Obstacle::Changed)),
+            Rehashed::Gone(why) => (Event::Away { file, why }, Some(Obstacle::Missing)),
+        };
+        self.handle_event(event, ctx);
+        match obstacle {
+            Some(obstacle) => self.report_obstacle(file, obstacle, ctx),
+            None => self.report_listed(file, ctx),
+        }
     }
 
     /// Closes idle files periodically, for as long as any file is open.

@@ -12,6 +12,7 @@ use super::super::messages::{
 };
 use super::{Exchange, Get, Share};
 use crate::pieces::Audience;
+use crate::pieces::deliveries::DownloadOrigin;
 use crate::pieces::event::{Event, TransferId};
 use crate::pieces::ticket::Ticket;
 use crate::store::pieces::{PieceStore, Target};
@@ -57,11 +58,11 @@ impl Handler<GetFile> for Exchange {
     type Result = Result<TransferId, Refused>;
 
     fn handle(&mut self, message: GetFile, ctx: &mut Context<Self>) -> Self::Result {
-        let GetFile { mut ticket, out, force } = message;
+        let GetFile { mut ticket, out, force, sent_by } = message;
         let before = self.place.store.audience_of(&ticket.file);
         ticket.hints.sender = Audience::after_get(before.as_ref(), ticket.hints.sender).sender();
-        let directory = out.is_none();
-        let Some(path) = out.or_else(|| self.place.dir.clone()) else {
+        let directory = out.is_none() || sent_by.is_some();
+        let Some(path) = out.or_else(|| self.download_dir()) else {
             return Err(refused(
                 "a destination is required, because this daemon has no state directory",
             ));
@@ -69,7 +70,28 @@ impl Handler<GetFile> for Exchange {
         if !path.is_absolute() {
             return Err(refused("the destination path is not absolute"));
         }
-        let target = Target { path, directory, force };
+        // A file that was shared from here and is sent back has no sender, but is private all the same.
+        let private = before.is_some_and(|audience| !audience.is_public());
+        let owner = ticket.hints.sender.or(private.then_some(self.place.me));
+        let file = ticket.file;
+        let target = Target { path, directory, force, rename: directory && !force };
+        let transfer = self.get(ticket, target, ctx)?;
+        let origin = sent_by.map_or(DownloadOrigin::Ticket, DownloadOrigin::Message);
+        self.with_deliveries(ctx, |all, _| {
+            all.download_begun(unix_ms(), transfer, (file, owner), origin);
+        });
+        Ok(transfer)
+    }
+}
+
+impl Exchange {
+    /// Begins a download or a copy, unless the same one is running.
+    fn get(
+        &mut self,
+        ticket: Ticket,
+        target: Target,
+        ctx: &mut Context<Self>,
+    ) -> Result<TransferId, Refused> {
         let Some(transfer) = self.core.download_of(&ticket.file) else {
             return match self.place.store.is_whole(&ticket.file) {
                 true => self.get_copy(ticket, target, ctx),
@@ -85,9 +107,7 @@ impl Handler<GetFile> for Exchange {
             _ => Ok(transfer),
         }
     }
-}
 
-impl Exchange {
     /// Gets a file that is complete on this machine, or is being downloaded to another path.
     fn get_copy(
         &mut self,
@@ -171,6 +191,7 @@ impl Handler<Forget> for Exchange {
         self.ports.files.sync.run(ctx, call, move |exchange, answer, ctx| {
             // The caller may have stopped waiting.
             let _ = tell.send(answer.map_err(|error| refused(error.to_string())));
+            exchange.check_sent(file, ctx);
             exchange.show_files(ctx);
         });
         Box::pin(async {

@@ -102,6 +102,7 @@ impl Exchange {
             gets.into_iter().map(|row| self.shown_get(row)).collect();
         transfers.extend(local.into_iter().map(|row| self.shown_local(row)));
         transfers.sort_by_key(|transfer| transfer.row.transfer);
+        self.report_transfers(&transfers, ctx);
         let few = self.files.shown.len() <= FEW;
         let since = self.files.at.map_or(FILES_OLD, |at| now.since(at));
         self.files.moved |= self.core.file_rows_changed();

@@ -6,9 +6,11 @@ use std::sync::Arc;
 use actix::Message;
 
 use super::Refused;
+use crate::mail::LetterId;
 use crate::mesh::{ConnId, NodeId};
 use crate::net::buffers::Buffer;
 use crate::pieces::FileId;
+use crate::pieces::deliveries::{DeliveryRow, SentBy};
 use crate::pieces::event::TransferId;
 use crate::pieces::rows::{FileRow, ReceiverRow, TransferRow};
 use crate::pieces::ticket::Ticket;
@@ -99,10 +101,51 @@ pub struct GetFile {
     /// The ticket. A file id alone becomes a ticket that names no holders.
     pub ticket: Ticket,
     /// The target, an absolute path. If it is an existing directory, the file goes there under the file's own name. Any
-    /// other path becomes the path of the file. None: the directory in the setting `pieces.dir`.
+    /// other path becomes the path of the file. None: the download directory.
     pub out: Option<PathBuf>,
     /// Whether to overwrite existing files.
     pub force: bool,
+    /// The message in which the file was sent. Then `out` is a directory, and the file is renamed if its name is taken.
+    pub sent_by: Option<SentBy>,
+}
+
+/// To the Exchange: a message with tickets was sent. The answer comes once its deliveries are saved.
+#[derive(Message)]
+#[rtype(result = "Result<(), Refused>")]
+pub struct FilesSent {
+    /// The recipient.
+    pub to: NodeId,
+    /// The message.
+    pub message: LetterId,
+    /// The files of its tickets.
+    pub files: Vec<FileId>,
+}
+
+/// To the Exchange: the user has deleted received messages, so their files are not wanted.
+#[derive(Message)]
+#[rtype(result = "()")]
+pub struct DeclineFiles {
+    /// Their sender.
+    pub from: NodeId,
+    /// The message; None: all messages from the sender.
+    pub message: Option<LetterId>,
+}
+
+/// To the Exchange: check the sent files that are not received yet, and list the deliveries.
+#[derive(Message)]
+#[rtype(result = "DeliveriesReport")]
+pub struct DeliveriesWanted {
+    /// If given, only deliveries to and from this node.
+    pub with: Option<NodeId>,
+}
+
+/// The answer to [`DeliveriesWanted`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DeliveriesReport {
+    /// The deliveries. An outgoing one that is transferring comes with the bytes that were sent.
+    pub rows: Vec<(DeliveryRow, u64)>,
+    /// The download directory.
+    pub download_dir: Option<PathBuf>,
 }
 
 /// To the Exchange: stop a running transfer. Its data stays, and another `get` continues it.

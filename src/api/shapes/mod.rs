@@ -1,6 +1,7 @@
 //! The JSON shapes of the control API, in both directions: the daemon writes them, the command line reads
 //! them. Fields may be added, never renamed.
 
+mod deliveries;
 mod events;
 mod letters;
 mod peers;
@@ -16,6 +17,7 @@ use crate::actors::messages;
 use crate::mesh::view::{self, LinkView, NodeView, View};
 use crate::mesh::{NodeId, ParseIdError};
 
+pub use deliveries::{AskReceive, Deliveries, Delivery, DeliveryState};
 pub use events::{Ends, FolderEvent, Gone, Level, LogLine, Whole};
 pub use letters::{
     CameEvent, Conversation, Correspondence, DeletedEvent, Exchanged, HexLetter, Inbox, Kept,

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::HexId;
+use super::{Delivery, HexId};
 use crate::actors::messages;
 use crate::mesh::ParseIdError;
 use crate::pieces::FileId;
@@ -34,6 +34,9 @@ impl From<HexFile> for String {
 pub struct Transfers {
     /// The transfers.
     pub transfers: Vec<Transfer>,
+    /// The sent files that are waiting or transferring, and the last 64 others, oldest first.
+    #[serde(default)]
+    pub sent: Vec<Delivery>,
 }
 
 /// A share or a download: the response to `GET transfers/{transfer}`, and a row of [`Transfers`].

@@ -207,6 +207,14 @@ fn bodies() -> BTreeMap<&'static str, Value> {
         ("/api/v1/shout", json!({"text": "hello"})),
         ("/api/v1/share", json!({"path": "/tmp/x"})),
         ("/api/v1/get", json!({"ticket": samples::file(10).to_string()})),
+        (
+            "/api/v1/deliveries/receive",
+            json!({
+                "from": id(2).to_string(),
+                "message": samples::letter_id(1).to_string(),
+                "ticket": samples::file(10).to_string(),
+            }),
+        ),
         ("/api/v1/tickets/parse", json!({"texts": [samples::folder_ticket().to_string()]})),
         ("/api/v1/forget", json!({"file": "disc.iso"})),
         ("/api/v1/folders", json!({"path": "/srv/notes"})),

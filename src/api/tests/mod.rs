@@ -203,6 +203,20 @@ answers!(
 answers!(StopTransfer, |fake, m| format!("stop {}", m.transfer), fake.result(()));
 answers!(ClearTransfers, |_fake, _m| "clear transfers".into(), ());
 answers!(Forget, |fake, m| format!("forget {}", m.file.short()), fake.result(()));
+answers!(FilesSent, |fake, m| format!("files sent {}", m.files.len()), fake.result(()));
+
+impl Handler<DeclineFiles> for Fake {
+    type Result = ();
+    fn handle(&mut self, _: DeclineFiles, _: &mut Self::Context) {}
+}
+
+impl Handler<DeliveriesWanted> for Fake {
+    type Result = MessageResult<DeliveriesWanted>;
+    fn handle(&mut self, _: DeliveriesWanted, _: &mut Self::Context) -> Self::Result {
+        MessageResult(DeliveriesReport::default())
+    }
+}
+
 answers!(PinsWanted, |fake, m| format!("pins {}", m.0), fake.mail.pins());
 answers!(Push, |fake, m| courier::asked(&m), {
     let refused = fake.result(());
@@ -347,6 +361,9 @@ pub fn services(fake: &Fake) -> Services {
         stop_transfer: addr.clone().recipient(),
         clear_transfers: addr.clone().recipient(),
         forget: addr.clone().recipient(),
+        files_sent: addr.clone().recipient(),
+        decline_files: addr.clone().recipient(),
+        deliveries: addr.clone().recipient(),
         push: addr.clone().recipient(),
         letters: addr.clone().recipient(),
         letter: addr.clone().recipient(),

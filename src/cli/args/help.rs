@@ -66,9 +66,10 @@ WHO is a node name, an id (at least 8 digits), an IP address, or IP:port. If sev
 pub const SEND: &str = "\
 The files stay in place, and the recipient gets a message with their tickets. The recipient downloads them with the
 receive command or in the web UI. They are downloaded automatically if it has set mail.files_dir and pinned this node.
+kith transfers shows whether each file is waiting, transferring, received or failed.
 
 Examples:
-  kith send film.mkv --to erin
+  kith send film.mkv --to erin --wait
   kith send photos/ notes.txt --to 3f2a91bc --msg 'from Sunday'";
 
 pub const PULL: &str = "\

@@ -66,6 +66,13 @@ pub struct SendArgs {
     /// A message to send with the files
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     pub msg: Option<String>,
+    /// Wait until the recipient has the files; exit with status 1 if one fails
+    #[arg(short, long)]
+    pub wait: bool,
+    /// Stop waiting after this time, with exit status 4; the recipient can still receive the files
+    #[arg(long, value_name = "SECONDS", requires = "wait",
+        value_parser = clap::value_parser!(u32).range(1..))]
+    pub timeout: Option<u32>,
     /// How to show progress on standard error
     #[arg(long, value_name = "HOW", value_enum, default_value_t)]
     pub progress: Progress,

@@ -8,7 +8,7 @@ use super::{LinkArgs, Progress};
 
 pub(super) const RECEIVE: &str = "\
 Downloads the files that members sent with send in the last 30 days, and that this node does not have yet. In your home directory,
-they go to Downloads, so that a sender cannot plant a dotfile.
+they go to the download directory, so that a sender cannot plant a dotfile. A file whose name is taken gets a number.
 
 Examples:
   kith receive
@@ -43,7 +43,7 @@ pub struct MsgArgs {
 /// Arguments of `receive`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub struct ReceiveArgs {
-    /// Directory for the files [default: the current directory; without --link, Downloads if that is your home]
+    /// Directory for the files [default: the current directory; without --link, the download directory if that is your home]
     #[arg(short, long, value_name = "DIR")]
     pub out: Option<PathBuf>,
     /// Only files from this node
@@ -52,7 +52,7 @@ pub struct ReceiveArgs {
     /// List the waiting files without downloading them
     #[arg(long, conflicts_with_all = ["link", "out"])]
     pub list: bool,
-    /// Overwrite existing files
+    /// Overwrite existing files, instead of choosing new names
     #[arg(short, long, conflicts_with_all = ["link", "list"])]
     pub force: bool,
     /// How to show progress on standard error

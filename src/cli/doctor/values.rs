@@ -39,7 +39,7 @@ impl CheckedValues {
             transfers_max: number("pieces.transfers_max", 8),
             buffer_bytes: number("pieces.buffer_bytes_max", 24 << 20),
             key: path("network.key"),
-            downloads: path("pieces.dir"),
+            downloads: path("pieces.dir").or_else(|| path("mail.files_dir")),
         }
     }
 }

@@ -69,7 +69,7 @@ pub fn uninstall(flags: &Flags, args: StopArgs) -> Result<(), CliError> {
         (Some(node.file.clone()), "configuration"),
         (
             daemon::state_dir(&node.flags),
-            "key, messages, folder index and files received in the web UI",
+            "key, messages, folder index and web UI downloads of version 0.3 and older",
         ),
         (Some(runner.program().to_owned()), "the program"),
     ];

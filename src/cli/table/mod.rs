@@ -3,6 +3,7 @@
 //! PURE: answers and the time in, text out. All text of peers goes through [`escape`].
 
 mod conversations;
+mod deliveries;
 mod files;
 mod folder_sharing;
 mod folders;
@@ -14,6 +15,7 @@ mod members;
 mod route;
 
 pub use conversations::{conversation, deleted};
+pub use deliveries::{delivery_state, other_end, sent_files};
 pub use files::{
     counted, eta, getting_names, moving_rate, percent, pieces, progress, rate, standing, transfers,
 };

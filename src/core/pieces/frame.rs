@@ -11,6 +11,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::FileId;
+use super::deliveries::{FileOffer, FileReceipt, STATEMENTS_MAX};
 use super::holding::SignedHolding;
 use crate::wire::bounded::{Blob, List};
 
@@ -76,6 +77,10 @@ pub enum PieceFrame {
         /// Some of the known holders; empty if none is known.
         holdings: List<SignedHolding, 64>,
     },
+    /// Whether the files that were sent to the receiver can be downloaded. Needs the capability `deliveries`.
+    Offers(List<FileOffer, STATEMENTS_MAX>),
+    /// What has become of the files that the receiver has sent. Needs the capability `deliveries`.
+    Receipts(List<FileReceipt, STATEMENTS_MAX>),
 }
 
 impl PieceFrame {

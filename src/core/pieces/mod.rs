@@ -6,12 +6,14 @@
 //!
 //! Read in this order: [`FileId`] and [`manifest`] (what a file is made of), [`attributes`] (dates, permissions and
 //! links of a file), [`ticket`] (the text that tells another person where to get a file), [`frame`] (what nodes send
-//! each other), [`event`] (events and effects of the core), [`exchange`] (the core).
+//! each other), [`event`] (events and effects of the core), [`exchange`] (the core), [`deliveries`] (what has become
+//! of sent files).
 
 pub mod attributes;
 mod audience;
 mod bitmap;
 pub mod deadline;
+pub mod deliveries;
 pub mod event;
 pub mod exchange;
 pub mod frame;

@@ -31,6 +31,8 @@ pub const PATH_BYTES_MAX: usize = 1_024;
 pub const DEPTH_MAX: usize = 32;
 /// The end of the name of an unfinished download.
 pub const UNFINISHED: &str = ".part";
+/// Maximum length of an extension in bytes, including its dot.
+const EXTENSION_BYTES_MAX: usize = 16;
 
 /// Why a name or path is refused. The text continues "the name … cannot be used:".
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -271,6 +273,28 @@ fn is_device(part: &str) -> bool {
     one && ["COM", "LPT"].iter().any(|device| port.eq_ignore_ascii_case(device))
 }
 
+/// Where the extension of a name begins; `.tar.gz` is one extension. The length of the name if it has none.
+pub fn extension_start(name: &[u8]) -> usize {
+    let dot = name.iter().rposition(|byte| *byte == b'.');
+    let dot = dot.filter(|dot| *dot > 0 && name.len() - dot <= EXTENSION_BYTES_MAX);
+    dot.map_or(name.len(), |dot| name[..dot].strip_suffix(b".tar").map_or(dot, <[u8]>::len))
+}
+
+/// `photo (2).jpg` for `photo.jpg` and 2. The number 1 leaves the name unchanged. A long name is cut to make room.
+pub fn numbered(name: &[u8], number: u32) -> Vec<u8> {
+    if number == 1 {
+        return name.to_vec();
+    }
+    let (stem, extension) = name.split_at(extension_start(name));
+    let tag = format!(" ({number})");
+    let mut end = stem.len().min(NAME_BYTES_MAX - tag.len() - extension.len());
+    // Cutting inside of a character would make invalid UTF-8, which some disks refuse.
+    while end > 0 && stem.get(end).is_some_and(|byte| byte & 0xc0 == 0x80) {
+        end -= 1;
+    }
+    [&stem[..end], tag.as_bytes(), extension].concat()
+}
+
 #[cfg(test)]
 mod tests {
     use std::path::{Component, Path};
@@ -499,5 +523,21 @@ mod tests {
                 prop_assert!(!name.iter().any(|b| matches!(b, 0..=8 | 10..=31 | b'/' | 127)));
             }
         }
+    }
+
+    #[test]
+    fn a_number_goes_before_the_extension_and_the_name_stays_valid() {
+        for (name, second) in [
+            ("cv.txt", "cv (2).txt"),
+            ("site.tar.gz", "site (2).tar.gz"),
+            (".profile", ".profile (2)"),
+            ("photos", "photos (2)"),
+        ] {
+            assert_eq!(numbered(name.as_bytes(), 1), name.as_bytes());
+            assert_eq!(numbered(name.as_bytes(), 2), second.as_bytes());
+        }
+        let long = numbered(format!("{}.txt", "ä".repeat(125)).as_bytes(), 10_000);
+        assert!(long.len() <= NAME_BYTES_MAX);
+        assert!(String::from_utf8(long).unwrap().ends_with("ä (10000).txt"));
     }
 }

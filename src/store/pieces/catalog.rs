@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::place::{FileIdentity, Place, Stamp};
 use crate::os::{path_bytes, path_from};
 use crate::pieces::attributes::{Attributes, AttributesId};
+use crate::pieces::deliveries::{DeliveryKey, DeliveryRecord};
 use crate::pieces::names::{NAME_BYTES_MAX, UNFINISHED};
 use crate::pieces::{Audience, Bitmap, FileId};
 use crate::store::database::{
@@ -24,8 +25,9 @@ use crate::store::database::{
 pub const PIECES_FILE: &str = "pieces.redb";
 const FILES: Table = TableDefinition::new("pieces.files.1");
 /// Key: a file id. Value: the raw manifest. The table also has the encoded [`Attributes`] of files. Their key is the
-/// file id followed by [`ATTRIBUTES`]. Likewise, it has the [`Audience`] of each private file under [`AUDIENCE`]. Older
-/// versions never look up such keys, whereas a new table would make them set the database aside.
+/// file id followed by [`ATTRIBUTES`]. Likewise, it has the [`Audience`] of each private file under [`AUDIENCE`], and
+/// the records of deliveries under [`DELIVERY`]. Older versions never look up such keys, whereas a new table would
+/// make them set the database aside.
 const MANIFESTS: Table = TableDefinition::new("pieces.manifests.1");
 /// Raw bytes of a [`Bitmap`]; only for unfinished downloads.
 const BITMAPS: Table = TableDefinition::new("pieces.bitmaps.1");
@@ -46,6 +48,8 @@ const CATALOG: DatabaseSpec<BTreeMap<FileId, Row>> = DatabaseSpec {
 const ATTRIBUTES: u8 = 1;
 /// The last byte of each key in [`MANIFESTS`] that has an audience as its value.
 const AUDIENCE: u8 = 2;
+/// The beginning of each key in [`MANIFESTS`] that has a [`DeliveryRecord`] as its value. A [`DeliveryKey`] follows.
+const DELIVERY: &[u8] = b"deliveries.1/";
 
 /// The origin of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -323,6 +327,39 @@ impl Catalog {
         let right = FileId::of_manifest(&bytes) == *file;
         let manifest = crate::pieces::manifest::Manifest::parse(&bytes).ok().filter(|_| right);
         Ok(manifest.map(|manifest| Loaded { bytes, manifest, stamps, attributes }))
+    }
+
+    /// Saves records of deliveries, and removes those that are None.
+    pub fn put_deliveries(
+        &self,
+        changes: &[(DeliveryKey, Option<DeliveryRecord>)],
+    ) -> Result<(), DbError> {
+        let change = |(key, record): &(DeliveryKey, Option<DeliveryRecord>)| RowChange {
+            table: MANIFESTS,
+            key: [DELIVERY, &encode(key)].concat(),
+            value: record.as_ref().map(encode),
+        };
+        self.write(&changes.iter().map(change).collect::<Vec<_>>())
+    }
+
+    /// The records of all deliveries. A damaged record is skipped.
+    pub fn deliveries(&self) -> Result<BTreeMap<DeliveryKey, DeliveryRecord>, DbError> {
+        self.guarded(false, |database| {
+            let mut records = BTreeMap::new();
+            let table = match database.begin_read()?.open_table(MANIFESTS) {
+                Err(TableError::TableDoesNotExist(_)) => return Ok(records),
+                opened => opened?,
+            };
+            for row in table.range(DELIVERY..)? {
+                let (key, value) = row?;
+                let Some(key) = key.value().strip_prefix(DELIVERY) else { break };
+                match decode(key).zip(decode(value.value())) {
+                    Some((key, record)) => _ = records.insert(key, record),
+                    None => log::warn!("the state of a sent file is damaged, and is ignored"),
+                }
+            }
+            Ok(records)
+        })
     }
 
     fn get(&self, table: Table, file: &FileId) -> Result<Option<Vec<u8>>, DbError> {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use super::catalog::{Kind, Loaded, Row};
 use super::download::Download;
 use super::finish::FinishError;
+use super::free_name::identical;
 use super::hash::Progress;
 use super::layout::Layout;
 use super::place::Place;
@@ -41,8 +42,14 @@ impl PieceStore {
             found = self.loaded(file)?;
         }
         let Some(loaded) = found else { return Ok(None) };
-        let root = target.resolve(&loaded.manifest.name)?;
+        let mut root = target.resolve(&loaded.manifest.name)?;
         let what = known(*file, &item.row);
+        if target.rename && !is_same(&root, &item.row.root()) {
+            match identical(&root, &loaded, progress)? {
+                Some(present) => return Ok(Some((present, what))),
+                None => root = self.free_name(file, &root, &loaded)?,
+            }
+        }
         if !is_same(&root, &item.row.root()) {
             let row = Row::new(&loaded, &root, Kind::Unfinished, target.force, unix_ms());
             self.copy(file, &item.row.place(), loaded, row, progress)?;

@@ -13,9 +13,11 @@ mod cache;
 mod catalog;
 mod changing_directory;
 mod copy_local;
+mod deliveries;
 mod download;
 mod finish;
 mod forget;
+mod free_name;
 mod hash;
 mod items;
 mod layout;
@@ -28,6 +30,7 @@ mod target_conflicts;
 mod walk;
 mod zeros;
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, Weak};
@@ -50,6 +53,7 @@ use self::items::Items;
 use self::place::Stamp;
 use super::database::DbError;
 use crate::pieces::attributes::AttributesId;
+use crate::pieces::deliveries::{DeliveryKey, DeliveryRecord};
 use crate::pieces::event::KnownFile;
 use crate::pieces::{Audience, Bitmap, FileId};
 
@@ -138,6 +142,8 @@ struct Inner {
     manifests: Mutex<Manifests>,
     files: Mutex<Files>,
     limits: Mutex<Limits>,
+    /// The records of deliveries, as they are on the disk.
+    deliveries: Mutex<BTreeMap<DeliveryKey, DeliveryRecord>>,
     /// Only one thread at a time may add files. The lock is held from the check of the list until the new file is in
     /// the list.
     adding: Mutex<()>,
@@ -184,6 +190,22 @@ impl Item {
         locked(&self.running).upgrade()
     }
 
+    fn info(&self, file: FileId) -> FileInfo {
+        FileInfo {
+            file,
+            name: self.row.name.clone(),
+            bytes: self.row.bytes,
+            pieces: self.row.pieces,
+            directory: self.row.directory,
+            kind: self.row.kind,
+            path: self.row.root(),
+            added_ms: self.row.added_ms,
+            attributes: self.row.attributes,
+            audience: self.row.audience.clone(),
+            problem: locked(&self.problem).clone(),
+        }
+    }
+
     fn whole(&self) -> bool {
         self.row.kind != Kind::Unfinished
     }
@@ -213,6 +235,7 @@ impl PieceStore {
             (file, item)
         };
         let inner = Inner {
+            deliveries: Mutex::new(catalog.deliveries()?),
             catalog,
             items: RwLock::new(rows.into_iter().map(item).collect()),
             manifests: Mutex::default(),
@@ -292,21 +315,12 @@ impl PieceStore {
 
     /// All files in the list, by id.
     pub fn rows(&self) -> Vec<FileInfo> {
-        let items = self.items();
-        let info = |(file, item): (&FileId, &Arc<Item>)| FileInfo {
-            file: *file,
-            name: item.row.name.clone(),
-            bytes: item.row.bytes,
-            pieces: item.row.pieces,
-            directory: item.row.directory,
-            kind: item.row.kind,
-            path: item.row.root(),
-            added_ms: item.row.added_ms,
-            attributes: item.row.attributes,
-            audience: item.row.audience.clone(),
-            problem: locked(&item.problem).clone(),
-        };
-        items.iter().map(info).collect()
+        self.items().iter().map(|(file, item)| item.info(*file)).collect()
+    }
+
+    /// One file of the list.
+    pub fn info(&self, file: &FileId) -> Option<FileInfo> {
+        self.item(file).map(|item| item.info(*file))
     }
 
     /// The id of the attributes of a file. None if there are none.

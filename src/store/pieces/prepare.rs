@@ -9,6 +9,7 @@ use std::sync::atomic::Ordering;
 use super::catalog::{Kind, Loaded, Row};
 use super::download::Download;
 use super::forget::remove;
+use super::free_name::identical;
 use super::layout::{Existing, Layout};
 use super::place::{FileIdentity, Place, parent};
 use super::zeros::bytes_without_zeros;
@@ -34,6 +35,8 @@ pub struct Target {
     pub directory: bool,
     /// Whether an existing file may be overwritten.
     pub force: bool,
+    /// Whether the file gets a numbered name if something else has its name.
+    pub rename: bool,
 }
 
 /// The manifest of a file and its attributes, which a peer sends before the pieces.
@@ -307,7 +310,15 @@ impl PieceStore {
         }
         let loaded = Arc::new(Loaded { bytes, manifest, stamps: Vec::new(), attributes });
         let root = target.resolve(&loaded.manifest.name)?;
+        let present = match target.rename {
+            true => identical(&root, &loaded, &self.until_halted(&|_, _| true))?,
+            false => None,
+        };
         let _adding = locked(&self.0.adding);
+        let root = match present {
+            None if target.rename => self.free_name(file, &root, &loaded)?,
+            present => present.unwrap_or(root),
+        };
         let old = self.item(file);
         let audience = Audience::after_get(old.as_ref().map(|old| &old.row.audience), sender);
         let mut before = None;

@@ -64,15 +64,13 @@ fn messages_and_files_show_in_the_status_until_they_are_collected() {
     nas.wait_for(&["status"], "1 online (laptop)");
 
     nas.write("Downloads/.bash_profile", "mine");
-    assert_eq!(nas.run(&["receive"]).code, Some(1));
-    assert_eq!(fs::read_to_string(nas.path("Downloads/.bash_profile")).unwrap(), "mine");
-    fs::remove_file(nas.path("Downloads/.bash_profile")).unwrap();
     nas.ok(&["receive"]);
+    assert_eq!(fs::read_to_string(nas.path("Downloads/.bash_profile")).unwrap(), "mine");
     assert!(!nas.path(".bash_profile").exists());
-    assert_eq!(fs::read_to_string(nas.path("Downloads/.bash_profile")).unwrap(), "planted");
+    assert_eq!(fs::read_to_string(nas.path("Downloads/.bash_profile (2)")).unwrap(), "planted");
 
     // A file that the user has moved away does not count as waiting again.
-    fs::rename(nas.path("Downloads/.bash_profile"), nas.path("moved")).unwrap();
+    fs::rename(nas.path("Downloads/.bash_profile (2)"), nas.path("moved")).unwrap();
     nas.ok(&["down"]);
     nas.ok(&["up"]);
     assert_eq!(nas.ok(&["receive"]), "no files are waiting\n");

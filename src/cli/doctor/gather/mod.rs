@@ -22,7 +22,7 @@ use crate::cli::args::Flags;
 use crate::cli::error::CliError;
 use crate::os::inspect;
 use crate::os::timeout::within;
-use crate::settings::{Loaded, explained, load, read_targets};
+use crate::settings::{Loaded, default_download_dir, explained, load, read_targets};
 use crate::store::unix_ms;
 
 /// Collects all facts. Also returns a client if the daemon answers.
@@ -65,7 +65,8 @@ pub fn gather(flags: &Flags) -> (Facts, Option<Client>) {
     };
     let (seeds, seeds_untried) = seeds::dial(targets, &listens, values.proxy.as_ref());
     let proxy = values.proxy.as_ref().map(seeds::dial_proxy);
-    let downloads = values.downloads.clone().or_else(|| Some(state.as_ref()?.dir.join("received")));
+    let usual = state.as_ref().map(|state| default_download_dir(&state.dir, &flags.sources().env));
+    let downloads = values.downloads.clone().or(usual);
     let machine = machine::look(pid, downloads);
     let facts = Facts {
         program: env!("CARGO_PKG_VERSION").into(),

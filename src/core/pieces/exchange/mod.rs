@@ -237,6 +237,8 @@ impl Exchange {
                 self.uploads.end(id, request, Reject::Cancelled, out);
                 self.uploads.assign_slots(now, &mut self.rng);
             }
+            // These are for `pieces::deliveries`.
+            PieceFrame::Offers(_) | PieceFrame::Receipts(_) => {}
             // The other frames cause more work, so each peer has a budget for them. A frame beyond the budget is
             // dropped. The peer will repeat it.
             _ if !peer.frames.take(now, cost) => {}

@@ -27,7 +27,7 @@ fn get(
     file: &KnownFile,
     to: PathBuf,
 ) -> Result<Arc<Download>, PrepareError> {
-    let target = Target { path: to, directory: false, force: false };
+    let target = Target { path: to, directory: false, force: false, rename: false };
     store.prepare(&file.file, manifest(&play.store, file), &target)
 }
 

@@ -2,11 +2,13 @@
 
 mod attributes;
 mod audiences;
+mod deliveries;
 mod downloads;
 mod existing_targets;
 mod full_disks;
 mod golden;
 mod parts;
+mod renaming;
 mod rules;
 mod shares;
 
@@ -69,7 +71,7 @@ impl Play {
     }
 
     pub fn target(&self, name: &str) -> Target {
-        Target { path: self.path(name), directory: false, force: false }
+        Target { path: self.path(name), directory: false, force: false, rename: false }
     }
 
     /// Another store with a download of the shared file to `name`.

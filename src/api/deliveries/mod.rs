@@ -1,0 +1,151 @@
+//! The routes for files that were sent in messages: their states, and receiving them.
+
+mod incoming;
+mod sent;
+
+use std::time::Duration;
+
+use actix_web::{HttpResponse, web};
+use serde::Deserialize;
+use tokio::time::timeout;
+use utoipa::IntoParams;
+
+pub(super) use self::sent::{note_sent, recently_sent, ticketed_files};
+use super::answers::{Answer, answer, ask};
+use super::context::ApiContext;
+use super::correspondents::{self, Names};
+use super::failure::{Failure, Refusal};
+use super::local_path::{absolute, portable};
+use super::pieces::{check_wait, download, parse_ticket};
+use super::requests::Begun;
+use super::route_group::routes;
+use super::shapes::{AskReceive, Deliveries, Delivery, HexLetter, Shaped};
+use crate::actors::messages::{DeclineFiles, Deleting, DeliveriesWanted, GetFile};
+use crate::mail::LetterId;
+use crate::mesh::NodeId;
+use crate::mesh::view::NodeState;
+use crate::pieces::deliveries::SentBy;
+
+routes![deliveries, receive_file];
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct DeliveriesQuery {
+    /// The id, id prefix, label, IP or `IP:port` of a node. Only files to and from that node are listed.
+    #[param(max_length = 256)]
+    with: Option<String>,
+    /// The full id of a message that this node has sent. Only its files are listed.
+    #[param(value_type = Option<String>, pattern = "^[0-9a-f]{32}$")]
+    message: Option<HexLetter>,
+    /// How long to wait for a change while a sent file is waiting or transferring, milliseconds.
+    #[serde(default)]
+    #[param(maximum = 4000)]
+    wait_ms: u64,
+}
+
+/// Lists the files that were sent to and from this node, with their states
+///
+/// Sent files that are not received yet are checked on the disk first.
+#[utoipa::path(get, path = "/api/v1/deliveries", tag = "files", params(DeliveriesQuery), responses(
+    (status = 200, description = "the files", body = Shaped<Deliveries>),
+    (status = 404, description = "no node matches", body = Refusal),
+    (status = 409, description = "several match, or the messages cannot be read", body = Refusal),
+))]
+async fn deliveries(
+    context: web::Data<ApiContext>,
+    query: web::Query<DeliveriesQuery>,
+) -> Answer<Deliveries> {
+    check_wait(query.wait_ms)?;
+    let until = tokio::time::Instant::now() + Duration::from_millis(query.wait_ms) / 2;
+    let with = match &query.with {
+        Some(who) => Some(correspondents::with(&context, who).await?),
+        None => None,
+    };
+    let message = query.message.map(|id| id.0);
+    let mut changes = context.pieces.clone();
+    changes.mark_unchanged();
+    let before = list(&context, with, message).await?;
+    if query.wait_ms == 0 || before.sent.iter().all(|file| file.state.is_over()) {
+        return answer(before);
+    }
+    // Half of the time is left for the second listing, which may wait for the disk.
+    let left = until.saturating_duration_since(tokio::time::Instant::now());
+    tokio::select! {
+        changed = timeout(left, changes.changed()) => match changed {
+            Ok(Ok(())) => answer(list(&context, with, message).await?),
+            _ => answer(before),
+        },
+        () = context.drain.wait() => answer(before),
+    }
+}
+
+async fn list(
+    context: &ApiContext,
+    with: Option<NodeId>,
+    message: Option<LetterId>,
+) -> Result<Deliveries, Failure> {
+    let report = ask("exchange", &context.services.deliveries, DeliveriesWanted { with }).await?;
+    let rows = report.rows.iter().filter(|(row, _)| message.is_none_or(|m| m.0 == row.key.message));
+    let sent = sent::list(context, rows).await?;
+    let incoming = match message {
+        Some(_) => Vec::new(),
+        None => incoming::list(context, with, &report.rows).await?,
+    };
+    Ok(Deliveries { sent, incoming, download_dir: report.download_dir.as_deref().map(portable) })
+}
+
+/// The other end of a delivery.
+struct OtherEnd {
+    label: String,
+    online: bool,
+    /// Its name, or its short id.
+    name: String,
+}
+
+impl OtherEnd {
+    fn of(context: &ApiContext, names: &Names, id: &NodeId) -> OtherEnd {
+        let label = names.label(id);
+        let online = context.view().node(id).is_some_and(|node| node.state == NodeState::Alive);
+        let name = if label.is_empty() { id.short() } else { label.clone() };
+        OtherEnd { label, online, name }
+    }
+}
+
+fn oldest_first(mut files: Vec<Delivery>) -> Vec<Delivery> {
+    files.sort_by_key(|file| file.at_ms);
+    files
+}
+
+/// Downloads a file that was sent to this node
+///
+/// Unlike `POST get`, it chooses another name if the file's name is taken, and it fails if the sender no longer has
+/// the file. `GET transfers/{transfer}` shows the progress.
+#[utoipa::path(post, path = "/api/v1/deliveries/receive", tag = "files", request_body = AskReceive, responses(
+    (status = 202, description = "the transfer has started", body = Shaped<Begun>),
+    (status = 409, description = "the request was refused", body = Refusal),
+))]
+async fn receive_file(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskReceive>,
+) -> Result<HttpResponse, Failure> {
+    let AskReceive { from, message, ticket, out, force } = body.into_inner();
+    let ticket = parse_ticket(&ticket)?;
+    let out = out.as_deref().map(absolute).transpose()?;
+    let sent_by = Some(SentBy { peer: from.0, message: message.0.0 });
+    download(&context, GetFile { ticket, out, force, sent_by }).await
+}
+
+/// Tells the senders of deleted messages that their files are declined.
+pub(super) async fn note_deleted(context: &ApiContext, which: &Deleting) -> Result<(), Failure> {
+    let declined: Vec<DeclineFiles> = match which {
+        Deleting::Conversation(from) => vec![DeclineFiles { from: *from, message: None }],
+        Deleting::Letters(letters) => (letters.iter())
+            .filter_map(|found| Some(DeclineFiles { from: found.from?, message: Some(found.id) }))
+            .collect(),
+    };
+    for message in declined {
+        ask("exchange", &context.services.decline_files, message).await?;
+    }
+    Ok(())
+}

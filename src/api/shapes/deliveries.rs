@@ -1,0 +1,109 @@
+//! JSON of the files that were sent in messages.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::{HexFile, HexId, HexLetter};
+use crate::pieces::deliveries;
+
+/// Response to `GET deliveries`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Deliveries {
+    /// The files that this node has sent, oldest first.
+    pub sent: Vec<Delivery>,
+    /// The files that were sent to this node in the last 30 days, oldest first.
+    pub incoming: Vec<Delivery>,
+    /// The download directory; null if the daemon has none.
+    pub download_dir: Option<String>,
+}
+
+/// One file in one message.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Delivery {
+    /// The recipient of a sent file, or the sender of an incoming file.
+    pub with: HexId,
+    /// That node's name; empty if it is unknown, and hostile text until escaped.
+    pub label: String,
+    /// Whether that node is online.
+    pub online: bool,
+    /// The message with the ticket.
+    pub message: HexLetter,
+    /// When the message was sent or has arrived, Unix milliseconds.
+    pub at_ms: u64,
+    /// The file.
+    pub file_id: HexFile,
+    /// Its name, only for display; hostile text until escaped.
+    pub name: String,
+    /// Bytes of the file.
+    pub bytes: u64,
+    /// Bytes that are transferred. For a sent file, they count from the start of the daemon.
+    pub bytes_done: u64,
+    /// Its state.
+    pub state: DeliveryState,
+    /// Why it waits or has failed; may be empty. Hostile text until escaped.
+    pub why: String,
+    /// Whether the last download of an incoming file ended because its sender did not serve it.
+    pub refused: bool,
+    /// The ticket of an incoming file.
+    pub ticket: Option<String>,
+}
+
+/// The state of a file that was sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum DeliveryState {
+    /// The recipient does not have it, and is not downloading it.
+    Waiting,
+    /// The recipient is downloading it.
+    Transferring,
+    /// The recipient has verified it and put it in its place. This is final.
+    Received,
+    /// It cannot be received; `why` has the reason. It waits again if the reason passes.
+    Failed,
+}
+
+impl DeliveryState {
+    /// The word used in tables and JSON.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            DeliveryState::Waiting => "waiting",
+            DeliveryState::Transferring => "transferring",
+            DeliveryState::Received => "received",
+            DeliveryState::Failed => "failed",
+        }
+    }
+
+    /// Whether the file is received or has failed.
+    pub fn is_over(self) -> bool {
+        matches!(self, DeliveryState::Received | DeliveryState::Failed)
+    }
+}
+
+impl From<deliveries::DeliveryState> for DeliveryState {
+    fn from(state: deliveries::DeliveryState) -> DeliveryState {
+        match state {
+            deliveries::DeliveryState::Waiting => DeliveryState::Waiting,
+            deliveries::DeliveryState::Transferring => DeliveryState::Transferring,
+            deliveries::DeliveryState::Received => DeliveryState::Received,
+            deliveries::DeliveryState::Failed => DeliveryState::Failed,
+        }
+    }
+}
+
+/// Body of `POST deliveries/receive`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AskReceive {
+    /// The sender of the message.
+    pub from: HexId,
+    /// The message.
+    pub message: HexLetter,
+    /// The ticket in the message.
+    pub ticket: String,
+    /// The absolute path of an existing directory. By default the download directory.
+    #[serde(default)]
+    pub out: Option<String>,
+    /// Whether to overwrite an existing file, instead of choosing another name.
+    #[serde(default)]
+    pub force: bool,
+}

@@ -1,0 +1,59 @@
+//! The table of sent files, and a line about each for a user who waits.
+
+use super::super::terminal_style::TerminalStyle;
+use super::{Cell, Color, Column, Table, ago, sentence};
+use crate::api::shapes::{Delivery, DeliveryState};
+use crate::text::{escape, size};
+
+const SENT: [Column; 6] = [
+    Column::new("SENT FILE").cut(12),
+    Column::new("SIZE").spare(1),
+    Column::new("TO").cut(8),
+    Column::new("AGE").spare(0),
+    Column::new("STATE"),
+    Column::new("DETAIL").cut(16),
+];
+
+/// The part of `transfers` about sent files; empty if there are none.
+pub fn sent_files(files: &[Delivery], now_ms: u64, style: TerminalStyle) -> String {
+    if files.is_empty() {
+        return String::new();
+    }
+    let mut table = Table::new(&SENT, style);
+    for file in files {
+        let color = match file.state {
+            DeliveryState::Received => Color::Green,
+            DeliveryState::Failed => Color::Red,
+            DeliveryState::Waiting | DeliveryState::Transferring => Color::Yellow,
+        };
+        table.row([
+            sentence(&file.name).into(),
+            Cell::number(size(file.bytes)),
+            other_end(file).into(),
+            Cell::number(ago(file.at_ms, now_ms)),
+            Cell::colored(file.state.as_str(), color),
+            detail(file).unwrap_or_else(|| "-".into()).into(),
+        ]);
+    }
+    format!("\n{}", table.lines())
+}
+
+/// The escaped name of the sender or recipient.
+pub fn other_end(file: &Delivery) -> String {
+    if file.label.is_empty() { file.with.0.short() } else { escape(&file.label) }
+}
+
+fn detail(file: &Delivery) -> Option<String> {
+    match file.state {
+        DeliveryState::Transferring => {
+            Some(format!("{} %", file.bytes_done.saturating_mul(100) / file.bytes.max(1)))
+        }
+        _ => (!file.why.is_empty()).then(|| sentence(&file.why)),
+    }
+}
+
+/// The state of a file with its reason or progress: `waiting (desk is offline)`.
+pub fn delivery_state(file: &Delivery) -> String {
+    let state = file.state.as_str();
+    detail(file).map_or_else(|| state.into(), |detail| format!("{state} ({detail})"))
+}

@@ -1,0 +1,183 @@
+//! Deliveries: what has become of each file that was sent in a message, at both ends.
+//!
+//! Each end states only what it knows. The sender knows whether it can serve the file, and says so in an offer. The
+//! recipient knows whether it has the file, and says so in a receipt. Both are sent when they change. On each new link
+//! the sender repeats its open offers, and the recipient answers them, so a lost frame or a restart loses nothing.
+//!
+//! ```text
+//! S: offers(message, file, no obstacle)      when the message is sent, and on each link
+//! S: offers(message, file, changed)          only right after a check of the disk
+//! R: receipts(message, file, received)       when the download ends, and in answer to an offer
+//! ```
+
+mod incoming;
+mod ledger;
+mod outgoing;
+mod record;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+pub use incoming::{DownloadOrigin, SentBy};
+pub use outgoing::SentFile;
+pub use record::{
+    DeliveryKey, DeliveryRecord, DeliveryRow, DeliveryState, Direction, FileOffer, FileReceipt,
+    MessageId, Obstacle, Outcome,
+};
+
+use self::incoming::Attempt;
+use self::ledger::Ledger;
+use super::event::TransferId;
+use super::frame::PieceFrame;
+use super::{Bitmap, FileId};
+use crate::mesh::NodeId;
+use crate::mesh::record::DELIVERIES;
+use crate::mesh::token_bucket::TokenBucket;
+use crate::mesh::view::{NodeState, View};
+
+/// Maximum number of offers or receipts in one frame.
+pub const STATEMENTS_MAX: usize = 256;
+
+/// What must be done.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum DeliveryEffect {
+    /// Send a frame to a linked peer. It may be lost.
+    Send {
+        /// The peer.
+        peer: NodeId,
+        /// The frame.
+        frame: PieceFrame,
+    },
+    /// Check whether a sent file is unchanged on the disk. [`Deliveries::checked`] follows.
+    Check(FileId),
+    /// Try to get a link to a node.
+    NeedLink(NodeId),
+    /// End a download as failed, because its sender does not serve the file.
+    GiveUp {
+        /// The download.
+        transfer: TransferId,
+        /// Its file.
+        file: FileId,
+        /// The reason, for people.
+        why: &'static str,
+        /// Whether to remove the partial download, because it is empty or cannot be completed.
+        discard: bool,
+    },
+}
+
+/// A linked peer.
+#[derive(Debug)]
+struct LinkedPeer {
+    /// Whether the open offers were sent on this link.
+    greeted: bool,
+    /// The sent files that the peer is downloading.
+    wants: BTreeSet<FileId>,
+    /// The sent files that the peer gets an offer for after their next check.
+    owed: BTreeSet<FileId>,
+    /// The budget for the peer's offers and receipts, each of which may cause a write.
+    budget: TokenBucket,
+}
+
+/// The deliveries of this node.
+#[derive(Debug)]
+pub struct Deliveries {
+    ledger: Ledger,
+    view: Arc<View>,
+    links: BTreeMap<NodeId, LinkedPeer>,
+    /// The pieces of sent files that recipients without receipts have requested.
+    requested: BTreeMap<(NodeId, FileId), Bitmap>,
+    /// The running downloads.
+    attempts: BTreeMap<TransferId, Attempt>,
+}
+
+impl Deliveries {
+    /// Continues with the saved records. `held`: whether this node has a complete download of a file from a peer.
+    pub fn new(
+        records: BTreeMap<DeliveryKey, DeliveryRecord>,
+        held: impl Fn(&NodeId, &FileId) -> bool,
+    ) -> Deliveries {
+        let mut ledger = Ledger::new(records);
+        // The daemon may have ended between finishing a download and saving its record.
+        for key in ledger.select(|key, record| record.receiving && held(&key.peer, &key.file)) {
+            ledger.update(&key, |record| {
+                record.receiving = false;
+                record.outcome = Some(Outcome::Received);
+            });
+        }
+        Deliveries {
+            ledger,
+            view: Arc::new(View::nothing()),
+            links: BTreeMap::new(),
+            requested: BTreeMap::new(),
+            attempts: BTreeMap::new(),
+        }
+    }
+
+    /// A link is up, or has replaced another.
+    pub fn link_up(&mut self, peer: NodeId, out: &mut Vec<DeliveryEffect>) {
+        let link = LinkedPeer {
+            greeted: false,
+            wants: BTreeSet::new(),
+            owed: BTreeSet::new(),
+            budget: TokenBucket::new(10_000, 100),
+        };
+        self.links.insert(peer, link);
+        self.greet(peer, out);
+    }
+
+    /// A link is down.
+    pub fn link_down(&mut self, peer: &NodeId) {
+        self.links.remove(peer);
+    }
+
+    /// The graph has changed. It says which nodes are online, and which understand offers and receipts.
+    pub fn graph_changed(&mut self, view: Arc<View>, out: &mut Vec<DeliveryEffect>) {
+        let before = std::mem::replace(&mut self.view, Arc::clone(&view));
+        for node in view.alive() {
+            if self.links.contains_key(&node.id) {
+                self.greet(node.id, out);
+            } else if self.awaits_receipt(node.id)
+                && !speaks(&before, &node.id)
+                && speaks(&view, &node.id)
+            {
+                out.push(DeliveryEffect::NeedLink(node.id));
+            }
+        }
+    }
+
+    /// Whether offers and receipts can be sent to a peer now.
+    fn can_tell(&self, peer: &NodeId) -> bool {
+        self.links.contains_key(peer) && speaks(&self.view, peer)
+    }
+
+    /// The deliveries, in the order of their keys. `with`: only those to and from this node.
+    pub fn rows(&self, with: Option<NodeId>) -> Vec<DeliveryRow> {
+        let wanted = self.ledger.iter().filter(|(key, _)| with.is_none_or(|id| id == key.peer));
+        let row = |(key, record): (&DeliveryKey, &DeliveryRecord)| {
+            let moving = record.is_open()
+                && match key.direction {
+                    Direction::Outgoing => record.obstacle.is_none() && self.is_wanted(key),
+                    Direction::Incoming => self.is_downloading(key),
+                };
+            DeliveryRow::new(*key, record, moving)
+        };
+        wanted.map(row).collect()
+    }
+
+    /// Whether records have changed since [`Deliveries::take_unsaved`].
+    pub fn has_unsaved(&self) -> bool {
+        self.ledger.has_unsaved()
+    }
+
+    /// The records that must be saved. None: the record must be removed.
+    pub fn take_unsaved(&mut self) -> Vec<(DeliveryKey, Option<DeliveryRecord>)> {
+        self.ledger.take_unsaved()
+    }
+}
+
+/// Whether a node is online and understands offers and receipts.
+fn speaks(view: &View, id: &NodeId) -> bool {
+    view.node(id).is_some_and(|node| node.state == NodeState::Alive && node.card.speaks(DELIVERIES))
+}

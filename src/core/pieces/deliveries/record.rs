@@ -1,0 +1,157 @@
+//! What is stored and sent about a delivery. Everything here is encoded with postcard, so new variants go to the end.
+
+use serde::{Deserialize, Serialize};
+
+use crate::mesh::NodeId;
+use crate::pieces::FileId;
+
+/// The id of the message that carries a ticket.
+pub type MessageId = [u8; 16];
+
+/// Which end of a delivery this node is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Direction {
+    /// This node is the sender.
+    Outgoing,
+    /// This node is the recipient.
+    Incoming,
+}
+
+/// Names a delivery. A file that is sent again is a new delivery, because it has another message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct DeliveryKey {
+    /// Which end this node is.
+    pub direction: Direction,
+    /// The other end.
+    pub peer: NodeId,
+    /// The file.
+    pub file: FileId,
+    /// The message with its ticket.
+    pub message: MessageId,
+}
+
+/// Why the sender cannot serve a file. Each may pass, for example when a disk is connected again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Obstacle {
+    /// The file has other content now.
+    Changed,
+    /// The file is missing or cannot be read.
+    Missing,
+    /// The sender has stopped sharing the file with the recipient.
+    Withdrawn,
+}
+
+impl Obstacle {
+    /// The reason, in words that suit both ends.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Obstacle::Changed => "the file has changed since it was sent",
+            Obstacle::Missing => "the file was deleted or moved, or the sender cannot read it",
+            Obstacle::Withdrawn => "the sender has stopped sharing the file",
+        }
+    }
+}
+
+/// What the recipient did with a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Outcome {
+    /// The file is verified and in its place. This is final.
+    Received,
+    /// The download failed.
+    Failed,
+    /// The user stopped the download.
+    Stopped,
+    /// The user deleted the message.
+    Declined,
+}
+
+/// The sender's statement about a delivery.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FileOffer {
+    /// The message with the ticket.
+    pub message: MessageId,
+    /// The file.
+    pub file: FileId,
+    /// Why the file cannot be downloaded; None if it can.
+    pub obstacle: Option<Obstacle>,
+}
+
+/// The recipient's statement about a delivery.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FileReceipt {
+    /// The message with the ticket.
+    pub message: MessageId,
+    /// The file.
+    pub file: FileId,
+    /// What the recipient did.
+    pub outcome: Outcome,
+}
+
+/// A delivery, as either end stores it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeliveryRecord {
+    /// When the record was made, Unix milliseconds.
+    pub at_ms: u64,
+    /// What the sender said last.
+    pub obstacle: Option<Obstacle>,
+    /// What the recipient said last.
+    pub outcome: Option<Outcome>,
+    /// At the sender: the name of the file.
+    pub name: String,
+    /// At the sender: bytes of the file.
+    pub bytes: u64,
+    /// At the sender: pieces of the file.
+    pub pieces: u32,
+    /// At the recipient: whether the sender has offered the file. Version 0.3 and older never do.
+    pub offered: bool,
+    /// At the recipient: whether a download for this delivery has begun and not ended.
+    pub receiving: bool,
+    /// At the recipient: whether the last download ended because the sender did not serve the file.
+    pub refused: bool,
+    /// At the recipient: why the last download failed. Hostile text until it is escaped.
+    pub problem: String,
+}
+
+impl DeliveryRecord {
+    /// Whether the recipient may still want the file.
+    pub fn is_open(&self) -> bool {
+        !matches!(self.outcome, Some(Outcome::Received | Outcome::Declined))
+    }
+}
+
+/// The state of a delivery, as users see it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DeliveryState {
+    /// The file is not being downloaded.
+    Waiting,
+    /// The recipient is downloading the file.
+    Transferring,
+    /// The recipient has the file.
+    Received,
+    /// The record has an obstacle or an outcome that says why.
+    Failed,
+}
+
+/// A delivery with its state.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DeliveryRow {
+    /// Names the delivery.
+    pub key: DeliveryKey,
+    /// What is stored about it.
+    pub record: DeliveryRecord,
+    /// Its state.
+    pub state: DeliveryState,
+}
+
+impl DeliveryRow {
+    /// `moving`: whether the file is being downloaded.
+    pub(super) fn new(key: DeliveryKey, record: &DeliveryRecord, moving: bool) -> DeliveryRow {
+        let state = match record.outcome {
+            Some(Outcome::Received) => DeliveryState::Received,
+            _ if moving => DeliveryState::Transferring,
+            None if record.obstacle.is_none() => DeliveryState::Waiting,
+            _ => DeliveryState::Failed,
+        };
+        DeliveryRow { key, record: record.clone(), state }
+    }
+}

@@ -1,0 +1,319 @@
+//! Two ends of a delivery, with the frames passed between them.
+
+use std::time::Duration;
+
+use super::incoming::{PATIENCE, PATIENCE_WITH_OFFER};
+use super::ledger::RECORDS_MAX;
+use super::*;
+use crate::mesh::Time;
+use crate::mesh::record::Card;
+use crate::mesh::view::NodeView;
+use crate::pieces::Audience;
+use crate::pieces::frame::HeldPieces;
+use crate::pieces::rows::{Bottleneck, TransferPhase, TransferRow};
+use crate::wire::bounded::{List, Text};
+use DeliveryState::{Failed, Received, Transferring, Waiting};
+
+const SENDER: NodeId = NodeId([1; 32]);
+const RECIPIENT: NodeId = NodeId([2; 32]);
+const FILE: FileId = FileId([7; 32]);
+const NOW: Time = Time(0);
+
+fn view(current: bool) -> Arc<View> {
+    let tags = Text::first_of(if current { DELIVERIES } else { "" });
+    let card = Arc::new(Card { tags, ..Card::default() });
+    let node = |id| NodeView { id, state: NodeState::Alive, since_ms: 0, card: Arc::clone(&card) };
+    Arc::new(View { nodes: vec![node(SENDER), node(RECIPIENT)], ..View::nothing() })
+}
+
+fn row(phase: TransferPhase, bottleneck: Bottleneck) -> TransferRow {
+    TransferRow {
+        transfer: 1,
+        share: false,
+        file: Some(FILE),
+        name: String::new(),
+        phase,
+        bytes: 20,
+        bytes_done: 0,
+        bytes_received: 0,
+        pieces: 2,
+        pieces_done: 0,
+        bytes_per_second: 0,
+        bottleneck,
+        sources: Vec::new(),
+        problem: String::new(),
+        elapsed_ms: 0,
+    }
+}
+
+fn restarted(end: &mut Deliveries, held: bool) -> Deliveries {
+    let saved = end.take_unsaved().into_iter().filter_map(|(key, record)| Some((key, record?)));
+    Deliveries::new(saved.collect(), |_, _| held)
+}
+
+struct Pair {
+    sender: Deliveries,
+    recipient: Deliveries,
+    /// What a check of the sender's disk finds.
+    disk: Option<Obstacle>,
+    frames: usize,
+    given_up: Vec<&'static str>,
+}
+
+impl Pair {
+    fn linked(current: bool) -> Pair {
+        let end = || Deliveries::new(BTreeMap::new(), |_, _| false);
+        let mut pair =
+            Pair { sender: end(), recipient: end(), disk: None, frames: 0, given_up: Vec::new() };
+        pair.link(current);
+        pair
+    }
+
+    fn link(&mut self, current: bool) {
+        let mut out = Vec::new();
+        self.recipient.link_up(SENDER, &mut out);
+        self.recipient.graph_changed(view(current), &mut out);
+        self.sender.link_up(RECIPIENT, &mut out);
+        self.sender.graph_changed(view(current), &mut out);
+        self.run(out);
+    }
+
+    fn run(&mut self, effects: Vec<DeliveryEffect>) {
+        for effect in effects {
+            let mut out = Vec::new();
+            self.frames += usize::from(matches!(effect, DeliveryEffect::Send { .. }));
+            match effect {
+                DeliveryEffect::Send { frame: PieceFrame::Offers(offers), .. } => {
+                    self.recipient.offers((NOW, 0), SENDER, &offers, |_| false, &mut out);
+                }
+                DeliveryEffect::Send { frame: PieceFrame::Receipts(receipts), .. } => {
+                    self.sender.receipts(NOW, RECIPIENT, &receipts);
+                }
+                DeliveryEffect::Check(file) => {
+                    self.sender.checked(
+                        file,
+                        self.disk.map_or(Ok(&Audience::Public), Err),
+                        &mut out,
+                    );
+                }
+                DeliveryEffect::GiveUp { why, .. } => self.given_up.push(why),
+                DeliveryEffect::NeedLink(_) => {}
+                other => panic!("{other:?}"),
+            }
+            self.run(out);
+        }
+    }
+
+    fn send(&mut self, message: u8) {
+        let file = SentFile { file: FILE, name: "cv.txt".into(), bytes: 20, pieces: 2 };
+        let mut out = Vec::new();
+        self.sender.sent(0, RECIPIENT, [message; 16], vec![file], &mut out);
+        self.run(out);
+    }
+
+    fn begin(&mut self, origin: DownloadOrigin) {
+        self.recipient.download_begun(0, 1, (FILE, Some(SENDER)), origin);
+        let mut out = Vec::new();
+        self.sender.peer_wants(NOW, RECIPIENT, FILE, &mut out);
+        self.run(out);
+    }
+
+    fn receive(&mut self, message: u8) {
+        self.begin(DownloadOrigin::Message(SentBy { peer: SENDER, message: [message; 16] }));
+    }
+
+    fn progress(&mut self, after: Duration, phase: TransferPhase, bottleneck: Bottleneck) {
+        let mut out = Vec::new();
+        self.recipient.transfers_changed(NOW + after, &[&row(phase, bottleneck)], &mut out);
+        if phase.is_over() {
+            self.sender.peer_rests(NOW, RECIPIENT, FILE, (&HeldPieces::Nothing, 0), &mut out);
+        }
+        self.run(out);
+    }
+
+    fn reach(&mut self, phase: TransferPhase) {
+        self.progress(Duration::ZERO, phase, Bottleneck::None);
+    }
+
+    fn starve(&mut self, after: Duration) {
+        self.progress(after, TransferPhase::Fetching, Bottleneck::Holders);
+    }
+
+    /// The states at the sender, then those at the recipient.
+    fn states(&self) -> Vec<DeliveryState> {
+        let rows = self.sender.rows(None).into_iter().chain(self.recipient.rows(None));
+        rows.map(|row| row.state).collect()
+    }
+}
+
+#[test]
+fn a_file_is_received_only_when_its_download_is_done_and_waits_again_if_it_is_sent_again() {
+    let mut pair = Pair::linked(true);
+    pair.send(1);
+    assert_eq!(pair.states(), [Waiting; 2]);
+    pair.receive(1);
+    pair.reach(TransferPhase::Finishing);
+    assert_eq!(pair.states(), [Transferring; 2]);
+    pair.reach(TransferPhase::Done);
+    assert_eq!(pair.states(), [Received; 2]);
+    pair.send(2);
+    assert_eq!(pair.states(), [Received, Waiting, Received, Waiting]);
+    pair.disk = Some(Obstacle::Missing);
+    pair.run(vec![DeliveryEffect::Check(FILE)]);
+    assert_eq!(pair.states(), [Received, Failed, Received, Failed]);
+}
+
+#[test]
+fn a_receipt_survives_a_crash_of_both_ends() {
+    let mut pair = Pair::linked(true);
+    pair.send(1);
+    pair.receive(1);
+    pair.sender = restarted(&mut pair.sender, false);
+    pair.recipient = restarted(&mut pair.recipient, true);
+    assert_eq!(pair.states(), [Waiting, Received]);
+    pair.link(true);
+    assert_eq!(pair.states(), [Received; 2]);
+    let frames = pair.frames;
+    pair.link(true);
+    assert_eq!(pair.frames, frames, "a settled delivery causes no traffic");
+}
+
+#[test]
+fn an_obstacle_ends_the_download_and_may_pass() {
+    let mut pair = Pair::linked(true);
+    pair.send(1);
+    pair.disk = Some(Obstacle::Missing);
+    pair.receive(1);
+    pair.reach(TransferPhase::Seeking);
+    assert_eq!(pair.given_up, [Obstacle::Missing.as_str()]);
+    assert_eq!(pair.states(), [Failed; 2]);
+
+    // The sender learns that the file is back only from the check that the next download causes.
+    pair.disk = None;
+    pair.receive(1);
+    pair.reach(TransferPhase::Seeking);
+    pair.reach(TransferPhase::Done);
+    assert_eq!((pair.given_up.len(), pair.states()), (1, vec![Received; 2]));
+}
+
+#[test]
+fn a_resumed_download_gives_up_too_and_a_plain_get_never_does() {
+    let mut pair = Pair::linked(true);
+    pair.send(1);
+    pair.receive(1);
+    pair.recipient = restarted(&mut pair.recipient, false);
+    pair.disk = Some(Obstacle::Changed);
+    pair.link(true);
+    pair.begin(DownloadOrigin::Resumed);
+    pair.starve(Duration::ZERO);
+    assert_eq!(pair.given_up, [Obstacle::Changed.as_str()]);
+    pair.begin(DownloadOrigin::Ticket);
+    pair.starve(Duration::ZERO);
+    pair.starve(PATIENCE_WITH_OFFER);
+    assert_eq!(pair.given_up.len(), 1);
+}
+
+#[test]
+fn the_sender_hears_of_failed_stopped_and_declined_downloads() {
+    let mut pair = Pair::linked(true);
+    pair.send(1);
+    let outcome = |pair: &Pair| pair.sender.rows(None)[0].record.outcome;
+    for (phase, heard) in
+        [(TransferPhase::Failed, Outcome::Failed), (TransferPhase::Stopped, Outcome::Stopped)]
+    {
+        pair.receive(1);
+        assert_eq!(pair.states()[0], Transferring);
+        pair.reach(phase);
+        assert_eq!((pair.states(), outcome(&pair)), (vec![Failed; 2], Some(heard)));
+    }
+    let mut out = Vec::new();
+    pair.recipient.decline(SENDER, Some([1; 16]), &mut out);
+    pair.run(out);
+    assert_eq!(outcome(&pair), Some(Outcome::Declined));
+}
+
+#[test]
+fn an_old_sender_gets_no_frames_and_is_not_waited_for_while_it_is_linked() {
+    let mut pair = Pair::linked(false);
+    pair.receive(1);
+    pair.recipient.link_down(&SENDER);
+    pair.starve(Duration::ZERO);
+    pair.starve(PATIENCE);
+    pair.link(false);
+    pair.starve(PATIENCE);
+    assert!(pair.given_up.is_empty(), "the time without a link does not count");
+    pair.starve(PATIENCE * 2);
+    assert_eq!((pair.given_up.len(), pair.states(), pair.frames), (1, vec![Failed], 0));
+}
+
+#[test]
+fn an_old_recipient_has_a_file_only_after_it_was_sent_every_piece() {
+    let mut pair = Pair::linked(false);
+    pair.send(1);
+    for (piece, state) in [(0, Waiting), (1, Received)] {
+        let mut out = Vec::new();
+        pair.sender.peer_wants(NOW, RECIPIENT, FILE, &mut out);
+        pair.sender.peer_requests(RECIPIENT, FILE, piece);
+        pair.sender.peer_rests(NOW, RECIPIENT, FILE, (&HeldPieces::Nothing, 500), &mut out);
+        pair.run(out);
+        assert_eq!((pair.states(), pair.frames), (vec![state], 0));
+    }
+}
+
+#[test]
+fn another_node_neither_learns_of_a_private_download_nor_confirms_it() {
+    let other = NodeId([3; 32]);
+    let mut pair = Pair::linked(true);
+    pair.send(1);
+    let mut out = Vec::new();
+    pair.sender.link_up(other, &mut out);
+    let receipt = FileReceipt { message: [1; 16], file: FILE, outcome: Outcome::Received };
+    pair.sender.receipts(NOW, other, &[receipt]);
+    assert_eq!(pair.states(), [Waiting; 2]);
+    pair.recipient.link_up(other, &mut out);
+    let offer = FileOffer { message: [1; 16], file: FILE, obstacle: Some(Obstacle::Changed) };
+    pair.receive(1);
+    pair.recipient.offers((NOW, 0), other, &[offer], |_| false, &mut out);
+    pair.reach(TransferPhase::Seeking);
+    pair.reach(TransferPhase::Done);
+    assert_eq!(pair.states(), [Received, Received, Failed]);
+}
+
+#[test]
+fn a_flood_of_offers_displaces_only_its_own_records() {
+    let mut pair = Pair::linked(true);
+    pair.send(1);
+    let other = NodeId([3; 32]);
+    let mut out = Vec::new();
+    for n in 0..=RECORDS_MAX as u128 {
+        pair.recipient.link_up(other, &mut out);
+        let offer = FileOffer { message: n.to_be_bytes(), file: FILE, obstacle: None };
+        pair.recipient.offers((NOW, 1), other, &[offer], |_| false, &mut out);
+    }
+    assert!(pair.recipient.rows(None).len() <= RECORDS_MAX);
+    assert_eq!(pair.recipient.rows(Some(SENDER)).len(), 1);
+}
+
+#[test]
+fn the_frames_keep_their_bytes() {
+    let message = [5; 16];
+    let bytes = |kind: u8, tail: &[u8]| [&[kind, 1][..], &message, &FILE.0, tail].concat();
+    for (obstacle, tail) in [
+        (None, &[0][..]),
+        (Some(Obstacle::Changed), &[1, 0]),
+        (Some(Obstacle::Missing), &[1, 1]),
+        (Some(Obstacle::Withdrawn), &[1, 2]),
+    ] {
+        let frame =
+            PieceFrame::Offers(List::first_of([FileOffer { message, file: FILE, obstacle }]));
+        assert_eq!(postcard::to_stdvec(&frame).unwrap(), bytes(8, tail));
+    }
+    let outcomes = [Outcome::Received, Outcome::Failed, Outcome::Stopped, Outcome::Declined];
+    for (outcome, number) in outcomes.into_iter().zip(0..) {
+        let receipts = List::first_of([FileReceipt { message, file: FILE, outcome }]);
+        assert_eq!(
+            postcard::to_stdvec(&PieceFrame::Receipts(receipts)).unwrap(),
+            bytes(9, &[number])
+        );
+    }
+}

@@ -1,0 +1,30 @@
+//! The records of deliveries. They are kept with the list of files.
+
+use std::collections::BTreeMap;
+
+use super::{PieceStore, locked};
+use crate::pieces::deliveries::{DeliveryKey, DeliveryRecord};
+use crate::store::database::DbError;
+
+impl PieceStore {
+    /// All saved records. This does not read the disk.
+    pub fn deliveries(&self) -> BTreeMap<DeliveryKey, DeliveryRecord> {
+        locked(&self.0.deliveries).clone()
+    }
+
+    /// Saves and syncs records, and removes those that are None.
+    pub fn save_deliveries(
+        &self,
+        changes: &[(DeliveryKey, Option<DeliveryRecord>)],
+    ) -> Result<(), DbError> {
+        self.0.catalog.put_deliveries(changes)?;
+        let mut saved = locked(&self.0.deliveries);
+        for (key, record) in changes {
+            match record {
+                Some(record) => saved.insert(*key, record.clone()),
+                None => saved.remove(key),
+            };
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,59 @@
+//! Finds a name for a download whose own name is taken: `report (2).txt`, `report (3).txt` and so on.
+
+use std::path::{Path, PathBuf};
+
+use super::PieceStore;
+use super::catalog::{Kind, Loaded, Row};
+use super::hash::Progress;
+use super::place::Place;
+use super::prepare::PrepareError;
+use super::resume::is_whole;
+use crate::os::{Meta, path_bytes, path_from};
+use crate::pieces::FileId;
+use crate::pieces::names::numbered;
+
+/// Maximum number of names that are tried.
+const NAMES_MAX: u32 = 10_000;
+
+/// A path, and the paths with a number in their name.
+fn candidates(root: &Path) -> impl Iterator<Item = PathBuf> {
+    let name = path_bytes(root.file_name().unwrap_or_default().as_ref());
+    (1..=NAMES_MAX).map(move |number| root.with_file_name(&*path_from(&numbered(name, number))))
+}
+
+/// The candidate that has the content of the download already, so that a file is not saved twice.
+pub(super) fn identical(
+    root: &Path,
+    loaded: &Loaded,
+    progress: Progress,
+) -> Result<Option<PathBuf>, PrepareError> {
+    let directory = loaded.manifest.directory;
+    for root in candidates(root) {
+        let Ok(there) = Meta::of_path(&root) else { break };
+        let alike = if directory { there.is_dir() } else { there.is_file() };
+        let place = Place { root, directory };
+        if alike && is_whole(&place, &loaded.manifest, progress)? {
+            return Ok(Some(place.root));
+        }
+    }
+    Ok(None)
+}
+
+impl PieceStore {
+    /// The first candidate that no file and no other download uses.
+    pub(super) fn free_name(
+        &self,
+        file: &FileId,
+        root: &Path,
+        loaded: &Loaded,
+    ) -> Result<PathBuf, PrepareError> {
+        let begun = self.item(file).filter(|item| !item.whole()).map(|item| item.row.root());
+        let is_free = |path: &PathBuf| {
+            let row = Row::new(loaded, path, Kind::Unfinished, false, 0);
+            Meta::of_path(path).is_err()
+                && (begun.as_ref() == Some(path) || Meta::of_path(&row.part(file).root).is_err())
+                && self.check_not_taken(file, &row).is_ok()
+        };
+        candidates(root).find(is_free).ok_or_else(|| PrepareError::Exists(root.to_owned()))
+    }
+}

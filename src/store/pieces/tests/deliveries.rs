@@ -1,0 +1,54 @@
+//! The records of deliveries on the disk.
+
+use super::*;
+use crate::mesh::NodeId;
+use crate::pieces::deliveries::{Direction, Obstacle, Outcome};
+use crate::store::database::encode;
+
+fn delivery() -> (DeliveryKey, DeliveryRecord) {
+    let key = DeliveryKey {
+        direction: Direction::Incoming,
+        peer: NodeId([2; 32]),
+        file: FileId([3; 32]),
+        message: [4; 16],
+    };
+    let record = DeliveryRecord {
+        at_ms: 300,
+        obstacle: Some(Obstacle::Missing),
+        outcome: Some(Outcome::Stopped),
+        name: "a".into(),
+        bytes: 5,
+        pieces: 6,
+        offered: true,
+        receiving: false,
+        refused: true,
+        problem: "b".into(),
+    };
+    (key, record)
+}
+
+#[test]
+fn a_record_keeps_its_bytes() {
+    let (key, record) = delivery();
+    assert_eq!(encode(&key), [&[1][..], &[2; 32], &[3; 32], &[4; 16]].concat());
+    assert_eq!(encode(&record), [0xac, 2, 1, 1, 1, 2, 1, b'a', 5, 6, 1, 0, 1, 1, b'b']);
+}
+
+#[test]
+fn records_survive_a_restart_and_outlast_their_file() {
+    let play = Play::new();
+    let open = || PieceStore::open(Some(play.dir.path()), limits()).unwrap().0;
+    let store = open();
+    let file = store.share(&play.file("cv.txt", b"text"), &always).unwrap().known.file;
+    let (dropped, record) = delivery();
+    let kept = DeliveryKey { file, ..dropped };
+    store
+        .save_deliveries(&[(kept, Some(record.clone())), (dropped, Some(record.clone()))])
+        .unwrap();
+    store.save_deliveries(&[(dropped, None)]).unwrap();
+    store.forget(&file).unwrap();
+    let expected = BTreeMap::from([(kept, record)]);
+    assert_eq!(store.deliveries(), expected);
+    drop(store);
+    assert_eq!(open().deliveries(), expected);
+}

@@ -1,0 +1,194 @@
+//! What the sender and the recipient are told about a file that was sent.
+
+use std::fs;
+use std::path::PathBuf;
+
+use serde_json::Value;
+
+use crate::common::{Node, node, noise, text, wait_or_say, wait_until};
+
+/// A sender and a recipient that can write to each other.
+fn pair() -> (Node, Node) {
+    let laptop = node("laptop").start();
+    let desk = node("desk").joins(laptop.addr).start();
+    wait_until("the recipient's key", || laptop.json("relays")["nodes"][0]["state"] == "ready");
+    (laptop, desk)
+}
+
+fn path(at: &Node, name: &str) -> PathBuf {
+    at.home.path().join(name)
+}
+
+/// Writes a file and sends it. Returns the id of the message once that has arrived.
+fn send(from: &Node, name: &str, content: &[u8]) -> String {
+    fs::write(path(from, name), content).expect("written");
+    let sent = from.tell(&["send", name, "--to", "desk", "--json"]);
+    let sent: Value = serde_json::from_str(&sent).expect("JSON");
+    assert_eq!(sent["deliveries"][0]["state"], "waiting", "{sent:#}");
+    let id = text(&sent["letter"]["id"]);
+    wait_until("the message", || {
+        from.tell(&["messages", "show", &id, "--json"]).contains("\"delivered\"")
+    });
+    id
+}
+
+/// Waits until the sent files, oldest first, read `STATE: WHY` and begin with these texts.
+fn wait_sent(sender: &Node, expected: &[&str]) {
+    let lines = || -> Vec<String> {
+        let line = |file: &Value| format!("{}: {}", text(&file["state"]), text(&file["why"]));
+        sender.json("transfers")["sent"].as_array().expect("a list").iter().map(line).collect()
+    };
+    let matches = |lines: Vec<String>| {
+        lines.len() == expected.len() && lines.iter().zip(expected).all(|(l, e)| l.starts_with(e))
+    };
+    wait_or_say(&format!("{expected:?}"), || matches(lines()), || lines().join("\n"));
+}
+
+/// The names and contents in a node's download directory.
+fn downloads(at: &Node) -> Vec<String> {
+    let entries = fs::read_dir(path(at, "Downloads")).expect("it exists");
+    let show = |entry: fs::DirEntry| {
+        let content = fs::read_to_string(entry.path()).expect("a text");
+        format!("{}={content}", entry.file_name().display())
+    };
+    let mut files: Vec<String> = entries.map(|entry| show(entry.expect("an entry"))).collect();
+    files.sort();
+    files
+}
+
+#[test]
+fn a_changed_or_deleted_file_fails_at_both_ends_and_blocks_no_other() {
+    let (laptop, desk) = pair();
+    send(&laptop, "cv.txt", b"typo");
+    send(&laptop, "cv.txt", b"corrected");
+    send(&laptop, "edited.txt", b"before");
+    send(&laptop, "gone.txt", b"back");
+    send(&laptop, "other.txt", b"other");
+    fs::write(path(&laptop, "edited.txt"), "BEFORE").unwrap();
+    fs::rename(path(&laptop, "gone.txt"), path(&laptop, "away.txt")).unwrap();
+
+    let first = desk.ask(&["receive"]);
+    assert_eq!(first.code, Some(1), "{first:?}");
+    for name in ["cv.txt", "edited.txt", "gone.txt"] {
+        assert!(first.stderr.contains(&format!("cannot receive {name}")), "{first:?}");
+    }
+    assert_eq!(downloads(&desk), ["cv.txt=corrected", "other.txt=other"]);
+    let changed = "failed: the file has changed";
+    wait_sent(&laptop, &[changed, "received", changed, "failed: the file was deleted", "received"]);
+    assert!(desk.tell(&["status"]).contains("none waiting, 3 failed"));
+
+    // A failure is an error only once, and a file that is back is received.
+    fs::rename(path(&laptop, "away.txt"), path(&laptop, "gone.txt")).unwrap();
+    let second = desk.ask(&["receive"]);
+    assert!(second.code == Some(0) && second.stderr.contains("skipped cv.txt"), "{second:?}");
+    wait_sent(&laptop, &[changed, "received", changed, "received", "received"]);
+}
+
+#[test]
+fn the_sender_sees_a_deleted_forgotten_or_declined_file_without_a_download() {
+    let (laptop, desk) = pair();
+    send(&laptop, "deleted.txt", b"1");
+    send(&laptop, "forgotten.txt", b"2");
+    let message = send(&laptop, "declined.txt", b"3");
+    fs::remove_file(path(&laptop, "deleted.txt")).unwrap();
+    laptop.tell(&["forget", "forgotten.txt"]);
+    desk.tell(&["messages", "delete", &message]);
+    let reasons = [
+        "failed: the file was deleted",
+        "failed: the sender has stopped sharing",
+        "failed: desk has deleted the message",
+    ];
+    wait_sent(&laptop, &reasons);
+    wait_until("the recipient's list", || {
+        desk.tell(&["receive", "--list"]).matches("failed (").count() == 2
+    });
+}
+
+#[test]
+fn states_survive_restarts_and_an_offline_sender_is_called_offline() {
+    let (laptop, desk) = pair();
+    send(&laptop, "cv.txt", b"text");
+    let (id, home) = (laptop.id.clone(), laptop.kill());
+    wait_until("the sender's absence", || desk.sees(&id) != "alive");
+    let offline = desk.ask(&["receive"]);
+    assert!(offline.code == Some(1) && offline.stderr.contains("laptop is offline"), "{offline:?}");
+
+    let laptop = node("laptop").at(home).joins(desk.addr).start();
+    wait_sent(&laptop, &["waiting: desk has not accepted"]);
+    wait_until("the sender's return", || desk.sees(&id) == "alive");
+    desk.tell(&["receive"]);
+    let (laptop_home, desk_home) = (laptop.kill(), desk.kill());
+    let laptop = node("laptop").at(laptop_home).start();
+    let desk = node("desk").at(desk_home).joins(laptop.addr).start();
+    wait_sent(&laptop, &["received"]);
+    assert_eq!(desk.tell(&["receive"]), "no files are waiting\n");
+}
+
+#[test]
+fn a_taken_name_gets_a_number_and_a_file_that_is_sent_again_arrives_again() {
+    let (laptop, desk) = pair();
+    fs::create_dir(path(&desk, "Downloads")).unwrap();
+    fs::write(path(&desk, "Downloads/cv.txt"), "mine").unwrap();
+    for round in 0..3 {
+        send(&laptop, "cv.txt", b"theirs");
+        assert!(desk.tell(&["receive"]).ends_with("/Downloads/cv (2).txt\n"));
+        assert_eq!(downloads(&desk), ["cv (2).txt=theirs", "cv.txt=mine"]);
+        if round == 1 {
+            fs::remove_file(path(&desk, "Downloads/cv (2).txt")).unwrap();
+        }
+    }
+    send(&laptop, "cv.txt", b"forced");
+    desk.tell(&["receive", "--force"]);
+    assert_eq!(downloads(&desk), ["cv (2).txt=theirs", "cv.txt=forced"]);
+    wait_sent(&laptop, &["received"; 4]);
+}
+
+#[test]
+fn send_waits_until_the_file_is_received_fails_or_times_out() {
+    let (laptop, desk) = pair();
+    let waiting = |name: &str| {
+        wait_until("the message", || desk.tell(&["receive", "--list"]).contains(name));
+    };
+    for name in ["late.txt", "gone.txt", "cv.txt"] {
+        fs::write(path(&laptop, name), name).unwrap();
+    }
+    let late = laptop.ask(&["send", "late.txt", "--to", "desk", "--wait", "--timeout", "1"]);
+    assert_eq!(late.code, Some(4), "{late:?}");
+    std::thread::scope(|scope| {
+        let send = |name| laptop.ask(&["send", name, "--to", "desk", "--wait", "--timeout", "60"]);
+        let sent = scope.spawn(move || send("cv.txt"));
+        waiting("cv.txt");
+        desk.tell(&["receive"]);
+        let sent = sent.join().unwrap();
+        assert!(
+            sent.code == Some(0) && sent.stdout.ends_with("desk received cv.txt\n"),
+            "{sent:?}"
+        );
+
+        let gone = scope.spawn(move || send("gone.txt"));
+        waiting("gone.txt");
+        fs::remove_file(path(&laptop, "gone.txt")).unwrap();
+        let gone = gone.join().unwrap();
+        assert!(gone.code == Some(1) && gone.stderr.contains("was deleted"), "{gone:?}");
+    });
+}
+
+#[test]
+fn receive_returns_when_the_sender_goes_away_and_the_download_continues_when_it_is_back() {
+    let (laptop, desk) = pair();
+    laptop.tell(&["config", "set", "pieces.upload_bytes_per_second", "100000"]);
+    let film = noise(1, 20 << 20);
+    send(&laptop, "film.mkv", &film);
+    let home = std::thread::scope(|scope| {
+        let received = scope.spawn(|| desk.ask(&["receive"]));
+        wait_sent(&laptop, &["transferring"]);
+        let home = laptop.kill();
+        let received = received.join().unwrap();
+        assert!(received.stderr.contains("laptop is offline"), "{received:?}");
+        home
+    });
+    let laptop = node("laptop").at(home).set("pieces.upload_bytes_per_second=0");
+    let laptop = laptop.joins(desk.addr).start();
+    wait_sent(&laptop, &["received"]);
+    assert!(fs::read(path(&desk, "Downloads/film.mkv")).unwrap() == film);
+}
