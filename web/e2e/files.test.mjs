@@ -117,8 +117,12 @@ test("a file is sent to a person in four steps, and one that came with a letter 
     return letters.length && letters;
   }, 30_000);
   assert.match(letter.text, /^recipe\.txt \(18 B\)\nkith1[a-z2-7]+$/);
+  await visit.tab("transfers");
+  const state = page.locator("[data-sent]", { hasText: "recipe.txt" }).locator(".pill");
+  assert.equal(await state.textContent(), "waiting");
   const out = join(five.home, "got.txt");
   await five.bob.ask("get", letter.text.split("\n")[1], "--out", out, "--progress", "none");
+  await until("the sender is told", async () => (await state.textContent()) === "received");
   assert.equal(readFileSync(out, "utf8"), "flour, eggs, milk\n");
 
   const ticket = (await five.bob.ask("share", theirs, "--progress", "none")).trim();
@@ -129,7 +133,7 @@ test("a file is sent to a person in four steps, and one that came with a letter 
   await until("the letter has a box", async () => /^Shared file1\.0 MiB/.test(await box.textContent()));
   await visit.shot("letter-with-file");
   await box.locator("button", { hasText: "Download" }).click();
-  await until("it is here", async () => /downloaded/.test(await box.textContent()), 30_000);
+  await until("it is here", async () => /received/.test(await box.textContent()), 30_000);
   const { pieces } = await five.alice.json("pieces");
   const got = pieces.find((file) => file.name === "lake.jpg");
   assert.equal(sha256(resolve(five.home, got.path)), sha256(theirs));

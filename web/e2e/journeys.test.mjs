@@ -92,7 +92,7 @@ async function journeys(visit, t, five, name) {
   await click(`.conversation[data-with="${five.bob.id}"]`);
   const box = page.locator(".theirs", { hasText: `(${name})` }).locator("[data-shared]");
   await step(() => box.locator("button", { hasText: "Download" }).click());
-  await until("it is here", async () => /downloaded/.test(await box.textContent()), 40_000);
+  await until("it is here", async () => /received/.test(await box.textContent()), 40_000);
   const saved = page.waitForEvent("download");
   await step(() => box.locator(".save").click());
   assert.match((await saved).suggestedFilename(), /\.mkv$/);

@@ -1,5 +1,6 @@
 // What the made-up daemon answers.
 
+import { deliveries } from "./deliveries.mjs";
 import { folderTicketOf, idOf, parsed, ticketOf } from "./world.mjs";
 
 const setting = (key, group, title, summary, value, more = {}) =>
@@ -35,7 +36,8 @@ export async function answer(world, method, path, asked, query) {
     if (head === "status") return [200, world.status()];
     if (head === "graph") return [200, { self: world.me, nodes: [...world.nodes.values()], links: [...world.links.values()], changed_ms: 0 }];
     if (head === "peers") return [200, { peers: peers(world) }];
-    if (head === "transfers") return [200, { transfers: [...world.transfers.values()] }];
+    if (head === "transfers") return [200, { transfers: [...world.transfers.values()], sent: deliveries(world).sent }];
+    if (head === "deliveries") return [200, deliveries(world, query.get("with"))];
     if (head === "pieces" && arg) return [200, { path: /\/received\//.exec(world.files.get(rest[0])?.path) ? world.files.get(rest[0]).path : null }];
     if (head === "pieces") return [200, { pieces: [...world.files.values()] }];
     if (head === "path") return way(world, named(arg));
@@ -71,6 +73,7 @@ export async function answer(world, method, path, asked, query) {
   }
   if (head === "uploads" && method === "DELETE") return [204, {}];
   if (method === "POST") {
+    if (path === "deliveries/receive") return begin(world, "get", asked);
     if (path === "tickets/parse") return [200, { results: asked.texts.map(parsed) }];
     if (head === "invitation") return [200, { line: `kithjoin1${"bkq4z2ypa7m".repeat(12)}`, network: "home", has_secret: true, addrs: ["192.0.2.1:8010"], reachable: true, known_only: false, private_only: false }];
     if (path === "uploads") {

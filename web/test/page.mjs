@@ -476,7 +476,8 @@ const tests = {
     const mine = page.locator('.mine:has-text("The pictures!")');
     await mine.locator("[data-shared]").waitFor();
     assert.equal(await mine.locator(".text").textContent(), "The pictures!\nholiday.tar (700 MiB)");
-    assert.equal(await mine.locator("[data-shared]").textContent(), "Shared file700 MiBdownloadedDownloadSave");
+    await mine.locator('[data-shared] [data-kind="received"]').waitFor();
+    assert.equal(await mine.locator("[data-shared]").textContent(), "Shared file700 MiBreceivedDownloadSave");
     assert.ok(await mine.locator('[data-shared] button:text("Download")').isHidden());
     const { ticket } = await (await act("file-ticket", { name: "film.mkv" })).json();
     await act("letter", { node: "bob", text: `Look:\n${ticket}` });

@@ -1,7 +1,7 @@
 // The dashboard: what needs attention, folders, devices and recent changes.
 
-import { post } from "../api";
 import type { App } from "../app";
+import { receive } from "../deliveries";
 import { button, h, keyed, partOf, setAttr, setText } from "../dom";
 import { actionOf, addFolder, resume } from "../folders/actions";
 import { openVersions } from "../folders/history";
@@ -14,7 +14,6 @@ import { reachOf } from "../reach";
 import { addressOf, go } from "../route";
 import type { Folder, FolderChange, FolderLog, Folders, NodeRow, Peers } from "../shapes";
 import type { Panel } from "../tabs";
-import { attempt } from "../toast";
 import { addDevice } from "../tools";
 import { ago, count, nameOf, rtt, size, stateName, visible } from "../words";
 import { attention, type Item, type Remedy } from "./attention";
@@ -90,7 +89,7 @@ export function dashboardPanel(app: App, { folders, peers, letters }: Sources): 
         return offers[remedy.kind](remedy.offer);
       default: {
         const { ticket, file_id: id } = remedy.file;
-        if (remedy.kind === "download" && !(await attempt(post("get", { ticket, out: null, force: false }), () => "Download started"))) return;
+        if (remedy.kind === "download" && !(await receive(remedy.file.message.from, remedy.file.message.id, ticket))) return;
         localStorage.setItem(HANDLED, [...handled(), id].slice(-HANDLED_MAX).join(" "));
         return show();
       }

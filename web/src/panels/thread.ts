@@ -2,16 +2,18 @@
 
 import { get, post } from "../api";
 import type { App } from "../app";
+import { detailOf, followDeliveries, receive } from "../deliveries";
 import { formDialog } from "../dialog";
 import { alertBox, h, keyed, partOf, setAttr, setText } from "../dom";
 import { failureOf } from "../failure";
 import { icon } from "../icons";
 import { save } from "../save";
 import { joinFolder } from "../join";
+import type { Polled } from "../poll";
 import { replace } from "../route";
 import { type FolderTicket, type Split, type Ticket, Tickets } from "../tickets";
-import type { Correspondence, Deleted, Inbox, Letter, OutboxEvent, Pushed, Received } from "../shapes";
-import { attempt, failed, noted, said } from "../toast";
+import type { Correspondence, Deleted, Deliveries, Delivery, Inbox, Letter, OutboxEvent, Pushed, Received } from "../shapes";
+import { failed, noted, said } from "../toast";
 import { count, nameOf, size, time, visible, visibleLines } from "../words";
 
 /** Most letters that are shown; the newest ones. */
@@ -48,6 +50,7 @@ export class Thread {
   /** The letters that were there when the conversation was opened are known. */
   #whole = false;
   #tickets = new Tickets(() => this.show());
+  #deliveries: Polled<Deliveries> | null = null;
   #asking = false;
   #again = false;
 
@@ -82,11 +85,18 @@ export class Thread {
     this.#received.clear();
     this.#sent.clear();
     this.#whole = false;
+    this.#follow(who);
     this.element.hidden = false;
     this.#problem.replaceChildren();
     this.sent(sent);
     this.came();
     this.#text.focus();
+  }
+
+  #follow(who: string): void {
+    const shown = (): boolean => this.#deliveries === polled && !document.hidden && this.element.offsetParent !== null;
+    const polled: Polled<Deliveries> = followDeliveries(`deliveries?with=${encodeURIComponent(who)}`, (all) => [...all.sent, ...all.incoming], shown, () => this.#draw());
+    this.#deliveries = polled;
   }
 
   close(): void {
@@ -214,6 +224,7 @@ export class Thread {
     } catch (error) {
       const pick = (id: string): void => {
         this.#who = id;
+        this.#follow(id);
         setText(this.#title, this.#name());
         void this.#push();
       };
@@ -235,6 +246,18 @@ export class Thread {
   }
 
   show(): void {
+    this.#draw();
+    if (this.#lines.querySelector("[data-shared]")) this.#deliveries?.stale();
+  }
+
+  #file(box: HTMLElement, line: Line, ticket: Ticket): void {
+    const all = this.#deliveries?.value;
+    const delivery = (line.mine ? all?.sent : all?.incoming)?.find(({ message, file_id }) => message === idOf(line) && file_id === ticket.file_id);
+    changeFile(this.app, box, line, ticket, delivery);
+    partOf(box, ".download").onclick = () => void receive(this.#who, idOf(line), ticket.ticket);
+  }
+
+  #draw(): void {
     if (!this.#who) return;
     setText(this.#title, this.#name());
     const lines: Line[] = [];
@@ -249,22 +272,24 @@ export class Thread {
     }
     lines.sort((a, b) => a.at - b.at);
     const before = this.#lines.childElementCount;
-    keyed(this.#lines, lines.slice(-SHOWN_MAX), (line) => line.key, makeLine, (item, line) => changeLine(this.app, item, line, this.#tickets.of(line.text), () => this.#delete([line.key.split(" ").at(-1) ?? ""], line.mine)));
+    keyed(this.#lines, lines.slice(-SHOWN_MAX), (line) => line.key, makeLine, (item, line) => changeLine(item, line, this.#tickets.of(line.text), (box, ticket) => this.#file(box, line, ticket), () => this.#delete([idOf(line)], line.mine)));
     if (this.#lines.childElementCount > before) this.#lines.scrollTop = this.#lines.scrollHeight;
   }
 }
 
+const idOf = (line: Line): string => line.key.split(" ").at(-1) ?? "";
+
 function makeLine(line: Line): HTMLLIElement {
-  return h("li", { class: line.mine ? "mine" : "theirs", "data-letter": line.key.split(" ").at(-1) },
+  return h("li", { class: line.mine ? "mine" : "theirs", "data-letter": idOf(line) },
     h("p", { class: "text peer" }), h("div", { class: "shared" }), h("div", { class: "shared folders" }), h("p", { class: "numbers" }, h("span"), h("span", { class: "pill" }), h("span"),
       h("button", { type: "button", class: "icon delete", "aria-label": "Delete this message", title: "Delete this message" }, icon("close"))));
 }
 
-function changeLine(app: App, item: HTMLLIElement, line: Line, found: Split, remove: () => void): void {
+function changeLine(item: HTMLLIElement, line: Line, found: Split, fillFile: (box: HTMLElement, ticket: Ticket) => void, remove: () => void): void {
   partOf(item, ".delete").onclick = remove;
   setText(partOf(item, ".text"), visibleLines(found.rest));
   const shared = partOf(item, ".shared");
-  keyed(shared, found.files.slice(0, FILES_MAX), (ticket) => ticket.file_id, makeFile, (box, ticket) => changeFile(app, box, ticket));
+  keyed(shared, found.files.slice(0, FILES_MAX), (ticket) => ticket.file_id, makeFile, fillFile);
   keyed(partOf(item, ".folders"), found.folders.slice(0, FILES_MAX), ({ ticket }) => ticket, makeFolder, () => undefined);
   const [at, pill, note] = Array.from(item.querySelectorAll(".numbers > span")) as [Element, Element, Element];
   setText(at, time(line.at));
@@ -280,25 +305,26 @@ const makeFolder = (ticket: FolderTicket): HTMLElement =>
     h("button", { type: "button", class: "small", onclick: () => joinFolder(ticket) }, "Join…"));
 
 /** A file whose ticket is in a letter. */
-function makeFile({ ticket, file_id: file, bytes }: Ticket): HTMLElement {
-  const download = (): void => void attempt(post("get", { ticket, out: null, force: false }), () => "Download started");
+function makeFile({ file_id: file, bytes }: Ticket): HTMLElement {
   return h("div", { "data-shared": file },
-    h("strong", {}, "Shared file"), h("span", {}, bytes ? size(bytes) : ""), h("span", { class: "muted" }),
-    h("button", { type: "button", class: "small", onclick: download }, "Download"),
+    h("strong", {}, "Shared file"), h("span", {}, bytes ? size(bytes) : ""), h("span", { class: "pill" }), h("span", { class: "muted" }),
+    h("button", { type: "button", class: "small download" }, "Download"),
     h("button", { type: "button", class: "small save", hidden: true, title: "Save to this computer" }, "Save"));
 }
 
-function changeFile(app: App, box: HTMLElement, { file_id: file }: Ticket): void {
+/** Without a delivery, nothing is claimed: the message is old, or passes on another device's ticket. */
+function changeFile(app: App, box: HTMLElement, { mine }: Line, { file_id: file }: Ticket, delivery?: Delivery): void {
   const { files, transfers } = app.store.state;
   const row = files.get(file);
-  const here = row !== undefined && row.pieces > 0 && row.pieces_held === row.pieces;
-  const running = [...transfers.values()].find((one) => one.file_id === file && !["done", "failed", "stopped"].includes(one.phase));
-  const percent = running && Math.floor((100 * running.bytes_done) / Math.max(1, running.bytes));
-  const [, , state, button, keep] = Array.from(box.children) as [Element, Element, Element, HTMLElement, HTMLElement];
-  const last = [...transfers.values()].filter((one) => one.file_id === file && one.kind === "get").at(-1);
-  const problem = !here && !running && last?.phase === "failed" ? visible(last.problem ?? "failed", 300) : "";
-  setText(state, running ? `${percent} %` : here ? "downloaded" : problem);
-  button.hidden = here || running !== undefined;
+  const here = row !== undefined && row.served && !row.unfinished;
+  const running = [...transfers.values()].some((one) => one.file_id === file && !["done", "failed", "stopped"].includes(one.phase));
+  const pill = partOf(box, ".pill");
+  pill.hidden = !delivery;
+  setText(pill, delivery?.state ?? "");
+  setAttr(pill, "data-kind", delivery?.state ?? null);
+  setText(partOf(box, ".muted"), delivery ? detailOf(delivery) : "");
+  partOf(box, ".download").hidden = mine || running || (here && (delivery?.state ?? "received") === "received");
+  const keep = partOf(box, ".save");
   keep.hidden = !here;
   keep.onclick = () => void save(row?.path ?? "", visible(row?.name, 80));
 }

@@ -3,10 +3,11 @@
 import { resume, stopTransfer } from "../actions";
 import { post } from "../api";
 import type { App } from "../app";
-import { button, h, keyed, setAttr, setText } from "../dom";
+import { detailOf, followDeliveries } from "../deliveries";
+import { button, h, keyed, partOf, setAttr, setText } from "../dom";
 import { save } from "../save";
 import { askWhoGets } from "../send";
-import type { Transfer } from "../shapes";
+import type { Delivery, Transfer, Transfers } from "../shapes";
 import type { Panel } from "../tabs";
 import { attempt, copy } from "../toast";
 import { clock, count, nameOf, size, visible } from "../words";
@@ -28,22 +29,41 @@ export function transfersPanel(app: App): Panel {
   const list = h("div", { class: "list" });
   const none = hint("No transfers yet. Share or download a file in Files.");
   const clear = button("Clear finished", "small clear", () => void attempt(post("transfers/clear")), { hidden: true });
+  const sentList = h("div", { class: "list" });
+  const sentBox = h("section", { hidden: true }, h("h3", {}, "Sent files"), sentList);
+  const element = h("div", {}, none, clear, list, sentBox);
+  const sent = followDeliveries<Transfers>("transfers", (all) => all.sent ?? [], () => !element.hidden && !document.hidden, () => {
+    const files = [...(sent.value?.sent ?? [])].reverse();
+    sentBox.hidden = files.length === 0;
+    keyed(sentList, files, (file) => file.message + file.file_id, makeSent, changeSent);
+  });
+  document.addEventListener("visibilitychange", () => sent.stale());
   return {
     name: "transfers",
     title: "Transfers",
-    element: h("div", {}, none, clear, list),
+    element,
     badge: ({ transfers }) => {
       const running = [...transfers.values()].filter((row) => !OVER.has(row.phase)).length;
       return running ? String(running) : "";
     },
     update: (state, before) => {
+      if (state.outbox !== before?.outbox) sent.stale();
       if (before && state.transfers === before.transfers) return;
       const rows = [...state.transfers.values()].reverse();
       none.hidden = rows.length > 0;
       clear.hidden = !rows.some((row) => OVER.has(row.phase));
-      keyed(list, rows, (row) => String(row.transfer), (row) => make(row), (element, row) => change(app, element, row));
+      keyed(list, rows, (row) => String(row.transfer), (row) => make(row), (item, row) => change(app, item, row));
     },
   };
+}
+
+const makeSent = (file: Delivery): HTMLElement =>
+  h("article", { class: "item", "data-sent": file.file_id }, h("header", {}, h("strong", { class: "peer" }, visible(file.name, 80)), h("span", { class: "pill" })), h("p", { class: "numbers" }));
+
+function changeSent(item: HTMLElement, file: Delivery): void {
+  setText(partOf(item, ".pill"), file.state);
+  setAttr(partOf(item, ".pill"), "data-kind", file.state);
+  setText(partOf(item, ".numbers"), [`to ${nameOf({ id: file.with, label: file.label })}`, size(file.bytes), detailOf(file)].filter(Boolean).join(" · "));
 }
 
 function make(row: Transfer): HTMLElement {

@@ -1,0 +1,25 @@
+// Files that were sent in messages: their states, and receiving them.
+
+import { post } from "./api";
+import { Polled } from "./poll";
+import type { Delivery } from "./shapes";
+import { attempt } from "./toast";
+import { visible } from "./words";
+
+/** The reason for a state, or the progress. */
+export function detailOf({ state, why, bytes, bytes_done }: Pick<Delivery, "state" | "why" | "bytes" | "bytes_done">): string {
+  return state === "transferring" ? `${Math.floor((100 * bytes_done) / Math.max(1, bytes))} %` : visible(why, 300);
+}
+
+/** Downloads a file of a received message into the download directory. */
+export const receive = (from: string, message: string, ticket: string): Promise<unknown> =>
+  attempt(post("deliveries/receive", { from, message, ticket }), () => "Download started");
+
+/** Polls a list for as long as it is visible and a file in it is not received, since no event reports these states. */
+export function followDeliveries<T>(path: string, filesOf: (value: T) => Delivery[], shown: () => boolean, done: () => void): Polled<T> {
+  const polled = new Polled<T>(path, shown, (value) => {
+    done();
+    if (filesOf(value).some(({ state }) => state !== "received")) queueMicrotask(() => polled.stale());
+  });
+  return polled;
+}
