@@ -148,7 +148,9 @@ impl Service {
             Some((port, open)) if open.nonce == nonce => *port,
             Some(_) => return None,
             None if lease == 0 => return Some(0),
-            None if wanted == 0 || state.ports.contains_key(&wanted) => 50_000 + wanted % 10_000,
+            None if wanted == 0 || state.ports.contains_key(&wanted) => {
+                (50_000 + wanted % 10_000..u16::MAX).find(|port| !state.ports.contains_key(port))?
+            }
             None => wanted,
         };
         let open = OpenPort { host, nonce: nonce.into(), lease };
