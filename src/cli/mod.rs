@@ -120,6 +120,9 @@ fn perform(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Result<(), Cl
         Verb::Offer(args) => forward::offer(flags, args, style),
         verb => {
             let client = client::Client::to(daemon::find(flags)?);
+            if matches!(verb, Verb::Leave) {
+                ssh::confirm_stop(flags, false)?;
+            }
             match queries::show(&client, verb, style) {
                 Some(result) => result,
                 None => commands::run(&client, verb),

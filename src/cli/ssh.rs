@@ -7,9 +7,9 @@ use std::time::Duration;
 use super::args::Flags;
 use super::client::{Client, poll};
 use super::daemon;
-use super::error::CliError;
+use super::error::{CliError, Exit};
 use super::letters::print_note;
-use super::members::prompt::confirm;
+use super::members::prompt::agrees;
 use crate::api::requests::Forwards;
 use crate::text::program::KITH;
 
@@ -31,7 +31,9 @@ pub fn confirm_stop(flags: &Flags, yes: bool) -> Result<(), CliError> {
          it is started on this machine. To apply settings or an upgrade instead: {KITH} restart"
     ));
     if !yes && stdin().is_terminal() {
-        return confirm(false, "", "Stop kith anyway?");
+        let declined =
+            || CliError::new(Exit::Failed, "kith keeps running", "it was not confirmed".into(), "");
+        return agrees("Stop kith anyway?")?.then_some(()).ok_or_else(declined);
     }
     await_delivery();
     Ok(())
@@ -39,12 +41,17 @@ pub fn confirm_stop(flags: &Flags, yes: bool) -> Result<(), CliError> {
 
 /// Says that a restart ends the user's ssh connection, if it does.
 pub fn announce_restart(flags: &Flags) {
-    if forwards(flags).is_some_and(|forwards| carries_this_session(&forwards)) {
+    if is_forwarded(flags) {
         print_note(
             "restarting; this ends your ssh connection, which kith forwards. Connect again in a few seconds",
         );
         await_delivery();
     }
+}
+
+/// Whether the daemon forwards the ssh connection over which this command was typed.
+pub fn is_forwarded(flags: &Flags) -> bool {
+    forwards(flags).is_some_and(|forwards| carries_this_session(&forwards))
 }
 
 /// None if no daemon answers, which the command itself then reports, or if the daemon is too old to forward ports.

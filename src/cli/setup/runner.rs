@@ -75,20 +75,33 @@ impl<'a> Runner<'a> {
     pub fn start(&self, as_service: bool) -> Result<(Client, String), CliError> {
         let dir = profile::state_dir(&self.node.settings()?)?.to_owned();
         preflight::check(self.node)?;
-        match &self.manager {
-            Some(manager) if as_service => self.install_service(manager, &dir),
-            manager => {
-                let is_managed = self.active_service().is_none()
-                    && !lock_holder(&dir).is_some_and(program::is_attached);
-                let keeps =
-                    |client: &Client| Ok(is_managed && self.is_current(client, &dir, true)?);
-                let client = self.run(&dir, None, keeps)?;
-                if manager.is_some() {
-                    self.service.disable(manager.as_ref()).map_err(service_failed)?;
-                }
-                Ok((client, self.background_advice(as_service)))
+        let Some(manager) = self.manager.as_ref().filter(|_| as_service) else {
+            return Ok((self.run_in_background(&dir)?, self.background_advice(as_service)));
+        };
+        // This comes first, because a restart may end this process and the user's last session.
+        match manager.enable_autostart() {
+            Autostart::NeedsCommand(command)
+                if !self.service.is_active(manager) && ssh::is_forwarded(&self.node.flags) =>
+            {
+                let how = format!(
+                    "in the background, because a service would end with your ssh session\n\
+                     to run it as a service: {command}, then {KITH} up"
+                );
+                Ok((self.run_in_background(&dir)?, how))
             }
+            autostart => self.run_as_service(manager, &dir, autostart),
         }
+    }
+
+    fn run_in_background(&self, dir: &Path) -> Result<Client, CliError> {
+        // Disabling a service stops its daemon, so that is left to the restart.
+        let is_serving =
+            self.active_service().is_some() && daemon::answering(&self.node.flags).is_some();
+        if self.manager.is_some() && !is_serving {
+            self.service.disable(self.manager.as_ref()).map_err(service_failed)?;
+        }
+        let is_managed = !is_serving && !lock_holder(dir).is_some_and(program::is_attached);
+        self.run(dir, None, |client| Ok(is_managed && self.is_current(client, dir, true)?))
     }
 
     /// Restarts the daemon without changing its service, or starts it. Returns words that follow "kith".
@@ -124,7 +137,12 @@ impl<'a> Runner<'a> {
         format!("in the background{why}\nto start it at boot, add to crontab -e: @reboot {command}")
     }
 
-    fn install_service(&self, manager: &Manager, dir: &Path) -> Result<(Client, String), CliError> {
+    fn run_as_service(
+        &self,
+        manager: &Manager,
+        dir: &Path,
+        autostart: Autostart,
+    ) -> Result<(Client, String), CliError> {
         let mut launch = self.launch(dir)?;
         launch.args.extend(TRAITS.needs_detach.then(|| "--detach".into()));
         let installed = self.service.install(manager, &launch).map_err(service_failed)?;
@@ -134,7 +152,7 @@ impl<'a> Runner<'a> {
             Ok(is_managed && self.is_current(client, dir, is_our_program)?)
         })?;
         let mut how = format!("as the {} {}", TRAITS.service, self.service.name());
-        how += &match manager.enable_autostart() {
+        how += &match autostart {
             Autostart::Enabled => format!(", which starts at {}", TRAITS.starts_at),
             Autostart::NeedsCommand(command) => {
                 format!(", but only while you are logged in\nto start it at boot, run: {command}")

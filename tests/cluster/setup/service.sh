@@ -81,6 +81,17 @@ mv "$bin/other" "$bin/kith"
 says 'in the background' laptop up --no-service
 says disabled session systemctl --user is-enabled kith
 says 'has restarted in the background' laptop restart
+# Without lingering, a service would end with a session that kith forwards.
+port=2200
+systemd-socket-activate --listen "127.0.0.1:$port" sleep infinity &>/dev/null &
+eventually bash -c ": </dev/tcp/127.0.0.1/$port"
+laptop offer "$port"
+eventually says '1 online (laptop)' peer status
+peer forward 2222 "laptop:$port"
+exec 3<>/dev/tcp/127.0.0.1/2222
+eventually says '"name": "peer"' laptop forwards --json
+says 'a service would end' session XDG_DATA_HOME="$home/data" SSH_CONNECTION="::1 1 ::1 $port" kith up
+exec 3>&-
 says 'as the user service' laptop up
 
 laptop down
