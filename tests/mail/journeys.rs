@@ -21,17 +21,20 @@ fn a_letter_passes_three_relays_and_its_sender_hears_of_it() {
     let between: Vec<&str> = nodes[1..4].iter().map(|n| n.id.as_str()).collect();
     assert_eq!(hops.len(), 3, "{delivered:#}");
     assert!(hops.iter().all(|hop| between.contains(&hop.as_str().expect("an id"))));
-    assert_eq!(pull(erin), ["hello"]);
-    assert_eq!(pull(erin), [""; 0], "it is shown once");
+    // The first six packets to erin take all six possible paths. Each try is such a packet, and so is the answer to a
+    // read receipt, so erin reads only afterwards.
+    let mut paths = BTreeSet::from([delivered["hops"].to_string()]);
+    let mut packets = delivered["tries"].as_u64().expect("tries");
+    let texts: Vec<String> = (1..6).map(|i| i.to_string()).collect();
+    for text in &texts {
+        let delivered = wait_state(alice, &push(alice, "erin", text, &[]), &["delivered"]);
+        packets += delivered["tries"].as_u64().expect("tries");
+        let is_new = paths.insert(delivered["hops"].to_string());
+        assert!(is_new || packets > 6, "{delivered:#} repeats one of {paths:?}");
+    }
+    assert_eq!(pull(erin), [vec!["hello".to_owned()], texts].concat());
+    assert_eq!(pull(erin), [""; 0], "they are shown once");
     wait_state(alice, &id, &["read"]);
-    // All six possible paths are used before one is repeated.
-    let paths: BTreeSet<String> = (0..6)
-        .map(|i| {
-            let id = push(alice, "erin", &format!("{i}"), &[]);
-            wait_state(alice, &id, &["delivered"])["hops"].to_string()
-        })
-        .collect();
-    assert!(paths.len() >= 5, "{paths:?}");
 }
 
 #[test]
