@@ -140,7 +140,7 @@ impl Courier {
     /// Tells the core the time of day and how long the machine has been running. The core's own time stands still while
     /// the machine sleeps.
     fn tell_time(&mut self, ctx: &mut Context<Self>) {
-        self.handle_event(Event::WallClock { unix_ms: unix_ms(), running_ms: boot_ms() }, ctx);
+        self.handle_event(wall_clock(), ctx);
         ctx.run_later(WALL_CLOCK_EVERY, Courier::tell_time);
     }
 
@@ -155,6 +155,10 @@ impl Courier {
             });
         }));
     }
+}
+
+fn wall_clock() -> Event {
+    Event::WallClock { unix_ms: unix_ms(), running_ms: boot_ms() }
 }
 
 impl Driver for CourierDriver {
@@ -175,9 +179,12 @@ impl Driver for CourierDriver {
         actor.handle_event(Event::Configure(policy::mail(settings)), ctx);
     }
 
-    fn observe(actor: &mut Courier, event: &Event, _: &mut Context<Courier>) {
-        if let Event::Persisted(results) = event {
-            actor.report_arrivals(results);
+    fn observe(actor: &mut Courier, event: &Event, ctx: &mut Context<Courier>) {
+        match event {
+            Event::Persisted(results) => actor.report_arrivals(results),
+            // The machine may have just woken up.
+            Event::LinkUp { .. } => actor.later(wall_clock(), ctx),
+            _ => {}
         }
     }
 
@@ -197,6 +204,9 @@ impl Driver for CourierDriver {
             }
             Effect::LoadBody(letter) => actor.load_body(letter, ctx),
             Effect::LoadKept { reader, but, bytes } => actor.load_kept(reader, but, bytes, ctx),
+            Effect::LoadCopies { peer, reader, tokens, bytes } => {
+                actor.load_copies(peer, reader, tokens, bytes, ctx);
+            }
             Effect::Pushed { ask, result } => actor.pushed(ask, result, ctx),
             Effect::Deleted { ask, result } => actor.deleted(ask, result),
             Effect::Withdrawn { from } => actor.letters_withdrawn(from, ctx),

@@ -14,11 +14,12 @@ use super::read::Named;
 use super::requests::{AskDelete, Deleted};
 use super::resolve_node::PREFIX_DIGITS_MIN;
 use super::route_group::routes;
-use super::shapes::{Correspondence, HexId, Shaped};
+use super::shapes::{Correspondence, Exchanged, HexId, Shaped};
 use crate::actors::messages::{
     ConversationWanted, DeleteLetters, DeletedLetters, Deleting, FindLetters, FoundLetter, Place,
 };
 use crate::mail::event::Deletion;
+use crate::mail::order::in_written_order;
 use crate::mesh::NodeId;
 use crate::text::program::KITH;
 use crate::text::typed::bare;
@@ -54,6 +55,8 @@ fn place(text: &str) -> Option<Place> {
 
 /// Lists the latest messages to and from a node, oldest first
 ///
+/// Each side's messages in a response are in the order in which they were written.
+///
 /// Messages are not marked as read. A response has at most about 4 MiB of text. To get earlier messages, pass the
 /// response's `older` field as `before`. The setting `mail.keep_sent` controls whether the text of sent messages is
 /// stored.
@@ -80,10 +83,11 @@ async fn conversation(
     let page = ask("courier", &context.services.conversation, wanted).await?;
     let page = done("cannot read the conversation", page)?;
     let names = Names::of(&context, std::iter::once(with)).await;
+    let arrived: Vec<Exchanged> = page.letters.into_iter().rev().map(Into::into).collect();
     answer(Correspondence {
         with: HexId(with),
         label: names.label(&with),
-        letters: page.letters.into_iter().rev().map(Into::into).collect(),
+        letters: in_written_order(arrived, |letter| (!letter.sent).then_some((with, letter.order))),
         older: page.older.map(written),
     })
 }

@@ -23,11 +23,12 @@ use super::route_group::routes;
 use super::shapes::{Conversation, Inbox, Letter, Letters, Pushed, Received, Relays, Shaped};
 use crate::actors::messages::{
     Acknowledge, LetterEvent, LetterWanted, LettersWanted, MailView, Portion, Pull, Push, Refused,
-    RelaysWanted,
+    RelayRow, RelaysWanted,
 };
 use crate::mail::LetterId;
 use crate::mail::event::Draft;
 use crate::mail::onion::HOPS_MAX;
+use crate::mail::order::in_written_order;
 use crate::mail::rows::{OutLetter, Shards};
 use crate::mail::seal::TTL_S_MAX;
 use crate::mail::shards::{BODY_BYTES_MAX, FRAGMENTS_MAX};
@@ -122,12 +123,37 @@ async fn push(context: web::Data<ApiContext>, body: web::Json<AskPush>) -> Answe
         return Err(Failure::new(status, Code::Usage, "cannot send the message", why, remedy));
     }
     let files = ticketed_files(&body);
+    let mut warnings: Vec<String> = warning.into_iter().collect();
+    if let Some(shards) = shards.filter(|shards| shards.n > 1) {
+        let relays = ask("courier", &context.services.relays, RelaysWanted).await?;
+        warnings.extend(shared_routes(shards, hops.unwrap_or(relays.hops), reader, &relays.nodes));
+    }
     let message = Push(Draft { to: reader, body, key, hops, shards, ttl_s });
     let sent = ask("courier", &context.services.push, message).await?;
     let letter = done(&format!("cannot send a message to {}", reader.short()), sent)?;
     let unsaved = note_sent(&context, &letter, files).await;
     let letter = shape(&context, &letter).await;
-    answer(Pushed { letter, warnings: warning.into_iter().chain(unsaved).collect() })
+    warnings.extend(unsaved);
+    answer(Pushed { letter, warnings })
+}
+
+/// A warning if the shards of a letter cannot each take their own route to `reader`. `online` has all other live nodes.
+fn shared_routes(shards: Shards, hops: u8, reader: NodeId, online: &[RelayRow]) -> Option<String> {
+    let is_relay = |row: &&RelayRow| row.id != reader && row.volunteer && row.state == "ready";
+    let n = shards.n;
+    let why = match online.iter().filter(is_relay).count() {
+        _ if hops == 0 => "the message is sent without relays".to_owned(),
+        _ if online.iter().all(|row| row.id != reader) => {
+            "the recipient is offline, so one mailbox receives all of them".to_owned()
+        }
+        0 => "no relay is available".to_owned(),
+        1 => "only 1 relay is available".to_owned(),
+        relays if relays < usize::from(n) => format!("only {relays} relays are available"),
+        _ => return None,
+    };
+    Some(format!(
+        "the {n} shards cannot take separate routes: {why}; the message is still encrypted"
+    ))
 }
 
 /// Converts the refusal of the Courier to an error answer.
@@ -351,10 +377,9 @@ struct AskInbox {
     /// that were read before.
     #[serde(default)]
     peek: bool,
-    /// Only messages whose `seq` is higher than this number.
-    #[serde(default)]
+    /// Only messages whose `seq` is higher than this number. With this parameter, the response is sorted by `seq`.
     #[param(format = "uint64")]
-    after: u64,
+    after: Option<u64>,
     /// Maximum number of messages; 100 by default.
     #[param(minimum = 1, maximum = 10000)]
     limit: Option<usize>,
@@ -365,6 +390,8 @@ struct AskInbox {
 }
 
 /// Returns received messages, oldest first
+///
+/// Unless `after` is given, each sender's messages in a response are in the order in which they were written.
 ///
 /// The messages are leased to the caller: for 30 s, no other caller gets them. `POST inbox/ack` marks them as read;
 /// otherwise a later request returns them again. With `peek`, messages are not leased. A response has at most about 4
@@ -390,7 +417,10 @@ async fn inbox(context: web::Data<ApiContext>, query: web::Query<AskInbox>) -> A
     while pulled.letters.is_empty() && news.tell_of(came, until).await {
         pulled = pull(&context, with, &query, limit).await?;
     }
-    let Portion { letters, unread, more, lent } = pulled;
+    let Portion { mut letters, unread, more, lent } = pulled;
+    if query.after.is_none() {
+        letters = in_written_order(letters, |letter| Some((letter.from, letter.order)));
+    }
     let names = Names::of(&context, letters.iter().map(|letter| letter.from)).await;
     let shown = letters.into_iter().map(|letter| {
         let label = names.label(&letter.from);
@@ -405,7 +435,7 @@ async fn pull(
     query: &AskInbox,
     limit: usize,
 ) -> Result<Portion, Failure> {
-    let AskInbox { peek, after, .. } = *query;
+    let (peek, after) = (query.peek, query.after.unwrap_or(0));
     let message = Pull { with, peek, after, limit, bytes_max: INBOX_BYTES };
     let pulled = ask("courier", &context.services.pull, message).await?;
     done("cannot read the inbox", pulled)
@@ -437,4 +467,29 @@ async fn relays(context: web::Data<ApiContext>) -> Answer<Relays> {
     let ids = relays.nodes.iter().map(|row| row.id).chain(relays.mailboxes.iter().copied());
     let names = Names::of(&context, ids.collect::<Vec<_>>().into_iter()).await;
     answer(Relays::of(relays, |id| names.label(id)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_shard_needs_its_own_relay_and_an_online_recipient() {
+        let online = [1, 2, 3, 4].map(|n| RelayRow {
+            id: NodeId([n; 32]),
+            volunteer: n != 4,
+            mailbox: true,
+            state: "ready",
+            guard: false,
+            delivered: 0,
+            silent: 0,
+        });
+        let warning = |n, hops, reader| {
+            shared_routes(Shards { k: 2, n }, hops, NodeId([reader; 32]), &online)
+        };
+        assert_eq!(warning(2, 3, 1), None);
+        assert!(warning(3, 3, 1).unwrap().contains("only 2 relays are available"));
+        assert!(warning(2, 0, 1).unwrap().contains("without relays"));
+        assert!(warning(2, 3, 9).unwrap().contains("the recipient is offline"));
+    }
 }

@@ -57,8 +57,8 @@ pub struct AskPush {
     #[schema(pattern = "^[0-9]+/[0-9]+$", example = "3/5")]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shards: Option<String>,
-    /// Lifetime in seconds, 1 to 604800. By default the settings decide.
-    #[schema(minimum = 1, maximum = 604800)]
+    /// Lifetime in seconds, 1 to 2592000. By default the settings decide.
+    #[schema(minimum = 1, maximum = 2592000)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ttl_s: Option<u32>,
     /// The caller's own name for the message, 1 to 128 bytes. A second request with the same name sends nothing.

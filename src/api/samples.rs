@@ -314,6 +314,7 @@ pub fn came(seed: u8, from: NodeId, body: &[u8]) -> InLetter {
         id: letter_id(seed),
         from,
         created_ms: WRITTEN_MS,
+        order: WRITTEN_MS,
         received_ms: WRITTEN_MS + 1000 * u64::from(seed),
         seen_until_ms: u64::MAX,
         read: false,
@@ -376,6 +377,7 @@ pub fn relays() -> Relays {
     };
     Relays {
         volunteer: true,
+        hops: 3,
         mailbox: true,
         nodes: vec![bob, carol],
         mailboxes: vec![id(2)],

@@ -786,7 +786,7 @@ mod tests {
             "node push --to bob --msg hi --hops 5",
             "node push --to bob --msg hi --hops -1",
             "node push --to bob --msg hi --shards 6/5",
-            "node push --to bob --msg hi --ttl 8d",
+            "node push --to bob --msg hi --ttl 31d",
             "node push --to bob --msg hi --timeout 3",
             "node push --to bob --msg hi --plain --json",
             "node pull --limit 0",

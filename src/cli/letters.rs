@@ -18,6 +18,7 @@ use crate::api::letters::TEXT_BYTES_MAX;
 use crate::api::pieces::WAIT_MS_MAX;
 use crate::api::requests::{Acknowledged, AskAcknowledge, AskPush, Came};
 use crate::api::shapes::{Graph, HexId, Inbox, Letter, LetterState, Pushed, Received, Shaped};
+use crate::mail::order::in_written_order;
 use crate::pieces::ticket::Ticket;
 use crate::store::unix_ms;
 use crate::text::escape_to;
@@ -246,7 +247,7 @@ pub(super) fn pull_from(
         print_note("waiting for messages; press Ctrl-C to stop");
     }
     loop {
-        let (inbox, all) = match one_document {
+        let (mut inbox, all) = match one_document {
             true => document(client, args, left)?,
             false => portion(client, args, left, after)?,
         };
@@ -256,6 +257,9 @@ pub(super) fn pull_from(
                 false => return Ok(()),
             }
         }
+        // Peeked letters stay unread, so the next request must skip them.
+        after = inbox.letters.last().filter(|_| args.peek).map_or(after, |last| last.seq);
+        inbox.letters = in_written_order(inbox.letters, |l| Some((l.from.0, l.order)));
         let text = words(client, args, &inbox, &mut last)?;
         // A closed pipe is an error here, because letters that nobody saw must stay unread.
         show(&text).map_err(CliError::unread)?;
@@ -270,8 +274,6 @@ pub(super) fn pull_from(
         }
         any = true;
         left -= inbox.letters.len().min(left);
-        // Peeked letters stay unread, so the next request must skip them.
-        after = inbox.letters.last().filter(|_| args.peek).map_or(after, |last| last.seq);
         if left == 0 || !args.follow && (all || one_document) {
             if !args.follow && !args.peek {
                 tell_of_more(&inbox);

@@ -50,6 +50,8 @@ fn long_letters_and_letters_in_shards_arrive_whole() {
     let delivered = wait_state(alice, &id, &["delivered"]);
     assert_eq!(delivered["paths"].as_array().map(Vec::len), Some(5), "{delivered:#}");
     wait_pulled(erin, [long, "in shards".to_owned()]);
+    let said = alice.ask(&["push", "--to", "erin", "--msg", "x", "--shards", "3/5"]);
+    assert!(said.stderr.contains("the 5 shards cannot take separate routes"), "{said:?}");
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Letters between real daemons on loopback with real keys, disks and crashes.
 
+mod absence;
 mod audiences;
 #[path = "../common/mod.rs"]
 mod common;

@@ -274,8 +274,8 @@ function letters(world, label) {
 }
 
 function conversation(world, who, label) {
-  const came = world.inbox.filter((row) => row.from === who).map(({ id, text, received_ms, read, request }) => ({ id, sent: false, at_ms: received_ms, text, state: null, why: "", read, request }));
-  const sent = world.outbox.filter((row) => row.to === who).map(({ id, text, created_ms, state, why }) => ({ id, sent: true, at_ms: created_ms, text, state, why, read: state === "read", request: false }));
+  const came = world.inbox.filter((row) => row.from === who).map(({ id, text, created_ms, order, received_ms, read, request }) => ({ id, sent: false, at_ms: received_ms, created_ms, order, text, state: null, why: "", read, request }));
+  const sent = world.outbox.filter((row) => row.to === who).map(({ id, text, created_ms, state, why }) => ({ id, sent: true, at_ms: created_ms, created_ms, order: 0, text, state, why, read: state === "read", request: false }));
   return { with: who, label: label(who), letters: [...came, ...sent].sort((a, b) => a.at_ms - b.at_ms), older: null };
 }
 

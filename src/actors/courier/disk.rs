@@ -143,6 +143,24 @@ impl Courier {
             courier.handle_event(Event::KeptLoaded { reader, letters, more }, ctx);
         });
     }
+
+    pub(super) fn load_copies(
+        &mut self,
+        peer: NodeId,
+        reader: NodeId,
+        tokens: Vec<[u8; 16]>,
+        bytes: usize,
+        ctx: &mut Context<Self>,
+    ) {
+        let call = move |store: &LetterStore| store.copies(&reader, &tokens, bytes);
+        self.ports.reader.run(ctx, call, move |courier, result, ctx| {
+            let letters = result.unwrap_or_else(|error| {
+                log::error!("cannot read the messages stored for {}: {error}", reader.short());
+                Vec::new()
+            });
+            courier.handle_event(Event::CopiesLoaded { peer, reader, letters }, ctx);
+        });
+    }
 }
 
 /// Returns letters kept for a reader, and whether there are more. Together the letters have at most `bytes` bytes, but

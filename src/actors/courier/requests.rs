@@ -12,7 +12,7 @@ use super::super::messages::{
     LetterWanted, Letters, LettersWanted, MailFigures, Portion, Pull, Push, Refused, Relays,
     RelaysWanted, Wanted,
 };
-use super::Courier;
+use super::{Courier, wall_clock};
 use crate::mail::event::{AskId, Event, PushError};
 use crate::mail::rows::OutLetter;
 use crate::store::database::DbError;
@@ -72,6 +72,8 @@ impl Handler<Push> for Courier {
         self.next_ask += 1;
         let ask = self.next_ask;
         self.askers.insert(ask, asker);
+        // The machine may have slept, or its clock may have been set, since the last reading.
+        self.handle_event(wall_clock(), ctx);
         self.handle_event(Event::Push { ask, draft }, ctx);
         Box::pin(async { answer.await.unwrap_or_else(|_| Err(gone())) })
     }
@@ -182,6 +184,7 @@ impl Handler<RelaysWanted> for Courier {
         MessageResult(Relays {
             volunteer: self.volunteer,
             mailbox: self.mailbox,
+            hops: core.hops(),
             nodes: core.standings(now),
             mailboxes: core.mailboxes(),
             kept: core.kept(),

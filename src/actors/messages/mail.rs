@@ -185,6 +185,8 @@ pub struct Relays {
     pub volunteer: bool,
     /// Whether this node keeps letters for absent nodes.
     pub mailbox: bool,
+    /// The number of relays that letters take by default.
+    pub hops: u8,
     /// Every other node that is alive, by id.
     pub nodes: Vec<RelayRow>,
     /// Nodes that agreed to keep letters for us.

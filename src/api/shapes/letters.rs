@@ -44,7 +44,7 @@ pub enum LetterState {
     Delivered,
     /// It was shown to a person.
     Read,
-    /// Its lifetime has ended.
+    /// Its lifetime has ended without a receipt. A late receipt still makes it `delivered` or `read`.
     Expired,
     /// It is not sent again; `why` has the reason.
     Failed,
@@ -232,6 +232,12 @@ pub struct Exchanged {
     pub sent: bool,
     /// Unix milliseconds when a sent message was written, or when a received message arrived.
     pub at_ms: u64,
+    /// Unix milliseconds when it was written, according to its sender.
+    #[serde(default)]
+    pub created_ms: u64,
+    /// Of two received messages, the one that was written later has the higher number; 0 for a sent message.
+    #[serde(default)]
+    pub order: u64,
     /// Its text, hostile until escaped.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub text: Option<String>,
@@ -266,6 +272,8 @@ impl From<ConversationLetter> for Exchanged {
                     id: HexLetter(letter.id),
                     sent: true,
                     at_ms: letter.created_ms,
+                    created_ms: letter.created_ms,
+                    order: 0,
                     text,
                     body_base64,
                     state: Some(letter.state.into()),
@@ -280,6 +288,8 @@ impl From<ConversationLetter> for Exchanged {
                     id: HexLetter(letter.id),
                     sent: false,
                     at_ms: letter.received_ms,
+                    created_ms: letter.created_ms,
+                    order: letter.order,
                     text,
                     body_base64,
                     state: None,
@@ -327,6 +337,9 @@ pub struct Received {
     pub body_base64: Option<String>,
     /// Unix milliseconds when it was written, according to its sender.
     pub created_ms: u64,
+    /// Of two messages of one sender, the one that was written later has the higher number, whatever the clocks say.
+    #[serde(default)]
+    pub order: u64,
     /// Unix milliseconds when it was received.
     pub received_ms: u64,
     /// Its number among all received messages.
@@ -348,6 +361,7 @@ impl Received {
             text,
             body_base64,
             created_ms: letter.created_ms,
+            order: letter.order,
             received_ms: letter.received_ms,
             seq: letter.seq,
             read: letter.read,

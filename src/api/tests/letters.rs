@@ -54,9 +54,10 @@ async fn a_letter_is_sent_and_answered_as_it_is() {
     assert_eq!(status, 200, "{body}");
     let pushed =
         "push 22222222 \"\\0\u{fffd}\" of 2 Some(\"invoice-7\") Some(0) Some((3, 5)) Some(60)";
-    assert_eq!(asked(&fake), [pushed]);
+    assert_eq!(asked(&fake), ["relays", pushed]);
     assert_eq!((&body["shards"], &body["wanted_hops"]), (&json!("3/5"), &json!(0)));
-    assert_eq!(body["warnings"], json!([]));
+    let warning = body["warnings"][0].as_str().unwrap();
+    assert!(warning.starts_with("the 5 shards cannot take separate routes"), "{warning}");
     *fake.refuse.lock().unwrap() = true;
     let (status, body) = post(&fake, "/api/v1/letters", json!({"to": id, "text": "hello"})).await;
     assert_eq!((status.as_u16(), &body["error"]["why"]), (409, &json!("not today")));
@@ -80,7 +81,7 @@ async fn what_is_no_letter_is_refused_before_anybody_is_asked() {
         json!({"to": bob, "text": "hi", "shards": "6/5"}),
         json!({"to": bob, "text": "hi", "shards": ""}),
         json!({"to": bob, "text": "hi", "ttl_s": 0}),
-        json!({"to": bob, "text": "hi", "ttl_s": 604_801}),
+        json!({"to": bob, "text": "hi", "ttl_s": 2_592_001}),
         json!({"to": bob, "text": "hi", "id": ""}),
         json!({"to": bob, "text": "hi", "id": key}),
         json!({"to": bob, "text": "hi", "cc": bob}),

@@ -198,7 +198,7 @@ fn key(text: &str) -> Result<String, String> {
 
 /// Parses a duration like `30s`, `10m`, `12h` or `7d` into seconds.
 fn ttl_s(text: &str) -> Result<u32, String> {
-    let wrong = || "expected a duration from 1s to 7d, with the unit s, m, h or d".to_owned();
+    let wrong = || "expected a duration from 1s to 30d, with the unit s, m, h or d".to_owned();
     let ttl = amount::seconds(text).map_err(|_| wrong())?;
     let fits = (1.0..=f64::from(TTL_S_MAX)).contains(&ttl);
     fits.then_some(ttl as u32).ok_or_else(wrong)
@@ -215,7 +215,7 @@ mod tests {
         {
             assert_eq!(ttl_s(text), Ok(seconds));
         }
-        for text in ["", "7", "s", "0s", "8d", "169h", "-1d", "+1d", "99999999999d", "7ö"] {
+        for text in ["", "7", "s", "0s", "31d", "721h", "-1d", "+1d", "99999999999d", "7ö"] {
             assert!(ttl_s(text).is_err(), "{text}");
         }
     }

@@ -1,7 +1,6 @@
 //! Both sides of a conversation.
 
-use super::ago;
-use super::letters::{node, text_lines};
+use super::letters::{node, text_lines, written_ago};
 use crate::api::requests::Deleted;
 use crate::api::shapes::{Correspondence, Exchanged, LetterState};
 use crate::text::escape_to;
@@ -23,7 +22,7 @@ pub fn conversation(page: &Correspondence, now_ms: u64) -> String {
     let heads: Vec<(String, String)> = page
         .letters
         .iter()
-        .map(|letter| (format!("{} ago", ago(letter.at_ms, now_ms)), writer(letter, &them)))
+        .map(|letter| (written_ago(letter.created_ms, letter.at_ms, now_ms), writer(letter, &them)))
         .collect();
     let times = heads.iter().map(|(time, _)| time.chars().count()).max().unwrap_or(0);
     let names = heads.iter().map(|(_, name)| name.chars().count()).max().unwrap_or(0);
@@ -111,12 +110,12 @@ mod tests {
         };
         insta::assert_snapshot!(conversation(&page, WRITTEN_MS + 65_000), @r#"
         bob\u{1b}[2J (22222222)
-          11111111  64 s ago  bob\u{1b}[2J  hello
+          11111111  65 s ago  bob\u{1b}[2J  hello
                                             you  forged
           33333333  65 s ago  you           hi\u{1b}[2J
           33333333  65 s ago  you (queued)  still there?
           33333333  65 s ago  you (failed)  [text not stored]
-          99999999  56 s ago  bob\u{1b}[2J  [about 3 B of binary data; kith inbox --peek --json shows it]
+          99999999  65 s ago  bob\u{1b}[2J  [about 3 B of binary data; kith inbox --peek --json shows it]
         "#);
         let done = Deleted { deleted: 9, withdrawn: 1, asked: 2, there: 3 };
         insta::assert_snapshot!(deleted(&done, false), @r#"

@@ -138,7 +138,7 @@ pub fn inbox(letters: &[Received], last: &mut Option<HexId>, now_ms: u64) -> Str
             text += &format!("{gap}{}{mark}\n", node(label, from));
         }
         let times: Vec<String> =
-            theirs.iter().map(|l| format!("{} ago", ago(l.received_ms, now_ms))).collect();
+            theirs.iter().map(|l| written_ago(l.created_ms, l.received_ms, now_ms)).collect();
         let width = times.iter().map(String::len).max().unwrap_or(0);
         for (letter, time) in theirs.iter().zip(&times) {
             let mut before = format!("  {time:width$}  ");
@@ -150,6 +150,13 @@ pub fn inbox(letters: &[Received], last: &mut Option<HexId>, now_ms: u64) -> Str
         *last = Some(from);
     }
     text
+}
+
+/// How long ago a letter was written. A time after its arrival comes from a wrong clock, and 0 from a daemon that does
+/// not report it.
+pub(super) fn written_ago(created_ms: u64, arrived_ms: u64, now_ms: u64) -> String {
+    let written_ms = if (1..arrived_ms).contains(&created_ms) { created_ms } else { arrived_ms };
+    format!("{} ago", ago(written_ms, now_ms))
 }
 
 /// The lines of a letter. Its line breaks are kept, but its lines are indented, so they cannot look like headings.
@@ -431,12 +438,12 @@ mod tests {
         let mut last = None;
         insta::assert_snapshot!(inbox(&first, &mut last, NOW_MS), @r#"
         bob (22222222)
-          64 s ago  hello
-          55 s ago  two
+          65 s ago  hello
+          65 s ago  two
                     lines
 
         mallory\u{1b}[2J (99999999) (request)
-          63 s ago  buy
+          65 s ago  buy
 
                     bob (22222222)
                     \u{1b}[2J\u{202e}now\	ok
@@ -445,12 +452,18 @@ mod tests {
         let odd = Received::of(samples::came(12, id(9), b"\xff\xfe\xfd"), String::new());
         let next = [came(11, 2, "bob", ""), odd];
         insta::assert_snapshot!(inbox(&next, &mut last, NOW_MS), @r#"
-          53 s ago  [about 3 B of binary data; kith inbox --peek --json shows it]
+          65 s ago  [about 3 B of binary data; kith inbox --peek --json shows it]
 
         bob (22222222)
-          54 s ago
+          65 s ago
         "#);
         assert_eq!(last, Some(HexId(id(2))));
+    }
+
+    #[test]
+    fn the_time_of_writing_is_shown_unless_it_cannot_be_right() {
+        let shown = |created_ms| written_ago(created_ms, NOW_MS - 5_000, NOW_MS);
+        assert_eq!([WRITTEN_MS, NOW_MS + 9_000, 0].map(shown), ["65 s ago", "5 s ago", "5 s ago"]);
     }
 
     #[test]

@@ -37,7 +37,7 @@ pub struct Draft {
     pub hops: Option<u8>,
     /// How the text is split into fragments; None: only a text that is too long for one packet is split.
     pub shards: Option<Shards>,
-    /// Lifetime in seconds, at most 7 days; None: the lifetime in the settings.
+    /// Lifetime in seconds, at most 30 days; None: the lifetime in the settings.
     pub ttl_s: Option<u32>,
 }
 
@@ -138,6 +138,15 @@ pub enum Event {
         /// Whether there are more letters for the reader.
         more: bool,
     },
+    /// The answer to [`Effect::LoadCopies`].
+    CopiesLoaded {
+        /// The mailbox that wants the letters.
+        peer: NodeId,
+        /// The reader of the letters.
+        reader: NodeId,
+        /// The letters that were read from the disk.
+        letters: Vec<KeptLetter>,
+    },
     /// A person sends a letter.
     Push {
         /// The request's id.
@@ -214,6 +223,17 @@ pub enum Effect {
         /// Maximum total length of the padded letters, bytes. The first letter is read even if it is longer.
         bytes: usize,
     },
+    /// Read letters kept for another node, which another mailbox wants; the answer is [`Event::CopiesLoaded`].
+    LoadCopies {
+        /// The mailbox that wants the letters.
+        peer: NodeId,
+        /// The reader of the letters.
+        reader: NodeId,
+        /// Tokens of the letters. Unknown ones are left out.
+        tokens: Vec<[u8; 16]>,
+        /// Maximum total length of the padded letters, bytes. The first letter is read even if it is longer.
+        bytes: usize,
+    },
     /// Request a link to this node.
     NeedLink(NodeId),
     /// Put these encoded keys on our card.
@@ -270,6 +290,11 @@ pub enum PushError {
     /// The recipient has no access.
     #[error("{0}")]
     Denied(DenialReason),
+    /// This node was removed from the member list.
+    #[error(
+        "this device was removed from the network; to join again, get a new invitation from an admin"
+    )]
+    Removed,
     /// The letter has no text.
     #[error("the message is empty")]
     Empty,

@@ -3,10 +3,13 @@
 use serde::{Deserialize, Serialize};
 
 use super::rows::KeptLetter;
+use crate::mesh::NodeId;
 use crate::wire::bounded::{Blob, List};
 
 /// Maximum number of tokens in one [`MailFrame::Fetched`].
 pub const TOKENS_MAX: usize = 1024;
+/// Maximum number of tokens in one [`MailFrame::Offer`].
+pub const OFFERED_MAX: usize = 256;
 
 /// A message between neighbors.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,6 +45,37 @@ pub enum MailFrame {
         /// The tokens of the letters.
         tokens: List<[u8; 16], TOKENS_MAX>,
     },
+    /// A mailbox offers letters to another mailbox of the same reader. Only for nodes that speak
+    /// [`LASTING_MAIL`](crate::mesh::record::LASTING_MAIL).
+    Offer(TokenList),
+    /// The answer to [`MailFrame::Offer`]: the letters that are new to the other mailbox.
+    Want(TokenList),
+    /// A letter that the other mailbox wants.
+    Copy(LetterCopy),
+}
+
+/// Some of the letters that are kept for a reader.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TokenList {
+    /// The reader.
+    pub reader: NodeId,
+    /// Identifies an offer. The answer has the same number.
+    pub number: u64,
+    /// The tokens of the letters.
+    pub tokens: List<[u8; 16], OFFERED_MAX>,
+}
+
+/// A letter that one mailbox sends to another.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LetterCopy {
+    /// The reader.
+    pub reader: NodeId,
+    /// The time of the mailbox that sends the copy, Unix milliseconds.
+    pub sent_ms: u64,
+    /// When the letter expires by the same clock.
+    pub expires_ms: u64,
+    /// The letter.
+    pub letter: KeptLetterFrame,
 }
 
 /// The lengths that kept letters are padded to, bytes. The payloads of packets have the same lengths.

@@ -4,10 +4,10 @@
 //! |---|---|---|---|
 //! | onion | every 6 h and at each start | 30 min | never: packets for a saved key could be replayed after a restart |
 //! | short prekey | hourly | 2 h | yes |
-//! | long prekey | daily | 7 d 1 h: the longest lifetime of a letter, and an hour | yes |
+//! | long prekey | every 3 days | 31 days of running time: the longest lifetime of a letter, and a day | yes |
 //!
-//! The time for which an old key stays valid begins when a newer key replaces it. So a node that was away for a week
-//! can still open the letters that wait for it: they are sealed for the last key that it published.
+//! The time for which an old key stays valid begins when a newer key replaces it, and only a running node replaces
+//! keys. So the last long prekey that a node has published is its fallback key: it outlasts any absence.
 //!
 //! Clocks may be wrong, and people set them. If the clock is set while the node runs, the times of all keys are shifted
 //! ([`KeyRing::clock_was_set`]). If the clock is set while the node is off, the node cannot notice that. So after a
@@ -42,16 +42,17 @@ pub const ONION_GRACE_MS: u64 = 30 * MINUTE_MS;
 pub const SHORT_LIFE_MS: u64 = HOUR_MS;
 /// How long a retired short prekey still opens letters, milliseconds: two hours.
 pub const SHORT_KEEP_MS: u64 = 2 * HOUR_MS;
-/// How long a long prekey is used before a new one replaces it, milliseconds: a day.
-pub const LONG_LIFE_MS: u64 = DAY_MS;
-/// How long a retired long prekey still opens letters, milliseconds: seven days and an hour.
-pub const LONG_KEEP_MS: u64 = 7 * DAY_MS + HOUR_MS;
-/// A letter can be opened for at most this long after its arrival, milliseconds: for the whole life of a long prekey.
+/// How long a long prekey is used before a new one replaces it, milliseconds: three days.
+pub const LONG_LIFE_MS: u64 = 3 * DAY_MS;
+/// How long a retired long prekey still opens letters, milliseconds: 31 days in which the node runs.
+pub const LONG_KEEP_MS: u64 = 31 * DAY_MS;
+/// While the node runs, a letter can be opened for at most this long after its arrival, milliseconds: for the whole
+/// life of a long prekey.
 pub const OPENS_FOR_MS: u64 = LONG_LIFE_MS + LONG_KEEP_MS;
 /// Maximum number of mailboxes that a node publishes.
 pub const MAILBOXES_MAX: usize = 3;
-/// Maximum number of saved keys of one sort. Regular rotation needs 4 short and 10 long prekeys. A clock that jumps
-/// back and forth makes more keys, and the oldest are deleted.
+/// Maximum number of saved keys of one sort. Regular rotation needs 4 short and 12 long prekeys. A node that is
+/// often off, or whose clock jumps, has more keys, and the oldest are deleted.
 pub const STORED_MAX: usize = 16;
 
 /// Maximum number of onion keys at a time: the newest and two retired ones. The second retired key exists only if a key
@@ -125,14 +126,11 @@ impl MailKeys {
         known < Duration::from_millis(ONION_LIFE_MS + ONION_GRACE_MS)
     }
 
-    /// The prekey with which a letter to the owner is sealed: the short one, or the long one if the owner is `offline`
-    /// or the short one is too old. None if the long one is too old, too: then the letter must wait for newer keys.
-    /// `known` is how long this node has known the keys.
-    pub fn prekey(&self, known: Duration, offline: bool) -> Option<&PreKey> {
+    /// The prekey with which a letter to the owner is sealed: the short one, or the long one if the letter may have to
+    /// wait (`offline`) or the short one is too old. `known` is how long this node has known the keys.
+    pub fn prekey(&self, known: Duration, offline: bool) -> &PreKey {
         let short = Duration::from_millis(SHORT_LIFE_MS + SHORT_KEEP_MS - ARRIVAL_MS);
-        let long = Duration::from_millis(LONG_LIFE_MS + LONG_KEEP_MS - ARRIVAL_MS);
-        let short = (known < short && !offline).then_some(&self.short);
-        short.or_else(|| (known < long).then_some(&self.long))
+        if known < short && !offline { &self.short } else { &self.long }
     }
 }
 
@@ -252,6 +250,13 @@ impl<K> KeyHistory<K> {
         turn
     }
 
+    /// Keeps the retired keys for longer, because the node has not run for this time.
+    fn postpone_ends(&mut self, by_ms: u64) {
+        for key in &mut self.keys {
+            key.until_ms = key.until_ms.map(|until| until.saturating_add(by_ms));
+        }
+    }
+
     fn clock_was_set(&mut self, by_ms: i64) {
         for key in &mut self.keys {
             key.made_ms = key.made_ms.saturating_add_signed(by_ms);
@@ -312,7 +317,9 @@ impl KeyRing {
             history
         };
         let short = history(&stored.short, SHORT_LIFE_MS, SHORT_KEEP_MS);
-        let long = history(&stored.long, LONG_LIFE_MS, LONG_KEEP_MS);
+        let mut long = history(&stored.long, LONG_LIFE_MS, LONG_KEEP_MS);
+        // The newest short prekey is from the last hour in which the node ran.
+        long.postpone_ends(now_ms.saturating_sub(short.due_ms()));
         let key = TimedKey { key: new_onion(&mut rng), made_ms: now_ms, until_ms: None };
         let onion = KeyHistory {
             keys: vec![key],
@@ -331,6 +338,7 @@ impl KeyRing {
     pub fn rotate(&mut self, now_ms: u64, seed: &[u8; 32]) -> bool {
         if !self.ran_steadily(now_ms) {
             self.kept_until_ms = now_ms.saturating_add(KEEP_AFTER_STEP_MS);
+            self.long.postpone_ends(now_ms.saturating_sub(self.checked_ms));
         }
         self.checked_ms = now_ms;
         self.rotate_all(now_ms, self.can_expire(now_ms), &mut ChaCha20Rng::from_seed(*seed))

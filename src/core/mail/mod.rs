@@ -6,8 +6,8 @@
 //! and `mesh`, but none for files or links.
 //!
 //! Read in this order: [`LetterId`], [`seal`] (what only the reader can open), [`onion`] (what relays peel), [`keys`],
-//! [`shards`] (letters in fragments), [`work`] (the jobs of the crypto workers), [`rows`] (what is saved), [`event`]
-//! and [`courier`] (which decides).
+//! [`shards`] (letters in fragments), [`order`], [`work`] (the jobs of the crypto workers), [`rows`] (what is saved),
+//! [`event`] and [`courier`] (which decides).
 
 pub mod courier;
 pub mod event;
@@ -15,6 +15,7 @@ pub mod frame;
 mod id;
 pub mod keys;
 pub mod onion;
+pub mod order;
 pub mod rows;
 pub mod seal;
 pub mod shards;

@@ -1,5 +1,6 @@
 //! Letters and what belongs to them, in the form that is saved and shown.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -10,7 +11,8 @@ use crate::mesh::NodeId;
 /// Maximum length of a reason saved with a letter, bytes; longer reasons are cut.
 pub const WHY_BYTES_MAX: usize = 256;
 
-/// The state of a letter sent from here. A letter only ever moves to a state further down this list.
+/// The state of a letter sent from here. A letter moves to a state further down this list, except that a late
+/// receipt makes an expired or failed letter a delivered or read one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum LetterState {
     /// The letter is on our disk and has not been sent.
@@ -96,6 +98,22 @@ pub struct OutLetter {
     pub paths: Vec<Vec<NodeId>>,
 }
 
+impl OutLetter {
+    /// Applies a [`Change::Confirmed`]. Returns whether the letter has changed.
+    pub fn confirm(&mut self, shown: bool, at_ms: u64) -> bool {
+        match (self.state, shown) {
+            (LetterState::Read, _) | (LetterState::Delivered, false) => return false,
+            (LetterState::Delivered, true) => {}
+            _ => (self.state, self.delivered_ms) = (LetterState::Delivered, at_ms),
+        }
+        if shown {
+            (self.state, self.read_ms) = (LetterState::Read, at_ms);
+        }
+        self.why.clear();
+        true
+    }
+}
+
 /// A letter for this node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InLetter {
@@ -107,6 +125,8 @@ pub struct InLetter {
     pub from: NodeId,
     /// When the letter was written, Unix milliseconds by the sender's clock.
     pub created_ms: u64,
+    /// Higher for each later letter of the same sender, see [`super::order`].
+    pub order: u64,
     /// When the letter came, Unix milliseconds.
     pub received_ms: u64,
     /// Until when duplicates of the letter may come, Unix milliseconds.
@@ -139,13 +159,29 @@ pub struct Conversation {
 /// A letter that a mailbox keeps for an absent reader. The mailbox knows neither the sender nor the text.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeptLetter {
-    /// Identifies the letter in messages between mailbox and reader. The sender draws a new random token for each
-    /// packet that it sends to a mailbox.
+    /// Identifies the letter in messages between mailbox and reader. All copies of the letter have the same token.
     pub token: [u8; 16],
     /// When the letter is deleted, Unix milliseconds.
     pub expires_ms: u64,
     /// The sealed letter.
     pub sealed: Vec<u8>,
+}
+
+/// Names a [`KeptLetter`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KeptToken {
+    /// The reader.
+    pub reader: NodeId,
+    /// The letter's token.
+    pub token: [u8; 16],
+    /// When the letter is deleted, Unix milliseconds.
+    pub expires_ms: u64,
+}
+
+impl KeptToken {
+    /// The tokens of fetched letters are saved like empty letters for a reader with this id. No node has this id, so
+    /// older versions leave them alone.
+    pub const FETCHED: NodeId = NodeId([0xfe; 32]);
 }
 
 /// A letter that was deleted here. The reader's node is asked to delete it, too.
@@ -197,14 +233,18 @@ pub enum Change {
         letter: OutLetter,
         /// The letter's text.
         body: Arc<[u8]>,
+        /// Higher for each later letter to the same reader, see [`super::order`].
+        order: u64,
     },
     /// The state of a letter sent from here has changed. A letter that was deleted stays deleted.
     Update(OutLetter),
-    /// The reader has confirmed that a person was shown a letter, so the letter's state becomes `read`. Nothing changes
-    /// ([`ChangeOutcome::Duplicate`]) if the letter is `read` already, was deleted or has another reader.
-    Shown {
+    /// The reader has confirmed a letter, which may have expired here. Nothing changes ([`ChangeOutcome::Duplicate`]) if
+    /// that is known already, or if the letter was deleted or has another reader.
+    Confirmed {
         /// The letter.
         id: LetterId,
+        /// Whether a person was shown the letter, so that its state becomes `read`. Otherwise it becomes `delivered`.
+        shown: bool,
         /// The node that sent the confirmation.
         by: NodeId,
         /// When the confirmation came, Unix milliseconds.
@@ -250,6 +290,9 @@ pub enum Change {
     Sweep {
         /// The time, Unix milliseconds.
         now_ms: u64,
+        /// Ids are deleted only if they expired before this time, see
+        /// [`KeyRing::forgotten_ms`](super::keys::KeyRing::forgotten_ms).
+        forgotten_ms: u64,
     },
 }
 
@@ -269,15 +312,22 @@ pub enum ChangeOutcome {
 pub struct Recalled {
     /// Letters sent from here that are not finished, oldest first, without their texts.
     pub outbox: Vec<OutLetter>,
+    /// The order of each of these letters.
+    pub orders: BTreeMap<LetterId, u64>,
     /// The mail keys of this node, if there are any.
     pub keys: Option<super::keys::StoredKeys>,
     /// The lists of nodes that are saved beside letters and keys.
     pub memo: Memo,
     /// How many letters are kept for each absent reader.
     pub kept: Vec<(NodeId, u64)>,
+    /// The letters that are kept for others, and those that were fetched ([`KeptToken::FETCHED`]). If there are very many,
+    /// some are left out.
+    pub kept_tokens: Vec<KeptToken>,
     /// Letters that their readers' nodes are asked to delete.
     pub withdrawals: Vec<Withdrawal>,
-    /// Nodes that letters were sent to from here. They are no strangers.
+    /// Nodes that letters were sent to from here, and the order of the last letter to each. They are no strangers.
+    pub written_to: BTreeMap<NodeId, u64>,
+    /// Other nodes that are no strangers.
     pub acquaintances: Vec<NodeId>,
 }
 

@@ -23,6 +23,7 @@ use zeroize::Zeroizing;
 
 use super::LetterId;
 use super::onion::PacketSize;
+use super::order::Sequence;
 use crate::mesh::NodeId;
 use crate::mesh::record::{Crypto, domain_separated};
 use crate::wire::bounded::Blob;
@@ -32,8 +33,11 @@ use crate::wire::bounded::Blob;
 pub const OVERHEAD_MAX: usize = 4 + 32 + 16 + 1 + 1 + 16 + 32 + 10 + 5 + 2 + 64;
 /// Maximum length of a body that fits into one large packet, bytes. Longer letters are split.
 pub const BODY_BYTES_MAX: usize = PacketSize::Large.room() - OVERHEAD_MAX;
-/// Maximum lifetime of a letter, seconds: seven days.
-pub const TTL_S_MAX: u32 = 7 * 24 * 60 * 60;
+/// Maximum lifetime of a letter, seconds: 30 days.
+pub const TTL_S_MAX: u32 = 30 * 24 * 60 * 60;
+/// The longest lifetime that a sealed letter states, seconds. Versions before 0.4 refuse longer ones, and no version
+/// uses the value otherwise.
+pub const STATED_TTL_S_MAX: u32 = 7 * 24 * 60 * 60;
 
 const VERSION: u8 = 1;
 const ENC_BYTES: usize = 32;
@@ -54,6 +58,10 @@ pub enum ContentKind {
     Fragment,
     /// A list of letters that their sender has deleted. The reader's node deletes the unread ones.
     Withdrawal,
+    /// A whole letter with its place in the order of writing.
+    OrderedText(Sequence),
+    /// A fragment of such a letter.
+    OrderedFragment(Sequence),
 }
 
 impl ContentKind {
@@ -64,17 +72,49 @@ impl ContentKind {
             ContentKind::Receipt => 1,
             ContentKind::Fragment => 2,
             ContentKind::Withdrawal => 3,
+            ContentKind::OrderedText(_) => 4,
+            ContentKind::OrderedFragment(_) => 5,
         }
     }
 
-    fn of_number(number: u8) -> Option<ContentKind> {
-        let kinds = [
-            ContentKind::Text,
-            ContentKind::Receipt,
-            ContentKind::Fragment,
-            ContentKind::Withdrawal,
-        ];
-        kinds.into_iter().find(|k| k.number() == number)
+    /// The letter's place in the order of writing, if its kind has one.
+    pub fn sequence(self) -> Option<Sequence> {
+        match self {
+            ContentKind::OrderedText(sequence) | ContentKind::OrderedFragment(sequence) => {
+                Some(sequence)
+            }
+            _ => None,
+        }
+    }
+
+    /// The kind of the fragments of a letter of this kind.
+    pub fn of_fragments(self) -> ContentKind {
+        self.sequence().map_or(ContentKind::Fragment, ContentKind::OrderedFragment)
+    }
+
+    /// The body on the wire. It begins with the sequence, if there is one.
+    fn encode_body(self, body: &[u8]) -> Vec<u8> {
+        let head = self.sequence().map(|sequence| postcard::to_stdvec(&sequence));
+        let mut bytes = head.transpose().expect("bounded values always encode").unwrap_or_default();
+        bytes.extend_from_slice(body);
+        bytes
+    }
+
+    /// Decodes the number of a kind and a body on the wire.
+    fn decode(number: u8, body: &[u8]) -> Result<(ContentKind, &[u8]), OpenError> {
+        let ordered = |kind: fn(Sequence) -> ContentKind| {
+            let taken = postcard::take_from_bytes(body).map_err(|_| OpenError::Malformed);
+            taken.map(|(sequence, body)| (kind(sequence), body))
+        };
+        match number {
+            0 => Ok((ContentKind::Text, body)),
+            1 => Ok((ContentKind::Receipt, body)),
+            2 => Ok((ContentKind::Fragment, body)),
+            3 => Ok((ContentKind::Withdrawal, body)),
+            4 => ordered(ContentKind::OrderedText),
+            5 => ordered(ContentKind::OrderedFragment),
+            _ => Err(OpenError::Kind(number)),
+        }
     }
 }
 
@@ -164,7 +204,7 @@ struct EncodedContent {
 }
 
 /// Seals a letter for `reader` with its public key `to`. The result is at most [`OVERHEAD_MAX`] bytes longer than the
-/// body.
+/// body and its [`Sequence`].
 ///
 /// `crypto` signs as the sender. The encapsulated key is derived from `seed`, which must be secret and new each time.
 pub fn seal(
@@ -177,7 +217,8 @@ pub fn seal(
     if inner.ttl_s > TTL_S_MAX {
         return Err(SealError::Ttl(inner.ttl_s));
     }
-    let body = Blob::new(inner.body.clone()).map_err(|e| SealError::TooLong(e.len))?;
+    let body =
+        Blob::new(inner.kind.encode_body(&inner.body)).map_err(|e| SealError::TooLong(e.len))?;
     let plain = EncodedContent {
         kind: inner.kind.number(),
         id: inner.id,
@@ -247,8 +288,8 @@ pub fn open(
     if !crypto.verify(&plain.sender_key, &signed(text, reader, &enc), sig) {
         return Err(OpenError::Signature);
     }
-    let kind = ContentKind::of_number(plain.kind).ok_or(OpenError::Kind(plain.kind))?;
-    let EncodedContent { id, sender_key, created_ms, ttl_s, body, .. } = plain;
+    let (kind, body) = ContentKind::decode(plain.kind, &plain.body)?;
+    let EncodedContent { id, sender_key, created_ms, ttl_s, .. } = plain;
     let inner = LetterContent { kind, id, created_ms, ttl_s, body: body.to_vec() };
     Ok(OpenedLetter { sender: NodeId::of_key(&sender_key), sender_key, inner })
 }

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::keys::KeyRing;
 use super::onion::{self, NextStop, OnionHop, PacketSize, PeelError, ReplyKey};
+use super::order::SEQUENCE_BYTES_MAX;
 use super::rows::Shards;
 use super::seal::{self, ContentKind, LetterContent, OpenError, PreKey};
 use super::{LetterId, shards};
@@ -20,7 +21,8 @@ use crate::wire::bounded::Blob;
 const STORE_BYTES: usize = 1 + 32 + 16 + 10 + 2 + onion::BLOCK_BYTES + 3;
 /// Maximum length of a text that is sent in one packet, bytes. A packet for a mailbox has room for such a text, too.
 /// Longer texts are split.
-pub const WHOLE_BYTES_MAX: usize = PacketSize::Large.room() - seal::OVERHEAD_MAX - STORE_BYTES;
+pub const WHOLE_BYTES_MAX: usize =
+    PacketSize::Large.room() - seal::OVERHEAD_MAX - SEQUENCE_BYTES_MAX - STORE_BYTES;
 /// A fragment must fit into one packet, too.
 const _: () = assert!(shards::PIECE_BYTES_MAX + shards::OVERHEAD_MAX <= WHOLE_BYTES_MAX);
 
@@ -303,7 +305,7 @@ impl Sealer for RealSealer {
                 Some(_) => {
                     let fragment = fragments.get(usize::from(part.index));
                     let fragment = fragment.ok_or("there is no such fragment")?;
-                    let kind = ContentKind::Fragment;
+                    let kind = inner.kind.of_fragments();
                     let inner = LetterContent {
                         kind,
                         body: fragment.encode().map_err(in_words)?,

@@ -32,9 +32,9 @@ impl<'t> Batch<'t> {
     /// Makes one change.
     pub fn make(&mut self, change: &Change) -> RedbResult<ChangeOutcome> {
         let outcome = match change {
-            Change::Write { letter, body } => self.write(letter, body)?,
+            Change::Write { letter, body, order } => self.write(letter, body, *order)?,
             Change::Update(letter) => self.update(letter)?,
-            Change::Shown { id, by, at_ms } => self.shown(id, by, *at_ms)?,
+            Change::Confirmed { id, shown, by, at_ms } => self.confirm(id, *shown, by, *at_ms)?,
             Change::Delete(letters) => done_if(self.delete_sent(letters)?),
             Change::Withdrawn { from, letters, seen_until_ms } => {
                 let deleted = self.withdrawn(from, letters, *seen_until_ms)?;
@@ -55,8 +55,8 @@ impl<'t> Batch<'t> {
                 self.tables.memo.insert(&[][..], encode(memo).as_slice())?;
                 ChangeOutcome::Done
             }
-            Change::Sweep { now_ms } => {
-                self.changed |= self.sweep_seen(*now_ms)? | self.sweep_kept(*now_ms)?;
+            Change::Sweep { now_ms, forgotten_ms } => {
+                self.changed |= self.sweep_seen(*forgotten_ms)? | self.sweep_kept(*now_ms)?;
                 return Ok(ChangeOutcome::Done);
             }
         };

@@ -8,7 +8,7 @@ use redb::ReadTransaction;
 use super::LetterStore;
 use super::tables::{
     IN_LETTERS, IN_UNREAD, IN_WITH, OUT_ROWS, OUT_TEXTS, OUT_WITH, RedbResult, damaged, in_letter,
-    in_with_key, number, out_row, with_key,
+    in_with_key, number, ordered, out_row, with_key,
 };
 use crate::mail::rows::{InLetter, OutLetter};
 use crate::mesh::NodeId;
@@ -141,5 +141,6 @@ fn load_came(read: &ReadTransaction, seq: u64) -> RedbResult<ConversationLetter>
     let key = seq.to_be_bytes();
     let was_read = read.open_table(IN_UNREAD)?.get(&key[..])?.is_none();
     let value = read.open_table(IN_LETTERS)?.get(&key[..])?.ok_or_else(|| damaged(IN_LETTERS))?;
-    in_letter(seq, was_read, value.value()).map(ConversationLetter::Came)
+    let letter = in_letter(seq, was_read, value.value())?;
+    ordered(&read.open_table(IN_WITH)?, letter).map(ConversationLetter::Came)
 }

@@ -5,7 +5,7 @@ use redb::ReadableTable;
 use super::batch::{Batch, first_up_to};
 use super::tables::{
     IN_LETTERS, IN_NAMES, IN_SEEN, IN_WITH, RedbResult, damaged, encode_in_letter, in_letter,
-    in_with_key, join, name_key, number, part, time_key,
+    in_with_key, join, name_key, number, ordered, part, time_key, with_order,
 };
 use crate::mail::LetterId;
 use crate::mail::rows::{ChangeOutcome, InLetter};
@@ -20,7 +20,7 @@ const LOOKED_AT_MAX: usize = 1024;
 
 impl Batch<'_> {
     pub fn receive(&mut self, letter: &InLetter) -> RedbResult<ChangeOutcome> {
-        if self.seen(&letter.from, &letter.id)? {
+        if self.seen(&letter.from, &letter.id)? || self.is_in_inbox(letter)? {
             return Ok(ChangeOutcome::Duplicate);
         }
         let bytes = letter.body.len() as u64;
@@ -40,7 +40,8 @@ impl Batch<'_> {
         }
         let with = in_with_key(&letter.from, letter.read, seq);
         let short: [u8; 16] = join(&[&letter.received_ms.to_be_bytes(), &bytes.to_be_bytes()]);
-        self.tables.in_with.insert(&with[..], &short[..])?;
+        let short = with_order(&short, letter.order, letter.created_ms);
+        self.tables.in_with.insert(&with[..], short.as_slice())?;
         self.mark_seen(&letter.from, &letter.id, seq, letter.seen_until_ms)?;
         let node = self.staged.node(&letter.from);
         node.received += 1;
@@ -206,6 +207,21 @@ impl Batch<'_> {
             Some(row) => Ok(row?.1.value() == [1]),
             None => Ok(false),
         }
+    }
+
+    /// Whether this very letter is in the inbox. A sender that was restored from an old backup sends letters again whose
+    /// ids no longer count as duplicates. A new letter that reuses an id has another order.
+    fn is_in_inbox(&self, letter: &InLetter) -> RedbResult<bool> {
+        for seq in self.numbers_of(&letter.from, &letter.id)? {
+            let key = seq.to_be_bytes();
+            let Some(value) = self.tables.in_letters.get(&key[..])? else { continue };
+            let was_read = self.tables.in_unread.get(&key[..])?.is_none();
+            let old = ordered(&self.tables.in_with, in_letter(seq, was_read, value.value())?)?;
+            if old.order == letter.order {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Marks letters as read. Returns those that were unread.

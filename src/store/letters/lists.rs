@@ -11,34 +11,62 @@ use redb::{ReadTransaction, ReadableDatabase, ReadableTable};
 
 use super::loans::{Loans, Portion, Wanted};
 use super::tables::{
-    IN_LETTERS, IN_UNREAD, IN_WITH, KEPT, KEYS, MEMO, OUT_IDS, OUT_OPEN, OUT_ROWS, OUT_TEXTS,
-    OUT_WITH, RedbResult, damaged, in_letter, in_with_key, kept_key, number, out_letter, out_row,
-    part, with_key,
+    IN_LETTERS, IN_UNREAD, IN_WITH, KEPT, KEPT_TOKENS, KEYS, MEMO, OUT_IDS, OUT_OPEN, OUT_ROWS,
+    OUT_TEXTS, OUT_WITH, RedbResult, damaged, in_letter, in_with_key, kept_key, number, ordered,
+    out_letter, out_order, out_row, part, token_key, with_key,
 };
 use super::{Amounts, LetterStore};
 use crate::mail::LetterId;
-use crate::mail::rows::{Conversation, InLetter, KeptLetter, OutLetter, Recalled, Withdrawal};
+use crate::mail::frame::padded;
+use crate::mail::rows::{
+    Conversation, InLetter, KeptLetter, KeptToken, OutLetter, Recalled, Withdrawal,
+};
 use crate::mesh::NodeId;
 use crate::store::database::{DbError, Table, decode};
+
+/// Maximum number of tokens of kept and fetched letters that are loaded at the start.
+const RECALLED_TOKENS_MAX: usize = 65_536;
 
 impl LetterStore {
     /// Loads what the courier needs at the start.
     pub fn recall(&self) -> Result<Recalled, DbError> {
         let mut recalled = self.look(|read| {
             let rows = read.open_table(OUT_ROWS)?;
-            let mut outbox = Vec::new();
+            let index = read.open_table(OUT_WITH)?;
+            let order =
+                |reader: &NodeId, written| match index.get(&with_key(reader, written)[..])? {
+                    Some(value) => out_order(value.value()),
+                    None => Err(damaged(OUT_WITH)),
+                };
+            let (mut outbox, mut orders) = (Vec::new(), BTreeMap::new());
             for row in read.open_table(OUT_OPEN)?.iter()? {
-                outbox.push(out_row(&rows, number(row?.0.value(), 0, OUT_OPEN)?)?);
+                let written = number(row?.0.value(), 0, OUT_OPEN)?;
+                let letter = out_row(&rows, written)?;
+                orders.insert(letter.id, order(&letter.reader, written)?);
+                outbox.push(letter);
             }
+            let mut written_to = BTreeMap::new();
+            for row in index.iter()? {
+                let (key, value) = row?;
+                written_to
+                    .insert(NodeId(part(key.value(), 0, OUT_WITH)?), out_order(value.value())?);
+            }
+            let kept_tokens = kept_tokens(read)?;
             let keys = one(read, KEYS)?;
             let memo = one(read, MEMO)?.unwrap_or_default();
-            Ok(Recalled { outbox, keys, memo, ..Recalled::default() })
+            Ok(Recalled {
+                outbox,
+                orders,
+                keys,
+                memo,
+                kept_tokens,
+                written_to,
+                ..Recalled::default()
+            })
         })?;
         recalled.kept = self.kept_counts();
         let kept = self.kept(&Withdrawal::READER, &BTreeSet::new(), usize::MAX, usize::MAX, 0)?;
         recalled.withdrawals = kept.iter().filter_map(Withdrawal::of).collect();
-        let written_to = self.conversations(usize::MAX).into_iter().filter(|node| node.sent > 0);
-        recalled.acquaintances = written_to.map(|node| node.with).collect();
         Ok(recalled)
     }
 
@@ -197,6 +225,32 @@ impl LetterStore {
         })
     }
 
+    /// The letters with these tokens that are kept for `reader`, as many as have `bytes_max` bytes with their padding.
+    /// The first letter is returned even if it is longer.
+    pub fn copies(
+        &self,
+        reader: &NodeId,
+        tokens: &[[u8; 16]],
+        bytes_max: usize,
+    ) -> Result<Vec<KeptLetter>, DbError> {
+        self.look(|read| {
+            let (index, kept) = (read.open_table(KEPT_TOKENS)?, read.open_table(KEPT)?);
+            let (mut letters, mut bytes) = (Vec::new(), 0);
+            for token in tokens {
+                let Some(row) = index.get(&token_key(reader, token)[..])? else { continue };
+                let expires_ms = number(row.value(), 0, KEPT_TOKENS)?;
+                let sealed = kept.get(&kept_key(reader, expires_ms, token)[..])?;
+                let sealed = sealed.ok_or_else(|| damaged(KEPT))?.value().to_vec();
+                bytes += padded(sealed.len());
+                if bytes > bytes_max && !letters.is_empty() {
+                    break;
+                }
+                letters.push(KeptLetter { token: *token, expires_ms, sealed });
+            }
+            Ok(letters)
+        })
+    }
+
     /// A summary for each node that letters came from or went to. The node with the newest letter comes first. Does not
     /// read the disk.
     pub fn conversations(&self, limit: usize) -> Vec<Conversation> {
@@ -225,6 +279,22 @@ impl LetterStore {
     }
 }
 
+/// The tokens of kept and fetched letters, without withdrawals.
+fn kept_tokens(read: &ReadTransaction) -> RedbResult<Vec<KeptToken>> {
+    let end = token_key(&Withdrawal::READER, &[0; 16]);
+    let table = read.open_table(KEPT_TOKENS)?;
+    let rows = table.range::<&[u8]>(..&end[..])?.take(RECALLED_TOKENS_MAX);
+    rows.map(|row| {
+        let (key, value) = row?;
+        Ok(KeptToken {
+            reader: NodeId(part(key.value(), 0, KEPT_TOKENS)?),
+            token: part(key.value(), 32, KEPT_TOKENS)?,
+            expires_ms: number(value.value(), 0, KEPT_TOKENS)?,
+        })
+    })
+    .collect()
+}
+
 /// Numbers of received letters, in order.
 type Numbers = Box<dyn Iterator<Item = RedbResult<u64>>>;
 
@@ -236,13 +306,14 @@ fn load_letters(
     bytes_max: usize,
 ) -> RedbResult<Vec<InLetter>> {
     let (texts, unread) = (read.open_table(IN_LETTERS)?, read.open_table(IN_UNREAD)?);
+    let index = read.open_table(IN_WITH)?;
     let (mut letters, mut bytes) = (Vec::new(), 0);
     for seq in numbers {
         let seq = seq?;
         let key = seq.to_be_bytes();
         let value = texts.get(&key[..])?.ok_or_else(|| damaged(IN_LETTERS))?;
         let was_read = unread.get(&key[..])?.is_none();
-        let letter = in_letter(seq, was_read, value.value())?;
+        let letter = ordered(&index, in_letter(seq, was_read, value.value())?)?;
         bytes += letter.body.len();
         if bytes > bytes_max && !letters.is_empty() {
             break;

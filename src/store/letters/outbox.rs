@@ -7,7 +7,7 @@ use redb::ReadableTable;
 use super::batch::Batch;
 use super::tables::{
     OUT_IDS, OUT_OVER, OUT_ROWS, OUT_WITH, RedbResult, damaged, finished, number, out_letter,
-    out_row, over_value, with_key,
+    out_row, over_value, with_key, with_order,
 };
 use crate::mail::LetterId;
 use crate::mail::rows::{ChangeOutcome, LetterState, OutLetter, Withdrawal};
@@ -22,7 +22,12 @@ const PRUNED_MAX: u64 = 1024;
 const TEXTS_DROPPED_MAX: usize = 4096;
 
 impl Batch<'_> {
-    pub fn write(&mut self, letter: &OutLetter, body: &[u8]) -> RedbResult<ChangeOutcome> {
+    pub fn write(
+        &mut self,
+        letter: &OutLetter,
+        body: &[u8],
+        order: u64,
+    ) -> RedbResult<ChangeOutcome> {
         if self.tables.out_ids.get(&letter.id.0[..])?.is_some() {
             return Ok(ChangeOutcome::Duplicate);
         }
@@ -34,7 +39,8 @@ impl Batch<'_> {
         self.tables.out_rows.insert(&key[..], encode(letter).as_slice())?;
         self.tables.out_texts.insert(&key[..], body)?;
         let with = with_key(&letter.reader, written);
-        self.tables.out_with.insert(&with[..], &letter.created_ms.to_be_bytes()[..])?;
+        let times = with_order(&letter.created_ms.to_be_bytes(), order, letter.created_ms);
+        self.tables.out_with.insert(&with[..], times.as_slice())?;
         let node = self.staged.node(&letter.reader);
         node.sent += 1;
         node.last_out = (written, letter.created_ms);
@@ -52,33 +58,49 @@ impl Batch<'_> {
             Some(written) => number(written.value(), 0, OUT_IDS)?,
             None => return Ok(ChangeOutcome::Duplicate),
         };
-        let key = written.to_be_bytes();
         let before = out_row(&self.tables.out_rows, written)?;
         let same = (before.reader, before.created_ms) == (letter.reader, letter.created_ms);
         if !same || before == *letter || !may_become(before.state, letter.state) {
             return Ok(ChangeOutcome::Duplicate);
         }
-        self.tables.out_rows.insert(&key[..], encode(letter).as_slice())?;
-        if letter.state.is_over() && !before.state.is_over() {
-            self.tables.out_open.remove(&key[..])?;
-            self.staged.node(&letter.reader).waiting -= 1;
-            self.finish(written, letter)?;
-        }
-        Ok(ChangeOutcome::Done)
+        self.replace(written, before.state, letter)
     }
 
-    /// Marks a letter as read, because its reader has signed that a person was shown it.
-    pub fn shown(&mut self, id: &LetterId, by: &NodeId, at_ms: u64) -> RedbResult<ChangeOutcome> {
+    /// Marks a letter as delivered, or as read (`shown`), because its reader has signed that.
+    pub fn confirm(
+        &mut self,
+        id: &LetterId,
+        shown: bool,
+        by: &NodeId,
+        at_ms: u64,
+    ) -> RedbResult<ChangeOutcome> {
         let written = match self.tables.out_ids.get(&id.0[..])? {
             Some(written) => number(written.value(), 0, OUT_IDS)?,
             None => return Ok(ChangeOutcome::Duplicate),
         };
         let mut letter = out_row(&self.tables.out_rows, written)?;
-        if letter.reader != *by || letter.state == LetterState::Read {
+        let before = letter.state;
+        if letter.reader != *by || !letter.confirm(shown, at_ms) {
             return Ok(ChangeOutcome::Duplicate);
         }
-        (letter.state, letter.read_ms) = (LetterState::Read, at_ms);
-        self.update(&letter)
+        self.replace(written, before, &letter)
+    }
+
+    /// Replaces the row of a letter whose state was `before`.
+    fn replace(
+        &mut self,
+        written: u64,
+        before: LetterState,
+        letter: &OutLetter,
+    ) -> RedbResult<ChangeOutcome> {
+        let key = written.to_be_bytes();
+        self.tables.out_rows.insert(&key[..], encode(letter).as_slice())?;
+        if letter.state.is_over() && !before.is_over() {
+            self.tables.out_open.remove(&key[..])?;
+            self.staged.node(&letter.reader).waiting -= 1;
+            self.finish(written, letter)?;
+        }
+        Ok(ChangeOutcome::Done)
     }
 
     fn finish(&mut self, written: u64, letter: &OutLetter) -> RedbResult<()> {
@@ -222,7 +244,7 @@ impl Batch<'_> {
     }
 }
 
-/// Whether a state can follow another. A finished letter keeps its state, except that a delivered letter can become a
+/// Whether an update can replace a state with another. A finished letter keeps its state, except that a delivered letter can become a
 /// read one.
 fn may_become(before: LetterState, after: LetterState) -> bool {
     match before.is_over() {

@@ -26,7 +26,8 @@ pub(super) const OUT_ROWS: Table = TableDefinition::new("letters.out.rows.1");
 /// The texts of letters written here. Key: number. Value: text. [`OUT_ROWS`] does not contain the text, because a row
 /// is written again whenever the letter's state changes.
 pub(super) const OUT_TEXTS: Table = TableDefinition::new("letters.out.texts.1");
-/// Letters written here, by reader. Key: reader, number. Value: when the letter was written.
+/// Letters written here, by reader. Key: reader, number. Value: when the letter was written, and its order if that
+/// is another number.
 pub(super) const OUT_WITH: Table = TableDefinition::new("letters.out.with.1");
 /// Letters written here that are not finished. Key: number. Value: nothing.
 pub(super) const OUT_OPEN: Table = TableDefinition::new("letters.out.open.1");
@@ -37,7 +38,7 @@ pub(super) const OUT_OVER: Table = TableDefinition::new("letters.out.over.1");
 /// Received letters. Key: number. Value: an [`InHeader`] in postcard, then the text. Each row is written once.
 pub(super) const IN_LETTERS: Table = TableDefinition::new("letters.in.letters.1");
 /// Received letters, by sender. Key: sender, 0 (unread) or 1 (read), number. Value: when the letter came, and how many
-/// bytes its text has.
+/// bytes its text has, and its order if that is not the time when it was written.
 pub(super) const IN_WITH: Table = TableDefinition::new("letters.in.with.1");
 /// Unread letters. Key: number. Value: nothing.
 pub(super) const IN_UNREAD: Table = TableDefinition::new("letters.in.unread.1");
@@ -164,7 +165,7 @@ pub(super) fn encode_in_letter(letter: &InLetter) -> Vec<u8> {
     value
 }
 
-/// Decodes a value of [`IN_LETTERS`].
+/// Decodes a value of [`IN_LETTERS`]. Its order is right only after [`ordered`].
 pub(super) fn in_letter(seq: u64, read: bool, value: &[u8]) -> RedbResult<InLetter> {
     let header = postcard::take_from_bytes::<InHeader>(value);
     let (header, body) = header.map_err(|_| damaged(IN_LETTERS))?;
@@ -173,12 +174,39 @@ pub(super) fn in_letter(seq: u64, read: bool, value: &[u8]) -> RedbResult<InLett
         id: header.id,
         from: header.from,
         created_ms: header.created_ms,
+        order: header.created_ms,
         received_ms: header.received_ms,
         seen_until_ms: header.seen_until_ms,
         read,
         request: header.request,
         body: body.to_vec(),
     })
+}
+
+/// Completes a received letter with its order from [`IN_WITH`].
+pub(super) fn ordered(
+    index: &impl ReadableTable<&'static [u8], &'static [u8]>,
+    letter: InLetter,
+) -> RedbResult<InLetter> {
+    let key = in_with_key(&letter.from, letter.read, letter.seq);
+    let value = index.get(&key[..])?.ok_or_else(|| damaged(IN_WITH))?;
+    let order = match value.value() {
+        value if value.len() > 16 => number(value, 16, IN_WITH)?,
+        _ => letter.created_ms,
+    };
+    Ok(InLetter { order, ..letter })
+}
+
+/// Appends a letter's order to a value of [`IN_WITH`] or [`OUT_WITH`], unless it is the time of writing. Versions
+/// before 0.4 ignore it.
+pub(super) fn with_order(value: &[u8], order: u64, created_ms: u64) -> Vec<u8> {
+    let order = (order != created_ms).then(|| order.to_be_bytes());
+    value.iter().copied().chain(order.into_iter().flatten()).collect()
+}
+
+/// The order in a value of [`OUT_WITH`].
+pub(super) fn out_order(value: &[u8]) -> RedbResult<u64> {
+    number(value, if value.len() > 8 { 8 } else { 0 }, OUT_WITH)
 }
 
 /// Decodes a value of [`OUT_ROWS`].

@@ -13,7 +13,7 @@ use super::tables::{
     OUT_WITH, damaged, each, finished, number, out_row, part,
 };
 use crate::mail::keys::StoredKeys;
-use crate::mail::rows::{Conversation, Memo, Withdrawal};
+use crate::mail::rows::{Conversation, KeptToken, Memo, Withdrawal};
 use crate::mesh::NodeId;
 use crate::store::database::{Unreadable, decode};
 
@@ -143,7 +143,8 @@ impl MailTotals {
 
     /// How many letters are kept for each reader.
     pub fn kept_counts(&self) -> Vec<(NodeId, u64)> {
-        let kept = self.kept.iter().filter(|(reader, _)| **reader != Withdrawal::READER);
+        let is_node = |reader: &NodeId| ![Withdrawal::READER, KeptToken::FETCHED].contains(reader);
+        let kept = self.kept.iter().filter(|(reader, _)| is_node(reader));
         kept.map(|(reader, held)| (*reader, held.letters)).collect()
     }
 

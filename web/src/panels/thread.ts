@@ -7,6 +7,7 @@ import { formDialog } from "../dialog";
 import { alertBox, h, keyed, partOf, setAttr, setText } from "../dom";
 import { failureOf } from "../failure";
 import { icon } from "../icons";
+import { inWrittenOrder } from "../order";
 import { save } from "../save";
 import { joinFolder } from "../join";
 import type { Polled } from "../poll";
@@ -26,12 +27,15 @@ const FILES_MAX = 20;
 /** What is shown of a letter that was sent. */
 type Sent = Pick<Letter, "id" | "state" | "why" | "created_ms"> & Partial<Pick<Letter, "hops">>;
 /** What is shown of one that came. */
-type Came = Pick<Received, "id" | "received_ms" | "request"> & Partial<Pick<Received, "text" | "body_base64">>;
+type Came = Pick<Received, "id" | "created_ms" | "received_ms" | "order" | "request"> & Partial<Pick<Received, "text" | "body_base64">>;
 
 interface Line {
   key: string;
   mine: boolean;
+  /** When it was written. */
   at: number;
+  /** Its place in the conversation: when it was written here, or when it arrived. */
+  place: number;
   text: string;
   state: string;
   note: string;
@@ -153,11 +157,11 @@ export class Thread {
     const { letters } = await get<Correspondence>(`conversation/${who}?limit=${SHOWN_MAX}`);
     if (who !== this.#who) return;
     this.#whole = true;
-    for (const { id, sent, at_ms, text, body_base64, state, why, read, request } of letters) {
+    for (const { id, sent, at_ms, created_ms, order, text, body_base64, state, why, read, request } of letters) {
       if (sent) {
         if (typeof text === "string") this.app.written.keep(id, text);
         if (!this.#sent.has(id)) this.#sent.set(id, { id, state: state ?? "sent", why, created_ms: at_ms });
-      } else if (read) this.#received.set(`${who} ${id}`, { id, received_ms: at_ms, request, ...(text != null && { text }), ...(body_base64 != null && { body_base64 }) });
+      } else if (read) this.#received.set(`${who} ${id}`, { id, created_ms, received_ms: at_ms, order, request, ...(text != null && { text }), ...(body_base64 != null && { body_base64 }) });
     }
     this.show();
   }
@@ -261,16 +265,16 @@ export class Thread {
     if (!this.#who) return;
     setText(this.#title, this.#name());
     const lines: Line[] = [];
-    for (const [key, letter] of this.#received) {
+    for (const { key, letter, place } of inWrittenOrder(this.#received)) {
       const text = letter.text ?? `(${size(((letter.body_base64?.length ?? 0) * 3) / 4)} of binary data)`;
       const note = letter.request ? "from an unknown device" : "";
-      lines.push({ key, mine: false, at: letter.received_ms, text, state: "", note });
+      lines.push({ key, mine: false, at: Math.min(letter.created_ms, letter.received_ms), place, text, state: "", note });
     }
     for (const [key, letter] of this.#sent) {
       const text = this.app.written.get(key) ?? "(Text not stored on this device.)";
-      lines.push({ key, mine: true, at: letter.created_ms, text, state: letter.state, note: this.#note(letter) });
+      lines.push({ key, mine: true, at: letter.created_ms, place: letter.created_ms, text, state: letter.state, note: this.#note(letter) });
     }
-    lines.sort((a, b) => a.at - b.at);
+    lines.sort((a, b) => a.place - b.place);
     const before = this.#lines.childElementCount;
     keyed(this.#lines, lines.slice(-SHOWN_MAX), (line) => line.key, makeLine, (item, line) => changeLine(item, line, this.#tickets.of(line.text), (box, ticket) => this.#file(box, line, ticket), () => this.#delete([idOf(line)], line.mine)));
     if (this.#lines.childElementCount > before) this.#lines.scrollTop = this.#lines.scrollHeight;

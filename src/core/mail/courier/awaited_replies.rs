@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use super::letter_queue::Deposit;
 use crate::mail::LetterId;
 use crate::mail::work::ReadReply;
-use crate::mesh::NodeId;
 
 /// Maximum number of replies that are awaited; the oldest are forgotten first.
 pub(super) const REPLIES_MAX: usize = 4096;
@@ -14,7 +14,7 @@ pub(super) const REPLIES_MAX: usize = 4096;
 #[derive(Debug)]
 pub(super) struct AwaitedReply {
     pub letter: LetterId,
-    pub mailbox: NodeId,
+    pub deposit: Deposit,
     pub read: ReadReply,
 }
 
@@ -51,13 +51,14 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
+    use crate::mesh::{NodeId, Time};
 
     #[test]
     fn an_answered_reply_takes_no_room() {
         let mut replies = AwaitedReplies::default();
         let reply = || AwaitedReply {
             letter: LetterId([1; 16]),
-            mailbox: NodeId([2; 32]),
+            deposit: Deposit { mailbox: NodeId([2; 32]), reader_key: None, sealed_at: Time(0) },
             read: ReadReply(Arc::new(|_| None)),
         };
         for n in 0..=u16::MAX {

@@ -12,6 +12,7 @@ use super::pending_work::{CryptoJob, PendingWork, PendingWrite};
 use crate::mail::event::{Effect, Policy};
 use crate::mail::frame::MailFrame;
 use crate::mail::keys::KeyRing;
+use crate::mail::onion::OnionHop;
 use crate::mail::rows::{Change, OutLetter};
 use crate::mail::work::{PacketSpec, Payload, PeelInput, PeelJob, SealJob};
 use crate::mesh::access::Access;
@@ -21,6 +22,8 @@ use crate::mesh::{Calendar, NodeId, Time};
 pub(super) struct Context {
     /// The id of this node.
     pub me: NodeId,
+    /// This node's newest public onion key.
+    pub onion_key: [u8; 32],
     /// The time of the event that is being handled.
     pub now: Time,
     pub policy: Policy,
@@ -41,6 +44,7 @@ impl Context {
     pub fn new(me: NodeId, start_ms: u64, policy: Policy, mut secret_rng: ChaCha20Rng) -> Context {
         Context {
             me,
+            onion_key: [0; 32],
             now: Time(0),
             policy,
             access: Arc::default(),
@@ -57,6 +61,11 @@ impl Context {
     /// The time of day, Unix milliseconds.
     pub fn now_ms(&self) -> u64 {
         self.clock.unix_ms(self.now)
+    }
+
+    /// This node as the last hop of a route.
+    pub fn own_hop(&self) -> OnionHop {
+        OnionHop { id: self.me, key: self.onion_key }
     }
 
     /// A secret random token.

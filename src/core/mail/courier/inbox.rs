@@ -10,23 +10,31 @@ use super::notices::WithdrawnLetters;
 use super::partial_letters::{FragmentOutcome, PartialLetters};
 use super::pending_work::PendingWrite;
 use super::receipts::{Receipt, ReceiptQueue, ReceiptStatus};
+use super::recent::Recent;
+use super::reorder::{Arrival, ReorderBuffer};
 use super::withdrawals::WithdrawalBeingStored;
 use crate::mail::LetterId;
 use crate::mail::event::Effect;
 use crate::mail::keys::OPENS_FOR_MS;
 use crate::mail::rows::{Change, ChangeOutcome, InLetter};
 use crate::mail::seal::{ContentKind, LetterContent, OpenedLetter, TTL_S_MAX};
+use crate::mesh::trust::DenialReason;
 use crate::mesh::{NodeId, Time};
 use crate::wire::bounded::Blob;
 
 /// Maximum number of acquaintances, about 40 bytes each.
 const ACQUAINTANCES_MAX: usize = 65_536;
+/// How many tokens of fetched letters are remembered.
+const ANSWERED_MAX: usize = 4096;
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 pub(super) struct Inbox {
     /// Incomplete letters: only some of their fragments have come.
     partials: PartialLetters,
+    reorder: ReorderBuffer,
     receipts: ReceiptQueue,
+    /// Tokens of letters from mailboxes that have got a receipt. Their copies from other mailboxes need none.
+    answered: Recent<[u8; 16], ANSWERED_MAX>,
     /// Nodes that were seen in the network, or that a letter was sent to. All others are strangers.
     acquaintances: BTreeSet<NodeId>,
     strangers: StrangerQuota,
@@ -51,17 +59,28 @@ pub(super) struct LetterBeingStored {
 }
 
 impl Inbox {
-    pub fn new(me: NodeId, acquaintances: Vec<NodeId>) -> Inbox {
+    pub fn new(me: NodeId, acquaintances: BTreeSet<NodeId>) -> Inbox {
         Inbox {
             partials: PartialLetters::new(me),
+            reorder: ReorderBuffer::default(),
             receipts: ReceiptQueue::default(),
-            acquaintances: acquaintances.into_iter().collect(),
+            answered: Recent::default(),
+            acquaintances,
             strangers: StrangerQuota::default(),
         }
     }
 
     pub fn partials(&self) -> &PartialLetters {
         &self.partials
+    }
+
+    /// How many letters wait for the letter before them.
+    pub fn reordering(&self) -> usize {
+        self.reorder.len()
+    }
+
+    pub fn next_wake(&self) -> Option<Time> {
+        self.partials.next_wake().into_iter().chain(self.reorder.next_wake()).min()
     }
 
     /// Adds nodes to the acquaintances.
@@ -91,9 +110,15 @@ impl Inbox {
             return None;
         }
         // A sender without access gets no receipt, so its node does not show the letter as delivered.
-        if !cx.access.permits(&sender) && inner.kind != ContentKind::Receipt {
+        if let Err(reason) = cx.access.check(&sender)
+            && inner.kind != ContentKind::Receipt
+        {
             cx.counters.dropped_banned += 1;
-            mailboxes.release(copy);
+            match reason {
+                // The sender may have joined while this node was away.
+                DenialReason::NotMember => mailboxes.leave(cx.now, Vec::from_iter(copy)),
+                _ => mailboxes.release(copy),
+            }
             return None;
         }
         match inner.kind {
@@ -113,38 +138,56 @@ impl Inbox {
                     mailboxes.release(copy);
                 }
             },
-            ContentKind::Text => self.save(cx, mailboxes, sender, inner, Vec::from_iter(copy)),
-            ContentKind::Fragment => match self.partials.add(cx.now, sender, &inner, copy) {
-                FragmentOutcome::Complete { body, copies } => {
-                    let inner = LetterContent { kind: ContentKind::Text, body, ..inner };
-                    self.save(cx, mailboxes, sender, inner, copies);
-                }
-                FragmentOutcome::Waiting => {}
-                FragmentOutcome::Late { answer } => {
-                    // Either this fragment was slow, or the receipt was lost and the letter was sent again.
-                    if answer {
-                        self.receipts.mark_lost(sender);
-                        self.receipts.add(sender, inner.id, ReceiptStatus::Safe);
-                    }
-                    mailboxes.release(copy);
-                }
-                FragmentOutcome::Bad { copies } => {
-                    cx.counters.dropped_malformed += 1;
-                    mailboxes.release(copies);
-                }
-            },
+            ContentKind::Text | ContentKind::OrderedText(_) => {
+                let copies = Vec::from_iter(copy);
+                self.accept(cx, mailboxes, Arrival { from: sender, content: inner, copies });
+            }
+            ContentKind::Fragment | ContentKind::OrderedFragment(_) => {
+                self.add_fragment(cx, mailboxes, sender, inner, copy);
+            }
         }
         None
     }
 
-    fn save(
+    fn add_fragment(
         &mut self,
         cx: &mut Context,
         mailboxes: &mut MailboxClient,
-        from: NodeId,
+        sender: NodeId,
         inner: LetterContent,
-        mut copies: Vec<MailboxCopy>,
+        copy: Option<MailboxCopy>,
     ) {
+        match self.partials.add(cx.now, sender, &inner, copy) {
+            FragmentOutcome::Complete { body, copies } => {
+                let content = LetterContent { body, ..inner };
+                self.accept(cx, mailboxes, Arrival { from: sender, content, copies });
+            }
+            FragmentOutcome::Waiting => {}
+            FragmentOutcome::Late { answer } => {
+                // Either this fragment was slow, or the receipt was lost and the letter was sent again.
+                if answer {
+                    self.receipts.mark_lost(sender);
+                    self.receipts.add(sender, inner.id, ReceiptStatus::Safe);
+                }
+                mailboxes.release(copy);
+            }
+            FragmentOutcome::Bad { copies } => {
+                cx.counters.dropped_malformed += 1;
+                mailboxes.release(copies);
+            }
+        }
+    }
+
+    /// Saves a whole letter as soon as it is its turn.
+    fn accept(&mut self, cx: &mut Context, mailboxes: &mut MailboxClient, arrival: Arrival) {
+        for arrival in self.reorder.add(cx.now, arrival) {
+            self.save(cx, mailboxes, arrival);
+        }
+    }
+
+    fn save(&mut self, cx: &mut Context, mailboxes: &mut MailboxClient, arrival: Arrival) {
+        let order = arrival.sequence().order;
+        let Arrival { from, content: inner, mut copies } = arrival;
         let from_stranger = !self.acquaintances.contains(&from);
         if from_stranger && !self.strangers.allows(cx.now, cx.policy.letters.requests_per_day) {
             // Copies in mailboxes stay there and are fetched again later.
@@ -159,6 +202,7 @@ impl Inbox {
             id,
             from,
             created_ms,
+            order,
             received_ms,
             seen_until_ms: received_ms.saturating_add(OPENS_FOR_MS),
             read: false,
@@ -230,7 +274,10 @@ impl Inbox {
             }
             Ok(ChangeOutcome::Duplicate) => {
                 cx.counters.duplicates += 1;
-                self.receipts.mark_lost(from);
+                // A copy from another mailbox says nothing about the last receipt.
+                if copies.is_empty() {
+                    self.receipts.mark_lost(from);
+                }
             }
             // Copies in mailboxes stay there and are fetched again later.
             Ok(ChangeOutcome::Full) => {
@@ -239,13 +286,16 @@ impl Inbox {
                      rejected, and their senders will retry";
                 return cx.out.push(Effect::Notice(text.into()));
             }
-            Err(why) => {
+            Err(ref why) => {
                 let text =
                     format!("cannot store an incoming message; its sender will retry: {why}");
                 return cx.out.push(Effect::Notice(text));
             }
         }
-        self.receipts.add(from, id, ReceiptStatus::Safe);
+        let unanswered = copies.iter().filter(|copy| self.answered.insert(copy.token)).count();
+        if copies.is_empty() || unanswered > 0 || outcome == Ok(ChangeOutcome::Done) {
+            self.receipts.add(from, id, ReceiptStatus::Safe);
+        }
         mailboxes.release(copies);
     }
 
@@ -258,8 +308,12 @@ impl Inbox {
         self.receipts.send(cx, network);
     }
 
-    /// Drops incomplete letters that are too old, and requests the missing fragments of others.
-    pub fn wake(&mut self, cx: &Context, mailboxes: &mut MailboxClient) {
+    /// Saves letters that have waited in vain for the letter before them. Drops incomplete letters that are too old,
+    /// and requests the missing fragments of others.
+    pub fn wake(&mut self, cx: &mut Context, mailboxes: &mut MailboxClient) {
+        for arrival in self.reorder.take_overdue(cx.now) {
+            self.save(cx, mailboxes, arrival);
+        }
         mailboxes.release(self.partials.drop_old(cx.now));
         for (from, id, has) in self.partials.take_stalled(cx.now) {
             if let Ok(has) = Blob::new(has) {

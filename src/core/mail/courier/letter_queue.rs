@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use super::outbox::LetterJob;
 use crate::mail::event::AskId;
-use crate::mail::rows::{LetterState, OutLetter};
-use crate::mail::seal::TTL_S_MAX;
+use crate::mail::rows::OutLetter;
+use crate::mail::seal::{STATED_TTL_S_MAX, TTL_S_MAX};
 use crate::mail::work::SealedPacket;
 use crate::mail::{CLOCK_TOLERANCE_MS, LetterId};
 use crate::mesh::{NodeId, Time};
@@ -30,6 +30,10 @@ pub(super) const IN_FLIGHT_BYTES_MAX: usize = 16 * 1024 * 1024;
 const BODIES_BYTES_MAX: usize = 2 * IN_FLIGHT_BYTES_MAX;
 /// Maximum lifetime of a letter.
 const TTL_MS_MAX: u64 = TTL_S_MAX as u64 * 1000;
+/// A letter that seems older than this was written while the clock was wrong: a year.
+const AGE_MS_MAX: u64 = 365 * 24 * 60 * 60 * 1000;
+/// A letter does not expire within this time after the machine has slept, because its receipt may wait at a mailbox.
+const AFTER_SLEEP_MS: u64 = 60 * 1000;
 
 #[derive(Debug)]
 pub(super) struct OutboxEntry {
@@ -37,6 +41,8 @@ pub(super) struct OutboxEntry {
     /// The letter's expiry time, Unix milliseconds. It is shifted when the clock is set; `letter.expires_ms` is the
     /// value on the disk.
     pub ends_ms: u64,
+    /// When the letter was written, Unix milliseconds. It is shifted like `ends_ms`.
+    pub written_ms: u64,
     /// Whether the letter was loaded at the start.
     pub recalled: bool,
     /// The text, if it is in memory.
@@ -52,9 +58,23 @@ pub(super) struct OutboxEntry {
     pub attempt: u32,
     /// Fragments that the reader lacks; None: all fragments.
     pub missing: Option<Vec<u8>>,
-    /// The mailbox that the letter was last sent to. For a letter that was loaded at the start, it may be an ordinary
-    /// relay.
+    /// The mailbox that the letter was last sent to, until that mailbox has kept it.
     pub mailbox: Option<NodeId>,
+    /// Where the letter is known to be kept.
+    pub deposit: Option<Deposit>,
+    /// Higher for each later letter to the same reader.
+    pub order: u64,
+    /// Whether the letter has had to wait, so that it may arrive together with others.
+    pub waited: bool,
+}
+
+/// A letter in a mailbox.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Deposit {
+    pub mailbox: NodeId,
+    /// The reader's onion key when the letter was sealed.
+    pub reader_key: Option<[u8; 32]>,
+    pub sealed_at: Time,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,9 +103,10 @@ pub(super) struct Flight {
 
 impl OutboxEntry {
     /// A letter that was just written.
-    pub fn new(letter: OutLetter, stage: DeliveryStage) -> OutboxEntry {
+    pub fn new(letter: OutLetter, order: u64, stage: DeliveryStage) -> OutboxEntry {
         OutboxEntry {
             ends_ms: letter.expires_ms,
+            written_ms: letter.created_ms,
             letter,
             recalled: false,
             body: None,
@@ -96,29 +117,35 @@ impl OutboxEntry {
             attempt: 0,
             missing: None,
             mailbox: None,
+            deposit: None,
+            order,
+            waited: false,
         }
     }
 
     /// A letter that was loaded at the start.
-    pub fn recalled(letter: OutLetter) -> OutboxEntry {
-        // The paths are those of the last try. If that try went to a mailbox, they end with the mailbox. If it went to
-        // the reader, they end with an ordinary relay.
-        let stored = (letter.state == LetterState::Stored).then(|| letter.paths.first()?.last());
-        let mailbox = stored.flatten().copied();
-        let entry = OutboxEntry::new(letter, DeliveryStage::Waiting(Time(0)));
-        OutboxEntry { recalled: true, durable: true, mailbox, ..entry }
+    pub fn recalled(letter: OutLetter, order: u64) -> OutboxEntry {
+        let entry = OutboxEntry::new(letter, order, DeliveryStage::Waiting(Time(0)));
+        OutboxEntry { recalled: true, durable: true, waited: true, ..entry }
+    }
+
+    fn key(&self) -> (NodeId, u64, LetterId) {
+        (self.letter.reader, self.order, self.letter.id)
     }
 
     /// The letter's creation time and its lifetime in seconds, as they are sent to the reader. If the clock was wrong when
     /// the letter was written, the current time is used as the creation time.
     pub fn announced_times(&self, now_ms: u64) -> (u64, u32) {
-        let written_ms = self.letter.created_ms;
-        let whole_ms = self.ends_ms.saturating_sub(written_ms);
-        let (written_ms, ttl_ms) = match written_ms <= now_ms && whole_ms <= TTL_MS_MAX {
-            true => (written_ms, whole_ms),
-            false => (now_ms, self.ends_ms.saturating_sub(now_ms)),
-        };
-        (written_ms, u32::try_from(ttl_ms / 1000).unwrap_or(TTL_S_MAX).min(TTL_S_MAX))
+        let age_ms = now_ms.checked_sub(self.written_ms);
+        let written_ms = now_ms - age_ms.filter(|age_ms| *age_ms <= AGE_MS_MAX).unwrap_or(0);
+        let ttl_s = u32::try_from(self.ends_ms.saturating_sub(written_ms) / 1000);
+        (written_ms, ttl_s.unwrap_or(u32::MAX).min(STATED_TTL_S_MAX))
+    }
+
+    /// Until when a receipt is awaited that may be at an absent mailbox, Unix milliseconds: for a second lifetime.
+    pub fn last_hope_ms(&self) -> u64 {
+        let lifetime_ms = self.ends_ms.saturating_sub(self.written_ms).min(TTL_MS_MAX);
+        self.ends_ms.saturating_add(lifetime_ms)
     }
 }
 
@@ -143,6 +170,8 @@ pub(super) struct LetterQueue {
     /// The place of each letter in the order of writing.
     places: BTreeMap<LetterId, u64>,
     written: u64,
+    /// The letters by reader and order.
+    by_reader: BTreeSet<(NodeId, u64, LetterId)>,
     /// Waiting letters, sorted by the time of their next try, then by age.
     waiting: BTreeSet<(Time, u64, LetterId)>,
     /// Letters in flight, sorted by the time at which they count as lost.
@@ -172,9 +201,10 @@ impl LetterQueue {
         self.all.values().map(|entry| &entry.letter)
     }
 
-    pub fn ids_to(&self, readers: &[NodeId]) -> Vec<LetterId> {
-        let theirs = |entry: &&OutboxEntry| readers.contains(&entry.letter.reader);
-        self.all.values().filter(theirs).map(|entry| entry.letter.id).collect()
+    /// The last unfinished letter that was written to the same reader before this one.
+    pub fn before(&self, entry: &OutboxEntry) -> Option<LetterId> {
+        let (reader, _, id) = self.by_reader.range(..entry.key()).next_back()?;
+        (*reader == entry.letter.reader).then_some(*id)
     }
 
     /// An entry, for changes of any field except `stage` and `body`, which have methods of their own.
@@ -187,6 +217,7 @@ impl LetterQueue {
         let body = entry.body.take();
         self.written += 1;
         self.places.insert(id, self.written);
+        self.by_reader.insert(entry.key());
         self.count_in(&id, entry.letter.bytes, &entry.stage);
         self.all.insert(id, entry);
         if let Some(body) = body {
@@ -198,6 +229,7 @@ impl LetterQueue {
         let entry = self.all.remove(id)?;
         self.count_out(id, entry.letter.bytes, &entry.stage);
         self.places.remove(id);
+        self.by_reader.remove(&entry.key());
         self.bodies_bytes -= entry.body.as_ref().map_or(0, |body| body.len());
         Some(entry)
     }
@@ -256,10 +288,19 @@ impl LetterQueue {
     /// written since the start keep their remaining lifetime. Letters that were loaded at the start are checked again.
     pub fn clock_was_set(&mut self, by_ms: i64, now_ms: u64) {
         for entry in self.all.values_mut() {
-            entry.ends_ms = match entry.recalled {
-                true => checked_expiry(&entry.letter, now_ms),
-                false => entry.ends_ms.saturating_add_signed(by_ms),
-            };
+            if entry.recalled {
+                entry.ends_ms = checked_expiry(&entry.letter, now_ms);
+            } else {
+                entry.ends_ms = entry.ends_ms.saturating_add_signed(by_ms);
+                entry.written_ms = entry.written_ms.saturating_add_signed(by_ms);
+            }
+        }
+    }
+
+    /// Notes that the machine has slept until `now_ms`.
+    pub fn slept(&mut self, now_ms: u64) {
+        for entry in self.all.values_mut().filter(|entry| entry.ends_ms <= now_ms) {
+            entry.ends_ms = now_ms + AFTER_SLEEP_MS;
         }
     }
 

@@ -27,7 +27,7 @@ const AGREED_MS: u64 = GRANT_MS - DAY_MS / 2;
 const ANSWER_WITHIN: Duration = Duration::from_secs(1);
 /// How long to wait before a node that has answered is asked again.
 const ASK_AGAIN: Duration = Duration::from_secs(60);
-/// A mailbox that is away for this long is replaced.
+/// A mailbox that is away for this long is replaced, if another node can take its place.
 const AWAY_MAX: Duration = Duration::from_secs(60 * 60);
 /// How often linked mailboxes are asked for letters, even if they announce none.
 const FETCH_EVERY: Duration = Duration::from_secs(60);
@@ -103,13 +103,8 @@ impl MailboxClient {
     pub fn ask(&mut self, cx: &mut Context, network: &Network) {
         let (now, now_ms) = (cx.now, cx.now_ms());
         self.asked.retain(|_, until| now < *until);
-        let mut willing: Vec<NodeId> = network
-            .members
-            .iter()
-            .filter(|(id, m)| m.mailbox && m.alive && network.queues.is_linked(id))
-            .filter(|(id, _)| !self.asked.contains_key(id))
-            .map(|(id, _)| *id)
-            .collect();
+        let mut willing: Vec<NodeId> =
+            willing(network).filter(|id| !self.asked.contains_key(id)).collect();
         let ours = |id: &NodeId| self.mailboxes.iter().find(|(ours, _)| ours == id);
         let due = |id: &NodeId| ours(id).is_some_and(|(_, until)| *until < now_ms + RENEW_MS);
         let mut ask: Vec<NodeId> = willing.iter().copied().filter(due).collect();
@@ -156,18 +151,23 @@ impl MailboxClient {
         }
     }
 
-    /// Drops mailboxes that have been away for long or have stopped keeping letters. Returns whether any was dropped.
+    /// Drops mailboxes that were removed or have stopped keeping letters. A mailbox that has been away for long, or has
+    /// not renewed its agreement, is dropped only if another node can take its place. Returns whether any was dropped.
     pub fn drop_lost(&mut self, cx: &Context, network: &Network) -> bool {
         let before = self.mailboxes.len();
+        let spare = willing(network).filter(|id| self.ids().all(|ours| ours != *id)).count();
+        let mut spare = (before + spare).saturating_sub(cx.policy.letters.mailboxes);
         let (now, now_ms, away) = (cx.now, cx.now_ms(), &mut self.away);
         away.retain(|id, _| self.mailboxes.iter().any(|(ours, _)| ours == id));
+        away.retain(|id, _| !network.members.is_alive(id));
         self.mailboxes.retain(|(id, until)| {
-            if network.members.is_alive(id) {
-                away.remove(id);
-                return *until > now_ms && network.members.get(id).is_some_and(|m| m.mailbox);
-            }
-            let since = *away.entry(*id).or_insert(now);
-            *until > now_ms && now.since(since) < AWAY_MAX
+            let live = network.members.get(id).filter(|member| member.alive);
+            let has_quit = cx.access.is_removed(id) || live.is_some_and(|member| !member.mailbox);
+            let is_stale = *until <= now_ms
+                || live.is_none() && now.since(*away.entry(*id).or_insert(now)) >= AWAY_MAX;
+            let is_dropped = has_quit || is_stale && spare > 0;
+            spare = spare.saturating_sub(is_dropped.into());
+            !is_dropped
         });
         self.mailboxes.len() != before
     }
@@ -215,11 +215,15 @@ impl MailboxClient {
         mailbox: NodeId,
         letter: &KeptLetterFrame,
     ) {
-        let asked = self.fetching.contains_key(&mailbox) && self.unsaved.len() < TOKENS_MAX;
+        let asked = self.fetching.contains_key(&mailbox);
         let Some(sealed) = letter.sealed().filter(|_| asked) else {
             cx.counters.dropped_malformed += 1;
             return;
         };
+        if self.unsaved.len() >= TOKENS_MAX {
+            // Several mailboxes are sending at once. The letter is fetched again when there is room.
+            return self.has_more(mailbox);
+        }
         let copy = MailboxCopy { mailbox, token: letter.token };
         if self.unsaved.insert(copy) {
             let sealed = PeelInput::Sealed(sealed.to_vec());
@@ -246,6 +250,11 @@ impl MailboxClient {
                 self.left.insert(copy, now + LEFT_FOR);
             }
         }
+    }
+
+    /// Fetches the letters that were left in mailboxes again, because their senders may have access now.
+    pub fn retry_left(&mut self) {
+        self.more.extend(std::mem::take(&mut self.left).into_keys().map(|copy| copy.mailbox));
     }
 
     /// Tells mailboxes which letters they may delete, and asks the mailboxes that may have more letters.
@@ -293,12 +302,13 @@ impl MailboxClient {
     pub fn check_all(&mut self, cx: &mut Context, network: &Network, partials: &PartialLetters) {
         let now = cx.now;
         self.check_at = now + FETCH_EVERY;
-        let pending = self.left.len() + self.unsaved.len();
-        self.left.retain(|_, until| now < *until);
+        let due = self.left.iter().filter(|(_, until)| now >= **until).map(|(copy, _)| copy);
         // Copies that are still not on our disk are fetched again, except fragments of incomplete letters.
+        let unsaved = self.unsaved.iter().filter(|copy| !partials.contains(copy));
+        self.more.extend(due.chain(unsaved).map(|copy| copy.mailbox));
+        self.left.retain(|_, until| now < *until);
         self.unsaved.retain(|copy| partials.contains(copy));
-        let refetches = self.left.len() + self.unsaved.len() < pending;
-        let wakes_all = refetches || now >= self.low_power_check_at;
+        let wakes_all = now >= self.low_power_check_at;
         if wakes_all {
             self.low_power_check_at = now + LOW_POWER_FETCH_EVERY;
         }
@@ -335,4 +345,10 @@ impl MailboxClient {
     pub fn clock_was_set(&mut self, by_ms: i64) {
         shift(&mut self.mailboxes, by_ms);
     }
+}
+
+/// The neighbors that offer to keep letters.
+fn willing(network: &Network) -> impl Iterator<Item = NodeId> {
+    let offering = network.members.iter().filter(|(_, member)| member.mailbox && member.alive);
+    offering.map(|(id, _)| *id).filter(|id| network.queues.is_linked(id))
 }

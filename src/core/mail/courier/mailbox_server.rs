@@ -6,18 +6,23 @@ use std::time::Duration;
 
 use super::clocks::shift;
 use super::context::Context;
+use super::members::is_member;
 use super::network::Network;
 use super::pending_work::{CryptoJob, PendingWrite};
+use crate::mail::CLOCK_TOLERANCE_MS;
 use crate::mail::event::Effect;
 use crate::mail::frame::{KeptLetterFrame, MailFrame, TOKENS_MAX};
-use crate::mail::rows::{Change, ChangeOutcome, KeptLetter};
+use crate::mail::rows::{Change, ChangeOutcome, KeptLetter, KeptToken};
+use crate::mail::seal::TTL_S_MAX;
 use crate::mail::work::{MailboxReply, Payload};
 use crate::mesh::{NodeId, Time};
 
 pub(super) const DAY_MS: u64 = 24 * 60 * 60 * 1000;
-/// How long we promise to keep letters for a node. Letters live for a week at most, so a reader that is away for a week
-/// finds them all.
+/// How long we promise to keep letters for a node. After that, the promise holds until its place is needed for another
+/// node, because an absent node cannot renew it.
 pub(super) const GRANT_MS: u64 = 9 * DAY_MS;
+/// Maximum time for which a letter is kept.
+const KEPT_MS_MAX: u64 = TTL_S_MAX as u64 * 1000 + CLOCK_TOLERANCE_MS;
 /// Maximum number of nodes we keep letters for.
 const GRANTS_MAX: usize = 256;
 /// How long to wait before a link to a reader with letters here is requested again.
@@ -76,7 +81,9 @@ impl MailboxServer {
     /// with the returned write. The promise is sent after that.
     pub fn handle_request(&mut self, cx: &mut Context, peer: NodeId) -> Option<PendingWrite> {
         let now_ms = cx.now_ms();
-        self.grants.retain(|(_, until)| *until > now_ms);
+        if self.grants.len() >= GRANTS_MAX {
+            self.grants.retain(|(_, until)| *until > now_ms);
+        }
         let until_ms = now_ms + GRANT_MS;
         let room = self.grants.len() < GRANTS_MAX && cx.pending.has_room_for_write();
         let before = match self.grants.iter_mut().find(|(id, _)| *id == peer) {
@@ -115,23 +122,29 @@ impl MailboxServer {
 
     // ---- keeping letters ----
 
+    /// Whether this node keeps letters for a reader: for a member, or for a node that has a promise.
+    pub fn serves(&self, cx: &Context, reader: &NodeId) -> bool {
+        let is_member = is_member(&cx.access, reader) && *reader != cx.me;
+        cx.policy.relay.mailbox && (is_member || self.grants.iter().any(|(id, _)| id == reader))
+    }
+
     /// Saves a letter for an absent reader. `block` is the reply block of its sender.
     pub fn keep(&self, cx: &mut Context, reader: NodeId, mut letter: KeptLetter, block: Vec<u8>) {
         let now_ms = cx.now_ms();
-        let granted = self.grants.iter().any(|(id, until)| *id == reader && *until > now_ms);
-        if !cx.policy.relay.mailbox || !granted || !cx.pending.has_room_for_write() {
+        if !self.serves(cx, &reader) || !cx.pending.has_room_for_write() {
             cx.counters.dropped_not_granted += 1;
             return;
         }
         // Senders do not send expired letters. If a letter looks expired here, the clocks disagree.
         let left_ms = letter.expires_ms.saturating_sub(now_ms);
-        let left_ms = if (1..=GRANT_MS).contains(&left_ms) { left_ms } else { GRANT_MS };
+        let left_ms = if (1..=KEPT_MS_MAX).contains(&left_ms) { left_ms } else { KEPT_MS_MAX };
         letter.expires_ms = now_ms + left_ms;
         if KeptLetterFrame::of(&letter).is_none() {
             cx.counters.dropped_malformed += 1;
             return;
         }
-        cx.persist(PendingWrite::Kept { reader, block }, Change::Keep { reader, letter });
+        let kept = KeptToken { reader, token: letter.token, expires_ms: letter.expires_ms };
+        cx.persist(PendingWrite::Kept { kept, block }, Change::Keep { reader, letter });
     }
 
     /// Tells the sender of a letter whether the disk has saved the letter. If so, also tells the reader that letters

@@ -1,6 +1,6 @@
 //! The nodes of the network, with what the courier needs to know about each: its keys, its services and its clock.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,8 +11,10 @@ use crate::mail::CLOCK_TOLERANCE_MS;
 use crate::mail::keys::MailKeys;
 use crate::mail::onion::OnionHop;
 use crate::mail::seal::PreKey;
+use crate::mesh::access::Access;
+use crate::mesh::low_power::PowerMode;
 use crate::mesh::neighbor_selection::FULL_UP_TO;
-use crate::mesh::record::{READ_RECEIPTS, WITHDRAWALS};
+use crate::mesh::record::{LASTING_MAIL, READ_RECEIPTS, WITHDRAWALS};
 use crate::mesh::view::{NodeState, NodeView, View};
 use crate::mesh::{NodeId, Time};
 
@@ -23,6 +25,8 @@ const KEY_SHOWN_MS: u64 = 60 * 1000;
 /// Maximum age of a node's newest mail key, milliseconds.
 const KEY_RENEWED_MS: u64 = 70 * 60 * 1000;
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;
+/// How many members keep letters for another member without being asked. In a household, these are all of them.
+const STAND_INS: usize = 8;
 
 /// The subnet of an address: /24 of IPv4, /48 of IPv6. All its addresses probably have the same owner. None for
 /// loopback.
@@ -33,6 +37,10 @@ pub(super) struct MailMember {
     pub alive: bool,
     /// When `alive` last changed.
     since: Time,
+    /// Whether the node may be asleep although it counts as alive. In low-power mode, that goes unnoticed for long.
+    pub may_sleep: bool,
+    /// Whether the node's version orders letters, keeps them for all members, and copies them to other mailboxes.
+    pub lasting: bool,
     /// Whether the node offers to forward packets.
     pub relay: bool,
     /// Whether the node offers to keep letters for others.
@@ -45,7 +53,7 @@ pub(super) struct MailMember {
     keys: Option<MailKeys>,
     /// The keys as they are encoded on the card.
     bytes: Vec<u8>,
-    /// When this node first saw the keys.
+    /// Since when the node has been alive with these keys. A card may be of any age, but a live node keeps it current.
     keys_since: Time,
     /// How far the node's clock is ahead of ours, milliseconds; None if that is unknown.
     ahead_ms: Option<i64>,
@@ -69,34 +77,68 @@ pub(super) struct MailMembers {
     /// Whether the network is small enough for a full mesh.
     full: bool,
     view: Arc<View>,
+    access: Arc<Access>,
+}
+
+/// What a new view or a new member list has changed.
+#[derive(Debug, Default)]
+pub(super) struct MemberChanges {
+    /// The live nodes that are new, came back or have new keys.
+    pub back: Vec<NodeId>,
+    /// The nodes that have gone, and those that are away and have another card than before.
+    pub away: BTreeSet<NodeId>,
+}
+
+impl MemberChanges {
+    pub fn concern(&self, id: &NodeId) -> bool {
+        self.away.contains(id) || self.back.contains(id)
+    }
 }
 
 impl MailMembers {
     pub fn new(me: NodeId) -> MailMembers {
         let view =
             View { me, nodes: Vec::new(), former: Vec::new(), links: Vec::new(), changed_ms: 0 };
-        MailMembers { me, all: BTreeMap::new(), full: true, view: Arc::new(view) }
+        MailMembers {
+            me,
+            all: BTreeMap::new(),
+            full: true,
+            view: Arc::new(view),
+            access: Arc::default(),
+        }
     }
 
-    /// Takes a new view of the network. Returns the live nodes that are new, came back or have new keys.
-    pub fn update(&mut self, now: Time, now_ms: u64, view: Arc<View>) -> Vec<NodeId> {
-        let (mut back, mut others) = (Vec::new(), 0);
+    /// Takes a new member list. A node that is not on it does not count as alive.
+    pub fn set_access(&mut self, now: Time, now_ms: u64, access: Arc<Access>) -> MemberChanges {
+        self.access = access;
+        self.update(now, now_ms, self.view.clone())
+    }
+
+    /// Takes a new view of the network.
+    pub fn update(&mut self, now: Time, now_ms: u64, view: Arc<View>) -> MemberChanges {
+        let (mut changes, mut others) = (MemberChanges::default(), 0);
         for node in view.nodes.iter().filter(|node| node.id != self.me) {
             others += 1;
             let member = self.all.entry(node.id).or_default();
             let was_there = member.alive && member.keys.is_some();
             let same = member.bytes == *node.card.keys;
+            let alive = node.state.is_online() && !self.access.is_outsider(&node.id);
             if !same {
                 let before =
                     std::mem::replace(&mut member.keys, MailKeys::decode(&node.card.keys).ok());
                 member.compare_clocks(before.as_ref(), was_there, now_ms);
                 member.bytes = node.card.keys.to_vec();
                 member.keys_since = now;
+                // Old keys of an absent node show how long it has been away, not how far its clock is behind.
+                member.ahead_ms = member.ahead_ms.filter(|ms| alive || *ms > 0);
             }
-            let alive = matches!(node.state, NodeState::Alive | NodeState::Suspect);
             if std::mem::replace(&mut member.alive, alive) != alive {
                 member.since = now;
+                member.keys_since = now;
             }
+            member.may_sleep =
+                node.state == NodeState::Suspect || PowerMode::of(&node.card) == PowerMode::Low;
+            member.lasting = node.card.speaks(LASTING_MAIL);
             member.relay = node.card.relay;
             member.mailbox = node.card.mailbox;
             member.withdrawals = node.card.speaks(WITHDRAWALS);
@@ -104,15 +146,18 @@ impl MailMembers {
             member.subnet = node.card.addrs.first().and_then(|addr| subnet(addr.ip()));
             // If a node has new keys, it may have been away without our noticing.
             if member.alive && member.keys.is_some() && (!was_there || !same) {
-                back.push(node.id);
+                changes.back.push(node.id);
+            } else if !alive && (was_there || !same) {
+                changes.away.insert(node.id);
             }
         }
         if self.all.len() > others {
+            changes.away.extend(self.all.keys().filter(|id| view.node(id).is_none()));
             self.all.retain(|id, _| view.node(id).is_some());
         }
         self.full = view.alive().count() <= FULL_UP_TO;
         self.view = view;
-        back
+        changes
     }
 
     pub fn get(&self, id: &NodeId) -> Option<&MailMember> {
@@ -174,14 +219,56 @@ impl MailMembers {
     /// The key to seal a letter for a reader. Letters to a mailbox (`offline`) need a key that lives longer.
     pub fn prekey(&self, id: &NodeId, now: Time, offline: bool) -> Option<PreKey> {
         let member = self.all.get(id)?;
-        member.keys.as_ref()?.prekey(now.since(member.keys_since), offline).copied()
+        Some(*member.keys.as_ref()?.prekey(now.since(member.keys_since), offline))
     }
 
-    /// The live mailboxes of a reader.
-    pub fn mailboxes(&self, id: &NodeId, now: Time) -> Vec<OnionHop> {
-        let keys = self.all.get(id).and_then(|member| member.keys.as_ref());
-        let listed = keys.into_iter().flat_map(|keys| keys.mailboxes.iter());
-        listed.filter(|m| *m != id).filter_map(|m| self.hop(m, now)).collect()
+    /// A node's onion key. It changes with each start, so it shows whether the node has been online since some time.
+    pub fn onion_key(&self, id: &NodeId) -> Option<[u8; 32]> {
+        Some(self.all.get(id)?.keys.as_ref()?.onion)
+    }
+
+    /// See [`MailMember::lasting`].
+    pub fn is_lasting(&self, id: &NodeId) -> bool {
+        self.all.get(id).is_some_and(|member| member.lasting)
+    }
+
+    /// See [`MailMember::may_sleep`].
+    pub fn may_sleep(&self, id: &NodeId) -> bool {
+        self.all.get(id).is_some_and(|member| member.may_sleep)
+    }
+
+    /// The mailboxes on a reader's card. A reader without any wants none.
+    fn listed_mailboxes(&self, reader: &NodeId) -> &[NodeId] {
+        let keys = self.all.get(reader).and_then(|member| member.keys.as_ref());
+        keys.map_or(&[], |keys| &keys.mailboxes)
+    }
+
+    /// The mailboxes of a reader, alive or not, without this node: those on its card, and the members that follow it in
+    /// the order of ids. An absent reader cannot replace its mailboxes, so these stand in for them.
+    pub fn all_mailboxes(&self, reader: &NodeId) -> Vec<NodeId> {
+        let listed = self.listed_mailboxes(reader);
+        let serves = |id: &NodeId| {
+            let offers = self.all.get(id).is_some_and(|member| member.mailbox);
+            offers && id != reader && !self.access.is_outsider(id)
+        };
+        let mut all: Vec<NodeId> = listed.iter().copied().filter(serves).collect();
+        if !listed.is_empty() && is_member(&self.access, reader) {
+            let following = self.all.range(*reader..).chain(self.all.range(..*reader));
+            let able = following.filter(|(id, member)| member.lasting && serves(id));
+            all.extend(able.map(|(id, _)| *id).take(STAND_INS).filter(|id| !listed.contains(id)));
+        }
+        all
+    }
+
+    /// The live mailboxes of a reader, without this node.
+    pub fn mailboxes(&self, reader: &NodeId, now: Time) -> Vec<OnionHop> {
+        self.all_mailboxes(reader).iter().filter_map(|id| self.hop(id, now)).collect()
+    }
+
+    /// Whether a reader expects letters at this node, if this node is a mailbox at all.
+    pub fn expects_letters_here(&self, reader: &NodeId) -> bool {
+        let listed = self.listed_mailboxes(reader);
+        listed.contains(&self.me) || !listed.is_empty() && is_member(&self.access, reader)
     }
 
     /// A text that tells people why nothing can be sent to a reader.
@@ -189,7 +276,7 @@ impl MailMembers {
         if linked || self.is_alive(reader) {
             return "the recipient is online but has not published its encryption keys yet".into();
         }
-        if self.get(reader).is_none() {
+        if self.onion_key(reader).is_none() {
             return "the recipient is offline, and its keys are unknown".into();
         }
         let away = "the recipient is offline, and none of its mailboxes is online";
@@ -270,6 +357,11 @@ impl MailMember {
             }
         }
     }
+}
+
+/// Whether there is a member list, and the node is on it and has access.
+pub(super) fn is_member(access: &Access, id: &NodeId) -> bool {
+    access.roster.is_some() && access.permits(id)
 }
 
 /// Corrects the difference between two clocks after one of them was set by `by_ms`. Returns None (unknown) if the new

@@ -8,6 +8,7 @@ mod context;
 mod counters;
 mod forward_queues;
 mod guards;
+mod handover;
 mod inbox;
 mod letter_queue;
 mod mailbox_client;
@@ -22,7 +23,9 @@ mod path_selector;
 mod pending_work;
 mod receipt_timer;
 mod receipts;
+mod recent;
 mod relay;
+mod reorder;
 mod sent_packets;
 mod status;
 #[cfg(test)]
@@ -36,9 +39,11 @@ use chacha20::ChaCha20Rng;
 use chacha20::rand_core::{Rng, SeedableRng};
 
 use self::context::Context;
+use self::handover::Handover;
 use self::inbox::Inbox;
 use self::mailbox_client::{MailboxClient, MailboxCopy};
 use self::mailbox_server::MailboxServer;
+use self::members::MemberChanges;
 use self::network::Network;
 use self::notices::{NOTICES_MAX, NoticeQueue, Subject, TOLD_FOR_MS};
 use self::outbox::Outbox;
@@ -48,12 +53,12 @@ use self::receipts::ReceiptStatus;
 use self::relay::{Relay, ReplayCheck};
 use self::withdrawals::Withdrawals;
 use super::event::{Effect, Event, JobId, Policy, WriteId};
-use super::frame::MailFrame;
+use super::frame::{LetterCopy, MailFrame, TokenList};
 use super::rows::{Change, ChangeOutcome, KeptLetter, Memo, Recalled};
 use super::seal::OpenedLetter;
-use super::work::{PeelResult, SealedPacket};
+use super::work::{PeelInput, PeelResult, SealedPacket};
 use crate::mail::LetterId;
-use crate::mesh::view::View;
+use crate::mesh::access::Access;
 use crate::mesh::{ClockReading, Core, NodeId, Time};
 
 pub use status::{RelayStanding, counted};
@@ -82,6 +87,7 @@ pub struct Courier {
     relay: Relay,
     mailbox_client: MailboxClient,
     mailbox_server: MailboxServer,
+    handover: Handover,
     withdrawals: Withdrawals,
     /// Read receipts for letters that a person was shown here.
     read_receipts: NoticeQueue,
@@ -95,19 +101,24 @@ impl Courier {
         let (mut rng, mut secret) = (ChaCha20Rng::from_seed(seed), [0; 32]);
         rng.fill_bytes(&mut secret);
         let Memo { guards, mailboxes, grants } = recalled.memo;
-        Courier {
+        let acquaintances =
+            recalled.written_to.keys().copied().chain(recalled.acquaintances).collect();
+        let mut courier = Courier {
             keys: OwnKeys::new(recalled.keys, start_ms, &secret),
             cx: Context::new(me, start_ms, policy, rng),
             network: Network::new(me, guards),
-            outbox: Outbox::new(recalled.outbox),
-            inbox: Inbox::new(me, recalled.acquaintances),
+            outbox: Outbox::new(recalled.outbox, &recalled.orders, recalled.written_to),
+            inbox: Inbox::new(me, acquaintances),
             relay: Relay::new(&policy),
             mailbox_client: MailboxClient::new(mailboxes),
             mailbox_server: MailboxServer::new(grants, recalled.kept),
+            handover: Handover::new(recalled.kept_tokens),
             withdrawals: Withdrawals::new(recalled.withdrawals),
             read_receipts: NoticeQueue::new(Subject::Shown),
             next_sweep: Time(0),
-        }
+        };
+        courier.onion_keys_changed();
+        courier
     }
 
     // ---- the network ----
@@ -118,21 +129,32 @@ impl Courier {
             self.fetch();
         }
         self.mailbox_server.link_up(&mut self.cx, peer);
+        self.handover.link_changed(&peer);
         self.mailbox_client.ask(&mut self.cx, &self.network);
     }
 
     fn link_down(&mut self, peer: NodeId) {
         self.network.queues.link_down(&mut self.cx, peer);
         self.mailbox_client.link_down(self.cx.now, &peer);
+        self.handover.link_changed(&peer);
     }
 
-    fn update_members(&mut self, view: Arc<View>) {
-        let back = self.network.members.update(self.cx.now, self.cx.now_ms(), view);
-        if !back.is_empty() {
-            self.outbox.readers_back(&self.cx, &back);
-            self.outbox.mailboxes_back(&self.cx, &self.network, &back);
-            self.withdrawals.readers_back(self.cx.now, &back);
-            self.read_receipts.nodes_back(self.cx.now, &back);
+    fn set_access(&mut self, access: Arc<Access>) {
+        self.cx.access = access.clone();
+        self.outbox.enforce_access(&mut self.cx);
+        self.inbox.meet(access.roster.iter().flat_map(|roster| roster.members.keys()));
+        self.mailbox_client.retry_left();
+        let changes = self.network.members.set_access(self.cx.now, self.cx.now_ms(), access);
+        self.drop_lost_mailboxes();
+        self.members_changed(&changes);
+    }
+
+    fn members_changed(&mut self, changes: &MemberChanges) {
+        self.outbox.members_changed(&self.cx, &self.network, changes);
+        self.handover.nodes_changed();
+        if !changes.back.is_empty() {
+            self.withdrawals.readers_back(self.cx.now, &changes.back);
+            self.read_receipts.nodes_back(self.cx.now, &changes.back);
             self.mailbox_server.request_links(&mut self.cx, &self.network);
         }
         let members = &self.network.members;
@@ -179,7 +201,19 @@ impl Courier {
                 self.fetch();
             }
             MailFrame::Fetched { tokens } => {
+                self.handover.fetched(cx, &peer, &tokens);
                 self.mailbox_server.handle_fetched(cx, peer, tokens.into_vec());
+            }
+            // An offer that gets no answer is repeated later.
+            MailFrame::Offer(TokenList { reader, .. })
+            | MailFrame::Copy(LetterCopy { reader, .. })
+                if !self.mailbox_server.serves(cx, &reader) || cx.pending.is_disk_busy() => {}
+            MailFrame::Offer(offer) => self.handover.handle_offer(cx, peer, offer),
+            MailFrame::Want(want) => self.handover.handle_want(cx, peer, want),
+            MailFrame::Copy(copy) => {
+                if let Some(letter) = self.handover.handle_copy(cx, &copy) {
+                    self.mailbox_server.keep(cx, copy.reader, letter, Vec::new());
+                }
             }
         }
     }
@@ -195,7 +229,12 @@ impl Courier {
                 // If a receipt or reply could not be sealed, another one is made when the letter comes again.
                 let relayed = matches!(job, CryptoJob::Reply);
                 for SealedPacket { first, packet, .. } in result.unwrap_or_default() {
-                    self.network.queues.send(&mut self.cx, first, packet, relayed);
+                    if first == self.cx.me && !relayed {
+                        let (keys, packet) = (self.keys.ring().clone(), PeelInput::Packet(packet));
+                        self.cx.peel(CryptoJob::OwnDeposit, keys, packet);
+                    } else {
+                        self.network.queues.send(&mut self.cx, first, packet, relayed);
+                    }
                 }
             }
             _ => {}
@@ -210,11 +249,12 @@ impl Courier {
                 ReplayCheck::Full { key } => {
                     self.cx.counters.dropped_busy += 1;
                     // A retired key expires soon and needs no replacement.
-                    if key == self.keys.own_hop(&self.cx).key {
+                    if key == self.cx.onion_key {
                         self.replace_onion_key();
                     }
                 }
             },
+            Some(CryptoJob::OwnDeposit) => self.handle_opened(opened, None),
             Some(CryptoJob::Fetched(copy)) => self.handle_opened(opened, Some(copy)),
             Some(_) => {}
             None => return,
@@ -257,7 +297,7 @@ impl Courier {
         if let Some((from, id, receipt)) = receipt {
             self.withdrawals.handle_receipt(cx, &from, &receipt);
             self.read_receipts.handle_receipt(cx.now, &from, &receipt);
-            self.outbox.handle_receipt(cx, network, &self.keys, from, id, receipt);
+            self.outbox.handle_receipt(cx, network, from, id, receipt);
         }
     }
 
@@ -317,18 +357,22 @@ impl Courier {
             PendingWrite::DeletedSent(deletion) => {
                 self.withdrawals.deleted(cx, &mut self.outbox, *deletion, outcome);
             }
-            PendingWrite::Shown(shown) => {
+            PendingWrite::Confirmed(write) => {
                 let members = &self.network.members;
-                let answers = members.get(&shown.reader).is_some_and(|m| m.answers(Subject::Shown));
-                if self.outbox.shown_written(cx, &shown, &outcome) && answers {
-                    self.inbox.add_receipt(shown.reader, shown.receipt, ReceiptStatus::Safe);
+                let answers = members.get(&write.reader).is_some_and(|m| m.answers(Subject::Shown));
+                let saved = self.outbox.confirmation_written(cx, &write, &outcome);
+                if let Some(receipt) = saved.filter(|_| answers) {
+                    self.inbox.add_receipt(write.reader, receipt, ReceiptStatus::Safe);
                 }
             }
             PendingWrite::Withdrawn(withdrawal) => {
                 self.inbox.withdrawn(cx, &mut self.mailbox_client, withdrawal, outcome);
             }
-            PendingWrite::Kept { reader, block } => {
-                self.mailbox_server.kept(cx, &self.network, reader, block, outcome);
+            PendingWrite::Kept { kept, block } => {
+                if outcome == Ok(ChangeOutcome::Done) {
+                    self.handover.add(kept);
+                }
+                self.mailbox_server.kept(cx, &self.network, kept.reader, block, outcome);
             }
             PendingWrite::Deleted { reader, tokens } => {
                 self.mailbox_server.deleted(reader, &tokens);
@@ -361,8 +405,10 @@ impl Courier {
         self.next_sweep = self.cx.now + SWEEP_EVERY;
         // Nothing is deleted while the clocks of most neighbors show that ours is wrong.
         if !self.cx.clock_alarm.is_wrong() {
-            let now_ms = self.cx.now_ms().min(self.keys.ring().forgotten_ms());
-            self.cx.persist(PendingWrite::Other, Change::Sweep { now_ms });
+            let now_ms = self.cx.now_ms();
+            let forgotten_ms = now_ms.min(self.keys.ring().forgotten_ms());
+            self.cx.persist(PendingWrite::Other, Change::Sweep { now_ms, forgotten_ms });
+            self.handover.forget_expired(now_ms);
             self.outbox.save_changed_expiries(&mut self.cx);
         }
         self.save_memo(PendingWrite::Mailboxes);
@@ -376,12 +422,18 @@ impl Courier {
 
     fn rotate_keys(&mut self) {
         self.keys.rotate(&mut self.cx);
-        self.relay.retain_keys(&self.keys.onion_keys(self.cx.now_ms()));
+        self.onion_keys_changed();
+    }
+
+    fn onion_keys_changed(&mut self) {
+        let keys = self.keys.onion_keys(self.cx.now_ms());
+        self.cx.onion_key = keys.first().copied().unwrap_or_default();
+        self.relay.retain_keys(&keys);
     }
 
     fn replace_onion_key(&mut self) {
         self.keys.replace_onion(&mut self.cx);
-        self.relay.retain_keys(&self.keys.onion_keys(self.cx.now_ms()));
+        self.onion_keys_changed();
         self.publish();
         let text = "the replay cache is full; rotating the onion key";
         self.cx.out.push(Effect::Notice(text.into()));
@@ -392,15 +444,19 @@ impl Courier {
         self.mailbox_client.give_up_slow(self.cx.now);
         self.fetch();
         if self.mailbox_client.check_is_due(self.cx.now) {
-            if self.mailbox_client.drop_lost(&self.cx, &self.network) {
-                self.save_memo(PendingWrite::Mailboxes);
-            }
+            self.drop_lost_mailboxes();
             let partials = self.inbox.partials();
             self.mailbox_client.check_all(&mut self.cx, &self.network, partials);
             self.mailbox_server.request_links(&mut self.cx, &self.network);
             self.fetch();
         }
         self.mailbox_client.ask(&mut self.cx, &self.network);
+    }
+
+    fn drop_lost_mailboxes(&mut self) {
+        if self.mailbox_client.drop_lost(&self.cx, &self.network) {
+            self.save_memo(PendingWrite::Mailboxes);
+        }
     }
 
     // ---- clocks ----
@@ -428,6 +484,9 @@ impl Courier {
             self.keys.clock_was_set(by_ms);
             self.rotate_keys();
         }
+        if change.slept {
+            self.outbox.slept(now_ms);
+        }
         if is_first || change.is_jump() {
             // Nothing is deleted until the clock has run steadily for a while.
             self.next_sweep = now + SWEEP_EVERY;
@@ -449,9 +508,10 @@ impl Courier {
     }
 
     fn end(&mut self, out: &mut Vec<Effect>) {
-        self.outbox.send_due(&mut self.cx, &mut self.network, &self.keys);
+        self.outbox.send_due(&mut self.cx, &mut self.network);
         self.withdrawals.send_due(&mut self.cx, &mut self.network);
         self.read_receipts.send_due(&mut self.cx, &mut self.network);
+        self.handover.offer_due(&mut self.cx, &self.network);
         std::mem::swap(&mut self.cx.out, out);
     }
 }
@@ -466,12 +526,12 @@ impl Core for Courier {
         match event {
             Event::LinkUp { peer } => self.link_up(peer),
             Event::LinkDown { peer } => self.link_down(peer),
-            Event::Graph(view) => self.update_members(view),
-            Event::WallClock { unix_ms, running_ms } => self.read_clock(unix_ms, running_ms),
-            Event::Access(access) => {
-                cx.access = access;
-                self.outbox.enforce_access(cx);
+            Event::Graph(view) => {
+                let changes = network.members.update(now, cx.now_ms(), view);
+                self.members_changed(&changes);
             }
+            Event::WallClock { unix_ms, running_ms } => self.read_clock(unix_ms, running_ms),
+            Event::Access(access) => self.set_access(access),
             Event::Packet { peer, number, packet } => {
                 self.relay.handle_packet(cx, &self.keys, peer, number, packet);
             }
@@ -483,10 +543,13 @@ impl Core for Courier {
             Event::Peeled { job, opened } => self.peeled(job, opened),
             Event::Persisted(results) => self.written(results),
             Event::BodyLoaded { letter, body } => {
-                self.outbox.body_loaded(cx, network, &self.keys, letter, body);
+                self.outbox.body_loaded(cx, network, letter, body);
             }
             Event::KeptLoaded { reader, letters, more } => {
                 self.mailbox_server.loaded(cx, reader, letters, more);
+            }
+            Event::CopiesLoaded { peer, reader, letters } => {
+                self.handover.loaded(cx, peer, reader, &letters);
             }
             Event::Push { ask, draft } => {
                 let reader = draft.to;
@@ -514,10 +577,11 @@ impl Core for Courier {
         let timers = [
             self.outbox.next_wake(),
             self.network.queues.next_wake(),
-            self.inbox.partials().next_wake(),
+            self.inbox.next_wake(),
             Some(self.keys.next_check()),
             Some(self.next_sweep),
             Some(self.mailbox_client.next_wake()),
+            self.handover.next_wake(),
             self.withdrawals.next_wake(),
             self.read_receipts.next_wake(),
         ];
@@ -535,8 +599,8 @@ impl Core for Courier {
         if now >= self.mailbox_client.next_wake() {
             self.tend_mailboxes();
         }
-        if self.inbox.partials().next_wake().is_some_and(|at| now >= at) {
-            self.inbox.wake(&self.cx, &mut self.mailbox_client);
+        if self.inbox.next_wake().is_some_and(|at| now >= at) {
+            self.inbox.wake(&mut self.cx, &mut self.mailbox_client);
             self.send_receipts_and_fetch();
         }
         if self.network.queues.next_wake().is_some_and(|at| now >= at) {

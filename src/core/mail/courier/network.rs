@@ -3,6 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use sha2::{Digest, Sha256};
+
 use super::context::Context;
 use super::forward_queues::ForwardQueues;
 use super::guards::{GUARDS, Guards};
@@ -11,6 +13,7 @@ use super::members::MailMembers;
 use super::path_selector::{PathRequest, PathSelector};
 use crate::mail::event::Fallback;
 use crate::mail::onion::{HOPS_MAX, OnionHop};
+use crate::mail::rows::OutLetter;
 use crate::mail::work::{MailboxDeposit, PacketSpec, WHOLE_BYTES_MAX};
 use crate::mesh::NodeId;
 
@@ -47,24 +50,68 @@ impl Network {
         linked.filter_map(|id| Some((self.members.clock_ahead_ms(id)?, *id))).collect()
     }
 
-    /// Whether a node is a live mailbox of the reader.
-    pub fn is_mailbox(&self, cx: &Context, reader: &NodeId, node: NodeId) -> bool {
-        self.members.mailboxes(reader, cx.now).iter().any(|hop| hop.id == node)
+    /// Whether a letter at this mailbox reaches all live mailboxes of the reader that are worth having it: the mailbox
+    /// is alive, and copies letters unless none of the others does.
+    pub fn is_enough(&self, cx: &Context, reader: &NodeId, mailbox: &NodeId) -> bool {
+        let live = self.members.mailboxes(reader, cx.now);
+        live.iter().any(|hop| hop.id == *mailbox)
+            && (self.members.is_lasting(mailbox)
+                || !live.iter().any(|hop| self.members.is_lasting(&hop.id)))
     }
 
-    /// Picks one of the reader's live mailboxes at random. The mailbox `last` is picked only if there is no other.
+    /// The linked mailboxes of a reader that accept copies from other mailboxes.
+    pub fn copying_mailboxes(&self, cx: &Context, reader: &NodeId) -> Vec<NodeId> {
+        let live = self.members.mailboxes(reader, cx.now).into_iter().map(|hop| hop.id);
+        live.filter(|id| self.members.is_lasting(id) && self.queues.is_linked(id)).collect()
+    }
+
+    /// Whether a receipt of this reader would have reached us: the reader is alive, or all its mailboxes are.
+    pub fn would_hear_from(&self, reader: &NodeId) -> bool {
+        self.members.is_alive(reader)
+            || self.members.all_mailboxes(reader).iter().all(|id| self.members.is_alive(id))
+    }
+
+    /// Picks one of the reader's live mailboxes at random. The mailbox that has just `failed` is picked only if there is
+    /// no other. Before any has failed, mailboxes that are awake and copy letters are preferred.
     pub fn pick_mailbox(
         &self,
         cx: &mut Context,
         reader: &NodeId,
-        last: Option<NodeId>,
+        failed: Option<NodeId>,
     ) -> Option<OnionHop> {
+        let rank = |hop: &OnionHop| match failed {
+            Some(failed) => (hop.id != failed, true),
+            None => (!self.members.may_sleep(&hop.id), self.members.is_lasting(&hop.id)),
+        };
         let mut there = self.members.mailboxes(reader, cx.now);
-        there.retain(|hop| hop.id != cx.me);
-        if there.iter().any(|hop| Some(hop.id) != last) {
-            there.retain(|hop| Some(hop.id) != last);
-        }
+        let best = there.iter().map(rank).max()?;
+        there.retain(|hop| rank(hop) == best);
         there.get(cx.rng.index(there.len())).copied()
+    }
+
+    /// The relays for packets about `reader` that go to `end`. Relays that may be asleep are left out, unless the
+    /// others do not lead there or are fewer than `needed`. `straight`: a direct link will do.
+    fn relays_for(
+        &self,
+        cx: &mut Context,
+        [reader, end]: [NodeId; 2],
+        hops: usize,
+        needed: usize,
+        straight: bool,
+    ) -> Vec<NodeId> {
+        let mut avoid = vec![reader, end];
+        let all = self.paths.candidates(&self.members, cx.now, &avoid, hops);
+        if !all.iter().any(|id| self.members.may_sleep(id)) {
+            return all;
+        }
+        let sleepers = self.members.iter().filter(|(_, member)| member.alive && member.may_sleep);
+        avoid.extend(sleepers.map(|(id, _)| *id));
+        let awake = self.paths.candidates(&self.members, cx.now, &avoid, hops);
+        let used = &BTreeMap::new();
+        let wanted = PathRequest { end, hops, used, from: cx.me, guards: &[], straight };
+        let leads = straight && self.members.linked(&cx.me, &end)
+            || self.paths.leads(&self.members, cx.now, &awake, &wanted, &mut cx.rng);
+        if leads && awake.len() >= needed { awake } else { all }
     }
 
     /// Whether letters can reach a reader through relays. If the reader is away, any relay is enough, because it may
@@ -97,26 +144,24 @@ impl Network {
             (Some(_), Some(missing)) if reply_to.is_none() => missing.clone(),
             (Some(shards), _) => (0..shards.n).collect(),
         };
-        let avoid = [letter.reader, last.id];
-        let candidates = self.paths.candidates(&self.members, cx.now, &avoid, relays);
-        if candidates.is_empty() && relays > 0 && cx.policy.letters.fallback != Fallback::Always {
-            return None;
-        }
         // If the writer asked for fragments, they go through separate relays, over shorter paths if there are few
         // relays. If a letter is split only because it is long, its fragments take paths of full length and may share
         // relays.
         let long = usize::try_from(letter.bytes).is_ok_and(|bytes| bytes > WHOLE_BYTES_MAX);
-        let hops = match indices.len() {
-            n if n > 1 && !long => relays.min((candidates.len() / n).max(1)),
-            _ => relays,
-        };
+        let separate = if indices.len() > 1 && !long { indices.len() } else { 0 };
+        let straight = cx.policy.letters.fallback == Fallback::Always;
+        let candidates = self.relays_for(cx, [letter.reader, last.id], relays, separate, straight);
+        if candidates.is_empty() && relays > 0 && !straight {
+            return None;
+        }
+        let hops = candidates.len().checked_div(separate).map_or(relays, |n| relays.min(n.max(1)));
+        let reader_key = self.members.onion_key(&letter.reader).unwrap_or_default();
         let guards = match indices.len() {
             // If there are more fragments than guards, no guards are used, because some fragments would share one.
             n if n > GUARDS => Vec::new(),
             _ => self.guards_among(cx, &candidates),
         };
         let (from, guards) = (cx.me, &guards[..]);
-        let straight = cx.policy.letters.fallback == Fallback::Always;
         let (mut used, unused) = (BTreeMap::new(), BTreeMap::new());
         let mut packets = Vec::with_capacity(indices.len());
         for index in indices {
@@ -131,7 +176,8 @@ impl Network {
                 // to the mailbox, reversed.
                 let path = self.choose_path(cx, &candidates, &wanted);
                 let back = Some((self.members.route(path.iter().rev(), own, cx.now), cx.token()));
-                MailboxDeposit { token: cx.token(), expires_ms: entry.ends_ms, back }
+                let token = deposit_token(letter, index, &reader_key);
+                MailboxDeposit { token, expires_ms: entry.ends_ms, back }
             });
             packets.push(PacketSpec { index, route, store });
         }
@@ -148,8 +194,9 @@ impl Network {
         resent: bool,
     ) -> Option<Vec<OnionHop>> {
         let hops = relays_wanted(cx.policy.letters.hops);
-        let candidates = self.paths.candidates(&self.members, cx.now, &[reader, last.id], hops);
-        if candidates.is_empty() && hops > 0 && cx.policy.letters.fallback == Fallback::Never {
+        let straight = cx.policy.letters.fallback != Fallback::Never;
+        let candidates = self.relays_for(cx, [reader, last.id], hops, 0, straight);
+        if candidates.is_empty() && hops > 0 && !straight {
             return None;
         }
         // Receipts are not answered, so the reason for a loss is unknown. Perhaps no guard reaches the reader, so the
@@ -161,7 +208,7 @@ impl Network {
         if resent {
             self.paths.blame_last(cx.now, &self.members, [cx.me, last.id]);
         }
-        let (used, straight) = (&BTreeMap::new(), cx.policy.letters.fallback != Fallback::Never);
+        let used = &BTreeMap::new();
         let wanted =
             PathRequest { end: last.id, hops, used, from: cx.me, guards: &guards, straight };
         let path = self.choose_path(cx, &candidates, &wanted);
@@ -182,6 +229,14 @@ impl Network {
         let path = self.paths.choose(&self.members, cx.now, candidates, wanted, &mut cx.rng);
         path.unwrap_or_default()
     }
+}
+
+/// The token of a letter or fragment in mailboxes. It stays the same until the reader has been online, so that repeated
+/// tries take no further room. After that the reader may have discarded the letter, so it must count as a new one.
+fn deposit_token(letter: &OutLetter, index: u8, reader_key: &[u8; 32]) -> [u8; 16] {
+    let parts = [b"kith1/deposit\0".as_slice(), &letter.split_seed, &[index], reader_key];
+    let hash: [u8; 32] = Sha256::digest(parts.concat()).into();
+    *hash.first_chunk().expect("16 of 32 bytes")
 }
 
 /// The number of relays for this value of the setting `hops`. It is at most [`HOPS_MAX`] - 1, because the last node of

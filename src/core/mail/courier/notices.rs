@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use super::context::Context;
 use super::network::Network;
-use super::receipts::{self, Notice, Receipt, ReceiptStatus, SentTo, send_notice};
+use super::receipts::{Notice, Receipt, ReceiptStatus, SentTo, send_notice};
 use crate::backoff;
 use crate::mail::LetterId;
-use crate::mail::seal::{ContentKind, TTL_S_MAX};
+use crate::mail::seal::ContentKind;
 use crate::mesh::{NodeId, Time};
 use crate::wire::bounded::List;
 
@@ -26,7 +26,7 @@ const GATHERED_FOR: Duration = Duration::from_secs(1);
 /// The wait when no path leads to the node.
 const AGAIN_NO_WAY: Duration = Duration::from_secs(30);
 /// The wait after a notice that was left at a mailbox.
-const AGAIN_AT_MAILBOX: Duration = Duration::from_secs(6 * 60 * 60);
+const AGAIN_AT_MAILBOX: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// The body of a withdrawal: the ids of letters that their sender has deleted.
 pub(super) type WithdrawnLetters = List<LetterId, LETTERS_MAX>;
@@ -96,7 +96,8 @@ impl NoticeQueue {
     pub fn send_due(&mut self, cx: &mut Context, network: &mut Network) {
         let (now, now_ms) = (cx.now, cx.now_ms());
         let due = self.nodes.iter().filter(|(_, node)| node.next <= now);
-        for id in due.map(|(id, _)| *id).collect::<Vec<_>>() {
+        let mut due: Vec<NodeId> = due.map(|(id, _)| *id).collect();
+        while let Some(id) = due.pop() {
             let Some(node) = self.nodes.get_mut(&id) else { continue };
             let before = node.letters.len();
             node.letters.retain(|_, until_ms| *until_ms > now_ms);
@@ -108,14 +109,16 @@ impl NoticeQueue {
             let sent = node.tell(self.subject, cx, network, id);
             let wait = match sent {
                 Some(SentTo::Reader) => backoff::after(AGAIN, node.tries - 1, AGAIN_MAX),
-                Some(SentTo::Mailbox) => AGAIN_AT_MAILBOX,
+                Some(SentTo::Mailbox | SentTo::OwnMailbox) => AGAIN_AT_MAILBOX,
                 None => AGAIN_NO_WAY,
             };
             node.next = now + wait;
             let answers = network.members.get(&id).is_some_and(|m| m.answers(self.subject));
-            if sent.is_some() && !answers {
-                // A node of an older version does not answer, so it is told only once.
+            let is_kept = sent == Some(SentTo::OwnMailbox) && self.subject == Subject::Shown;
+            // A node of an older version does not answer, so it is told only once.
+            if is_kept || sent.is_some() && !answers {
                 self.finish(now, &id);
+                due.push(id);
             }
         }
     }
@@ -154,20 +157,20 @@ impl NodeNotices {
     ) -> Option<SentTo> {
         let letters: Vec<LetterId> = self.letters.keys().copied().take(LETTERS_MAX).collect();
         let named = letters.iter().copied();
-        let (kind, ttl_s, body) = match subject {
+        let (kind, body) = match subject {
             Subject::Withdrawn => {
                 // Nodes of an older version do not understand withdrawals.
                 network.members.get(&node).filter(|member| member.answers(subject))?;
                 let body = postcard::to_stdvec(&WithdrawnLetters::first_of(named));
-                (ContentKind::Withdrawal, TTL_S_MAX, body)
+                (ContentKind::Withdrawal, body)
             }
             Subject::Shown => {
                 let body = Receipt::first_of(named.map(|id| (id, ReceiptStatus::Shown)));
-                (ContentKind::Receipt, receipts::TTL_S, postcard::to_stdvec(&body))
+                (ContentKind::Receipt, postcard::to_stdvec(&body))
             }
         };
         let id = LetterId(cx.token());
-        let notice = Notice { kind, id, ttl_s, body: body.ok()? };
+        let notice = Notice { kind, id, body: body.ok()? };
         let sent = send_notice(cx, network, node, notice, self.told.is_some())?;
         cx.counters.receipts_sent += u64::from(kind == ContentKind::Receipt);
         self.told = Some((id, letters));

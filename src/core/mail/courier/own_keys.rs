@@ -7,7 +7,6 @@ use super::context::Context;
 use super::pending_work::PendingWrite;
 use crate::mail::event::Effect;
 use crate::mail::keys::{KeyRing, MAILBOXES_MAX, StoredKeys};
-use crate::mail::onion::OnionHop;
 use crate::mail::rows::Change;
 use crate::mesh::{NodeId, Time};
 use crate::wire::bounded::List;
@@ -99,11 +98,5 @@ impl OwnKeys {
     /// The public onion keys that still open packets, newest first.
     pub fn onion_keys(&self, now_ms: u64) -> Vec<[u8; 32]> {
         self.ring.onion_secrets(now_ms).iter().map(|secret| secret.public()).collect()
-    }
-
-    /// This node as the last hop of a reply.
-    pub fn own_hop(&self, cx: &Context) -> OnionHop {
-        let key = self.onion_keys(cx.now_ms()).first().copied().unwrap_or_default();
-        OnionHop { id: cx.me, key }
     }
 }

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 
 use super::inbox::LetterBeingStored;
 use super::mailbox_client::MailboxCopy;
-use super::outbox::{LetterJob, ShownBeingStored};
+use super::outbox::{ConfirmationBeingStored, LetterJob};
 use super::withdrawals::{PendingDeletion, WithdrawalBeingStored};
 use crate::mail::LetterId;
 use crate::mail::event::{JobId, WriteId};
-use crate::mail::rows::OutLetter;
+use crate::mail::rows::{KeptToken, OutLetter};
 use crate::mesh::NodeId;
 
 /// Maximum number of unfinished jobs. At this limit no packet is peeled and no receipt is made.
@@ -31,6 +31,8 @@ pub(super) enum CryptoJob {
     Reply,
     /// Peels a packet from this peer.
     Packet { peer: NodeId },
+    /// Peels the packet with which this node leaves a receipt or a withdrawal in its own mailbox.
+    OwnDeposit,
     /// Opens a letter that came from a mailbox.
     Fetched(MailboxCopy),
 }
@@ -48,12 +50,12 @@ pub(super) enum PendingWrite {
     Received(LetterBeingStored),
     /// Letters of ours that are being deleted.
     DeletedSent(Box<PendingDeletion>),
-    /// The state of a letter of ours whose reader was shown it.
-    Shown(ShownBeingStored),
+    /// The state of a finished letter of ours that its reader has confirmed.
+    Confirmed(ConfirmationBeingStored),
     /// Letters that their sender has withdrawn.
     Withdrawn(WithdrawalBeingStored),
     /// A letter for an absent reader, and the reply block of its sender.
-    Kept { reader: NodeId, block: Vec<u8> },
+    Kept { kept: KeptToken, block: Vec<u8> },
     /// Our promise to keep letters for a neighbor until `until_ms`. `before` is the end of the previous promise.
     Granted { peer: NodeId, until_ms: u64, before: Option<u64> },
     /// Deletes letters that their reader has fetched.
@@ -100,6 +102,11 @@ impl PendingWork {
 
     pub fn has_room_for_write(&self) -> bool {
         self.writes.len() < WRITES_MAX
+    }
+
+    /// Whether the disk is so far behind that work which can wait should wait.
+    pub fn is_disk_busy(&self) -> bool {
+        self.writes.len() >= WRITES_MAX / 8
     }
 
     /// Keeps a final state until the disk works again.

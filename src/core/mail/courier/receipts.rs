@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 use super::context::Context;
 use super::network::Network;
 use super::pending_work::CryptoJob;
-use crate::mail::seal::ContentKind;
+use crate::mail::event::Fallback;
+use crate::mail::seal::{ContentKind, STATED_TTL_S_MAX, TTL_S_MAX};
 use crate::mail::work::{MailboxDeposit, PacketSpec, Payload};
 use crate::mail::{LetterId, shards};
 use crate::mesh::NodeId;
@@ -17,8 +18,6 @@ use crate::wire::bounded::{Blob, List};
 const LETTERS_MAX: usize = 64;
 /// Maximum number of senders that receipts are owed to.
 const SENDERS_MAX: usize = 1024;
-/// Lifetime of a receipt, seconds. It can be short, because a letter without a receipt is sent again much earlier.
-pub(super) const TTL_S: u32 = 24 * 60 * 60;
 
 /// What the reader says about one letter.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,7 +66,7 @@ impl ReceiptQueue {
     }
 }
 
-/// Seals one receipt. The receipt is not stored. If it is lost, the letters that it confirmed come again and get
+/// Seals one receipt. If it is lost, the letters that it confirmed come again and get
 /// another receipt. Read receipts are in [`super::notices`].
 fn send_receipt(
     cx: &mut Context,
@@ -77,8 +76,7 @@ fn send_receipt(
     resent: bool,
 ) -> Option<()> {
     let body = postcard::to_stdvec(receipt).ok()?;
-    let notice =
-        Notice { kind: ContentKind::Receipt, id: LetterId(cx.token()), ttl_s: TTL_S, body };
+    let notice = Notice { kind: ContentKind::Receipt, id: LetterId(cx.token()), body };
     send_notice(cx, network, reader, notice, resent)?;
     cx.counters.receipts_sent += 1;
     Some(())
@@ -88,7 +86,6 @@ fn send_receipt(
 pub(super) struct Notice {
     pub kind: ContentKind,
     pub id: LetterId,
-    pub ttl_s: u32,
     pub body: Vec<u8>,
 }
 
@@ -96,10 +93,13 @@ pub(super) struct Notice {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum SentTo {
     Reader,
+    /// Only to a mailbox on another node.
     Mailbox,
+    /// Into the mailbox on this node, which keeps it across restarts and copies it to the other mailboxes.
+    OwnMailbox,
 }
 
-/// Sends a notice to a node, or to its mailbox if the node is away. `resent` is true if the last notice for this node
+/// Sends a notice to a node, or to its mailboxes if the node is away. `resent` is true if the last notice for this node
 /// was lost. Returns None if the notice cannot be sent.
 pub(super) fn send_notice(
     cx: &mut Context,
@@ -109,22 +109,35 @@ pub(super) fn send_notice(
     resent: bool,
 ) -> Option<SentTo> {
     let there = network.members.hop(&reader, cx.now);
-    let last = match there {
-        Some(reader) => reader,
-        None => network.pick_mailbox(cx, &reader, None)?,
-    };
     let to = network.members.prekey(&reader, cx.now, there.is_none())?;
     if !cx.pending.has_room_for_job() {
         return None;
     }
-    let route = network.plan_receipt(cx, reader, last, resent)?;
     let created_ms = cx.now_ms();
-    let Notice { kind, id, ttl_s, body } = notice;
-    let expires_ms = created_ms.saturating_add(u64::from(ttl_s) * 1000);
+    let expires_ms = created_ms.saturating_add(u64::from(TTL_S_MAX) * 1000);
     let store =
         there.is_none().then(|| MailboxDeposit { token: cx.token(), expires_ms, back: None });
+    let last = there.or_else(|| network.pick_mailbox(cx, &reader, None));
+    let route = last.and_then(|last| network.plan_receipt(cx, reader, last, resent));
+    // The reader may fetch the notice from here without a relay.
+    let keeps = there.is_none()
+        && cx.policy.relay.mailbox
+        && cx.policy.letters.fallback != Fallback::Never
+        && network.members.expects_letters_here(&reader);
+    let routes = route.into_iter().chain(keeps.then(|| vec![cx.own_hop()]));
+    let parts: Vec<PacketSpec> =
+        routes.map(|route| PacketSpec { index: 0, route, store: store.clone() }).collect();
+    if parts.is_empty() {
+        return None;
+    }
+    let Notice { kind, id, body } = notice;
+    let ttl_s = STATED_TTL_S_MAX;
     let what =
         Payload::Letter { reader, to, kind, id, created_ms, ttl_s, body: body.into(), split: None };
-    cx.seal(CryptoJob::Receipt, what, vec![PacketSpec { index: 0, route, store }]);
-    Some(if there.is_some() { SentTo::Reader } else { SentTo::Mailbox })
+    cx.seal(CryptoJob::Receipt, what, parts);
+    Some(match there {
+        Some(_) => SentTo::Reader,
+        None if keeps => SentTo::OwnMailbox,
+        None => SentTo::Mailbox,
+    })
 }

@@ -5,10 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::Courier;
 use super::awaited_replies::REPLIES_MAX;
 use super::counters::MailCounters;
+use super::handover::HELD_MAX;
 use super::letter_queue::{IN_FLIGHT_BYTES_MAX, WINDOW_MAX};
 use super::members::MailMember;
 use super::notices::NOTICES_MAX;
 use super::pending_work::{JOBS_MAX, UNSAVED_MAX, WRITES_MAX};
+use super::reorder::WAITING_MAX;
 use crate::mail::LetterId;
 use crate::mail::frame::TOKENS_MAX;
 use crate::mail::rows::{LetterState, OutLetter};
@@ -68,6 +70,11 @@ impl Courier {
         &self.cx.access.banned
     }
 
+    /// The number of relays that letters take by default.
+    pub fn hops(&self) -> u8 {
+        self.cx.policy.letters.hops
+    }
+
     /// Nodes that agreed to keep letters for us.
     pub fn mailboxes(&self) -> Vec<NodeId> {
         self.mailbox_client.ids().collect()
@@ -107,7 +114,7 @@ impl Courier {
     }
 
     /// How much the bounded collections in memory hold: the name of each, its size and its limit.
-    pub fn rooms(&self) -> [(&'static str, usize, usize); 12] {
+    pub fn rooms(&self) -> [(&'static str, usize, usize); 14] {
         let (letters, letters_max) = (self.outbox.letters(), self.cx.policy.letters.outbox_max);
         let [jobs, writes, unsaved] = self.cx.pending.counts();
         let (packets, packets_max) = self.network.queues.usage();
@@ -121,6 +128,8 @@ impl Courier {
             ("partial letters", partials, partials_max),
             ("bytes of partial letters", bytes, bytes_max),
             ("letters coming from mailboxes", self.mailbox_client.unsaved(), TOKENS_MAX),
+            ("letters out of turn", self.inbox.reordering(), WAITING_MAX),
+            ("letters offered to mailboxes", self.handover.len(), HELD_MAX),
             ("withdrawals", self.withdrawals.len(), NOTICES_MAX),
             ("read receipts", self.read_receipts.len(), NOTICES_MAX),
             ("awaited replies", self.outbox.awaited_replies(), REPLIES_MAX),

@@ -117,10 +117,10 @@ fn each_key_lives_its_time_and_opens_for_its_time_after() {
     assert_eq!(onions(&ring, NOW + 6 * HOUR + 30 * MINUTE - 1), [third, first.onion]);
     assert_eq!(onions(&ring, NOW + 6 * HOUR + 30 * MINUTE), [third]);
 
-    live(&mut ring, NOW + 6 * HOUR + 30 * MINUTE, NOW + 8 * DAY + HOUR - 1);
-    assert!(opens(&ring, first.long, NOW + 8 * DAY + HOUR - 1));
-    live(&mut ring, NOW + 8 * DAY + HOUR - 1, NOW + 8 * DAY + HOUR);
-    assert!(!opens(&ring, first.long, NOW + 8 * DAY + HOUR));
+    live(&mut ring, NOW + 6 * HOUR + 30 * MINUTE, NOW + 34 * DAY - 1);
+    assert!(opens(&ring, first.long, NOW + 34 * DAY - 1));
+    live(&mut ring, NOW + 34 * DAY - 1, NOW + 34 * DAY);
+    assert!(!opens(&ring, first.long, NOW + 34 * DAY));
     let size = postcard::to_stdvec(&ring.stored()).expect("encodes").len();
     assert!(size < 1_000, "{size}: what is over is dropped");
 }
@@ -175,10 +175,14 @@ fn a_node_that_comes_back_after_weeks_reads_what_waits_for_it() {
     let after = published(&again);
     assert!(after.short != before.short && after.long != before.long);
     assert!(opens(&again, before.long, back));
-    live(&mut again, back, back + 7 * DAY + HOUR - 1);
-    assert!(opens(&again, before.long, back + 7 * DAY));
-    live(&mut again, back + 7 * DAY + HOUR - 1, back + 7 * DAY + 2 * HOUR);
-    assert!(!opens(&again, before.long, back + 7 * DAY + 2 * HOUR));
+    // The time for which the node is off does not count.
+    live(&mut again, back, back + DAY);
+    let back = back + 90 * DAY;
+    let mut again = KeyRing::restore(again.stored(), back, &seed(2));
+    live(&mut again, back, back + 30 * DAY - 2 * HOUR);
+    assert!(opens(&again, before.long, back + 30 * DAY - 2 * HOUR));
+    live(&mut again, back + 30 * DAY - 2 * HOUR, back + 30 * DAY + HOUR);
+    assert!(!opens(&again, before.long, back + 30 * DAY + HOUR));
 }
 
 /// All prekeys of the ring that open letters at `now`.
@@ -199,7 +203,7 @@ fn a_clock_set_wrong_for_a_moment_loses_no_key() {
         live(&mut ring, NOW, NOW + 3 * DAY + 20 * MINUTE);
         let now = NOW + 3 * DAY + 20 * MINUTE;
         let before = open_ids(&ring, now);
-        assert_eq!(before.len(), 3 + 4, "hours and days");
+        assert_eq!(before.len(), 3 + 2, "hours and days");
         let still =
             |ring: &KeyRing, now| before.iter().all(|id| ring.secret_of(*id, now).is_some());
         // The keys still open letters at four times: before the step is noticed, right after that, nine minutes later,
@@ -213,8 +217,8 @@ fn a_clock_set_wrong_for_a_moment_loses_no_key() {
         let newest = [keys.onion_made_s, keys.short_made_s, keys.long_made_s];
         assert!(newest.iter().all(|made| *made <= (now + 9 * MINUTE) / 1000), "none of the future");
         // The keys are deleted when they expire.
-        live(&mut ring, now + 9 * MINUTE, now + 9 * DAY);
-        assert!(before.iter().all(|id| ring.secret_of(*id, now + 9 * DAY).is_none()));
+        live(&mut ring, now + 9 * MINUTE, now + 35 * DAY);
+        assert!(before.iter().all(|id| ring.secret_of(*id, now + 35 * DAY).is_none()));
     }
 }
 
@@ -228,7 +232,7 @@ fn a_clock_that_stays_ahead_is_believed_after_ten_minutes() {
     assert_eq!(ring.next_rotation_ms(), then + 10 * MINUTE);
     assert!(ring.rotate(then + 10 * MINUTE, &seed(2)), "dropped, so to be stored");
     let left = before.iter().filter(|id| ring.secret_of(**id, then + 10 * MINUTE).is_some());
-    assert_eq!(left.count(), 2, "the two that were the newest");
+    assert_eq!(left.count(), 3, "the newest short key, and both long keys");
 }
 
 #[test]
@@ -242,11 +246,11 @@ fn a_clock_set_back_makes_new_keys_and_keeps_none_for_ever() {
     assert_eq!([after.onion_made_s, after.short_made_s, after.long_made_s], [now / 1000; 3]);
     assert!(opens(&ring, before.long, now) && opens(&ring, before.short, now));
     assert!(ring.next_rotation_ms() <= now + HOUR);
-    live(&mut ring, now, now + 8 * DAY);
-    assert!(!opens(&ring, before.long, now + 8 * DAY));
+    live(&mut ring, now, now + 32 * DAY);
+    assert!(!opens(&ring, before.long, now + 32 * DAY));
     // A step back by a few minutes changes nothing.
     let before = published(&ring);
-    ring.rotate(now + 8 * DAY - 5 * MINUTE, &seed(2));
+    ring.rotate(now + 32 * DAY - 5 * MINUTE, &seed(2));
     assert_eq!(published(&ring), before);
 }
 
@@ -259,15 +263,11 @@ fn others_use_a_key_only_while_it_opens_whatever_the_clocks_say() {
         let onion_until = hours(6) + Duration::from_secs(1800);
         assert!(keys.usable_onion(Duration::ZERO) && keys.usable_onion(onion_until - moment));
         assert!(!keys.usable_onion(onion_until));
-        assert_eq!(keys.prekey(Duration::ZERO, false), Some(&keys.short));
-        assert_eq!(keys.prekey(Duration::ZERO, true), Some(&keys.long));
-        assert_eq!(keys.prekey(hours(2) - moment, false), Some(&keys.short));
-        assert_eq!(keys.prekey(hours(2), false), Some(&keys.long));
-        assert_eq!(keys.prekey(hours(8 * 24) - moment, true), Some(&keys.long));
-        assert_eq!(
-            (keys.prekey(hours(8 * 24), true), keys.prekey(hours(8 * 24), false)),
-            (None, None)
-        );
+        assert_eq!(keys.prekey(Duration::ZERO, false), &keys.short);
+        assert_eq!(keys.prekey(Duration::ZERO, true), &keys.long);
+        assert_eq!(keys.prekey(hours(2) - moment, false), &keys.short);
+        assert_eq!(keys.prekey(hours(2), false), &keys.long);
+        assert_eq!(keys.prekey(hours(1000 * 24), true), &keys.long);
     }
 
     // A letter sealed at the last moment has an hour left to arrive.
@@ -275,8 +275,6 @@ fn others_use_a_key_only_while_it_opens_whatever_the_clocks_say() {
     let keys = published(&ring);
     live(&mut ring, NOW, NOW + 3 * HOUR - 1);
     assert!(opens(&ring, keys.short, NOW + 3 * HOUR - 1));
-    live(&mut ring, NOW + 3 * HOUR - 1, NOW + 8 * DAY + HOUR - 1);
-    assert!(opens(&ring, keys.long, NOW + 8 * DAY + HOUR - 1));
 }
 
 #[test]
@@ -299,8 +297,8 @@ fn a_clock_that_is_set_while_we_run_changes_no_key_but_its_times() {
             // Each key lives as long as it would have lived without the step.
             live(&mut ring, then, then + 4 * DAY);
             assert!(opens(&ring, before.long, then + 4 * DAY));
-            live(&mut ring, then + 4 * DAY, then + 9 * DAY);
-            assert!(there.iter().all(|id| ring.secret_of(*id, then + 9 * DAY).is_none()));
+            live(&mut ring, then + 4 * DAY, then + 35 * DAY);
+            assert!(there.iter().all(|id| ring.secret_of(*id, then + 35 * DAY).is_none()));
         }
     }
 }
@@ -316,8 +314,8 @@ fn marks_of_letters_are_kept_as_long_as_a_key_of_their_time_is() {
     let back = NOW + 51 * DAY;
     let mut again = KeyRing::restore(ring.stored(), back, &seed(1));
     assert!(again.forgotten_ms() < NOW + 30 * DAY + OPENS_FOR_MS);
-    live(&mut again, back, back + 8 * DAY);
-    assert!(again.forgotten_ms() >= back + 8 * DAY);
+    live(&mut again, back, back + 32 * DAY);
+    assert!(again.forgotten_ms() >= back + 32 * DAY);
 }
 
 #[test]

@@ -11,6 +11,7 @@ use x25519_dalek::{PublicKey, StaticSecret};
 use super::{Signer, hex, sha256, signer, unhex};
 use crate::mail::LetterId;
 use crate::mail::onion::PacketSize;
+use crate::mail::order::{IdPrefix, Sequence};
 use crate::mail::seal::*;
 use crate::mesh::NodeId;
 use crate::mesh::record::Crypto;
@@ -42,6 +43,21 @@ fn sealed(inner: &LetterContent) -> Vec<u8> {
 
 fn opened(sealed: &[u8]) -> Result<OpenedLetter, OpenError> {
     open(sealed, &READER, secret_of, &signer(9))
+}
+
+#[test]
+fn ordered_letters_are_the_kinds_4_and_5_and_their_body_begins_with_the_sequence() {
+    let sequence = Sequence { order: 7, after: Some(IdPrefix(*b"abcd")) };
+    for (number, kind) in
+        [(4, ContentKind::OrderedText(sequence)), (5, ContentKind::OrderedFragment(sequence))]
+    {
+        let inner = LetterContent { kind, ..letter(b"hello") };
+        let sealed = sealed(&inner);
+        assert_eq!(opened(&sealed).expect("it opens").inner, inner);
+        let (plain, _) = decrypt(&sealed, &READER, secret_of).expect("it decrypts");
+        assert_eq!(plain[..2], [1, number]);
+        assert!(plain[..plain.len() - 64].ends_with(b"\x0b\x07\x01abcdhello"));
+    }
 }
 
 #[test]
@@ -154,7 +170,8 @@ fn what_is_not_of_the_closed_set_is_dropped_each_with_its_reason() {
     let plain =
         |version, kind, extra: &[u8]| opened(&signed_plain(version, kind, extra, &signer(5)));
     assert!(plain(1, 0, &[]).is_ok() && plain(1, 3, &[]).is_ok());
-    assert_eq!(plain(1, 4, &[]), Err(OpenError::Kind(4)));
+    assert_eq!(plain(1, 4, &[]), Err(OpenError::Malformed), "the body is no sequence");
+    assert_eq!(plain(1, 6, &[]), Err(OpenError::Kind(6)));
     assert_eq!(plain(1, 255, &[]), Err(OpenError::Kind(255)));
     assert_eq!(plain(2, 0, &[]), Err(OpenError::Version(2)));
     assert_eq!(plain(1, 0, &[0]), Err(OpenError::Malformed));

@@ -1,9 +1,10 @@
-//! Fifty couriers in virtual time. The seeded network loses and delays packets and breaks links, nodes crash, and
+//! Couriers in virtual time. The seeded network loses and delays packets and breaks links, nodes crash, and
 //! clocks are wrong. The laws that hold at each step are in `world/laws.rs`, which the courier's own tests use as well.
 //!
 //! `KITH_SIM_SEEDS` sets the number of seeds for each test (default 200), `KITH_SIM_SEED` replays one,
 //! `KITH_SIM_TRACE=1` prints every event.
 
+mod household;
 mod storm;
 #[path = "../../mail/courier/tests/world/mod.rs"]
 #[allow(dead_code, reason = "the courier's own tests use the rest")]

@@ -66,6 +66,7 @@ fn received() -> [InLetter; 3] {
         id: LetterId([0x20 + n; 16]),
         from: ALICE,
         created_ms: NOW_MS + 10,
+        order: NOW_MS + 10,
         received_ms: NOW_MS + 11,
         seen_until_ms: NOW_MS + 20 + u64::from(n),
         read: n == 1,
@@ -84,13 +85,13 @@ fn letters_are_written_as_released() {
     let mut changes = vec![
         Change::Keys(keys()),
         Change::Memo(memo()),
-        Change::Write { letter: finished(), body: b"first"[..].into() },
-        Change::Write { letter: queued(), body: b"second"[..].into() },
+        write_letter(finished(), b"first"[..].into()),
+        write_letter(queued(), b"second"[..].into()),
         Change::Keep { reader: BOB, letter: kept() },
         Change::Delete(vec![(WITHDRAWAL.id, Some(WITHDRAWAL))]),
     ];
     changes.extend(received().map(Change::Receive));
-    changes.push(Change::Sweep { now_ms: NOW_MS + 22 });
+    changes.push(sweep(NOW_MS + 22));
     opened(tmp.path(), LIMITS).commit(&changes).unwrap();
     assert_rows(&tmp.path().join("letters.redb"), RELEASED);
 }
@@ -117,8 +118,7 @@ fn assert_is_read(fixture: &str, withdrawals: &[Withdrawal]) {
     let again =
         [Change::Receive(received()[1].clone()), Change::Keep { reader: BOB, letter: kept() }];
     assert_eq!(store.commit(&again).unwrap(), [ChangeOutcome::Duplicate; 2]);
-    let cleanup =
-        [Change::Sweep { now_ms: NOW_MS + 100 }, Change::Delete(vec![(finished().id, None)])];
+    let cleanup = [sweep(NOW_MS + 100), Change::Delete(vec![(finished().id, None)])];
     store.commit(&cleanup).unwrap();
     assert_eq!(store.amounts().kept_bytes, 0);
     assert_eq!(store.totals().sums.history_bytes, 0);

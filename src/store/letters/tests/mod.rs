@@ -8,6 +8,7 @@ use crate::mail::rows::{
 
 mod failing;
 mod golden;
+mod lasting;
 mod lists;
 mod loans;
 mod model;
@@ -63,7 +64,15 @@ fn text(n: u64) -> Arc<[u8]> {
 }
 
 fn write(n: u64, to: u8) -> Change {
-    Change::Write { letter: out(n, to, LetterState::Queued), body: text(n) }
+    write_letter(out(n, to, LetterState::Queued), text(n))
+}
+
+fn write_letter(letter: OutLetter, body: Arc<[u8]>) -> Change {
+    Change::Write { order: letter.created_ms, letter, body }
+}
+
+fn sweep(now_ms: u64) -> Change {
+    Change::Sweep { now_ms, forgotten_ms: now_ms }
 }
 
 fn update(n: u64, to: u8, state: LetterState) -> Change {
@@ -77,6 +86,7 @@ fn came(n: u64, from: u8) -> InLetter {
         id: id(n),
         from: node(from),
         created_ms: 10 + n,
+        order: 10 + n,
         received_ms: 20 + n,
         seen_until_ms: 100 + n,
         read: false,

@@ -51,7 +51,7 @@ impl Model {
     fn make(&mut self, change: &Change) -> ChangeOutcome {
         let done_if = |yes| if yes { Done } else { Duplicate };
         match change {
-            Change::Write { letter, body } => {
+            Change::Write { letter, body, .. } => {
                 let there = self.out.iter().any(|(other, _)| other.id == letter.id);
                 if !there {
                     self.out.push((letter.clone(), body.clone()));
@@ -78,19 +78,18 @@ impl Model {
                 *before = letter.clone();
                 Done
             }
-            Change::Shown { id, by, at_ms } => {
-                let found = self.out.iter().find(|(l, _)| l.id == *id && l.reader == *by);
-                let Some((mut letter, _)) = found.cloned() else { return Duplicate };
-                if letter.state == LetterState::Read {
-                    return Duplicate;
-                }
-                (letter.state, letter.read_ms) = (LetterState::Read, *at_ms);
-                self.make(&Change::Update(letter))
+            Change::Confirmed { id, shown, by, at_ms } => {
+                let found = self.out.iter_mut().find(|(l, _)| l.id == *id && l.reader == *by);
+                let Some((letter, _)) = found else { return Duplicate };
+                self.over.extend((!letter.state.is_over()).then_some(*id));
+                done_if(letter.confirm(*shown, *at_ms))
             }
             Change::Receive(letter) => {
                 let name = (letter.from, letter.id);
                 let bytes: usize = self.came.iter().map(|letter| letter.body.len()).sum();
-                if self.marks.contains_key(&name) {
+                let is_same =
+                    |old: &InLetter| (old.from, old.id) == name && old.order == letter.order;
+                if self.marks.contains_key(&name) || self.came.iter().any(is_same) {
                     return Duplicate;
                 }
                 let fits = |letters: usize, bytes: usize| {
@@ -174,8 +173,8 @@ impl Model {
                 self.memo = memo.clone();
                 Done
             }
-            Change::Sweep { now_ms } => {
-                self.marks.retain(|_, until_ms| *until_ms >= *now_ms);
+            Change::Sweep { now_ms, forgotten_ms } => {
+                self.marks.retain(|_, until_ms| *until_ms >= *forgotten_ms);
                 self.kept.retain(|_, letter| letter.expires_ms >= *now_ms);
                 Done
             }
@@ -278,12 +277,12 @@ fn change() -> impl Strategy<Value = Change> {
     prop_oneof![
         3 => letter().prop_map(|letter| {
             let body = text(u64::from(letter.tries));
-            Change::Write { letter, body }
+            write_letter(letter, body)
         }),
         4 => letter().prop_map(Change::Update),
         4 => received.prop_map(|((from, id), ms, body, read)| {
             let letter = came(ms, 0);
-            Change::Receive(InLetter { from, id, seen_until_ms: ms, body, read, ..letter })
+            Change::Receive(InLetter { from, id, order: 10 + ms / 2, seen_until_ms: ms, body, read, ..letter })
         }),
         2 => vec((0..8_u64, any::<bool>()), 0..3).prop_map(|letters| {
             let withdrawal = |n| Withdrawal { id: id(n), reader: node(1), expires_ms: n };
@@ -304,11 +303,15 @@ fn change() -> impl Strategy<Value = Change> {
             tokens: tokens.into_iter().map(|n| [n; 16]).collect(),
         }),
         1 => any::<[u8; 32]>().prop_map(|seed| Change::Keys(KeyRing::new(1, &seed).stored())),
-        1 => (name(), any::<u64>()).prop_map(|((by, id), at_ms)| Change::Shown { id, by, at_ms }),
+        1 => (name(), any::<bool>(), any::<u64>()).prop_map(|((by, id), shown, at_ms)| {
+            Change::Confirmed { id, shown, by, at_ms }
+        }),
         1 => any::<u64>().prop_map(|ms| {
             Change::Memo(Memo { mailboxes: vec![(node(1), ms)], ..Memo::default() })
         }),
-        2 => (0..9_u64).prop_map(|now_ms| Change::Sweep { now_ms }),
+        2 => (0..9_u64, 0..9_u64).prop_map(|(now_ms, forgotten_ms)| {
+            Change::Sweep { now_ms, forgotten_ms }
+        }),
     ]
 }
 

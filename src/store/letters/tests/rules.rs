@@ -16,10 +16,11 @@ fn a_letter_comes_once_also_over_restarts_and_again_only_after_its_mark_is_gone(
     drop(store);
     let store = opened(tmp.path(), LIMITS);
     assert_eq!(store.commit(&[receive(1, 1)]).unwrap(), [Duplicate]);
-    // A duplicate of this letter may come until the time 101, but not later.
-    let sweep = |now_ms| Change::Sweep { now_ms };
-    assert_eq!(store.commit(&[sweep(101), receive(1, 1)]).unwrap(), [Done, Duplicate]);
-    assert_eq!(store.commit(&[sweep(102), receive(1, 1)]).unwrap(), [Done, Done]);
+    // Another letter can have the same id after the time 101. The letter itself stays a duplicate.
+    let another = || Change::Receive(InLetter { order: 99, ..came(1, 1) });
+    assert_eq!(store.commit(&[sweep(101), another()]).unwrap(), [Done, Duplicate]);
+    assert_eq!(store.commit(&[sweep(102), receive(1, 1)]).unwrap(), [Done, Duplicate]);
+    assert_eq!(store.commit(&[another()]).unwrap(), [Done]);
     assert_eq!(store.commit(&[receive(1, 1)]).unwrap(), [Duplicate]);
     assert_eq!(all_came(&store), [(1, id(1)), (2, id(1)), (3, id(1))]);
     assert_eq!(store.mark_read(&[(node(1), id(1))]).unwrap(), [(node(1), id(1))]);
@@ -86,7 +87,7 @@ fn states_go_forward_only() {
     for (n, (before, after)) in
         (0..).zip(ALL.iter().flat_map(|before| ALL.map(|after| (*before, after))))
     {
-        let first = Change::Write { letter: out(n, 1, before), body: text(n) };
+        let first = write_letter(out(n, 1, before), text(n));
         let mut second = out(n, 1, after);
         second.tries = 3;
         let outcomes = store.commit(&[first, Change::Update(second)]).unwrap();
@@ -156,7 +157,7 @@ fn those_finished_first_are_forgotten_first() {
 #[test]
 fn a_smaller_history_is_reached_in_steps() {
     let store = memory(LIMITS);
-    let finished = |n| Change::Write { letter: out(n, 1, LetterState::Failed), body: text(n) };
+    let finished = |n| write_letter(out(n, 1, LetterState::Failed), text(n));
     store.commit(&(0..3_000).map(finished).collect::<Vec<_>>()).unwrap();
     store.set_limits(own(OwnMailLimits { history_letters: 10, ..LIMITS.own }));
     store.commit(&[finished(3_000)]).unwrap();
@@ -172,16 +173,16 @@ fn a_sweep_removes_what_has_expired_and_no_more_than_it_may() {
     let store = memory(LIMITS);
     let batch: Vec<_> = (1..=50).map(|n| keep(1, n, 10)).collect();
     store.commit(&batch).unwrap();
-    store.commit(&[Change::Sweep { now_ms: 0 }, Change::Sweep { now_ms: 120 }]).unwrap();
+    store.commit(&[sweep(0), sweep(120)]).unwrap();
     assert_eq!(store.kept_counts(), [(node(1), 31)], "one that expires now is still there");
     counts_are_right(&store);
     let batch: Vec<_> = (0..33_000).map(|n| receive(n, 1)).collect();
     store.commit(&batch).unwrap();
-    store.commit(&[Change::Sweep { now_ms: u64::MAX }]).unwrap();
+    store.commit(&[sweep(u64::MAX)]).unwrap();
     assert_eq!(store.kept_counts(), []);
     let again: Vec<_> = [32_767, 32_768].map(|n| receive(n, 1)).into();
     assert_eq!(store.commit(&again).unwrap(), [Done, Duplicate]);
-    store.commit(&[Change::Sweep { now_ms: u64::MAX }]).unwrap();
+    store.commit(&[sweep(u64::MAX)]).unwrap();
     assert_eq!(store.commit(&again).unwrap(), [Done, Done]);
     counts_are_right(&store);
 }
@@ -276,7 +277,7 @@ fn letters_that_were_seen_make_room_and_others_never_do() {
     assert_eq!(seqs(&store), [1, 3, 4]);
     assert_eq!(store.commit(&[receive(2, 1)]).unwrap(), [Duplicate], "it has come before");
     // When no more duplicates can come, nothing is left of a deleted letter.
-    store.commit(&[Change::Sweep { now_ms: 9_999 }]).unwrap();
+    store.commit(&[sweep(9_999)]).unwrap();
     counts_are_right(&store);
     assert_eq!(store.commit(&[receive(2, 1)]).unwrap(), [Full], "now it would be a new letter");
 }
@@ -334,7 +335,7 @@ fn deleted_letters_leave_the_file_and_the_others_stay() {
     let tmp = tempfile::tempdir().unwrap();
     let store = opened(tmp.path(), LIMITS);
     let said = |n: u64| format!("a text that is nowhere else, {n}").into_bytes();
-    let sent = |n| Change::Write { letter: out(n, 1, LetterState::Queued), body: said(n).into() };
+    let sent = |n| write_letter(out(n, 1, LetterState::Queued), said(n).into());
     let got = |n| Change::Receive(InLetter { body: said(n), ..came(n, 1) });
     store.commit(&[sent(1), sent(2), got(3), got(4), receive(5, 2), sent(6)]).unwrap();
     let over = |n| update(n, 1, LetterState::Delivered);
@@ -384,7 +385,7 @@ fn what_its_sender_has_withdrawn_is_deleted_unread_and_never_taken() {
     assert_eq!(all_came(&store), [(2, id(2)), (3, id(3))]);
     assert_eq!(store.unread(), 1);
     counts_are_right(&store);
-    store.commit(&[Change::Sweep { now_ms: 501 }]).unwrap();
+    store.commit(&[sweep(501)]).unwrap();
     assert_eq!(store.commit(&[receive(4, 1)]).unwrap(), [Done], "no copy can come so late");
     counts_are_right(&store);
 }
@@ -405,6 +406,6 @@ fn withdrawals_are_remembered_until_they_are_confirmed() {
     let confirmed = Change::Fetched { reader: Withdrawal::READER, tokens: vec![id(1).0] };
     store.commit(&[confirmed]).unwrap();
     assert_eq!(store.recall().unwrap().withdrawals, [withdrawal(2)]);
-    store.commit(&[Change::Sweep { now_ms: 701 }]).unwrap();
+    store.commit(&[sweep(701)]).unwrap();
     assert_eq!(store.recall().unwrap().withdrawals, []);
 }

@@ -4,19 +4,22 @@ use std::collections::BTreeSet;
 use std::collections::btree_map::Entry;
 use std::time::Duration;
 
-use super::{Outbox, PAUSE_MAX, SOON, ShownBeingStored, TRIES, pause_after, state_changed};
+use super::{
+    ConfirmationBeingStored, Outbox, PAUSE_MAX, SOON, TRIES, is_deposited, pause_after,
+    state_changed,
+};
 use crate::mail::LetterId;
 use crate::mail::courier::context::Context;
-use crate::mail::courier::letter_queue::{DeliveryStage, Flight};
+use crate::mail::courier::letter_queue::{DeliveryStage, Flight, OutboxEntry};
+use crate::mail::courier::members::MemberChanges;
 use crate::mail::courier::network::Network;
-use crate::mail::courier::own_keys::OwnKeys;
 use crate::mail::courier::pending_work::PendingWrite;
 use crate::mail::courier::receipt_timer::TIMEOUT_MIN;
 use crate::mail::courier::receipts::{Receipt, ReceiptStatus};
 use crate::mail::event::Effect;
 use crate::mail::rows::{Change, ChangeOutcome, LetterState, Shards};
 use crate::mail::work::MailboxReply;
-use crate::mesh::NodeId;
+use crate::mesh::{NodeId, Time};
 
 /// When a reader is back, a letter in its mailbox waits this long before it is also sent to the reader itself. Usually
 /// the reader fetches it from the mailbox within this time.
@@ -29,27 +32,35 @@ impl Outbox {
         &mut self,
         cx: &mut Context,
         network: &mut Network,
-        keys: &OwnKeys,
         from: NodeId,
         receipt_id: LetterId,
         receipt: Receipt,
     ) {
         let shown = receipt.iter().filter(|(_, status)| *status == ReceiptStatus::Shown).count();
         if shown > 0 {
-            self.read_receipts.insert((from, receipt_id), shown);
+            // Copies of one receipt may come from several mailboxes at once.
+            *self.read_receipts.entry((from, receipt_id)).or_default() += shown;
         }
         for (id, status) in receipt.into_vec() {
             match status {
-                ReceiptStatus::Safe => self.delivered(cx, network, from, id),
-                ReceiptStatus::Shown => self.shown(cx, network, from, id, receipt_id),
+                ReceiptStatus::Safe if self.letters.get(&id).is_some() => {
+                    self.delivered(cx, network, from, id);
+                }
+                // The letter may have expired before its receipt came.
+                ReceiptStatus::Safe => Outbox::confirm(cx, from, id, None),
+                ReceiptStatus::Shown => {
+                    // The receipt for the delivery may have been lost.
+                    self.delivered(cx, network, from, id);
+                    Outbox::confirm(cx, from, id, Some(receipt_id));
+                }
                 ReceiptStatus::Has(fragments) => {
                     if self.note_missing(cx, from, id, &fragments) {
-                        self.send_due(cx, network, keys);
+                        self.send_due(cx, network);
                     }
                 }
             }
         }
-        self.send_due(cx, network, keys);
+        self.send_due(cx, network);
     }
 
     /// Finishes a letter that its reader has saved.
@@ -67,45 +78,37 @@ impl Outbox {
         self.finish(cx, id, LetterState::Delivered, "");
     }
 
-    /// Notes that a person was shown a letter. The courier keeps no finished letters in memory, so only the state on
-    /// the disk changes.
-    fn shown(
-        &mut self,
-        cx: &mut Context,
-        network: &mut Network,
-        from: NodeId,
-        id: LetterId,
-        receipt: LetterId,
-    ) {
-        // The receipt for the delivery may have been lost.
-        self.delivered(cx, network, from, id);
-        let write = ShownBeingStored { letter: id, reader: from, receipt };
-        let change = Change::Shown { id, by: from, at_ms: cx.now_ms() };
-        cx.persist(PendingWrite::Shown(write), change);
+    /// Saves what a reader says about a letter that is finished here. The courier keeps no finished letters in memory,
+    /// so only the state on the disk changes.
+    fn confirm(cx: &mut Context, from: NodeId, id: LetterId, read_receipt: Option<LetterId>) {
+        let write = ConfirmationBeingStored { letter: id, reader: from, read_receipt };
+        let shown = read_receipt.is_some();
+        let change = Change::Confirmed { id, shown, by: from, at_ms: cx.now_ms() };
+        cx.persist(PendingWrite::Confirmed(write), change);
     }
 
-    /// Handles the end of a write that [`Outbox::shown`] has begun. Returns true if all letters of the read receipt are
-    /// saved. Then the receipt can be confirmed.
-    pub fn shown_written(
+    /// Handles the end of a write that [`Outbox::confirm`] has begun. Returns the id of a read receipt if all its letters
+    /// are saved. Then that receipt can be confirmed.
+    pub fn confirmation_written(
         &mut self,
         cx: &mut Context,
-        write: &ShownBeingStored,
+        write: &ConfirmationBeingStored,
         outcome: &Result<ChangeOutcome, String>,
-    ) -> bool {
-        let ShownBeingStored { letter: id, reader: to, receipt } = *write;
+    ) -> Option<LetterId> {
+        let ConfirmationBeingStored { letter: id, reader: to, read_receipt } = *write;
         if *outcome == Ok(ChangeOutcome::Done) {
-            let (state, why) = (LetterState::Read, String::new());
-            cx.out.push(Effect::StateChanged { id, to, state, why });
+            let state = read_receipt.map_or(LetterState::Delivered, |_| LetterState::Read);
+            cx.out.push(Effect::StateChanged { id, to, state, why: String::new() });
         }
-        let Entry::Occupied(mut left) = self.read_receipts.entry((to, receipt)) else {
-            return false;
+        let Entry::Occupied(mut left) = self.read_receipts.entry((to, read_receipt?)) else {
+            return None;
         };
         *left.get_mut() -= 1;
         let saved = *left.get() == 0 && outcome.is_ok();
         if saved || outcome.is_err() {
             left.remove();
         }
-        saved
+        read_receipt.filter(|_| saved)
     }
 
     /// Notes which fragments of a letter the reader has (one bit each). Returns true if the missing ones are sent now.
@@ -170,7 +173,7 @@ impl Outbox {
             let why = "the recipient's mailbox cannot store it: it is full, or has a disk error";
             return self.pause(cx, id, long, why);
         }
-        entry.mailbox = Some(awaited.mailbox);
+        (entry.mailbox, entry.deposit) = (None, Some(awaited.deposit));
         let letter = &mut entry.letter;
         if letter.state < LetterState::Stored {
             letter.state = LetterState::Stored;
@@ -181,7 +184,9 @@ impl Outbox {
             }
         }
         if answered {
-            self.letters.set_stage(&id, DeliveryStage::Waiting(cx.now + PAUSE_MAX));
+            // The reader or its mailboxes may have come or gone while the packets were under way.
+            let long = if is_deposited(cx, network, entry) { PAUSE_MAX } else { SOON };
+            self.pause(cx, id, long, "");
         }
     }
 
@@ -203,38 +208,36 @@ impl Outbox {
         }
     }
 
-    /// Plans the next try of letters whose readers are back or have new keys.
-    pub fn readers_back(&mut self, cx: &Context, readers: &[NodeId]) {
-        self.receipt_timer.retain(|id| !readers.contains(id));
-        for id in self.letters.ids_to(readers) {
-            let Some(entry) = self.letters.get_mut(&id) else { continue };
-            entry.attempt = 0;
-            let wait = match (&entry.stage, entry.letter.state) {
-                (DeliveryStage::InFlight(flight), _)
-                    if cx.now.since(flight.since) >= LOST_BEFORE =>
-                {
-                    Duration::ZERO
-                }
-                (DeliveryStage::Waiting(_), LetterState::Stored) => FETCHED_WITHIN,
-                (DeliveryStage::Waiting(_), _) => Duration::ZERO,
-                _ => continue,
-            };
-            self.letters.set_stage(&id, DeliveryStage::Waiting(cx.now + wait));
+    /// Plans the next try of letters whose readers, mailboxes or relays have come or gone.
+    pub fn members_changed(&mut self, cx: &Context, network: &Network, changes: &MemberChanges) {
+        if changes.back.is_empty() && changes.away.is_empty() {
+            return;
         }
-    }
-
-    /// Plans the next try of letters whose readers are away and have a mailbox among `nodes`, which are back.
-    pub fn mailboxes_back(&mut self, cx: &Context, network: &Network, nodes: &[NodeId]) {
+        self.receipt_timer.retain(|id| !changes.back.contains(id));
         let readers: BTreeSet<NodeId> =
             self.letters.letters().map(|letter| letter.reader).collect();
-        let is_served = |reader: &NodeId| {
-            let mailboxes = network.members.mailboxes(reader, cx.now);
-            !network.members.is_alive(reader) && mailboxes.iter().any(|m| nodes.contains(&m.id))
+        let has_other_mailboxes = |reader: &NodeId| {
+            !network.members.is_alive(reader)
+                && network.members.all_mailboxes(reader).iter().any(|id| changes.concern(id))
         };
-        let served: Vec<NodeId> = readers.into_iter().filter(is_served).collect();
-        for id in self.letters.ids_to(&served) {
-            if self.letters.get(&id).is_some_and(|e| matches!(e.stage, DeliveryStage::Waiting(_))) {
-                self.letters.set_stage(&id, DeliveryStage::Waiting(cx.now));
+        let served: BTreeSet<NodeId> = readers.into_iter().filter(has_other_mailboxes).collect();
+        let is_concerned = |entry: &&OutboxEntry| {
+            let mailbox = entry.deposit.as_ref().map(|deposit| &deposit.mailbox);
+            let mut used = entry.letter.paths.iter().flatten().chain(mailbox);
+            changes.concern(&entry.letter.reader)
+                || served.contains(&entry.letter.reader)
+                || used.any(|id| changes.away.contains(id))
+        };
+        let concerned = self.letters.iter().filter(is_concerned).map(|entry| entry.letter.id);
+        for id in concerned.collect::<Vec<_>>() {
+            let Some(entry) = self.letters.get_mut(&id) else { continue };
+            // A mailbox that comes back may have been restored without the letter.
+            entry.deposit.take_if(|deposit| changes.away.contains(&deposit.mailbox));
+            if changes.concern(&entry.letter.reader) {
+                entry.attempt = 0;
+            }
+            if let Some(at) = next_try(cx, entry, changes.back.contains(&entry.letter.reader)) {
+                self.letters.set_stage(&id, DeliveryStage::Waiting(at));
             }
         }
     }
@@ -244,7 +247,6 @@ impl Outbox {
         &mut self,
         cx: &mut Context,
         network: &mut Network,
-        keys: &OwnKeys,
         id: LetterId,
         body: Option<std::sync::Arc<[u8]>>,
     ) {
@@ -255,12 +257,32 @@ impl Outbox {
             Some(body) => {
                 self.letters.set_body(&id, body);
                 // The letter is sent at once, because the text of a waiting letter may be dropped from memory again.
-                self.try_letter(cx, network, keys, id);
+                self.try_letter(cx, network, id);
             }
             None => {
                 let why = "its text is no longer on disk";
                 self.finish(cx, id, LetterState::Failed, why);
             }
         }
+    }
+}
+
+/// When a letter is tried after a change in the network; None if its current try goes on.
+fn next_try(cx: &Context, entry: &OutboxEntry, reader_is_back: bool) -> Option<Time> {
+    let planned = match &entry.stage {
+        DeliveryStage::Waiting(planned) => *planned,
+        DeliveryStage::InFlight(flight) if reader_is_back => {
+            return (cx.now.since(flight.since) >= LOST_BEFORE).then_some(cx.now);
+        }
+        _ => return None,
+    };
+    if entry.letter.state != LetterState::Stored {
+        return Some(cx.now);
+    }
+    // The letter may be fetched now, or its receipt may be on the way from a mailbox.
+    let is_overdue = cx.now_ms() >= entry.ends_ms;
+    match is_overdue || reader_is_back && entry.deposit.is_some() {
+        true => Some(cx.now + FETCHED_WITHIN),
+        false => Some(planned.min(cx.now + SOON)),
     }
 }

@@ -8,9 +8,8 @@ use std::time::Duration;
 
 use super::awaited_replies::{AwaitedReplies, AwaitedReply};
 use super::context::Context;
-use super::letter_queue::{DeliveryStage, Flight, LetterQueue, OutboxEntry};
+use super::letter_queue::{DeliveryStage, Deposit, Flight, LetterQueue, OutboxEntry};
 use super::network::Network;
-use super::own_keys::OwnKeys;
 use super::pending_work::CryptoJob;
 use super::receipt_timer::ReceiptTimer;
 use super::sent_packets::SentPackets;
@@ -18,6 +17,7 @@ use crate::backoff;
 use crate::mail::LetterId;
 use crate::mail::event::Effect;
 use crate::mail::onion::OnionHop;
+use crate::mail::order::Sequence;
 use crate::mail::rows::{LetterState, OutLetter, WHY_BYTES_MAX};
 use crate::mail::seal::ContentKind;
 use crate::mail::work::{PacketSpec, Payload, SealedPacket};
@@ -34,9 +34,13 @@ const PAUSE: Duration = Duration::from_secs(10);
 const PAUSE_MAX: Duration = Duration::from_secs(300);
 /// How long a letter waits before its next try if there was no relay or no room.
 const SOON: Duration = Duration::from_secs(1);
+/// After this time a letter is sent to a mailbox again. Mailboxes before version 0.4 keep a letter for nine days at most.
+const DEPOSIT_AGAIN: Duration = Duration::from_secs(24 * 60 * 60);
 
 pub(super) struct Outbox {
     letters: LetterQueue,
+    /// The order of the last letter to each reader.
+    last_orders: BTreeMap<NodeId, u64>,
     receipt_timer: ReceiptTimer,
     /// Replies of mailboxes that have not come yet.
     replies: AwaitedReplies,
@@ -45,13 +49,13 @@ pub(super) struct Outbox {
     read_receipts: BTreeMap<(NodeId, LetterId), usize>,
 }
 
-/// A letter whose reader was shown it, while that is being saved.
+/// A finished letter that its reader has confirmed, while that is being saved.
 #[derive(Debug)]
-pub(super) struct ShownBeingStored {
+pub(super) struct ConfirmationBeingStored {
     letter: LetterId,
     pub reader: NodeId,
-    /// The id of the read receipt.
-    pub receipt: LetterId,
+    /// The id of the read receipt; None if the receipt only says that the letter has arrived.
+    read_receipt: Option<LetterId>,
 }
 
 /// A letter that is being sealed.
@@ -62,15 +66,24 @@ pub(super) struct LetterJob {
     paths: Vec<Vec<NodeId>>,
     /// The mark of the mailbox's reply to each packet; None if the packet goes to the reader.
     marks: Vec<Option<[u8; 16]>>,
-    mailbox: Option<NodeId>,
+    /// None if the packets go to the reader.
+    deposit: Option<Deposit>,
 }
 
 impl Outbox {
-    pub fn new(recalled: Vec<OutLetter>) -> Outbox {
+    pub fn new(
+        recalled: Vec<OutLetter>,
+        orders: &BTreeMap<LetterId, u64>,
+        last_orders: BTreeMap<NodeId, u64>,
+    ) -> Outbox {
         let mut letters = LetterQueue::default();
-        recalled.into_iter().for_each(|letter| letters.insert(OutboxEntry::recalled(letter)));
+        for letter in recalled {
+            let order = orders.get(&letter.id).copied().unwrap_or(letter.created_ms);
+            letters.insert(OutboxEntry::recalled(letter, order));
+        }
         Outbox {
             letters,
+            last_orders,
             receipt_timer: ReceiptTimer::default(),
             replies: AwaitedReplies::default(),
             sent_packets: SentPackets::default(),
@@ -91,41 +104,30 @@ impl Outbox {
     }
 
     /// Sends the letters that are due, as far as the window (the limit of letters in flight) allows.
-    pub fn send_due(&mut self, cx: &mut Context, network: &mut Network, keys: &OwnKeys) {
+    pub fn send_due(&mut self, cx: &mut Context, network: &mut Network) {
         while let Some(id) = self.letters.next_due(cx.now) {
-            self.try_letter(cx, network, keys, id);
+            self.try_letter(cx, network, id);
         }
     }
 
-    /// Fails the messages to removed nodes. Messages to banned nodes wait, because a ban can be lifted.
+    /// Fails the messages to removed nodes, and all messages if this node was removed. Messages to banned nodes wait,
+    /// because a ban can be lifted.
     pub fn enforce_access(&mut self, cx: &mut Context) {
         let denied = |entry: &OutboxEntry| Some((entry.letter.id, final_denial(cx, entry)?));
         for (id, reason) in self.letters.iter().filter_map(denied).collect::<Vec<_>>() {
-            self.finish(cx, id, LetterState::Failed, &reason.to_string());
+            self.finish(cx, id, LetterState::Failed, &reason);
         }
     }
 
     /// Seals a letter for its next try, or finds out why it has to wait.
-    fn try_letter(
-        &mut self,
-        cx: &mut Context,
-        network: &mut Network,
-        keys: &OwnKeys,
-        id: LetterId,
-    ) {
+    fn try_letter(&mut self, cx: &mut Context, network: &mut Network, id: LetterId) {
         let now_ms = cx.now_ms();
         let Some(entry) = self.letters.get(&id) else { return };
         if now_ms >= entry.ends_ms {
-            if !entry.durable {
-                // The disk has not saved the letter yet. The letter cannot expire now, because its writer still waits
-                // for the disk.
-                return self.letters.set_stage(&id, DeliveryStage::Waiting(cx.now + SOON));
-            }
-            let why = "the recipient did not acknowledge it in time";
-            return self.finish(cx, id, LetterState::Expired, why);
+            return self.expire(cx, network, id);
         }
         if let Some(reason) = final_denial(cx, entry) {
-            return self.finish(cx, id, LetterState::Failed, &reason.to_string());
+            return self.finish(cx, id, LetterState::Failed, &reason);
         }
         match cx.access.check(&entry.letter.reader) {
             Err(reason) => return self.pause(cx, id, PAUSE, &format!("not sent: {reason}")),
@@ -143,10 +145,7 @@ impl Outbox {
         let mailbox = match there {
             // The reader is alive. The first tries go to the reader itself, and so does every second try after them.
             Some(_) if entry.attempt < TRIES_BEFORE_MAILBOX || entry.attempt % 2 == 0 => None,
-            // The letter is in a live mailbox of the reader, so no other mailbox needs it.
-            _ if stored && entry.mailbox.is_some_and(|m| network.is_mailbox(cx, &reader, m)) => {
-                None
-            }
+            _ if is_deposited(cx, network, entry) => None,
             _ => network.pick_mailbox(cx, &reader, entry.mailbox),
         };
         let Some(last) = mailbox.or(there) else {
@@ -158,30 +157,51 @@ impl Outbox {
             return self.pause(cx, id, PAUSE_MAX, &why);
         };
         let Some(to) = network.members.prekey(&reader, cx.now, mailbox.is_some()) else {
-            let why =
-                "the recipient has been offline so long that its encryption keys have expired";
-            return self.pause(cx, id, PAUSE_MAX, why);
+            return self.pause(cx, id, PAUSE_MAX, "the recipient's encryption keys are unknown");
         };
-        let reply_to = mailbox.map(|_| keys.own_hop(cx));
+        let reply_to = mailbox.map(|_| cx.own_hop());
         let Some(packets) = network.plan_letter(cx, entry, last, reply_to) else {
             return self.pause(cx, id, SOON, "waiting for a relay (mail.direct_fallback)");
         };
         let (created_ms, ttl_s) = entry.announced_times(now_ms);
+        let before = self.letters.before(entry).filter(|_| entry.waited || mailbox.is_some());
+        let sequence = Sequence { order: entry.order, after: before.map(Into::into) };
+        let kind = match network.members.is_lasting(&reader) {
+            true => ContentKind::OrderedText(sequence),
+            false => ContentKind::Text,
+        };
         let what = Payload::Letter {
             reader,
             to,
-            kind: ContentKind::Text,
+            kind,
             id,
             created_ms,
             ttl_s,
             body,
             split: entry.letter.shards.map(|shards| (shards, entry.letter.split_seed)),
         };
-        let mailbox = mailbox.map(|hop| hop.id);
+        let reader_key = network.members.onion_key(&reader);
+        let deposit = mailbox.map(|hop| Deposit { mailbox: hop.id, reader_key, sealed_at: cx.now });
         let paths = packets.iter().map(|packet| relays_of(packet, mailbox.is_none())).collect();
         let marks = packets.iter().map(|p| p.store.as_ref()?.back.as_ref().map(|b| b.1)).collect();
         self.letters.set_stage(&id, DeliveryStage::Sealing);
-        cx.seal(CryptoJob::Letter(LetterJob { id, paths, marks, mailbox }), what, packets);
+        cx.seal(CryptoJob::Letter(LetterJob { id, paths, marks, deposit }), what, packets);
+    }
+
+    /// Ends a letter whose lifetime is over, unless it may have arrived and its receipt cannot reach us now.
+    fn expire(&mut self, cx: &mut Context, network: &Network, id: LetterId) {
+        let Some(entry) = self.letters.get(&id) else { return };
+        if !entry.durable {
+            // The letter cannot expire now, because its writer still waits for the disk.
+            return self.letters.set_stage(&id, DeliveryStage::Waiting(cx.now + SOON));
+        }
+        let left = Duration::from_millis(entry.last_hope_ms().saturating_sub(cx.now_ms()));
+        let stored = entry.letter.state == LetterState::Stored;
+        if stored && !left.is_zero() && !network.would_hear_from(&entry.letter.reader) {
+            let why = "its lifetime has ended, but a receipt may wait at a mailbox that is offline";
+            return self.wait(cx, id, left.min(PAUSE_MAX), why);
+        }
+        self.finish(cx, id, LetterState::Expired, "the recipient did not acknowledge it in time");
     }
 
     /// Sends the sealed packets of a letter. If the letter is not on the disk yet, they are kept until it is.
@@ -205,12 +225,13 @@ impl Outbox {
             // The key on the reader's card may be bad. The reader may publish another key later.
             Err(why) => return self.pause(cx, job.id, PAUSE_MAX, &why),
         };
-        let LetterJob { id, paths, marks, mailbox } = job;
+        let LetterJob { id, paths, marks, deposit } = job;
+        let mailbox = deposit.map(|deposit| deposit.mailbox);
         let reader = entry.letter.reader;
         let timeout = self.receipt_timer.timeout(&reader, entry.attempt, packets.len());
         for (SealedPacket { first, packet, reply }, mark) in packets.into_iter().zip(&marks) {
-            if let (Some(read), Some(mark), Some(mailbox)) = (reply, *mark, mailbox) {
-                self.replies.insert(mark, AwaitedReply { letter: id, mailbox, read });
+            if let (Some(read), Some(mark), Some(deposit)) = (reply, *mark, deposit) {
+                self.replies.insert(mark, AwaitedReply { letter: id, deposit, read });
             }
             if let Some(number) = network.queues.send(cx, first, packet, false) {
                 self.sent_packets.insert(first, number, id);
@@ -259,8 +280,14 @@ impl Outbox {
     /// Delays the next try of a letter by about this long, but not beyond the letter's expiry.
     fn pause(&mut self, cx: &mut Context, id: LetterId, long: Duration, why: &str) {
         let jitter = cx.rng.between(Duration::ZERO, long / 4);
-        let Some(entry) = self.letters.get_mut(&id) else { return };
+        let Some(entry) = self.letters.get(&id) else { return };
         let left = Duration::from_millis(entry.ends_ms.saturating_sub(cx.now_ms()).max(1));
+        self.wait(cx, id, (long + jitter).min(left), why);
+    }
+
+    fn wait(&mut self, cx: &mut Context, id: LetterId, long: Duration, why: &str) {
+        let Some(entry) = self.letters.get_mut(&id) else { return };
+        entry.waited = true;
         if entry.letter.why != why {
             entry.letter.why = why.to_owned();
             // A letter that is not on the disk yet may turn out to be an old one, which has its final state.
@@ -268,8 +295,7 @@ impl Outbox {
                 cx.out.push(state_changed(&entry.letter));
             }
         }
-        let until = cx.now + (long + jitter).min(left);
-        self.letters.set_stage(&id, DeliveryStage::Waiting(until));
+        self.letters.set_stage(&id, DeliveryStage::Waiting(cx.now + long));
     }
 
     /// Stops sending a letter, because it is deleted.
@@ -316,6 +342,10 @@ impl Outbox {
         self.letters.clock_was_set(by_ms, now_ms);
     }
 
+    pub fn slept(&mut self, now_ms: u64) {
+        self.letters.slept(now_ms);
+    }
+
     /// Saves the expiry times that have changed because a clock was set.
     pub fn save_changed_expiries(&mut self, cx: &mut Context) {
         for letter in self.letters.take_changed_expiries() {
@@ -330,8 +360,25 @@ impl Outbox {
 }
 
 /// Why a saved message can never be sent.
-fn final_denial(cx: &Context, entry: &OutboxEntry) -> Option<DenialReason> {
-    (entry.durable && cx.access.is_removed(&entry.letter.reader)).then_some(DenialReason::Removed)
+fn final_denial(cx: &Context, entry: &OutboxEntry) -> Option<String> {
+    if !entry.durable {
+        return None;
+    }
+    if cx.access.is_removed(&cx.me) {
+        return Some("this device was removed from the network".into());
+    }
+    cx.access.is_removed(&entry.letter.reader).then(|| DenialReason::Removed.to_string())
+}
+
+/// Whether no other mailbox needs a letter. If the reader has been online since the deposit and has sent no receipt, it
+/// may have been unable to open the letter, or the receipt may be lost.
+fn is_deposited(cx: &Context, network: &Network, entry: &OutboxEntry) -> bool {
+    let reader = &entry.letter.reader;
+    entry.deposit.is_some_and(|deposit| {
+        deposit.reader_key == network.members.onion_key(reader)
+            && cx.now.since(deposit.sealed_at) < DEPOSIT_AGAIN
+            && network.is_enough(cx, reader, &deposit.mailbox)
+    })
 }
 
 /// How long a letter pauses after this many tries; None if it is tried again at once.

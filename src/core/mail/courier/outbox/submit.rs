@@ -10,6 +10,7 @@ use crate::mail::courier::letter_queue::{DeliveryStage, OutboxEntry};
 use crate::mail::courier::network::{Network, relays_wanted};
 use crate::mail::courier::pending_work::PendingWrite;
 use crate::mail::event::{AskId, Draft, Effect, Fallback, PushError};
+use crate::mail::order::next_order;
 use crate::mail::rows::{Change, ChangeOutcome, LetterState, OutLetter, Shards};
 use crate::mail::seal::TTL_S_MAX;
 use crate::mail::shards::{BODY_BYTES_MAX, FRAGMENTS_MAX, fewest};
@@ -27,6 +28,7 @@ impl Outbox {
         let (bytes, max) = (body.len(), cx.policy.letters.body_bytes_max);
         match bytes {
             _ if to == cx.me => return Err(PushError::Self_),
+            _ if cx.access.is_removed(&cx.me) => return Err(PushError::Removed),
             0 => return Err(PushError::Empty),
             _ if bytes > max => return Err(PushError::TooLong { bytes, max }),
             _ => {}
@@ -60,7 +62,7 @@ impl Outbox {
             return Err(PushError::NoRelay);
         }
         let now_ms = cx.now_ms();
-        // Readers refuse letters whose lifetime is longer than [`TTL_S_MAX`].
+        // Mailboxes and the keys of readers do not last longer than [`TTL_S_MAX`].
         let ttl = ttl_s.map_or(cx.policy.letters.ttl, |s| Duration::from_secs(s.into()));
         let ttl = ttl.min(Duration::from_secs(TTL_S_MAX.into()));
         let letter = OutLetter {
@@ -82,11 +84,14 @@ impl Outbox {
             paths: Vec::new(),
         };
         let body: Arc<[u8]> = body.into();
-        let change = Change::Write { letter: letter.clone(), body: body.clone() };
+        let last_order = self.last_orders.entry(to).or_default();
+        let order = next_order(*last_order, now_ms);
+        *last_order = order;
+        let change = Change::Write { letter: letter.clone(), body: body.clone(), order };
         cx.persist(PendingWrite::Submitted { id, keyed }, change);
         // The letter is sealed while it is being saved. Its packets leave once it is on the disk. A letter with a
         // `Draft::key` may have been sent before; then the disk says so, and its packets are dropped.
-        let entry = OutboxEntry::new(letter, DeliveryStage::Waiting(cx.now));
+        let entry = OutboxEntry::new(letter, order, DeliveryStage::Waiting(cx.now));
         self.letters.insert(OutboxEntry { body: Some(body), asks: vec![ask], ..entry });
         Ok(())
     }

@@ -1,9 +1,13 @@
-//! The released bodies of receipts and withdrawals. `tests/golden` has the formats whose types are public.
+//! The bodies of receipts and withdrawals, sequences, and the frames between mailboxes. `tests/golden` has the other formats.
 
 use crate::mail::LetterId;
 use crate::mail::courier::notices::WithdrawnLetters;
 use crate::mail::courier::receipts::{Receipt, ReceiptStatus};
-use crate::wire::bounded::Blob;
+use crate::mail::frame::{KeptLetterFrame, LetterCopy, MailFrame, TokenList};
+use crate::mail::order::{IdPrefix, Sequence};
+use crate::mail::rows::KeptLetter;
+use crate::mesh::NodeId;
+use crate::wire::bounded::{Blob, List};
 
 #[test]
 fn a_receipt_keeps_its_bytes() {
@@ -24,4 +28,35 @@ fn a_withdrawal_keeps_its_bytes() {
     let released = [&[2][..], &[0x1a; 16], &[0x1b; 16]].concat();
     assert_eq!(postcard::to_stdvec(&letters).unwrap(), released);
     assert_eq!(postcard::from_bytes(&released), Ok(letters));
+}
+
+#[test]
+fn a_sequence_keeps_its_bytes() {
+    let sequence = Sequence { order: 300, after: Some(IdPrefix([0x1a; 4])) };
+    let released = [0xac, 0x02, 1, 0x1a, 0x1a, 0x1a, 0x1a];
+    assert_eq!(postcard::to_stdvec(&sequence).unwrap(), released);
+    assert_eq!(postcard::from_bytes(&released), Ok(sequence));
+}
+
+#[test]
+fn the_frames_between_mailboxes_keep_their_bytes() {
+    let reader = NodeId([0x0b; 32]);
+    let list = TokenList { reader, number: 300, tokens: List::first_of([[0x70; 16]]) };
+    let list_bytes = [&reader.0[..], &[0xac, 0x02, 1], &[0x70; 16]].concat();
+    let kept = KeptLetter { token: [0x70; 16], expires_ms: 0, sealed: vec![0x5e] };
+    let letter = KeptLetterFrame::of(&kept).unwrap();
+    let copy_bytes = [&reader.0[..], &[1, 2], &[0x70; 16], &[1, 0x80, 0x10, 0x5e], &[0; 2047]];
+    for (frame, number, fields) in [
+        (MailFrame::Offer(list.clone()), 8, list_bytes.clone()),
+        (MailFrame::Want(list), 9, list_bytes),
+        (
+            MailFrame::Copy(LetterCopy { reader, sent_ms: 1, expires_ms: 2, letter }),
+            10,
+            copy_bytes.concat(),
+        ),
+    ] {
+        let released = [vec![number], fields].concat();
+        assert_eq!(postcard::to_stdvec(&frame).unwrap(), released);
+        assert_eq!(postcard::from_bytes(&released), Ok(frame));
+    }
 }

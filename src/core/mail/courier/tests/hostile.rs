@@ -3,7 +3,7 @@
 use super::letters::world;
 use super::world::*;
 use crate::mail::event::{Effect, Event};
-use crate::mail::frame::{KeptLetterFrame, MailFrame};
+use crate::mail::frame::{KeptLetterFrame, LetterCopy, MailFrame, TokenList};
 use crate::mail::rows::KeptLetter;
 use crate::mail::work::{PeelResult, ReplayTag};
 use crate::mesh::Core;
@@ -92,6 +92,20 @@ fn floods_of_questions_are_answered_in_bounds() {
     for n in 0..20_000 {
         say(&mut w, 0, 1, MailFrame::Fetched { tokens: tokens(n) });
     }
+}
+
+#[test]
+fn floods_of_copies_are_kept_in_bounds_and_only_for_members() {
+    let mut w = super::absence::household(3);
+    let mut copy = |reader: usize, n: u64| {
+        let MailFrame::Kept(letter) = kept(n) else { panic!("not a letter") };
+        let copy = LetterCopy { reader: id(reader), sent_ms: 0, expires_ms: u64::MAX, letter };
+        say(&mut w, 0, 1, MailFrame::Copy(copy)).len()
+    };
+    assert_eq!([copy(9, 0), copy(0, 0), copy(2, 0), copy(2, 0)], [0, 0, 1, 0]);
+    assert!((1..3000).map(|n| copy(2, n)).sum::<usize>() <= 1024);
+    let unasked = TokenList { reader: id(2), number: 1, tokens: List::first_of([[0; 16]]) };
+    assert!(say(&mut w, 0, 1, MailFrame::Want(unasked)).is_empty());
 }
 
 #[test]

@@ -47,7 +47,7 @@ fn a_letter_waits_in_a_mailbox_and_is_thrown_away_there_once_it_is_safe() {
         for ask in asks {
             assert_eq!(w.nodes[0].turned[&taken(&w, 0, ask)], LetterState::Stored);
         }
-        assert_eq!(kept(&w, &boxes), 6);
+        assert_eq!(kept(&w, &boxes), 2 * 6, "both mailboxes have the letter and the five shards");
         if gone {
             w.crash(0, ms(50));
         }
@@ -67,6 +67,7 @@ fn a_letter_waits_in_a_mailbox_and_is_thrown_away_there_once_it_is_safe() {
 #[test]
 fn after_a_restart_an_ordinary_relay_is_not_taken_for_the_mailbox() {
     let (mut w, boxes) = with_boxes(7, 2, 1);
+    w.crash(boxes[1], ms(50));
     w.crash(1, ms(50));
     w.run_for(secs(1));
     let ask = w.letter(0, 1, b"hello");
@@ -76,12 +77,12 @@ fn after_a_restart_an_ordinary_relay_is_not_taken_for_the_mailbox() {
     w.crash(0, ms(50));
     // The last try went to the reader itself, over a relay that is still alive. The mailbox is gone for good.
     w.nodes[0].disk.sent.get_mut(&letter).expect("it is saved").0.paths = vec![vec![id(2)]];
-    let mailbox = boxes.iter().position(|n| kept(&w, &[*n]) == 1).expect("one has it");
-    w.crash(boxes[mailbox], ms(50));
+    w.crash(boxes[0], ms(50));
+    w.start(boxes[1]);
     w.run_for(secs(1));
     w.start(0);
     w.run_for(secs(10));
-    assert_eq!(kept(&w, &[boxes[1 - mailbox]]), 1, "the other mailbox has it now");
+    assert_eq!(kept(&w, &[boxes[1]]), 1, "the other mailbox has it now");
 }
 
 #[test]
@@ -141,7 +142,7 @@ fn a_receipt_for_a_sender_that_is_away_waits_in_its_mailbox() {
     w.run_for(secs(1));
     w.start(1);
     w.run_for(secs(3));
-    assert_eq!(kept_for(&w, &boxes, 0), 1, "the receipt");
+    assert_eq!(kept_for(&w, &boxes, 0), 2, "the receipt, at both mailboxes");
     w.crash(1, ms(50));
     w.run_for(secs(1));
     w.start(0);
@@ -166,8 +167,10 @@ fn a_thousand_letters_are_fetched_in_bounded_rounds() {
         n => Err(format!("{n} have come")),
     });
     println!("1,000 letters of three mailboxes in {took:?}");
-    w.run_for(secs(1));
-    assert_eq!(kept(&w, &boxes), 0);
+    w.run_until(secs(5), |w| match kept(w, &boxes) {
+        0 => Ok(()),
+        n => Err(format!("{n} copies are left")),
+    });
     w.start(0);
     w.run_until(secs(30), World::all_delivered);
     w.run_for(secs(1));
@@ -219,13 +222,15 @@ fn when_one_mailbox_is_full_another_is_taken() {
 #[test]
 fn a_letter_whose_mailbox_dies_is_left_at_another_one() {
     let (mut w, boxes) = with_boxes(8, 2, 6);
+    w.crash(boxes[1], ms(50));
     w.crash(1, ms(50));
     w.run_for(secs(1));
     w.letter(0, 1, b"hello");
     w.run_until(secs(10), all_stored);
-    let one = *boxes.iter().find(|n| w.nodes[**n].disk.kept_count() == 1).expect("one has it");
+    let one = boxes[0];
     w.crash(one, ms(50));
-    w.run_for(secs(800));
+    w.start(boxes[1]);
+    w.run_for(secs(3));
     assert_eq!(kept(&w, &boxes), 2);
     w.crash(0, ms(50));
     w.start(1);
@@ -252,13 +257,15 @@ fn promises_are_renewed_and_last() {
     w.configure(boxes[0], |policy| policy.relay.mailbox = false);
     w.run_for(secs(120));
     assert!(!listed(&w).contains(&id(boxes[0])));
-    // One mailbox is away for two hours.
+    // One mailbox is away for two hours. It stays until there are enough others.
     w.crash(boxes[1], ms(50));
     w.run_for(secs(2 * 3600));
-    assert!(!listed(&w).contains(&id(boxes[1])));
-    w.start(boxes[1]);
-    w.run_for(secs(120));
     assert!(listed(&w).contains(&id(boxes[1])));
+    for n in [0, 2] {
+        w.configure(n, |policy| policy.relay.mailbox = true);
+    }
+    w.run_for(secs(120));
+    assert!(listed(&w).len() == 3 && !listed(&w).contains(&id(boxes[1])));
 }
 
 #[test]

@@ -6,14 +6,18 @@ use std::sync::Arc;
 use super::kith::mail::LetterId;
 use super::kith::mail::keys::StoredKeys;
 use super::kith::mail::rows::{
-    Change, ChangeOutcome, InLetter, KeptLetter, LetterState, Memo, OutLetter, Recalled, Withdrawal,
+    Change, ChangeOutcome, InLetter, KeptLetter, KeptToken, Memo, OutLetter, Recalled, Withdrawal,
 };
 use super::kith::mesh::NodeId;
 
+#[derive(Clone)]
 pub struct Disk {
     pub sent: BTreeMap<LetterId, (OutLetter, Arc<[u8]>)>,
+    orders: BTreeMap<LetterId, u64>,
     pub came: BTreeMap<(NodeId, LetterId), InLetter>,
     pub kept: BTreeMap<NodeId, Vec<KeptLetter>>,
+    /// The tokens of fetched letters, and when they expire.
+    fetched: BTreeMap<[u8; 16], u64>,
     pub withdrawals: BTreeMap<LetterId, Withdrawal>,
     /// Letters that their senders have withdrawn.
     pub marks: BTreeSet<(NodeId, LetterId)>,
@@ -35,8 +39,10 @@ impl Default for Disk {
     fn default() -> Disk {
         Disk {
             sent: BTreeMap::new(),
+            orders: BTreeMap::new(),
             came: BTreeMap::new(),
             kept: BTreeMap::new(),
+            fetched: BTreeMap::new(),
             withdrawals: BTreeMap::new(),
             marks: BTreeSet::new(),
             keys: None,
@@ -53,26 +59,27 @@ impl Default for Disk {
 impl Disk {
     pub fn apply(&mut self, change: Change) -> ChangeOutcome {
         match change {
-            Change::Write { letter, body } => {
+            Change::Write { letter, body, order } => {
                 if self.sent.contains_key(&letter.id) {
                     return ChangeOutcome::Duplicate;
                 }
+                self.orders.insert(letter.id, order);
                 self.sent.insert(letter.id, (letter, body));
             }
             Change::Update(letter) => {
                 if let Some((old, _)) = self.sent.get_mut(&letter.id)
                     && letter.state >= old.state
+                    && !old.state.is_over()
                 {
                     *old = letter;
                 }
             }
-            Change::Shown { id, by, at_ms } => match self.sent.get_mut(&id) {
-                Some((letter, _)) if letter.reader == by && letter.state < LetterState::Read => {
-                    letter.state = LetterState::Read;
-                    letter.read_ms = at_ms;
+            Change::Confirmed { id, shown, by, at_ms } => {
+                let letter = self.sent.get_mut(&id).filter(|(letter, _)| letter.reader == by);
+                if !letter.is_some_and(|(letter, _)| letter.confirm(shown, at_ms)) {
+                    return ChangeOutcome::Duplicate;
                 }
-                _ => return ChangeOutcome::Duplicate,
-            },
+            }
             Change::Receive(letter) => {
                 let key = (letter.from, letter.id);
                 if self.came.contains_key(&key) || self.marks.contains(&key) {
@@ -82,7 +89,7 @@ impl Disk {
                 if self.came.len() >= self.came_max {
                     return ChangeOutcome::Full;
                 }
-                self.came.insert(key, letter);
+                self.came.insert(key, InLetter { seq: self.came.len() as u64 + 1, ..letter });
             }
             Change::Delete(letters) => {
                 for (id, withdrawal) in letters {
@@ -107,6 +114,9 @@ impl Disk {
                     }
                 }
             }
+            Change::Keep { reader: KeptToken::FETCHED, letter } => {
+                self.fetched.insert(letter.token, letter.expires_ms);
+            }
             Change::Keep { reader, letter } => {
                 let kept = self.kept.entry(reader).or_default();
                 if kept.iter().any(|old| old.token == letter.token) {
@@ -116,7 +126,10 @@ impl Disk {
                     return ChangeOutcome::Full;
                 }
                 self.ever_kept.insert(letter.token);
-                kept.push(letter);
+                kept.insert(
+                    kept.partition_point(|old| old.expires_ms <= letter.expires_ms),
+                    letter,
+                );
             }
             Change::Fetched { reader: Withdrawal::READER, tokens } => {
                 self.withdrawals.retain(|id, _| !tokens.contains(&id.0));
@@ -128,7 +141,8 @@ impl Disk {
             }
             Change::Keys(keys) => self.keys = Some(keys),
             Change::Memo(memo) => self.memo = memo,
-            Change::Sweep { now_ms } => {
+            Change::Sweep { now_ms, .. } => {
+                self.fetched.retain(|_, expires_ms| *expires_ms > now_ms);
                 for kept in self.kept.values_mut() {
                     kept.retain(|letter| letter.expires_ms > now_ms);
                 }
@@ -154,6 +168,12 @@ impl Disk {
         (some, wanted.peek().is_some())
     }
 
+    /// Some of the letters with these tokens.
+    pub fn copies(&self, reader: &NodeId, tokens: &[[u8; 16]], bytes: usize) -> Vec<KeptLetter> {
+        let all = self.kept.get(reader).into_iter().flatten().map(|letter| letter.token);
+        self.load(reader, &all.filter(|token| !tokens.contains(token)).collect(), bytes).0
+    }
+
     pub fn body(&self, id: &LetterId) -> Option<Arc<[u8]>> {
         self.sent.get(id).map(|(_, body)| body.clone())
     }
@@ -162,14 +182,27 @@ impl Disk {
         let letters = self.sent.values().map(|(letter, _)| letter);
         let mut outbox: Vec<OutLetter> =
             letters.filter(|letter| !letter.state.is_over()).cloned().collect();
-        outbox.sort_by_key(|letter| letter.created_ms);
+        outbox.sort_by_key(|letter| self.orders[&letter.id]);
+        let mut written_to = BTreeMap::new();
+        for (letter, _) in self.sent.values() {
+            let last = written_to.entry(letter.reader).or_default();
+            *last = self.orders[&letter.id].max(*last);
+        }
+        let kept = self.kept.iter().flat_map(|(reader, kept)| {
+            kept.iter().map(|letter| (*reader, letter.token, letter.expires_ms))
+        });
+        let fetched = self.fetched.iter().map(|(token, ms)| (KeptToken::FETCHED, *token, *ms));
+        let named = |(reader, token, expires_ms)| KeptToken { reader, token, expires_ms };
         Recalled {
             outbox,
+            orders: self.orders.clone(),
             keys: self.keys.clone(),
             memo: self.memo.clone(),
             kept: self.kept.iter().map(|(id, kept)| (*id, kept.len() as u64)).collect(),
             withdrawals: self.withdrawals.values().copied().collect(),
-            acquaintances: self.sent.values().map(|(letter, _)| letter.reader).collect(),
+            kept_tokens: kept.chain(fetched).map(named).collect(),
+            written_to,
+            acquaintances: Vec::new(),
         }
     }
 

@@ -38,6 +38,14 @@ impl World {
             Effect::Send { peer, frame } => {
                 let Some(&to) = self.by_id.get(&peer) else { return };
                 self.log(|| format!("n{n} -> n{to}: {}", frame_name(&frame)));
+                let is_new =
+                    matches!(frame, MailFrame::Offer(_) | MailFrame::Want(_) | MailFrame::Copy(_));
+                if is_new && self.old.contains(&to) && !self.old.contains(&n) {
+                    self.broken(format!("n{n} sends n{to} a frame that its version does not know"));
+                }
+                if is_new && self.old.contains(&n) {
+                    return;
+                }
                 self.nodes[n].frames.push((peer, frame.clone()));
                 let delay = self.between(self.weather.delay);
                 let until = self.frames_until.entry((n, to)).or_default();
@@ -69,6 +77,9 @@ impl World {
             Effect::LoadBody(id) => self.load(n, Load::Body(id)),
             Effect::LoadKept { reader, but, bytes } => {
                 self.load(n, Load::Kept { reader, but, bytes });
+            }
+            Effect::LoadCopies { peer, reader, tokens, bytes } => {
+                self.load(n, Load::Copies { peer, reader, tokens, bytes });
             }
             Effect::NeedLink(peer) => {
                 let Some(&b) = self.by_id.get(&peer) else { return };
@@ -195,6 +206,9 @@ impl World {
                 let (letters, more) = disk.load(&reader, &but, bytes);
                 Event::KeptLoaded { reader, letters, more }
             }
+            Load::Copies { peer, reader, tokens, bytes } => {
+                Event::CopiesLoaded { peer, reader, letters: disk.copies(&reader, &tokens, bytes) }
+            }
         };
         self.give(n, event);
     }
@@ -216,7 +230,8 @@ impl World {
             let at = self.now + self.between(self.weather.news);
             let at = at.max(self.nodes[n].news_until);
             self.nodes[n].news_until = at;
-            self.tell(n, at.since(self.now), Event::Graph(view.clone()));
+            let view = if self.members.is_some() { self.directory(n, &view) } else { view.clone() };
+            self.tell(n, at.since(self.now), Event::Graph(view));
         }
     }
 }

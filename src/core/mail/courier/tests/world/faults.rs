@@ -44,6 +44,7 @@ impl World {
         }
         self.news();
         self.tell_time(n);
+        self.tell_roster(n);
     }
 
     /// Sends a node a reading of its clock, as the driver does at the start and every minute.

@@ -31,6 +31,11 @@ impl World {
     /// and none may be an end of the route.
     pub(super) fn law_wrap(&mut self, n: usize, wrap: &SealJob) {
         let Payload::Letter { reader, id: letter, .. } = &wrap.what else { return };
+        let is_new = matches!(wrap.what, Payload::Letter { kind, ttl_s, .. }
+            if kind.sequence().is_some() || ttl_s > 7 * 24 * 3600);
+        if is_new && self.by_id.get(reader).is_some_and(|to| self.old.contains(to)) {
+            self.broken(format!("n{n} seals {letter:?} in a form that its reader refuses"));
+        }
         let mut used: BTreeMap<NodeId, usize> = BTreeMap::new();
         let mut tokens = Vec::new();
         for part in &wrap.parts {
@@ -38,7 +43,8 @@ impl World {
             if part.store.is_none() && last != *reader {
                 self.broken(format!("n{n} sends {letter:?} to somebody else"));
             }
-            if part.store.is_some() && !self.lists_mailbox(n, reader, &last) {
+            let stands_in = self.members.is_some() && last != *reader;
+            if part.store.is_some() && !stands_in && !self.lists_mailbox(n, reader, &last) {
                 self.broken(format!("n{n} leaves {letter:?} where its reader has no mailbox"));
             }
             self.law_route(n, &part.route, &[id(n), *reader]);
@@ -124,7 +130,8 @@ impl World {
         state: LetterState,
     ) {
         let before = self.nodes[n].turned.get(&letter);
-        if before.is_some_and(|before| *before > state && before.is_over()) {
+        let is_late_receipt = before == Some(&LetterState::Expired) && state.is_over();
+        if before.is_some_and(|before| *before > state && before.is_over()) && !is_late_receipt {
             self.broken(format!("n{n} takes {letter:?} back from {before:?} to {state:?}"));
         }
         match state {

@@ -4,6 +4,7 @@ pub mod disk;
 mod effects;
 mod faults;
 mod laws;
+mod members;
 pub mod toy;
 
 use std::cmp::Reverse;
@@ -24,6 +25,8 @@ use kith::mail::event::{
 use kith::mail::frame::MailFrame;
 use kith::mail::rows::{Change, LetterState, OutLetter};
 use kith::mail::work::Sealer;
+use kith::mesh::access::Roster;
+use kith::mesh::record::Card;
 use kith::mesh::seeded_rng::SeededRng;
 use kith::mesh::view::View;
 use kith::mesh::{Core, NodeId, Time};
@@ -121,6 +124,10 @@ pub struct Node {
     pub published: Vec<u8>,
     /// The node's last view of the network.
     pub view: Arc<View>,
+    /// With a member list: the latest card that the node has seen of each member.
+    cards: BTreeMap<NodeId, Arc<Card>>,
+    /// The member list as the node knows it.
+    roster: Option<Arc<Roster>>,
     started: Time,
     /// The changes that are being committed.
     committing: Vec<(u64, Change)>,
@@ -188,6 +195,7 @@ enum Due {
 enum Load {
     Body(LetterId),
     Kept { reader: NodeId, but: BTreeSet<[u8; 16]>, bytes: usize },
+    Copies { peer: NodeId, reader: NodeId, tokens: Vec<[u8; 16]>, bytes: usize },
 }
 
 struct Entry(Time, u64, Due);
@@ -219,9 +227,11 @@ pub struct World {
     pub never: BTreeSet<(usize, usize)>,
     /// How many links a node makes when it starts. Other links are made when they are needed.
     pub first_links: usize,
+    /// The member list, if the network has one.
+    pub members: Option<Arc<Roster>>,
     pub laws: Laws,
     pub replay: String,
-    /// Nodes of an older version, which knows no withdrawals and does not confirm read receipts.
+    /// Nodes of an older version, which knows no withdrawals, order or copies, and does not confirm read receipts.
     pub old: BTreeSet<usize>,
     /// The nodes that are in low-power mode.
     pub low_power: BTreeSet<usize>,
@@ -260,6 +270,8 @@ impl World {
             addr: SocketAddr::from(([127, 0, 0, 1], 8100)),
             published: Vec::new(),
             view: Arc::new(nobody(n)),
+            cards: BTreeMap::new(),
+            roster: None,
             started: Time(0),
             committing: Vec::new(),
             queued: Vec::new(),
@@ -284,6 +296,7 @@ impl World {
             by_id: (0..count).map(|n| (id(n), n)).collect(),
             never: BTreeSet::new(),
             first_links: usize::MAX,
+            members: None,
             laws: Laws::default(),
             replay: String::new(),
             old: BTreeSet::new(),

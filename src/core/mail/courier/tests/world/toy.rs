@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::kith::mail::LetterId;
 use super::kith::mail::keys::KeyRing;
 use super::kith::mail::onion::{HOPS_MAX, OnionHop};
+use super::kith::mail::order::Sequence;
 use super::kith::mail::seal::{self, ContentKind, LetterContent};
 use super::kith::mail::shards;
 use super::kith::mail::work::{
@@ -40,6 +41,7 @@ struct Letter {
     to: u32,
     sender: [u8; 32],
     kind: u8,
+    sequence: Option<Sequence>,
     id: LetterId,
     created_ms: u64,
     ttl_s: u32,
@@ -90,9 +92,9 @@ impl Toy {
             return PeelResult::Bad(PeelFailure::Key);
         }
         let kind = match letter.kind {
-            0 => ContentKind::Text,
+            0 => letter.sequence.map_or(ContentKind::Text, ContentKind::OrderedText),
             1 => ContentKind::Receipt,
-            2 => ContentKind::Fragment,
+            2 => letter.sequence.map_or(ContentKind::Fragment, ContentKind::OrderedFragment),
             3 => ContentKind::Withdrawal,
             _ => return PeelResult::Bad(PeelFailure::Kind),
         };
@@ -110,18 +112,19 @@ impl Toy {
         };
         let (reader, to, sender) = (*reader, to.id, self.key);
         let (id, created_ms, ttl_s) = (*id, *created_ms, *ttl_s);
+        let sequence = kind.sequence();
         let letter = |kind: u8, body: Vec<u8>| {
             if body.len() > WHOLE_BYTES_MAX {
                 return Err("it does not fit a packet".to_owned());
             }
-            let letter = Letter { reader, to, sender, kind, id, created_ms, ttl_s, body };
+            let letter = Letter { reader, to, sender, kind, sequence, id, created_ms, ttl_s, body };
             Ok(postcard::to_stdvec(&letter).expect("encodes"))
         };
         let Some((shards, seed)) = split else {
             let kind = match kind {
-                ContentKind::Text => 0,
+                ContentKind::Text | ContentKind::OrderedText(_) => 0,
                 ContentKind::Receipt => 1,
-                ContentKind::Fragment => 2,
+                ContentKind::Fragment | ContentKind::OrderedFragment(_) => 2,
                 ContentKind::Withdrawal => 3,
             };
             let sealed = letter(kind, body.to_vec())?;
