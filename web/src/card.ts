@@ -105,7 +105,7 @@ export class Card {
     const offers = [node?.relay && "relay", node?.mailbox && "mailbox"].filter(Boolean);
     const facts: [string, string][] = [
       ["ID", this.#id],
-      ["Since", node ? `${ago(node.since_ms)} ago` : "–"],
+      ["Since", node?.since_ms ? `${ago(node.since_ms)} ago` : "–"],
       ["Address", (node?.addrs ?? []).map((addr) => visible(addr, 60)).join(", ") || visible(peer?.addr ?? "–", 60)],
       ["Services", offers.join(", ") || "none"],
     ];

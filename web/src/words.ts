@@ -101,6 +101,9 @@ export function ago(ms: number, now = Date.now()): string {
   return `${Math.floor(s / 86_400)} d`;
 }
 
+/** How long a device has been in its state. A member that was never seen has the time 0. */
+export const lasting = (since_ms: number): string => (since_ms ? ago(since_ms) : "an unknown time");
+
 /** The time of day, with the date if it is not today. */
 export function time(ms: number, now = Date.now()): string {
   const at = new Date(ms);

@@ -15,7 +15,7 @@ import { addressOf, go } from "../route";
 import type { Folder, FolderChange, FolderLog, Folders, NodeRow, Peers } from "../shapes";
 import type { Panel } from "../tabs";
 import { addDevice } from "../tools";
-import { ago, count, nameOf, rtt, size, stateName, visible } from "../words";
+import { ago, count, lasting, nameOf, rtt, size, stateName, visible } from "../words";
 import { attention, type Item, type Remedy } from "./attention";
 
 /** Most rows of each card. */
@@ -134,7 +134,7 @@ export function dashboardPanel(app: App, { folders, peers, letters }: Sources): 
     const connection = peer ? [reachOf(peer, app.store.state.nodes), peer.rtt_us && rtt(peer.rtt_us)].filter(Boolean).join(" · ") : "";
     setAttr(item, "data-state", node.state);
     setText(partOf(item, ".name"), nameOf(node));
-    setText(partOf(item, ".numbers"), node.state === "alive" ? connection : `for ${ago(node.since_ms)}`);
+    setText(partOf(item, ".numbers"), node.state === "alive" ? connection : `for ${lasting(node.since_ms)}`);
     fillPill(partOf(item, ".state"), stateName(node.state), node.state);
   }
 

@@ -19,7 +19,7 @@ export class TextTable {
     this.#nodes = new Table<NodeRow>("Devices", [
       { name: "node", title: "Device", class: "grow", by: (row) => nameOf(row).toLowerCase(), fill: (cell, row) => fillNode(cell, row.id, row.label) },
       { name: "state", title: "State", by: (row) => row.state, fill: (cell, row) => fillPill(cell, row.id === app.store.state.me ? "this device" : stateName(row.state), row.state) },
-      { name: "since", title: "Since", class: "number", by: (row) => -row.since_ms, fill: (cell, row) => setText(cell, ago(row.since_ms)) },
+      { name: "since", title: "Since", class: "number", by: (row) => -row.since_ms, fill: (cell, row) => setText(cell, row.since_ms ? ago(row.since_ms) : "–") },
     ], (row) => row.id, (row) => app.choose(row.id), (element, row) => setAttr(element, "data-node-row", row.id));
     this.#links = new Table<Link>("Connections", [
       { name: "from", title: "From", class: "grow", by: (row) => name(row.from).toLowerCase(), fill: (cell, row) => fillNode(cell, row.from, app.store.state.nodes.get(row.from)?.label ?? "") },

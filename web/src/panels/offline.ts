@@ -3,7 +3,7 @@
 import type { App } from "../app";
 import { button, h, keyed, setAttr, setText } from "../dom";
 import type { Peer } from "../shapes";
-import { ago, count, nameOf, stateName } from "../words";
+import { count, lasting, nameOf, stateName } from "../words";
 
 const SHOWN_MAX = 300;
 
@@ -34,7 +34,7 @@ export class OfflineList {
       const { nodes } = this.app.store.state;
       const node = nodes.get(row.id ?? "");
       setText(item.children[0] as Element, nameOf({ id: row.id ?? "", label: row.label }));
-      setText(item.children[1] as Element, `${stateName(node?.state ?? row.state)} for ${ago(node?.since_ms ?? row.since_ms)}`);
+      setText(item.children[1] as Element, `${stateName(node?.state ?? row.state)} for ${lasting(node?.since_ms ?? row.since_ms)}`);
     });
   }
 

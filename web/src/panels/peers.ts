@@ -46,7 +46,7 @@ export function peersPanel(app: App, peers: Polled<Peers>, ports: Ports): Panel 
           setAttr(cell, "class", peer.rtt_us ? `number step-${stepOf(peer.rtt_us)}` : "number");
         },
       },
-      { name: "since", title: "Since", class: "number", by: (peer) => -peer.since_ms, fill: (cell, peer) => setText(cell, ago(peer.since_ms)) },
+      { name: "since", title: "Since", class: "number", by: (peer) => -peer.since_ms, fill: (cell, peer) => setText(cell, peer.since_ms ? ago(peer.since_ms) : "–") },
     ],
     (peer) => peer.id ?? `at ${peer.addr ?? peer.label}`,
     (peer) => peer.id && app.choose(peer.id),
