@@ -9,14 +9,14 @@ use crate::common::namespace::Machine;
 use crate::common::{Node, Setup, wait_or_say, wait_until};
 
 /// Machines on an isolated local network, which is removed on drop.
-struct Lan {
+pub struct Lan {
     hub: Machine,
-    hosts: Vec<Machine>,
+    pub hosts: Vec<Machine>,
 }
 
 impl Lan {
     /// A network without machines. If this process may not create one, prints that and returns `None`.
-    fn new() -> Option<Lan> {
+    pub fn new() -> Option<Lan> {
         if !Machine::allowed() {
             return None;
         }
@@ -27,7 +27,7 @@ impl Lan {
     }
 
     /// Adds a machine without an address and returns its number.
-    fn machine(&mut self) -> usize {
+    pub fn machine(&mut self) -> usize {
         let host = Machine::new();
         let n = self.hosts.len();
         self.hub.run(&format!("ip link add b{n} type veth peer name eth0 netns {}", host.pid()));
@@ -37,9 +37,15 @@ impl Lan {
     }
 
     /// Gives a machine its address.
-    fn plug_in(&self, n: usize) {
+    pub fn plug_in(&self, n: usize) {
         self.hosts[n].run(&format!("ip address add 10.77.0.{}/24 dev eth0", n + 1));
         self.hosts[n].run("ip link set eth0 up");
+    }
+
+    /// Replaces the address of a machine by the one that ends in `last`.
+    pub fn readdress(&self, n: usize, last: usize) {
+        self.hosts[n].run("ip -4 address flush dev eth0");
+        self.hosts[n].run(&format!("ip address add 10.77.0.{last}/24 dev eth0"));
     }
 
     /// A daemon with discovery on a new machine with an address.
@@ -49,12 +55,12 @@ impl Lan {
         self.on(n, label).set("network.discovery.mdns=true")
     }
 
-    fn on(&self, n: usize, label: &str) -> Setup {
+    pub fn on(&self, n: usize, label: &str) -> Setup {
         self.hosts[n].node(label)
     }
 }
 
-fn wait_for_link(one: &Node, other: &Node) {
+pub fn wait_for_link(one: &Node, other: &Node) {
     let both = || one.linked(&other.id) && other.linked(&one.id);
     let what = format!("a link between {} and {}", one.label, other.label);
     wait_or_say(&what, both, || format!("{}\n{}", one.stderr(), other.stderr()));

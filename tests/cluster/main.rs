@@ -2,6 +2,7 @@
 
 #[path = "../common/mod.rs"]
 mod common;
+mod directory;
 mod doctor;
 mod elsewhere;
 mod failing;
