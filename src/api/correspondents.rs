@@ -8,10 +8,11 @@ use super::answers::ask;
 use super::context::ApiContext;
 use super::failure::Failure;
 use super::resolve_node::{self, Addressee, NodeLookupError};
-use crate::actors::messages::{Connect, PeerRow, PeersWanted, PinsWanted, Refused};
+use crate::actors::messages::{Connect, PeersWanted, PinsWanted, Refused};
 use crate::mesh::NodeId;
 use crate::mesh::view::View;
 use crate::text::program::KITH;
+use crate::text::typed::bare;
 
 /// Maximum length of a text that names a node in a request, in bytes. Labels, addresses and ids are shorter.
 const WHO_BYTES_MAX: usize = 256;
@@ -49,7 +50,13 @@ async fn named(context: &ApiContext, text: &str) -> Result<(Addressee, String), 
 
 /// Finds the node that `text` names, for requests about letters that exist already. Never dials.
 pub(super) async fn with(context: &ApiContext, text: &str) -> Result<NodeId, Failure> {
-    match named(context, text).await?.0 {
+    // A removed device is still named in old conversations.
+    let former = |failure| context.view().find(bare(text)).map_err(|_| failure);
+    let addressee = match named(context, text).await {
+        Ok((addressee, _)) => addressee,
+        Err(failure) => return former(failure),
+    };
+    match addressee {
         Addressee::Certain(id) | Addressee::Unpinned(id) | Addressee::AnnouncesAddress(id) => {
             Ok(id)
         }
@@ -113,27 +120,18 @@ pub(super) async fn reader(
 /// Labels of nodes.
 pub(super) struct Names {
     view: Arc<View>,
-    rows: Vec<PeerRow>,
 }
 
 impl Names {
     /// Collects labels for these nodes. The registry also knows nodes that left long ago, but is only asked if the
     /// graph lacks a label.
     pub(super) async fn of(context: &ApiContext, ids: impl Iterator<Item = NodeId>) -> Names {
-        let view = context.view();
-        let mut strangers = ids.filter(|id| view.node(id).is_none_or(|n| n.card.label.is_empty()));
-        let rows = match strangers.next() {
-            // Without an answer, letters are shown with ids only.
-            Some(_) => ask("registry", &context.services.peers, PeersWanted).await.ok(),
-            None => None,
-        };
-        Names { view, rows: rows.unwrap_or_default() }
+        let _ = ids;
+        Names { view: context.view() }
     }
 
     /// The label of a node, not escaped; empty if it is unknown.
     pub(super) fn label(&self, id: &NodeId) -> String {
-        let seen = self.view.node(id).map(|node| &*node.card.label);
-        let met = || self.rows.iter().find(|row| row.id == Some(*id)).map(|row| &*row.label);
-        seen.filter(|label| !label.is_empty()).or_else(met).unwrap_or_default().to_owned()
+        self.view.label(id).to_owned()
     }
 }
