@@ -7,6 +7,8 @@ use super::{id, name, owner, remove};
 use crate::members::Command;
 use crate::members::frame::{MemberFrame, Rejection, Summary};
 use crate::members::invitation::{MemberInvitation, Terms, Token};
+use crate::members::list::MemberList;
+use crate::members::removal_time::time_in;
 use crate::mesh::access::FolderRole;
 use crate::mesh::invitation::Place;
 use crate::wire::bounded::{List, Text};
@@ -28,6 +30,12 @@ fn formats_keep_their_bytes() {
         w.command(0, command).unwrap();
     }
     let mut saved = w.hosts[0].disk.clone();
+    // The time of the removal is a statement of its own, which 0.3.0 does not write.
+    let released =
+        w.hosts[0].core.list().unwrap().select(|_, entry| time_in(&entry.statement).is_none());
+    saved.statements.retain(|(signed, _)| released.contains(signed));
+    let mut released = MemberList::new(list);
+    released.merge(saved.statements.clone(), &*w.hosts[0].core.home.crypto);
     saved.contacts.values_mut().for_each(|contact| contact.version = Text::first_of("0.3.0"));
     let places = List::first_of([Place::Addr(([192, 0, 2, 1], 8100).into())]);
     let line = MemberInvitation { network: name("home"), list, inviter: id(0), token, places };
@@ -49,7 +57,7 @@ fn formats_keep_their_bytes() {
         MemberFrame::Relayed { number: 7, newcomer: id(8), request },
         MemberFrame::Decided { number: 7, result: Err(Rejection::Used) },
     ];
-    let digest = w.hosts[0].core.summary().unwrap().digest();
+    let digest = released.summary().digest();
     let mut lines =
         vec![line.to_string(), token.id(), owner().code(), format!("{list}.{digest:x}")];
     lines.push(HEXLOWER.encode(&postcard::to_stdvec(&saved).unwrap()));
