@@ -188,6 +188,12 @@ impl Directory {
         if card.ver <= self.ver(&id) || card.network != self.network {
             return false;
         }
+        // The first card of a boot has no keys yet. If its node goes off at once, the earlier keys are still needed.
+        if card.keys.is_empty()
+            && self.devices.get(&id).is_some_and(|old| !old.card.keys.is_empty())
+        {
+            return false;
+        }
         let sig = <[u8; 64]>::try_from(&record.signed().sig[..]).ok();
         let mut device = Device { card: card.clone(), sig, seen_ms, online: false };
         // A card in another encoding than ours could not be passed on.
@@ -249,8 +255,10 @@ impl Directory {
         for node in view.nodes.iter_mut().filter(|node| !node.state.is_online()) {
             match self.devices.get(&node.id) {
                 Some(device) if device.card.ver > node.card.ver => *node = device.offline(node.id),
-                Some(device) => node.since_ms = device.seen_ms,
-                None => {}
+                Some(device) if device.sig.is_some() => {
+                    *node = NodeView { state: node.state, ..device.offline(node.id) };
+                }
+                _ => {}
             }
         }
         view.nodes.extend(missing);

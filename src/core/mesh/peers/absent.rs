@@ -20,8 +20,6 @@ use crate::text::program::KITH;
 const RECENT_MAX: usize = 8;
 /// Maximum number of offline members that are dialled because they have a public address or a host name.
 const PUBLIC_MAX: usize = 8;
-/// A member that has vanished without a goodbye is sought eagerly for this long, because the network may have split.
-const SPLIT_FOR: Duration = Duration::from_secs(600);
 /// How long this node has no link before that counts as a problem.
 const ALONE_FOR: Duration = Duration::from_secs(10);
 
@@ -94,12 +92,23 @@ impl Peers {
         peer.left && self.access.roster.is_none()
     }
 
+    /// Whether a member has been off since before this node started, as far as the members that it reaches know.
+    pub(super) fn is_long_off(&self, now: Time, id: &NodeId) -> bool {
+        let is_off = |peer: &KnownPeer| !peer.was_online && !peer.demand.is_needed(now);
+        self.access.roster.is_some()
+            && self.known.get(id).is_some_and(is_off)
+            && !self.has_host(id)
+            && !self.status.is_young(now)
+            && self.known.links() > 0
+    }
+
     /// Whether a lost peer is worth dials beyond its backoff.
-    pub(super) fn may_heal(&self, now: Time, peer: &KnownPeer, alone: bool) -> bool {
+    pub(super) fn may_heal(&self, peer: &KnownPeer, alone: bool) -> bool {
         if self.access.roster.is_none() {
             return !peer.left;
         }
-        let has_vanished = !peer.left && now.since(peer.since) < SPLIT_FOR;
+        // If a member has vanished without a goodbye, the network may have split.
+        let has_vanished = peer.was_online && !peer.left;
         !peer.dormant && (alone || has_vanished || peer.addrs.is_public())
     }
 

@@ -59,6 +59,12 @@ impl Backoff {
         self.next((shortest, longest), rng).max(at_least.min(longest))
     }
 
+    /// Makes the waits as long as they would be after many failed dials.
+    pub(super) fn slow_down(&mut self, policy: &Policy) {
+        self.fails = self.fails.max(policy.peers.attempts_max.saturating_add(1));
+        self.last = policy.delays().1 * LONG_LOST;
+    }
+
     /// The last wait.
     pub(super) fn last(&self) -> Duration {
         self.last

@@ -122,6 +122,7 @@ impl Peers {
                     peer.dials.next = None;
                 }
             }
+            peer.was_online |= alive;
             if peer.alive != alive {
                 peer.alive = alive;
                 let text = format!("now {} in the graph", node.state.as_str());
@@ -394,8 +395,12 @@ impl Peers {
         let pinned = self.book.trusted.contains(&id) || self.seeds.contains(&id);
         let persists = self.persists(now, &id);
         let has_gone = self.known.get(&id).is_some_and(|peer| self.has_gone(peer));
+        let is_off = !pinned && self.is_long_off(now, &id);
         let Some(peer) = self.known.get_mut(&id) else { return };
         let backoff = &mut peer.dials.backoff;
+        if is_off {
+            backoff.slow_down(&self.policy);
+        }
         let urgent = pinned || peer.awaited;
         let next = now + backoff.next_for_node(&self.policy, urgent, at_least, &mut self.rng);
         let dial = persists && !peer.held && (!has_gone || peer.awaited) && !self.status.leaving;
@@ -588,7 +593,7 @@ impl Peers {
                 && !peer.dials.rebuffed
                 && peer.is_idle()
                 && !peer.held
-                && self.may_heal(now, peer, alone)
+                && self.may_heal(peer, alone)
                 && !peer.addrs.to_dial().is_empty()
                 && trust::admit(&self.access, &self.book, id, &peer.label).is_ok()
         });

@@ -58,6 +58,8 @@ pub(super) struct KnownPeer {
     pub(super) demand: LinkDemand,
     /// The graph shows the peer as alive.
     pub(super) alive: bool,
+    /// The peer has been linked or alive since this node started.
+    pub(super) was_online: bool,
     /// The peer said goodbye.
     pub(super) left: bool,
     /// The peer is dialled although it said goodbye, because it may be unable to dial this node when it comes back.
@@ -256,6 +258,7 @@ impl KnownPeer {
             },
             demand: LinkDemand::default(),
             alive: false,
+            was_online: false,
             left: false,
             awaited: false,
             dormant: false,

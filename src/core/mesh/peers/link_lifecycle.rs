@@ -226,6 +226,7 @@ impl Peers {
         peer.since = now;
         peer.label = card.label.to_string();
         peer.left = false;
+        peer.was_online = true;
         peer.awaited = false;
         peer.problem = None;
         peer.demand.end_request();

@@ -112,7 +112,7 @@ fn the_dials_to_offline_members_do_not_grow_with_their_number() {
         let mut node = Lonely::new(&absent, &[], AddressBook::default());
         node.link(2);
         node.tell(Event::Absent(absent));
-        node.run(3600);
+        node.run(10);
         node.run(3600).len()
     };
     let (few, thousand) = (dials_in_an_hour(8), dials_in_an_hour(1000));

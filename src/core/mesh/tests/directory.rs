@@ -225,6 +225,21 @@ fn a_card_that_arrives_before_the_admission_is_requested_again() {
 }
 
 #[test]
+fn a_member_that_goes_off_before_it_has_published_its_keys_keeps_the_earlier_ones() {
+    let mut net = Network::new(Some(roster(2)));
+    net.start(0, 1);
+    net.start(1, 1);
+    net.tell(1, Event::Keys(Blob::new(vec![7]).unwrap()));
+    net.link(0, 1);
+    net.stop(1);
+    net.start(1, 2);
+    net.link(0, 1);
+    net.crash(1);
+    let seen = net.sees(0, 1);
+    assert_eq!((seen.state, &seen.card.keys[..]), (NodeState::Failed, &[7][..]));
+}
+
+#[test]
 fn a_removed_member_keeps_only_its_name_and_is_not_resurrected() {
     let mut net = with_one_off(Some(roster(3)));
     net.disks[2] = net.node(0).saved_directory(Time(0));

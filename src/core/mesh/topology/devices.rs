@@ -9,7 +9,7 @@ use crate::mesh::directory::{DirectoryMessage, SavedDevice};
 use crate::mesh::gossip::Gossip;
 use crate::mesh::graph::NodeChange;
 use crate::mesh::record::{DIRECTORY, Record, SignedCard};
-use crate::mesh::{NodeId, Time};
+use crate::mesh::{NodeId, Time, Ver};
 use crate::wire::bounded::List;
 
 impl Topology {
@@ -70,7 +70,10 @@ impl Topology {
         if let Some(later) = later {
             out.push(Effect::Send { peer, gossip: Gossip::Records(List::first_of([later])) });
         }
-        self.directory.learn(card, self.graph.unix_ms(now));
+        // The card of a handshake may lack the addresses. The graph supplies a complete one with the link state.
+        if self.directory.ver(&peer) == Ver::default() {
+            self.directory.learn(card, self.graph.unix_ms(now));
+        }
         if card.card().is_some_and(|card| card.speaks(DIRECTORY)) {
             self.directory_sync.link_up(peer, &self.directory);
         } else {
