@@ -11,6 +11,7 @@ use utoipa::ToSchema;
 use super::answers::{Answer, answer, ask};
 use super::context::ApiContext;
 use super::failure::{Code, Failure, Refusal};
+use super::join_info::public_place;
 use super::members::{self, AskInvitation, IssuedInvitation};
 use super::route_group::routes;
 use super::shapes::{Router, Shaped};
@@ -24,6 +25,7 @@ use crate::members::{ListId, Refusal as ListRefusal};
 use crate::mesh::invitation::{self, Place};
 use crate::mesh::peers::RouterPort;
 use crate::mesh::record::Direction;
+use crate::mesh::view::View;
 use crate::net::interfaces;
 use crate::text::program::KITH;
 use crate::wire::bounded::{List, Text};
@@ -169,12 +171,22 @@ async fn places_with_list(
     own.sort_by_key(|addr| !interfaces::is_public(addr.ip()));
     let later = own.split_off(own.len().min(OWN_FIRST));
     let mut places = context.facts.entrance.places(own.into_iter(), &view);
-    for place in dialled.chain(later).map(Place::Addr) {
+    for place in dialled.chain(home_addresses(&view)).chain(later).map(Place::Addr) {
         if !places.contains(&place) {
             places.push(place);
         }
     }
     Ok(places)
+}
+
+/// The private address of each online member that can be dialled from afar. A newcomer in the same LAN needs it,
+/// because most routers do not forward a port from the inside.
+fn home_addresses(view: &View) -> impl Iterator<Item = SocketAddr> {
+    let others = view.alive().filter(|node| node.id != view.me);
+    others.filter(|node| public_place(&node.card).is_some()).filter_map(|node| {
+        let mut addrs = node.card.addrs.iter().copied();
+        addrs.find(|addr| !interfaces::is_public(addr.ip()) && !addr.ip().is_loopback())
+    })
 }
 
 /// Writes the invitation. Without a fresh answer of the router, its last known answer is used.
@@ -265,6 +277,16 @@ mod tests {
         assert_eq!((told.body.network.as_str(), told.body.has_secret), ("home", true));
         let addrs: Vec<String> = line.places.iter().map(ToString::to_string).collect();
         assert_eq!(told.body.addrs, addrs);
+    }
+
+    #[test]
+    fn a_reachable_member_is_also_named_by_its_address_at_home() {
+        let addrs: [SocketAddr; 2] = ["198.51.100.2:1", "10.2.0.5:2"].map(|a| a.parse().unwrap());
+        let mut view = crate::api::samples::view();
+        view.nodes.retain(|node| node.id != view.me && node.state.is_online());
+        view.nodes.truncate(1);
+        std::sync::Arc::make_mut(&mut view.nodes[0].card).addrs = List::first_of(addrs);
+        assert_eq!(home_addresses(&view).collect::<Vec<_>>(), [addrs[1]]);
     }
 
     #[actix::test]

@@ -62,7 +62,7 @@ fn host(name: &str) -> Option<Place> {
 }
 
 /// Where a node may be reachable from the internet, preferably by name.
-fn public_place(card: &Card) -> Option<Place> {
+pub(super) fn public_place(card: &Card) -> Option<Place> {
     let addrs = card.addrs.iter().copied().map(Place::Addr);
     card.hosts().filter_map(host).chain(addrs).find(Place::may_be_public)
 }
