@@ -427,7 +427,7 @@ pub fn folder() -> ShownFolder {
 pub fn described_folder(change: impl FnOnce(&mut ShownFolder)) -> super::folders::Folder {
     let mut shown = folder();
     change(&mut shown);
-    super::folders::described(shown, &view(), &[])
+    super::folders::described(shown, &view())
 }
 
 /// A replaced version of a file in [`folder`].

@@ -149,7 +149,7 @@ async fn root_of(context: &ApiContext, text: &str) -> Result<PathBuf, Failure> {
     let rows = ask("folders", &context.services.folders, FoldersWanted).await?;
     let roots: Vec<PathBuf> = rows.iter().map(|row| row.path.clone()).collect();
     let view = context.view();
-    let folders: Vec<_> = rows.into_iter().map(|row| described(row, &view, &[])).collect();
+    let folders: Vec<_> = rows.into_iter().map(|row| described(row, &view)).collect();
     let found = find(&folders, &expand_home(text)?)
         .map_err(|error| error.failure(format!("cannot find the folder {text}")))?;
     let mut pairs = folders.iter().zip(roots);

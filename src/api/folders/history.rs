@@ -6,9 +6,9 @@ use actix_web::web;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::list::{labelled, peers_for};
+use super::list::labelled;
 use super::{FolderMember, PathAction, current};
-use crate::actors::messages::{FolderLogWanted, PeerRow, Refused, RestoreFile, VersionsWanted};
+use crate::actors::messages::{FolderLogWanted, Refused, RestoreFile, VersionsWanted};
 use crate::api::answers::{Answer, answer, ask_patiently};
 use crate::api::context::ApiContext;
 use crate::api::failure::{Failure, Refusal};
@@ -212,7 +212,7 @@ async fn restore_file(
     {
         return Err(Failure::refused(&what, Refused { why: format!("{path}: {why}") }));
     }
-    let names = Names::of(&context, &report.unasked).await;
+    let names = Names(context.view());
     let failures = report.failures.into_iter().map(|(path, why)| RestoreFailure { path, why });
     answer(Restored {
         replaced_ms: report.files.iter().filter_map(|file| file.replaced_ms).max().unwrap_or(0),
@@ -269,7 +269,7 @@ async fn folder_versions(
     let found =
         ask_patiently(&context, "folders", &context.services.folder_versions, message).await?;
     let found = found.map_err(|why| Failure::refused(&what, why))?;
-    let names = Names::of(&context, &found.unasked).await;
+    let names = Names(context.view());
     answer(FolderVersions {
         versions: found.versions.into_iter().map(|version| names.version(version)).collect(),
         more: found.more,
@@ -334,19 +334,11 @@ async fn changes_in(
 }
 
 /// Looks up the labels of members.
-struct Names {
-    view: std::sync::Arc<View>,
-    peers: Vec<PeerRow>,
-}
+struct Names(std::sync::Arc<View>);
 
 impl Names {
-    /// `absent` are the members that may have left the graph.
-    async fn of(context: &ApiContext, absent: &[NodeId]) -> Names {
-        Names { peers: peers_for(context, absent.iter()).await, view: context.view() }
-    }
-
     fn members(&self, ids: &[NodeId]) -> Vec<FolderMember> {
-        ids.iter().map(|id| labelled(*id, &self.view, &self.peers)).collect()
+        ids.iter().map(|id| labelled(*id, &self.0)).collect()
     }
 
     fn version(&self, version: FileVersion) -> PathVersion {

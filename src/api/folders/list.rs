@@ -9,7 +9,7 @@ use super::shapes::{
     FolderState, FolderStop, Folders, HoldCause, LocalChange, MassChangeAlert, MemberPresence,
     MemberProgress, PathAction, PollingReason,
 };
-use crate::actors::messages::{FoldersWanted, PeerRow, PeersWanted, ShownFolder};
+use crate::actors::messages::{FoldersWanted, ShownFolder};
 use crate::api::answers::{Answer, answer, ask};
 use crate::api::context::ApiContext;
 use crate::api::failure::Failure;
@@ -38,36 +38,17 @@ async fn folders(context: web::Data<ApiContext>) -> Answer<Folders> {
 /// The current status of all folders.
 pub(in crate::api) async fn current(context: &ApiContext) -> Result<Vec<Folder>, Failure> {
     let rows = ask("folders", &context.services.folders, FoldersWanted).await?;
-    let members = rows.iter().flat_map(|shown| &shown.row.members).map(|member| &member.id);
-    let peers = peers_for(context, members).await;
     let view = context.view();
-    Ok(rows.into_iter().map(|shown| described(shown, &view, &peers)).collect())
-}
-
-/// The registry's rows, if one of these nodes has left the graph and its label can only be found there.
-pub(super) async fn peers_for(
-    context: &ApiContext,
-    mut nodes: impl Iterator<Item = &NodeId>,
-) -> Vec<PeerRow> {
-    let view = context.view();
-    if nodes.all(|id| view.node(id).is_some()) {
-        return Vec::new();
-    }
-    ask("registry", &context.services.peers, PeersWanted).await.unwrap_or_default()
+    Ok(rows.into_iter().map(|shown| described(shown, &view)).collect())
 }
 
 /// A node with its label; the label is its short id if no other is known.
-pub(super) fn labelled(id: NodeId, view: &View, peers: &[PeerRow]) -> FolderMember {
-    let known = peers.iter().find(|peer| peer.id == Some(id) && !peer.label.is_empty());
-    let label = match known {
-        Some(peer) if view.node(&id).is_none() => peer.label.clone(),
-        _ => view.name(&id),
-    };
-    FolderMember { id: HexId(id), label }
+pub(super) fn labelled(id: NodeId, view: &View) -> FolderMember {
+    FolderMember { id: HexId(id), label: view.name(&id) }
 }
 
 /// The JSON shape of a folder.
-pub(in crate::api) fn described(shown: ShownFolder, view: &View, peers: &[PeerRow]) -> Folder {
+pub(in crate::api) fn described(shown: ShownFolder, view: &View) -> Folder {
     let row = shown.row;
     let waiting: Vec<String> = row.troubles.iter().map(with_reason).collect();
     let mut folder = Folder {
@@ -79,7 +60,7 @@ pub(in crate::api) fn described(shown: ShownFolder, view: &View, peers: &[PeerRo
         bytes: row.totals.bytes,
         wanted: row.wanted as u64,
         conflicts: row.totals.conflicts,
-        with: row.with.iter().map(|id| labelled(*id, view, peers)).collect(),
+        with: row.with.iter().map(|id| labelled(*id, view)).collect(),
         changed_ms: shown.changed_ms,
         problem: row.stopped.as_ref().map(stop_reason).or_else(|| waiting.first().cloned()),
         read_ticket: shown.ticket.reader().to_string(),
@@ -89,7 +70,7 @@ pub(in crate::api) fn described(shown: ShownFolder, view: &View, peers: &[PeerRo
         paused: row.paused,
         scanning: row.scanning || !row.scanned,
         stopped: row.stopped.as_ref().map(FolderStop::from),
-        members: row.members.iter().map(|member| progress(member, view, peers)).collect(),
+        members: row.members.iter().map(|member| progress(member, view)).collect(),
         local_changes: row.local.count as u64,
         local_paths: changes(row.local.paths),
         holds: row.holds.into_iter().map(FolderHold::from).collect(),
@@ -149,8 +130,8 @@ fn stop_reason(stop: &Stop) -> String {
     }
 }
 
-fn progress(member: &MemberStatus, view: &View, peers: &[PeerRow]) -> MemberProgress {
-    let FolderMember { id, label } = labelled(member.id, view, peers);
+fn progress(member: &MemberStatus, view: &View) -> MemberProgress {
+    let FolderMember { id, label } = labelled(member.id, view);
     MemberProgress {
         id,
         label,

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::FolderMember;
-use super::list::{labelled, peers_for};
+use super::list::labelled;
 use crate::actors::messages::{AcceptFolder, ChangeSharing, FolderOffersWanted, Refused};
 use crate::api::answers::{Answer, answer, ask, ask_patiently};
 use crate::api::context::ApiContext;
@@ -188,14 +188,13 @@ pub(super) async fn offers(context: &ApiContext) -> Result<Vec<FolderOffer>, Fai
 
 async fn with_ids(context: &ApiContext) -> Result<Vec<(FolderId, FolderOffer)>, Failure> {
     let rows = ask("folders", &context.services.folder_offers, FolderOffersWanted).await?;
-    let peers = peers_for(context, rows.iter().map(|row| &row.from)).await;
     let view = context.view();
     let offers = rows.iter().map(|row| {
         let id = row.offer.key.id();
         let offer = FolderOffer {
             id: HEXLOWER.encode(&id.0),
             name: directory_name(&row.offer.name).to_owned(),
-            from: labelled(row.from, &view, &peers),
+            from: labelled(row.from, &view),
             read_only: !row.offer.key.writes(),
             upgrade: row.upgrade,
         };

@@ -6,7 +6,7 @@ use actix_web::web;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::list::{described, labelled, peers_for};
+use super::list::{described, labelled};
 use super::{Folder, FolderAccess, FolderMember, MemberPresence, find};
 use crate::actors::messages::FoldersWanted;
 use crate::api::answers::{Answer, answer, ask};
@@ -94,17 +94,13 @@ async fn folder_members(
     query: web::Query<MembersQuery>,
 ) -> Answer<FolderParticipants> {
     let rows = ask("folders", &context.services.folders, FoldersWanted).await?;
-    let members = rows.iter().flat_map(|shown| &shown.row.members).map(|member| &member.id);
-    let others = rows.iter().flat_map(|shown| &shown.shares).map(|row| &row.node);
-    let peers = peers_for(&context, members.chain(others)).await;
     let view = context.view();
-    let folders: Vec<Folder> =
-        rows.iter().map(|shown| described(shown.clone(), &view, &peers)).collect();
+    let folders: Vec<Folder> = rows.iter().map(|shown| described(shown.clone(), &view)).collect();
     let folder = find(&folders, &expand_home(&query.folder)?)
         .map_err(|error| error.failure(format!("cannot find the folder {}", query.folder)))?;
     let found = folders.iter().zip(&rows).filter(|(other, _)| other.path == folder.path);
     let shares = found.flat_map(|(_, shown)| &shown.shares);
-    let members = participants(folder, shares.map(|row| (labelled(row.node, &view, &peers), row)));
+    let members = participants(folder, shares.map(|row| (labelled(row.node, &view), row)));
     answer(FolderParticipants { name: folder.name.clone(), members })
 }
 

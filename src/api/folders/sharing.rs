@@ -4,7 +4,7 @@ use actix_web::web;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::list::{labelled, peers_for};
+use super::list::labelled;
 use crate::actors::messages::{ChangeMembers, ChangeSharing, PlanSharing, Refused, SharingPlan};
 use crate::api::answers::{Answer, answer, ask_patiently};
 use crate::api::commands::named;
@@ -134,10 +134,9 @@ impl Request<'_> {
         let planned = ask_patiently(context, "folders", &context.services.plan_sharing, message);
         let SharingPlan { folder, name, plans } =
             planned.await?.map_err(|why| self.refusal(None, why))?;
-        let peers = peers_for(context, nodes.iter()).await;
         let mut steps = Vec::new();
         for (id, plan) in nodes.iter().zip(plans) {
-            let node = labelled(*id, &context.view(), &peers);
+            let node = labelled(*id, &context.view());
             let plan = plan.map_err(|error| self.objection(&node.label, &error))?;
             let outcome = self.outcome(&plan);
             steps.push((

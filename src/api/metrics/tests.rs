@@ -65,7 +65,7 @@ fn seen() -> Scrape {
         peers: Some(rows()),
         figures: Some(samples::figures()),
         settings: Some(setting_rows(&load(&Sources::default()).unwrap())),
-        folders: Some(vec![described(samples::folder(), &samples::view(), &[])]),
+        folders: Some(vec![described(samples::folder(), &samples::view())]),
         forwards: Some(samples::forwards()),
         view: Arc::new(samples::view()),
         pieces: Arc::new(samples::pieces()),
