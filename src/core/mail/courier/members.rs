@@ -1,5 +1,6 @@
 //! The nodes of the network, with what the courier needs to know about each: its keys, its services and its clock.
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -14,7 +15,7 @@ use crate::mail::seal::PreKey;
 use crate::mesh::access::Access;
 use crate::mesh::low_power::PowerMode;
 use crate::mesh::neighbor_selection::FULL_UP_TO;
-use crate::mesh::record::{LASTING_MAIL, READ_RECEIPTS, WITHDRAWALS};
+use crate::mesh::record::{Card, LASTING_MAIL, READ_RECEIPTS, WITHDRAWALS};
 use crate::mesh::view::{NodeState, NodeView, View};
 use crate::mesh::{NodeId, Time};
 
@@ -49,10 +50,9 @@ pub(super) struct MailMember {
     withdrawals: bool,
     /// Whether the node's version confirms read receipts.
     read_receipts: bool,
-    /// The keys on the node's card; None if they cannot be decoded.
-    keys: Option<MailKeys>,
-    /// The keys as they are encoded on the card.
-    bytes: Vec<u8>,
+    card: Arc<Card>,
+    /// The keys on the card, once they are needed. Most nodes of a large network are offline and get no letters.
+    keys: OnceCell<Option<Box<MailKeys>>>,
     /// Since when the node has been alive with these keys. A card may be of any age, but a live node keeps it current.
     keys_since: Time,
     /// How far the node's clock is ahead of ours, milliseconds; None if that is unknown.
@@ -61,6 +61,11 @@ pub(super) struct MailMember {
 }
 
 impl MailMember {
+    /// The keys on the node's card; None if they cannot be decoded.
+    fn keys(&self) -> Option<&MailKeys> {
+        self.keys.get_or_init(|| MailKeys::decode(&self.card.keys).ok().map(Box::new)).as_deref()
+    }
+
     /// Whether the node confirms notices on this subject.
     pub fn answers(&self, subject: Subject) -> bool {
         match subject {
@@ -97,8 +102,7 @@ impl MemberChanges {
 
 impl MailMembers {
     pub fn new(me: NodeId) -> MailMembers {
-        let view =
-            View { me, nodes: Vec::new(), former: Vec::new(), links: Vec::new(), changed_ms: 0 };
+        let view = View { me, ..View::nothing() };
         MailMembers {
             me,
             all: BTreeMap::new(),
@@ -117,20 +121,23 @@ impl MailMembers {
     /// Takes a new view of the network.
     pub fn update(&mut self, now: Time, now_ms: u64, view: Arc<View>) -> MemberChanges {
         let (mut changes, mut others) = (MemberChanges::default(), 0);
-        for node in view.nodes.iter().filter(|node| node.id != self.me) {
+        for node in view.nodes.iter().chain(&view.former).filter(|node| node.id != self.me) {
             others += 1;
             let member = self.all.entry(node.id).or_default();
-            let was_there = member.alive && member.keys.is_some();
-            let same = member.bytes == *node.card.keys;
+            let was_there = member.alive && member.keys().is_some();
+            let same = member.card.keys == node.card.keys;
             let alive = node.state.is_online() && !self.access.is_outsider(&node.id);
             if !same {
-                let before =
-                    std::mem::replace(&mut member.keys, MailKeys::decode(&node.card.keys).ok());
+                let before = member.keys().cloned();
+                (member.card, member.keys) = (node.card.clone(), OnceCell::new());
                 member.compare_clocks(before.as_ref(), was_there, now_ms);
-                member.bytes = node.card.keys.to_vec();
                 member.keys_since = now;
                 // Old keys of an absent node show how long it has been away, not how far its clock is behind.
                 member.ahead_ms = member.ahead_ms.filter(|ms| alive || *ms > 0);
+            }
+            member.card = node.card.clone();
+            if !alive {
+                member.keys.take();
             }
             if std::mem::replace(&mut member.alive, alive) != alive {
                 member.since = now;
@@ -145,15 +152,15 @@ impl MailMembers {
             member.read_receipts = node.card.speaks(READ_RECEIPTS);
             member.subnet = node.card.addrs.first().and_then(|addr| subnet(addr.ip()));
             // If a node has new keys, it may have been away without our noticing.
-            if member.alive && member.keys.is_some() && (!was_there || !same) {
+            if member.alive && member.keys().is_some() && (!was_there || !same) {
                 changes.back.push(node.id);
             } else if !alive && (was_there || !same) {
                 changes.away.insert(node.id);
             }
         }
         if self.all.len() > others {
-            changes.away.extend(self.all.keys().filter(|id| view.node(id).is_none()));
-            self.all.retain(|id, _| view.node(id).is_some());
+            changes.away.extend(self.all.keys().filter(|id| view.device(id).is_none()));
+            self.all.retain(|id, _| view.device(id).is_some());
         }
         self.full = view.alive().count() <= FULL_UP_TO;
         self.view = view;
@@ -201,7 +208,7 @@ impl MailMembers {
     pub fn hop(&self, id: &NodeId, now: Time) -> Option<OnionHop> {
         let member = self.all.get(id).filter(|member| member.alive)?;
         let known = now.since(member.keys_since);
-        let keys = member.keys.as_ref().filter(|keys| keys.usable_onion(known))?;
+        let keys = member.keys().filter(|keys| keys.usable_onion(known))?;
         Some(OnionHop { id: *id, key: keys.onion })
     }
 
@@ -219,12 +226,12 @@ impl MailMembers {
     /// The key to seal a letter for a reader. Letters to a mailbox (`offline`) need a key that lives longer.
     pub fn prekey(&self, id: &NodeId, now: Time, offline: bool) -> Option<PreKey> {
         let member = self.all.get(id)?;
-        Some(*member.keys.as_ref()?.prekey(now.since(member.keys_since), offline))
+        Some(*member.keys()?.prekey(now.since(member.keys_since), offline))
     }
 
     /// A node's onion key. It changes with each start, so it shows whether the node has been online since some time.
     pub fn onion_key(&self, id: &NodeId) -> Option<[u8; 32]> {
-        Some(self.all.get(id)?.keys.as_ref()?.onion)
+        Some(self.all.get(id)?.keys()?.onion)
     }
 
     /// See [`MailMember::lasting`].
@@ -239,7 +246,7 @@ impl MailMembers {
 
     /// The mailboxes on a reader's card. A reader without any wants none.
     fn listed_mailboxes(&self, reader: &NodeId) -> &[NodeId] {
-        let keys = self.all.get(reader).and_then(|member| member.keys.as_ref());
+        let keys = self.all.get(reader).and_then(|member| member.keys());
         keys.map_or(&[], |keys| &keys.mailboxes)
     }
 
@@ -317,7 +324,7 @@ impl MailMembers {
     /// Notes how far a node's clock is ahead of ours. The node has sent its time of day, `their_ms`.
     pub fn record_clock(&mut self, id: &NodeId, their_ms: u64, now_ms: u64) {
         let Some(member) = self.all.get_mut(id) else { return };
-        let newest_ms = member.keys.as_ref().map_or(0, newest_ms);
+        let newest_ms = member.keys().map_or(0, newest_ms);
         // By a node's own clock, its newest key is at most about an hour old, so `their_ms` must be close to the date
         // of that key. Otherwise `their_ms` is ignored, because it may come from an old promise to keep letters.
         let fits = newest_ms.saturating_sub(KEY_SHOWN_MS)..newest_ms.saturating_add(KEY_RENEWED_MS);
@@ -338,8 +345,8 @@ impl MailMember {
     /// a moment ago, so its date is the node's time. If a known key has another date than before, the node's clock was
     /// set by the difference.
     fn compare_clocks(&mut self, before: Option<&MailKeys>, was_there: bool, now_ms: u64) {
-        let Some(keys) = &self.keys else { return };
-        let newest_ms = newest_ms(keys);
+        let Some(keys) = self.keys().cloned() else { return };
+        let newest_ms = newest_ms(&keys);
         match before {
             Some(old) if old.onion == keys.onion && old.onion_made_s != keys.onion_made_s => {
                 let by_ms = difference(keys.onion_made_s, old.onion_made_s).saturating_mul(1000);
