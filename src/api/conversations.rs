@@ -6,7 +6,7 @@ use utoipa::IntoParams;
 
 use super::answers::{Answer, answer, ask};
 use super::context::ApiContext;
-use super::correspondents::{self, Names};
+use super::correspondents;
 use super::deliveries::note_deleted;
 use super::failure::{Failure, Refusal};
 use super::letters::{INBOX_BYTES, bounded, done, typed_digits, unknown};
@@ -82,11 +82,11 @@ async fn conversation(
     let wanted = ConversationWanted { with, before, limit, bytes_max: INBOX_BYTES };
     let page = ask("courier", &context.services.conversation, wanted).await?;
     let page = done("cannot read the conversation", page)?;
-    let names = Names::of(&context, std::iter::once(with)).await;
+    let view = context.view();
     let arrived: Vec<Exchanged> = page.letters.into_iter().rev().map(Into::into).collect();
     answer(Correspondence {
         with: HexId(with),
-        label: names.label(&with),
+        label: view.label(&with).to_owned(),
         letters: in_written_order(arrived, |letter| (!letter.sent).then_some((with, letter.order))),
         older: page.older.map(written),
     })
@@ -115,10 +115,9 @@ async fn named(
             [] => return Err(unknown(text, "no sent or received message has this id prefix")),
             [letter] => letters.push(letter),
             _ => {
-                let from = found.iter().filter_map(|letter| letter.from);
-                let names = Names::of(context, from).await;
+                let view = context.view();
                 let name = |letter: &FoundLetter| match letter.from {
-                    Some(from) => format!("from {}", names.label(&from)),
+                    Some(from) => format!("from {}", view.label(&from)),
                     None => "sent from this node".into(),
                 };
                 let fits = found.iter().map(|letter| (letter.id.to_string(), name(letter)));

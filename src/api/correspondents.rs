@@ -1,7 +1,6 @@
 //! Resolves the nodes that requests about letters name, and finds the labels of senders and readers.
 
 use std::net::IpAddr;
-use std::sync::Arc;
 use std::time::Duration;
 
 use super::answers::ask;
@@ -115,23 +114,4 @@ pub(super) async fn reader(
             (id, Some(why))
         }
     })
-}
-
-/// Labels of nodes.
-pub(super) struct Names {
-    view: Arc<View>,
-}
-
-impl Names {
-    /// Collects labels for these nodes. The registry also knows nodes that left long ago, but is only asked if the
-    /// graph lacks a label.
-    pub(super) async fn of(context: &ApiContext, ids: impl Iterator<Item = NodeId>) -> Names {
-        let _ = ids;
-        Names { view: context.view() }
-    }
-
-    /// The label of a node, not escaped; empty if it is unknown.
-    pub(super) fn label(&self, id: &NodeId) -> String {
-        self.view.label(id).to_owned()
-    }
 }

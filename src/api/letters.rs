@@ -13,7 +13,7 @@ use utoipa::IntoParams;
 
 use super::answers::{Answer, answer, ask};
 use super::context::ApiContext;
-use super::correspondents::{self, Names};
+use super::correspondents;
 use super::deliveries::{note_sent, ticketed_files};
 use super::failure::{Code, Failure, Refusal};
 use super::pieces::WAIT_MS_MAX;
@@ -132,7 +132,7 @@ async fn push(context: web::Data<ApiContext>, body: web::Json<AskPush>) -> Answe
     let sent = ask("courier", &context.services.push, message).await?;
     let letter = done(&format!("cannot send a message to {}", reader.short()), sent)?;
     let unsaved = note_sent(&context, &letter, files).await;
-    let letter = shape(&context, &letter).await;
+    let letter = shape(&context, &letter);
     warnings.extend(unsaved);
     answer(Pushed { letter, warnings })
 }
@@ -161,9 +161,9 @@ pub(super) fn done<T>(what: &str, result: Result<T, Refused>) -> Result<T, Failu
     result.map_err(|refused| Failure::refused(what, refused))
 }
 
-async fn shape(context: &ApiContext, letter: &OutLetter) -> Letter {
-    let names = Names::of(context, std::iter::once(letter.reader)).await;
-    Letter::of(letter, names.label(&letter.reader))
+fn shape(context: &ApiContext, letter: &OutLetter) -> Letter {
+    let view = context.view();
+    Letter::of(letter, view.label(&letter.reader).to_owned())
 }
 
 #[derive(Deserialize, IntoParams)]
@@ -208,12 +208,14 @@ async fn letters(context: web::Data<ApiContext>, query: web::Query<Which>) -> An
     let with = correspondent(&context, query.with.as_deref()).await?;
     let listed = ask("courier", &context.services.letters, LettersWanted { with, limit }).await?;
     let listed = done("cannot list the messages", listed)?;
-    let readers = listed.sent.iter().map(|letter| letter.reader);
-    let all = readers.chain(listed.conversations.iter().map(|c| c.with));
-    let names = Names::of(&context, all).await;
-    let conversation = |c| Conversation::of(c, names.label(&c.with));
+    let view = context.view();
+    let conversation = |c| Conversation::of(c, view.label(&c.with).to_owned());
     answer(Letters {
-        letters: listed.sent.iter().map(|l| Letter::of(l, names.label(&l.reader))).collect(),
+        letters: listed
+            .sent
+            .iter()
+            .map(|l| Letter::of(l, view.label(&l.reader).to_owned()))
+            .collect(),
         conversations: listed.conversations.iter().map(conversation).collect(),
     })
 }
@@ -267,7 +269,7 @@ async fn letter(
     while !now.state.is_over() && now.state == before && news.tell_of(turned, until).await {
         now = one(&context, id).await?;
     }
-    answer(shape(&context, &now).await)
+    answer(shape(&context, &now))
 }
 
 /// The events about letters since a request started.
@@ -359,8 +361,8 @@ async fn find(context: &ApiContext, text: &str) -> Result<OutLetter, Failure> {
         0 => Err(unknown(text, "none of the last 10000 sent messages has this id prefix")),
         1 => Ok(sent.remove(0)),
         _ => {
-            let names = Names::of(context, sent.iter().map(|letter| letter.reader)).await;
-            let fits = sent.iter().map(|l| (l.id.to_string(), names.label(&l.reader)));
+            let view = context.view();
+            let fits = sent.iter().map(|l| (l.id.to_string(), view.label(&l.reader).to_owned()));
             Err(Failure::which_letter(text, fits.collect()))
         }
     }
@@ -421,9 +423,9 @@ async fn inbox(context: web::Data<ApiContext>, query: web::Query<AskInbox>) -> A
     if query.after.is_none() {
         letters = in_written_order(letters, |letter| Some((letter.from, letter.order)));
     }
-    let names = Names::of(&context, letters.iter().map(|letter| letter.from)).await;
+    let view = context.view();
     let shown = letters.into_iter().map(|letter| {
-        let label = names.label(&letter.from);
+        let label = view.label(&letter.from).to_owned();
         Received::of(letter, label)
     });
     answer(Inbox { letters: shown.collect(), unread, more, lent })
@@ -464,9 +466,8 @@ async fn acknowledge(
 ))]
 async fn relays(context: web::Data<ApiContext>) -> Answer<Relays> {
     let relays = ask("courier", &context.services.relays, RelaysWanted).await?;
-    let ids = relays.nodes.iter().map(|row| row.id).chain(relays.mailboxes.iter().copied());
-    let names = Names::of(&context, ids.collect::<Vec<_>>().into_iter()).await;
-    answer(Relays::of(relays, |id| names.label(id)))
+    let view = context.view();
+    answer(Relays::of(relays, |id| view.label(id).to_owned()))
 }
 
 #[cfg(test)]

@@ -6,7 +6,6 @@ use super::{OtherEnd, oldest_first};
 use crate::actors::messages::{ConversationLetter, ConversationWanted, LettersWanted, Place};
 use crate::api::answers::ask;
 use crate::api::context::ApiContext;
-use crate::api::correspondents::Names;
 use crate::api::failure::Failure;
 use crate::api::letters::{INBOX_BYTES, done};
 use crate::api::shapes::{Delivery, DeliveryState, HexFile, HexId, HexLetter};
@@ -31,7 +30,7 @@ pub(super) async fn list(
     rows: &[(DeliveryRow, u64)],
 ) -> Result<Vec<Delivery>, Failure> {
     let letters = recent_letters(context, with).await?;
-    let names = Names::of(context, letters.iter().map(|letter| letter.from)).await;
+    let view = context.view();
     let rows: BTreeMap<_, _> = rows.iter().map(|(row, _)| (row.key, row)).collect();
     let pieces = context.pieces();
     let complete = pieces.files.iter().filter(|file| !file.unfinished);
@@ -42,7 +41,7 @@ pub(super) async fn list(
     let mut files = Vec::new();
     for letter in &letters {
         for (name, ticket) in named_tickets(&String::from_utf8_lossy(&letter.body)) {
-            let from = OtherEnd::of(context, &names, &letter.from);
+            let from = OtherEnd::of(&view, &letter.from);
             let Ticket { file, bytes, .. } = ticket;
             let direction = Direction::Incoming;
             let key = DeliveryKey { direction, peer: letter.from, file, message: letter.id.0 };

@@ -13,7 +13,7 @@ use utoipa::IntoParams;
 pub(super) use self::sent::{note_sent, recently_sent, ticketed_files};
 use super::answers::{Answer, answer, ask};
 use super::context::ApiContext;
-use super::correspondents::{self, Names};
+use super::correspondents;
 use super::failure::{Failure, Refusal};
 use super::local_path::{absolute, portable};
 use super::pieces::{check_wait, download, parse_ticket};
@@ -23,7 +23,7 @@ use super::shapes::{AskReceive, Deliveries, Delivery, HexLetter, Shaped};
 use crate::actors::messages::{DeclineFiles, Deleting, DeliveriesWanted, GetFile};
 use crate::mail::LetterId;
 use crate::mesh::NodeId;
-use crate::mesh::view::NodeState;
+use crate::mesh::view::{NodeState, View};
 use crate::pieces::deliveries::SentBy;
 
 routes![deliveries, receive_file];
@@ -104,9 +104,9 @@ struct OtherEnd {
 }
 
 impl OtherEnd {
-    fn of(context: &ApiContext, names: &Names, id: &NodeId) -> OtherEnd {
-        let label = names.label(id);
-        let online = context.view().node(id).is_some_and(|node| node.state == NodeState::Alive);
+    fn of(view: &View, id: &NodeId) -> OtherEnd {
+        let label = view.label(id).to_owned();
+        let online = view.node(id).is_some_and(|node| node.state == NodeState::Alive);
         let name = if label.is_empty() { id.short() } else { label.clone() };
         OtherEnd { label, online, name }
     }

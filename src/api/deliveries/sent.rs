@@ -7,7 +7,6 @@ use super::{OtherEnd, oldest_first};
 use crate::actors::messages::{DeliveriesWanted, FilesSent, LetterWanted};
 use crate::api::answers::ask;
 use crate::api::context::ApiContext;
-use crate::api::correspondents::Names;
 use crate::api::failure::Failure;
 use crate::api::letters::done;
 use crate::api::shapes::{Delivery, DeliveryState, HexFile, HexId, HexLetter};
@@ -64,12 +63,11 @@ pub(super) async fn list(
     rows: impl Iterator<Item = &(DeliveryRow, u64)>,
 ) -> Result<Vec<Delivery>, Failure> {
     let rows: Vec<_> = rows.filter(|(row, _)| row.key.direction == Direction::Outgoing).collect();
-    let names = Names::of(context, rows.iter().map(|(row, _)| row.key.peer)).await;
     let view = context.view();
     let mut letters = BTreeMap::new();
     let mut files = Vec::new();
     for (DeliveryRow { key, record, state }, bytes_sent) in rows {
-        let to = OtherEnd::of(context, &names, &key.peer);
+        let to = OtherEnd::of(&view, &key.peer);
         let message = LetterId(key.message);
         let (state, why) = match DeliveryState::from(*state) {
             DeliveryState::Waiting => {
