@@ -135,7 +135,8 @@ impl Folder {
     }
 
     fn count_remote_change(&mut self, path: &str, entry: &Entry, turn: &Turn) {
-        let row = self.index.get(path);
+        // Replacing a late change of a removed node is a repair. An alert would offer to bring the damage back.
+        let row = self.index.get(path).filter(|row| self.late_author(row).is_none());
         let old = row
             .as_ref()
             .map(Row::kind)

@@ -151,7 +151,7 @@ impl Folder {
     }
 
     /// The removed node that has left a row as it is, after its removal.
-    fn late_author(&self, row: &Row) -> Option<NodeId> {
+    pub(super) fn late_author(&self, row: &Row) -> Option<NodeId> {
         let is_author = |removed: &&Removed| {
             let record = self.record_of(removed);
             record.is_some_and(|known| removed.has_made(&row.entry, &known.accepted, &self.access))
@@ -174,19 +174,19 @@ impl Folder {
 
     /// A row is about to come into the index.
     pub(super) fn note_author(&mut self, path: &FolderPath, row: &Row) {
+        let mut ended = BTreeSet::from_iter(self.removals.paths.keys().copied());
         self.removals.forget(path);
         if let Some(node) = self.late_author(row) {
             self.removals.paths.entry(node).or_default().insert(path.clone(), row.kind().is_live());
         }
+        ended.retain(|node| !self.removals.paths.contains_key(node));
+        self.end_alerts_of(|node| ended.contains(node));
     }
 
     /// Copies into the state which removals are reported.
     pub(super) fn record_removals(&mut self) {
-        for removed in &self.removals.nodes {
-            let record = self.state.removals.entry(removed.node);
-            record.and_modify(|record| {
-                record.reported = self.removals.paths.contains_key(&removed.node)
-            });
+        for (node, record) in &mut self.state.removals {
+            record.reported = self.removals.paths.contains_key(node);
         }
     }
 
@@ -215,17 +215,22 @@ impl Folder {
         }
     }
 
-    /// Ends the alerts of the mass changes that removed nodes have made after their removal.
+    /// This node has undone all late changes, including those of a burst that is still open.
     pub(super) fn end_undone_alerts(&mut self, turn: &mut Turn) {
         self.review_bursts(true, turn);
-        for removed in &self.removals.nodes {
+        self.end_alerts_of(|_| true);
+        self.state_changed(turn.now);
+    }
+
+    /// Ends the alerts of the mass changes that these removed nodes have made after their removal.
+    fn end_alerts_of(&mut self, is_undone: impl Fn(&NodeId) -> bool) {
+        for removed in self.removals.nodes.iter().filter(|removed| is_undone(&removed.node)) {
             for change in &mut self.state.mass_changes {
                 change.dismissed |= removed.is_named(&change.by)
                     && self.access.member_named(&change.by).is_none()
                     && change.before_ms >= removed.removal.at_ms;
             }
         }
-        self.state_changed(turn.now);
     }
 
     /// Accepts all reported changes. Returns the number of reports.

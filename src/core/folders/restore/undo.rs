@@ -81,7 +81,10 @@ fn before<'a>(change: &LateChange, catalog: &'a Catalog, is_complete: bool) -> B
             Before::Nothing
         }
         Some(last) => Before::Version(last),
-        None if !change.has_past => Before::Nothing,
+        // A member that was not asked may have the file as the node had written it before its removal.
+        None if !change.has_past && (is_complete || !change.row.kind().is_live()) => {
+            Before::Nothing
+        }
         // Every deletion has a past, even that of a file which the node had created itself.
         None if !change.row.kind().is_live() && (is_complete || !candidates.is_empty()) => {
             Before::Nothing

@@ -176,3 +176,21 @@ fn changes_that_come_through_an_older_version_are_reported() {
         assert_eq!(world.files(NAS), files);
     });
 }
+
+#[test]
+fn an_undo_ends_the_alerts_on_all_members_and_raises_none() {
+    play(members(3), |world| {
+        let paths = Vec::from_iter((0..30).map(|n| format!("note{n}")));
+        paths.iter().for_each(|path| drop(world.write(ADMIN, path)));
+        world.wait();
+        let files = world.files(ADMIN);
+        remove_unnoticed(world, 0);
+        paths.iter().for_each(|path| drop(world.write(STOLEN, path)));
+        admin_returns(world);
+        assert_eq!(world.row(NAS).alerts.len(), 1);
+        undo(world, ADMIN, false).expect("a report");
+        world.wait();
+        assert_eq!(world.files(NAS), files);
+        assert_eq!((world.row(ADMIN).alerts, world.row(NAS).alerts), (vec![], vec![]));
+    });
+}
