@@ -244,6 +244,11 @@ impl Handover {
         cx.send(peer, MailFrame::Want(TokenList { tokens, ..offer }));
     }
 
+    /// Forgets a letter that could not be saved, so that the next offer of it is accepted.
+    pub fn want_again(&mut self, token: &Token) {
+        self.seen.remove(token);
+    }
+
     /// Returns the letter of a copy, if it is new. If the clocks differ, it gets the lifetime that it has left.
     pub fn handle_copy(&mut self, cx: &Context, copy: &LetterCopy) -> Option<KeptLetter> {
         let token = copy.letter.token;

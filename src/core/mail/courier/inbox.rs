@@ -304,6 +304,12 @@ impl Inbox {
         self.receipts.add(sender, id, status);
     }
 
+    /// Repeats the last receipts to senders that have vanished, now through their mailboxes.
+    pub fn senders_vanished(&mut self, cx: &mut Context, network: &mut Network) {
+        self.receipts.senders_vanished(cx.now, |id| network.members.has_vanished(id));
+        self.receipts.send(cx, network);
+    }
+
     pub fn send_receipts(&mut self, cx: &mut Context, network: &mut Network) {
         self.receipts.send(cx, network);
     }

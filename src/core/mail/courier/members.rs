@@ -180,6 +180,11 @@ impl MailMembers {
         self.view.saves_power_with(id)
     }
 
+    /// Whether a node is offline without having said goodbye.
+    pub fn has_vanished(&self, id: &NodeId) -> bool {
+        self.get(id).is_some_and(|member| !member.alive && member.card.leaving_ms.is_none())
+    }
+
     pub fn is_alive(&self, id: &NodeId) -> bool {
         self.all.get(id).is_some_and(|member| member.alive)
     }

@@ -152,6 +152,9 @@ impl Courier {
     fn members_changed(&mut self, changes: &MemberChanges) {
         self.outbox.members_changed(&self.cx, &self.network, changes);
         self.handover.nodes_changed();
+        if !changes.away.is_empty() {
+            self.inbox.senders_vanished(&mut self.cx, &mut self.network);
+        }
         if !changes.back.is_empty() {
             self.withdrawals.readers_back(self.cx.now, &changes.back);
             self.read_receipts.nodes_back(self.cx.now, &changes.back);
@@ -371,6 +374,8 @@ impl Courier {
             PendingWrite::Kept { kept, block } => {
                 if outcome == Ok(ChangeOutcome::Done) {
                     self.handover.add(kept);
+                } else if outcome.is_err() {
+                    self.handover.want_again(&kept.token);
                 }
                 self.mailbox_server.kept(cx, &self.network, kept.reader, block, outcome);
             }

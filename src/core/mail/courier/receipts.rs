@@ -1,6 +1,7 @@
 //! Receipts that we owe to the senders of letters, collected so that one packet answers many letters.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -11,13 +12,17 @@ use crate::mail::event::Fallback;
 use crate::mail::seal::{ContentKind, STATED_TTL_S_MAX, TTL_S_MAX};
 use crate::mail::work::{MailboxDeposit, PacketSpec, Payload};
 use crate::mail::{LetterId, shards};
-use crate::mesh::NodeId;
+use crate::mesh::{NodeId, Time};
 use crate::wire::bounded::{Blob, List};
 
 /// Maximum number of letters that one receipt answers.
 const LETTERS_MAX: usize = 64;
 /// Maximum number of senders that receipts are owed to.
 const SENDERS_MAX: usize = 1024;
+/// How long a node that has lost power may still count as online, in low-power mode.
+const MAY_SEEM_ONLINE_FOR: Duration = Duration::from_secs(180);
+/// Maximum number of letters whose receipt is remembered for that time.
+const RECENT_MAX: usize = 4096;
 
 /// What the reader says about one letter.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,6 +44,8 @@ pub(super) struct ReceiptQueue {
     owed: BTreeMap<NodeId, Vec<(LetterId, ReceiptStatus)>>,
     /// Senders that did not get our last receipt.
     resend: BTreeSet<NodeId>,
+    /// The letters whose receipt went straight to their sender lately, oldest first.
+    recent: VecDeque<(Time, NodeId, LetterId)>,
 }
 
 impl ReceiptQueue {
@@ -60,8 +67,25 @@ impl ReceiptQueue {
         for (sender, owed) in std::mem::take(&mut self.owed) {
             for some in owed.chunks(LETTERS_MAX) {
                 let receipt = Receipt::first_of(some.iter().cloned());
-                send_receipt(cx, network, sender, &receipt, resend.contains(&sender));
+                let sent = send_receipt(cx, network, sender, &receipt, resend.contains(&sender));
+                if sent == Some(SentTo::Reader) {
+                    let safe = some.iter().filter(|(_, status)| *status == ReceiptStatus::Safe);
+                    self.recent.extend(safe.map(|(id, _)| (cx.now, sender, *id)));
+                }
             }
+        }
+        self.recent.drain(..self.recent.len().saturating_sub(RECENT_MAX));
+    }
+
+    /// Owes the recent receipts to these senders again, because they may have been off already. A sender does not
+    /// repeat a letter that a mailbox has stored, so nothing else would bring about another receipt.
+    pub fn senders_vanished(&mut self, now: Time, has_vanished: impl Fn(&NodeId) -> bool) {
+        self.recent.retain(|(at, ..)| now.since(*at) < MAY_SEEM_ONLINE_FOR);
+        let all = std::mem::take(&mut self.recent).into_iter();
+        let (lost, others): (VecDeque<_>, _) = all.partition(|(_, sender, _)| has_vanished(sender));
+        self.recent = others;
+        for (_, sender, id) in lost {
+            self.add(sender, id, ReceiptStatus::Safe);
         }
     }
 }
@@ -74,12 +98,12 @@ fn send_receipt(
     reader: NodeId,
     receipt: &Receipt,
     resent: bool,
-) -> Option<()> {
+) -> Option<SentTo> {
     let body = postcard::to_stdvec(receipt).ok()?;
     let notice = Notice { kind: ContentKind::Receipt, id: LetterId(cx.token()), body };
-    send_notice(cx, network, reader, notice, resent)?;
+    let sent = send_notice(cx, network, reader, notice, resent)?;
     cx.counters.receipts_sent += 1;
-    Some(())
+    Some(sent)
 }
 
 /// A receipt or a withdrawal: a message from node to node about letters.

@@ -20,6 +20,12 @@ impl<T: Copy + Ord, const MAX: usize> Recent<T, MAX> {
         self.values.contains(value)
     }
 
+    pub fn remove(&mut self, value: &T) {
+        if self.values.remove(value) {
+            self.oldest_first.retain(|other| other != value);
+        }
+    }
+
     /// Returns whether the value is new.
     pub fn insert(&mut self, value: T) -> bool {
         if !self.values.insert(value) {
@@ -44,5 +50,7 @@ mod tests {
         let mut recent = Recent::<u8, 2>::default();
         assert_eq!([3, 1, 3, 2].map(|value| recent.insert(value)), [true, true, false, true]);
         assert_eq!([1, 2, 3].map(|value| recent.contains(&value)), [true, true, false]);
+        recent.remove(&1);
+        assert!(recent.insert(1) && recent.contains(&2));
     }
 }

@@ -5,7 +5,7 @@ use std::collections::btree_map::Entry;
 use std::time::Duration;
 
 use super::{
-    ConfirmationBeingStored, Outbox, PAUSE_MAX, SOON, TRIES, is_deposited, pause_after,
+    ConfirmationBeingStored, Outbox, PAUSE, PAUSE_MAX, SOON, TRIES, is_deposited, pause_after,
     state_changed,
 };
 use crate::mail::LetterId;
@@ -185,7 +185,14 @@ impl Outbox {
         }
         if answered {
             // The reader or its mailboxes may have come or gone while the packets were under way.
-            let long = if is_deposited(cx, network, entry) { PAUSE_MAX } else { SOON };
+            let long = match is_deposited(cx, network, entry) {
+                // A reader that is online fetches the letter at once, but its receipt may be lost.
+                true if network.members.is_alive(&entry.letter.reader) => {
+                    pause_after(entry.attempt).unwrap_or(PAUSE)
+                }
+                true => PAUSE_MAX,
+                false => SOON,
+            };
             self.pause(cx, id, long, "");
         }
     }

@@ -367,7 +367,11 @@ fn final_denial(cx: &Context, entry: &OutboxEntry) -> Option<String> {
     if cx.access.is_removed(&cx.me) {
         return Some("this device was removed from the network".into());
     }
-    cx.access.is_removed(&entry.letter.reader).then(|| DenialReason::Removed.to_string())
+    let copy = match entry.letter.stored_ms {
+        0 => "",
+        _ => "; a mailbox that has missed the removal may still deliver its copy",
+    };
+    cx.access.is_removed(&entry.letter.reader).then(|| format!("{}{copy}", DenialReason::Removed))
 }
 
 /// Whether no other mailbox needs a letter. If the reader has been online since the deposit and has sent no receipt, it

@@ -228,6 +228,20 @@ fn a_letter_does_not_expire_while_its_receipt_may_wait_at_an_absent_mailbox() {
 }
 
 #[test]
+fn a_receipt_reaches_a_sender_that_was_off_but_still_seemed_online() {
+    let mut w = household(3);
+    only(&mut w, &[SENDER, 2]);
+    let letter = hello(&mut w);
+    w.crash(SENDER, secs(4));
+    w.start(READER);
+    w.run_for(secs(10));
+    assert!(has_come(&w, letter));
+    only(&mut w, &[2]);
+    only(&mut w, &[SENDER, 2]);
+    assert_eq!(state(&w, letter), LetterState::Delivered);
+}
+
+#[test]
 fn a_late_receipt_corrects_an_expired_letter() {
     let mut w = household(3);
     only(&mut w, &[SENDER, 2]);
