@@ -349,7 +349,8 @@ impl Driver for RegistryDriver {
                 let Some((link, _)) = actor.greeted.get(&conn) else { return };
                 let up = LinkRef::Up(link.clone());
                 let how = if dir == Direction::Out { "outgoing" } else { "incoming" };
-                let label = card.card().map_or("", |c| &*c.label);
+                let label = actor.core.access().name(&peer).or(card.card().map(|c| &*c.label));
+                let label = label.unwrap_or_default();
                 let text = format!("link to {} up: {how}", named(&peer, label));
                 actor.mention_up(peer, conn, text, ctx);
                 actor.ports.cores.tell_of_link(&up, wiring::peers(effect));
@@ -370,7 +371,8 @@ impl Driver for RegistryDriver {
             Effect::CarriedUp { peer, conn, ref card, .. } => {
                 let Some((link, _)) = actor.greeted.get(&conn) else { return };
                 let up = LinkRef::Up(link.clone());
-                let label = card.card().map_or("", |c| &*c.label);
+                let label = actor.core.access().name(&peer).or(card.card().map(|c| &*c.label));
+                let label = label.unwrap_or_default();
                 log::info!(peer:%, conn; "link to {} up through a relay", named(&peer, label));
                 actor.ports.cores.tell_of_link(&up, wiring::peers(effect));
             }

@@ -59,7 +59,9 @@ impl Peers {
             }
             if let Some(peer) = self.known.get_mut(&node.id) {
                 peer.dormant = true;
-                peer.dials.next = None;
+                if !self.book.trusted.contains(&node.id) && !peer.demand.is_needed(now) {
+                    peer.dials.next = None;
+                }
             }
             self.absent.dormant.push(node);
         }

@@ -8,7 +8,7 @@ use super::peers::{comes_in, dialled, registry, tell};
 use super::{addr, card, card_of_many, id, plain_card};
 use crate::mesh::access::{Hold, Roster};
 use crate::mesh::address_book::{AddressBook, AddressBookEntry};
-use crate::mesh::peers::{CloseReason, ConnectionEnd, Effect, Event, Peers};
+use crate::mesh::peers::{CloseReason, Command, ConnectionEnd, Effect, Event, Peers};
 use crate::mesh::record::Card;
 use crate::mesh::view::{NodeState, NodeView};
 use crate::mesh::{ClockReading, Core, NodeId, Time, Ver};
@@ -128,6 +128,19 @@ fn a_node_without_links_tries_every_member_and_a_service_has_any_member_dialled_
     assert_eq!(node.tell(need), absent[39].card.addrs[..]);
     let tried = node.run(80);
     assert!(absent.iter().all(|member| tried.contains(&member.card.addrs[0])));
+}
+
+#[test]
+fn a_pinned_member_is_dialled_however_many_others_are_offline() {
+    let absent = many(40);
+    let mut node = Lonely::new(&absent, &[], AddressBook::default());
+    node.link(2);
+    node.tell(Event::Absent(absent.clone()));
+    node.tell(Event::NeedLink { peer: absent[39].id, addrs: Vec::new() });
+    node.tell(Event::Command(Command::Pin(absent[39].id)));
+    node.run(60);
+    node.tell(Event::Absent(absent.clone()));
+    assert!(node.run(60).contains(&absent[39].card.addrs[0]));
 }
 
 #[test]
