@@ -6,12 +6,17 @@ use super::client::Client;
 use super::error::CliError;
 use super::receive::unreceived;
 use crate::api::folders::{FolderState, Folders, quantity};
-use crate::api::shapes::{Deliveries, DeliveryState, Letters, NodeState, Peer, Peers, Shaped};
+use crate::api::shapes::{
+    Deliveries, Delivery, DeliveryState, Letters, NodeState, Peer, Peers, Shaped,
+};
+use crate::store::unix_ms;
 use crate::text::escape;
 use crate::text::program::KITH;
 
 /// Maximum number of names in a list of devices.
 const NAMES_MAX: usize = 5;
+/// How long after it was sent a failed file is counted.
+const FAILURE_MS: u64 = 30 * 24 * 3600 * 1000;
 
 /// The rows as pairs of key and escaped text. A part that the daemon cannot report shows the reason and hides no other.
 pub fn rows(client: &Client) -> Vec<(&'static str, String)> {
@@ -93,7 +98,18 @@ fn files(all: &Deliveries) -> String {
     if under_way > 0 {
         parts.push(pending(under_way as u64, "sent and not yet received", "transfers"));
     }
+    let unsent = recent_failures(&all.sent, unix_ms());
+    if unsent > 0 {
+        parts.push(pending(unsent as u64, "sent and failed", "transfers"));
+    }
     parts.join(", ")
+}
+
+/// Number of recently sent files that have failed, and that no later file of the same name has replaced.
+fn recent_failures(sent: &[Delivery], now_ms: u64) -> usize {
+    let last = BTreeMap::from_iter(sent.iter().map(|file| ((file.with.0, &file.name), file)));
+    let recent = last.into_values().filter(|file| now_ms.saturating_sub(file.at_ms) < FAILURE_MS);
+    recent.filter(|file| file.state == DeliveryState::Failed).count()
 }
 
 fn pending(count: u64, state: &str, command: &str) -> String {

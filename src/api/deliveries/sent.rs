@@ -122,7 +122,8 @@ fn why_waiting(
             return (DeliveryState::Failed, "the message was not delivered in time".into());
         }
         Some(LetterState::Failed) => {
-            return (DeliveryState::Failed, "the message could not be delivered".into());
+            let why = letter.map_or("", |letter| &letter.why);
+            return (DeliveryState::Failed, format!("the message to {name} has failed: {why}"));
         }
         _ if !to.online => format!("{name} is offline"),
         _ if !confirms => format!("{name} has an older version, which sends no receipts for files"),

@@ -208,7 +208,7 @@ impl Deliveries {
     fn give_up(&mut self, attempt: &Attempt, row: &TransferRow, out: &mut Vec<DeliveryEffect>) {
         let Attempt { file, obstacle, .. } = *attempt;
         let why = obstacle.map_or(NOT_SERVED, Obstacle::as_str);
-        let discard = row.pieces_done == 0 || obstacle.is_some_and(|o| o != Obstacle::Missing);
+        let discard = row.pieces_done == 0 || obstacle == Some(Obstacle::Changed);
         out.push(DeliveryEffect::GiveUp { transfer: row.transfer, file, why, discard });
         self.settle(attempt, out, |record| {
             record.refused = true;
