@@ -28,6 +28,10 @@ pub struct Facts {
     pub state: Option<StateFacts>,
     /// The daemon's answers.
     pub daemon: DaemonAnswer,
+    /// Why the next start could not listen on the configured IP address, if so.
+    pub listen_problem: Option<String>,
+    /// The advertised host names that have no address.
+    pub unresolved: Vec<String>,
     /// The listening sockets; `None` if they cannot be read.
     pub listeners: Option<Vec<ListeningSocket>>,
     /// The processes that use UDP port 5353.

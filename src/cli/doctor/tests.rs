@@ -64,6 +64,8 @@ fn well() -> Facts {
         seeds_untried: 0,
         proxy: None,
         proxy_variables: Vec::new(),
+        listen_problem: None,
+        unresolved: Vec::new(),
         machine: Machine {
             synchronised: Some(true),
             files: Some((1024, 524_288)),
@@ -644,4 +646,14 @@ fn a_folder_problem_is_reported_once_and_the_watch_limit_comes_with_advice() {
     assert_eq!(warnings.len(), 2, "{warnings:?}");
     assert!(warnings[0].remedy.ends_with("kith folder purge /srv/notes"), "{warnings:?}");
     assert!(warnings[1].remedy.contains("fs.inotify.max_user_watches"), "{warnings:?}");
+}
+
+#[test]
+fn addresses_that_will_not_work_are_reported_while_the_daemon_still_runs() {
+    let mut facts = well();
+    facts.listen_problem = Some("cannot listen on 192.0.2.9".into());
+    facts.unresolved = vec!["hoem.example:8100".into()];
+    let told = wrong(&facts);
+    assert!(told.contains("the next start would fail: cannot listen on 192.0.2.9"), "{told}");
+    assert!(told.contains("the advertised name hoem.example:8100 does not resolve"), "{told}");
 }

@@ -11,6 +11,7 @@ mod runner;
 mod up;
 
 pub use self::logs::logs;
+pub use self::preflight::listen_problem;
 pub use self::restart::{relaunch, restart};
 pub use self::up::up;
 

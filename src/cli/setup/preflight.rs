@@ -23,8 +23,11 @@ pub fn check(node: &OwnNode) -> Result<(), CliError> {
     let Ok(running) = daemon::find(&node.flags) else { return Ok(()) };
     let Some(client) = daemon::answering(&node.flags) else { return Ok(()) };
     let listening = client.get::<Shaped<Status>>("status")?.body.listen;
-    check_listener(&loaded, &listening)?;
-    check_address(loaded.settings.control.listen, &[running.addr])?;
+    // The daemon moves on from a default port that is in use.
+    let is_default = loaded.origin("network.controller.listen.port") == Some("default");
+    let port = if is_default { 0 } else { loaded.settings.network.controller.listen.port };
+    check_listener(&loaded, port, &listening).map_err(unusable)?;
+    check_address(loaded.settings.control.listen, &[running.addr]).map_err(unusable)?;
     check_key(&loaded)?;
     match &loaded.state_dir {
         // The directories of a system service belong to another user.
@@ -51,13 +54,14 @@ pub fn check_program(program: &Path, flags: &Flags) -> Result<(), CliError> {
     Err(failed(&format!("{}; {}", output.status, String::from_utf8_lossy(&output.stderr).trim())))
 }
 
-fn check_listener(loaded: &Loaded, listening: &[SocketAddr]) -> Result<(), CliError> {
-    let listen = &loaded.settings.network.controller.listen;
-    // The daemon moves on from a default port that is in use.
-    let is_default = loaded.origin("network.controller.listen.port") == Some("default");
-    let wanted = listen.addr.at(if is_default { 0 } else { listen.port });
-    let mut wanted =
-        wanted.map_err(|error| unusable(format!("cannot listen on {}: {error}", listen.addr)))?;
+/// Why a daemon could not listen on the configured IP address, at any port.
+pub fn listen_problem(loaded: &Loaded) -> Option<String> {
+    check_listener(loaded, 0, &[]).err()
+}
+
+fn check_listener(loaded: &Loaded, port: u16, listening: &[SocketAddr]) -> Result<(), String> {
+    let addr = &loaded.settings.network.controller.listen.addr;
+    let mut wanted = addr.at(port).map_err(|error| format!("cannot listen on {addr}: {error}"))?;
     // The daemon also does without IPv6.
     if wanted.ip().is_unspecified() {
         wanted.set_ip(Ipv4Addr::UNSPECIFIED.into());
@@ -66,14 +70,14 @@ fn check_listener(loaded: &Loaded, listening: &[SocketAddr]) -> Result<(), CliEr
 }
 
 /// `released`: the addresses that the old daemon gives up.
-fn check_address(wanted: SocketAddr, released: &[SocketAddr]) -> Result<(), CliError> {
+fn check_address(wanted: SocketAddr, released: &[SocketAddr]) -> Result<(), String> {
     let mut probe = wanted;
     if released.iter().any(|addr| addr.port() == wanted.port()) {
         probe.set_port(0);
     }
     let place = if probe.port() == 0 { wanted.ip().to_string() } else { wanted.to_string() };
     let bound = TcpListener::bind(probe).map(drop);
-    bound.map_err(|error| unusable(format!("cannot listen on {place}: {error}")))
+    bound.map_err(|error| format!("cannot listen on {place}: {error}"))
 }
 
 fn check_key(loaded: &Loaded) -> Result<(), CliError> {

@@ -27,6 +27,10 @@ fn only_here(facts: &Facts) -> bool {
 }
 
 fn port(facts: &Facts, out: &mut Vec<Check>) {
+    if let Some(problem) = &facts.listen_problem {
+        let what = format!("the next start would fail: {problem}");
+        return out.push(failed("port", what, "correct network.controller.listen.addr"));
+    }
     let wanted = facts.values.listen;
     if let DaemonAnswer::Answers(answers) = &facts.daemon {
         let listens = &answers.status.listen;
@@ -105,6 +109,11 @@ fn reach(facts: &Facts, out: &mut Vec<Check>) {
         let what = format!("the advertised address {addr} does not reach this node");
         out.push(failed("reach", what, "correct network.controller.listen.advertise"));
         return;
+    }
+    if let Some(host) = facts.unresolved.first() {
+        let what = format!("the advertised name {host} does not resolve on this machine");
+        let remedy = "check network.controller.listen.advertise and the name's DNS record";
+        return out.push(warning("reach", what, remedy));
     }
     if let DaemonAnswer::Answers(answers) = &facts.daemon
         && let Some(router) = &answers.status.router

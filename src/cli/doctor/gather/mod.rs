@@ -7,10 +7,12 @@ mod state;
 pub use seeds::probe;
 
 use std::collections::BTreeSet;
+use std::net::ToSocketAddrs;
 use std::path::{PathBuf, absolute};
+use std::time::Duration;
 
 use super::super::client::Client;
-use super::super::daemon;
+use super::super::{daemon, setup};
 use super::facts::CheckedValues;
 use super::facts::{DaemonAnswer, DaemonFacts, Facts, SettingsFacts};
 use super::values::read;
@@ -24,6 +26,9 @@ use crate::os::inspect;
 use crate::os::timeout::within;
 use crate::settings::{Loaded, default_download_dir, explained, load, read_targets};
 use crate::store::unix_ms;
+
+/// Maximum wait for the address of one host name.
+const RESOLVE_TIME: Duration = Duration::from_secs(3);
 
 /// Collects all facts. Also returns a client if the daemon answers.
 pub fn gather(flags: &Flags) -> (Facts, Option<Client>) {
@@ -68,6 +73,7 @@ pub fn gather(flags: &Flags) -> (Facts, Option<Client>) {
     let usual = state.as_ref().map(|state| default_download_dir(&state.dir, &flags.sources().env));
     let downloads = values.downloads.clone().or(usual);
     let machine = machine::look(pid, downloads);
+    let unresolved = unresolved(values.advertise.hosts());
     let facts = Facts {
         program: env!("CARGO_PKG_VERSION").into(),
         now_ms: unix_ms(),
@@ -76,6 +82,8 @@ pub fn gather(flags: &Flags) -> (Facts, Option<Client>) {
         values,
         state,
         daemon: asked,
+        listen_problem: loaded.as_ref().ok().and_then(setup::listen_problem),
+        unresolved,
         listeners,
         mdns: inspect::udp_users(5353),
         seeds,
@@ -85,6 +93,14 @@ pub fn gather(flags: &Flags) -> (Facts, Option<Client>) {
         machine,
     };
     (facts, client.map(|(client, _)| client))
+}
+
+/// Those of the `host:port` names that do not resolve in time.
+fn unresolved(hosts: Vec<String>) -> Vec<String> {
+    let resolves = |host: String| {
+        within(RESOLVE_TIME, move || host.to_socket_addrs().is_ok()).unwrap_or(false)
+    };
+    hosts.into_iter().filter(|host| !resolves(host.clone())).collect()
 }
 
 /// The names of the usual proxy variables that are set, the most suitable one first.
