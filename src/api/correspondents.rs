@@ -37,8 +37,11 @@ async fn named(context: &ApiContext, text: &str) -> Result<(Addressee, String), 
     }
     let reader = resolve_node::reader(&text, &known, &pins).map_err(|error| {
         let unknown_ip = error == NodeLookupError::Nobody && text.parse::<IpAddr>().is_ok();
+        let is_former = error == NodeLookupError::Nobody && context.view().find(&text).is_ok();
         let failure = Failure::who(&text, error);
-        if unknown_ip {
+        if is_former {
+            failure.trying("invite that device again; it is no longer in the network")
+        } else if unknown_ip {
             failure.trying("add its port; kith connects to an unknown IP:port")
         } else {
             failure

@@ -104,7 +104,7 @@ fn apply(node: &OwnNode) -> Result<(), CliError> {
     }
     let restart = match node.service() {
         Some(restart) => restart,
-        None if setup::is_set_up(&node.flags) => format!("{KITH} up"),
+        None if setup::is_set_up(&node.flags) => format!("{KITH} restart"),
         None => format!("{KITH} stop, then start it again"),
     };
     print(&format!("restart to apply {}: {restart}\n", done.needs_restart.join(", ")))

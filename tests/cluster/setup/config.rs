@@ -45,7 +45,10 @@ fn a_running_node_applies_a_change_or_up_restarts_it() {
     assert!(laptop.ok(&["config", "--running"]).contains("\"warn\""));
     let port = free_port().to_string();
     let said = laptop.ok(&["config", "set", "listen.port", &port]);
-    assert!(said.ends_with("restart to apply network.controller.listen.port: node up\n"), "{said}");
+    assert!(
+        said.ends_with("restart to apply network.controller.listen.port: node restart\n"),
+        "{said}"
+    );
     assert_eq!(laptop.pid(), pid);
     laptop.ok(&["up"]);
     assert_eq!(laptop.json("status")["listen"][0], format!("127.0.0.1:{port}"));
