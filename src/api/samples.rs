@@ -53,7 +53,7 @@ pub fn view() -> View {
         NodeView { id: id(seed), state, since_ms: 1_700_000_000_000, card: card.into() }
     };
     View {
-        former: Vec::new(),
+        former: vec![node(9, "mallory", NodeState::Left)],
         me: id(1),
         nodes: vec![
             node(1, "alice", NodeState::Alive),

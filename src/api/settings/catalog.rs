@@ -115,7 +115,7 @@ const ENTRIES: &[Entry] = &[
     basic("network.controller.target.connect", NETWORK, "Bootstrap peers", None,
         "Addresses to connect to at startup."),
     basic("network.discovery.mdns", NETWORK, "Local discovery", None,
-        "Finds devices on the local network, and announces this one, using mDNS. With auto, members find each other without revealing their ids."),
+        "Finds devices on the local network, and announces this one, using mDNS."),
     advanced("network.topology.mode", ADVANCED, "Topology", None,
         "Whether each device connects to all others or only to some."),
     advanced("network.topology.degree", ADVANCED, "Target connection count", Some(Count),

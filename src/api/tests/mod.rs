@@ -136,7 +136,7 @@ answers!(
         links: 1,
         handshakes: 0,
         joined: !fake.lonely,
-        problems: vec![],
+        problems: Vec::from_iter(fake.lonely.then(|| "not connected to any peer".into())),
         health: 0,
         counters: vec![("frames_dropped", 3)],
         nat: crate::mesh::peers::Nat::KeepsPorts,

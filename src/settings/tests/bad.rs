@@ -46,7 +46,7 @@ fn bad_values_say_key_value_layer_and_a_way_out() {
         ),
         (
             "network.controller.listen.advertise=[\"0.0.0.0:1\"]",
-            "expected a list of at most 8 addresses such as [\"192.0.2.1:8100\"]; \"0.0.0.0:1\" is invalid",
+            "expected a list of at most 8 addresses such as [\"192.0.2.1:8100\", \"home.example:8100\"]; \"0.0.0.0:1\" is invalid",
         ),
         (
             "network.controller.target.connect=[\"256.1.1.1\"]",

@@ -65,7 +65,7 @@ fn only_differences_are_written() {
     let (mut db, mut book, _) = BookDb::open(&dir).unwrap();
     assert_eq!(db.save(&book).unwrap(), 0, "nothing is new in an empty book");
     book = sample(10);
-    assert_eq!(db.save(&book).unwrap(), 1 + 10 + 10 + 10 + 5 + 2);
+    assert_eq!(db.save(&book).unwrap(), 1 + 10 + 10 + 10 + 5 + 2 + 1);
     assert_eq!(db.save(&book).unwrap(), 0);
     book.entries.get_mut(&id(3)).unwrap().seen_ms += 1;
     book.label_pins.remove("node-4");

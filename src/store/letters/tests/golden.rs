@@ -115,8 +115,9 @@ fn assert_is_read(fixture: &str, withdrawals: &[Withdrawal]) {
     assert_eq!(inbox(&store, None, true, 0, 10, usize::MAX).unwrap(), received()[1..]);
     assert_eq!(store.kept(&BOB, &BTreeSet::new(), 10, usize::MAX, NOW_MS).unwrap(), [kept()]);
 
-    let again =
-        [Change::Receive(received()[1].clone()), Change::Keep { reader: BOB, letter: kept() }];
+    // A new letter that reuses an id is a duplicate only while that id is remembered.
+    let reused = InLetter { order: NOW_MS + 12, ..received()[1].clone() };
+    let again = [Change::Receive(reused), Change::Keep { reader: BOB, letter: kept() }];
     assert_eq!(store.commit(&again).unwrap(), [ChangeOutcome::Duplicate; 2]);
     let cleanup = [sweep(NOW_MS + 100), Change::Delete(vec![(finished().id, None)])];
     store.commit(&cleanup).unwrap();

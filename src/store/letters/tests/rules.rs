@@ -180,7 +180,8 @@ fn a_sweep_removes_what_has_expired_and_no_more_than_it_may() {
     store.commit(&batch).unwrap();
     store.commit(&[sweep(u64::MAX)]).unwrap();
     assert_eq!(store.kept_counts(), []);
-    let again: Vec<_> = [32_767, 32_768].map(|n| receive(n, 1)).into();
+    // New letters that reuse an id are duplicates only while that id is remembered.
+    let again = [32_767, 32_768].map(|n| Change::Receive(InLetter { order: 1, ..came(n, 1) }));
     assert_eq!(store.commit(&again).unwrap(), [Done, Duplicate]);
     store.commit(&[sweep(u64::MAX)]).unwrap();
     assert_eq!(store.commit(&again).unwrap(), [Done, Done]);
