@@ -157,7 +157,7 @@ export class Thread {
     const { letters } = await get<Correspondence>(`conversation/${who}?limit=${SHOWN_MAX}`);
     if (who !== this.#who) return;
     this.#whole = true;
-    for (const { id, sent, at_ms, created_ms, order, text, body_base64, state, why, read, request } of letters) {
+    for (const { id, sent, at_ms, created_ms = at_ms, order = 0, text, body_base64, state, why, read, request } of letters) {
       if (sent) {
         if (typeof text === "string") this.app.written.keep(id, text);
         if (!this.#sent.has(id)) this.#sent.set(id, { id, state: state ?? "sent", why, created_ms: at_ms });
