@@ -139,7 +139,10 @@ fn lose_a_machine(is_first_admin: bool) {
     // The thief deletes a file, writes a message, and tries to admit another key.
     fs::remove_file(laptop.home.path().join("shared/before")).unwrap();
     folder::save(&laptop, "planted", 1);
-    laptop.tell(&["push", "--to", &nas.id, "--msg", "after"]);
+    wait_until("the laptop knows that it cannot send", || {
+        let done = laptop.ask(&["push", "--to", &nas.id, "--msg", "after"]);
+        done.code == Some(1) && done.stderr.contains("this device was removed")
+    });
     assert_eq!(laptop.ask(&["members", "add", &"ab".repeat(32), "second"]).code, Some(1));
     folder::save(&desk, "after", 1);
     folder::receive(&nas, "after", 1).unwrap();
