@@ -59,7 +59,7 @@ fn every_verb_that_shows_something_has_json() {
         (&["why", "bob"], "id label state evidence"),
         (&["ping", "bob"], "id rtt_us hops"),
         (&["forwards"], "forwards stdio offers problem"),
-        (&["transfers"], "transfers"),
+        (&["transfers"], "transfers sent"),
         (&["pieces"], "pieces"),
         (&["letters"], "letters conversations"),
         (&["letters", "show", id], letter),

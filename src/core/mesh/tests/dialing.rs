@@ -223,7 +223,8 @@ fn a_name_that_cannot_be_looked_up_is_a_problem_and_is_looked_up_again() {
     assert!(problems[0].contains(NAME) && problems[0].contains("no name server"), "{problems:?}");
     let out = tell(&mut peers, now, found(&[addr(2)]));
     let [(conn, to)] = dialled(&out)[..] else { panic!("dialled at once: {out:?}") };
-    assert_eq!((to, peers.problems().len()), (addr(2), 0));
+    assert_eq!(to, addr(2));
+    assert_eq!(peers.problems(), ["not connected to any configured peer yet"]);
     tell(&mut peers, now, up(conn, card(2, 1)));
     assert!(peers.joined());
 }
