@@ -181,10 +181,10 @@ fn a_sweep_removes_what_has_expired_and_no_more_than_it_may() {
     store.commit(&[sweep(u64::MAX)]).unwrap();
     assert_eq!(store.kept_counts(), []);
     // New letters that reuse an id are duplicates only while that id is remembered.
-    let again = [32_767, 32_768].map(|n| Change::Receive(InLetter { order: 1, ..came(n, 1) }));
-    assert_eq!(store.commit(&again).unwrap(), [Done, Duplicate]);
+    let again = |order| [32_767, 32_768].map(|n| Change::Receive(InLetter { order, ..came(n, 1) }));
+    assert_eq!(store.commit(&again(1)).unwrap(), [Done, Duplicate]);
     store.commit(&[sweep(u64::MAX)]).unwrap();
-    assert_eq!(store.commit(&again).unwrap(), [Done, Done]);
+    assert_eq!(store.commit(&again(2)).unwrap(), [Done, Done]);
     counts_are_right(&store);
 }
 
