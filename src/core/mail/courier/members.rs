@@ -40,6 +40,7 @@ pub(super) struct MailMember {
     since: Time,
     /// Whether the node may be asleep although it counts as alive. In low-power mode, that goes unnoticed for long.
     pub may_sleep: bool,
+    low_power: bool,
     /// Whether the node's version orders letters, keeps them for all members, and copies them to other mailboxes.
     pub lasting: bool,
     /// Whether the node offers to forward packets.
@@ -61,6 +62,14 @@ pub(super) struct MailMember {
 }
 
 impl MailMember {
+    /// Parsing the tags is too slow to repeat for every node of every view.
+    fn read_tags(&mut self, card: &Card) {
+        self.low_power = PowerMode::of(card) == PowerMode::Low;
+        self.lasting = card.speaks(LASTING_MAIL);
+        self.withdrawals = card.speaks(WITHDRAWALS);
+        self.read_receipts = card.speaks(READ_RECEIPTS);
+    }
+
     /// The keys on the node's card; None if they cannot be decoded.
     fn keys(&self) -> Option<&MailKeys> {
         self.keys.get_or_init(|| MailKeys::decode(&self.card.keys).ok().map(Box::new)).as_deref()
@@ -126,6 +135,9 @@ impl MailMembers {
             let member = self.all.entry(node.id).or_default();
             let was_there = member.alive && member.keys().is_some();
             let same = member.card.keys == node.card.keys;
+            if member.card.tags != node.card.tags {
+                member.read_tags(&node.card);
+            }
             let alive = node.state.is_online() && !self.access.is_outsider(&node.id);
             if !same {
                 let before = member.keys().cloned();
@@ -143,13 +155,9 @@ impl MailMembers {
                 member.since = now;
                 member.keys_since = now;
             }
-            member.may_sleep =
-                node.state == NodeState::Suspect || PowerMode::of(&node.card) == PowerMode::Low;
-            member.lasting = node.card.speaks(LASTING_MAIL);
+            member.may_sleep = node.state == NodeState::Suspect || member.low_power;
             member.relay = node.card.relay;
             member.mailbox = node.card.mailbox;
-            member.withdrawals = node.card.speaks(WITHDRAWALS);
-            member.read_receipts = node.card.speaks(READ_RECEIPTS);
             member.subnet = node.card.addrs.first().and_then(|addr| subnet(addr.ip()));
             // If a node has new keys, it may have been away without our noticing.
             if member.alive && member.keys().is_some() && (!was_there || !same) {
