@@ -369,7 +369,7 @@ fn final_denial(cx: &Context, entry: &OutboxEntry) -> Option<String> {
     }
     let copy = match entry.letter.stored_ms {
         0 => "",
-        _ => "; a mailbox that has missed the removal may still deliver its copy",
+        _ => "; a mailbox may still deliver its copy",
     };
     cx.access.is_removed(&entry.letter.reader).then(|| format!("{}{copy}", DenialReason::Removed))
 }
