@@ -132,6 +132,11 @@ impl Burst {
         self.is_mass() && !self.reported
     }
 
+    /// What has been counted so far.
+    pub fn change(&self) -> &MassChange {
+        &self.change
+    }
+
     pub fn review_at(&self) -> Time {
         self.review_at
     }

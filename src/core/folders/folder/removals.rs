@@ -10,7 +10,7 @@ use crate::folders::frame::FolderFrame;
 use crate::folders::index::{FolderPath, Row, is_within};
 use crate::folders::removal::{Accepted, RemovalRecord, Removed};
 use crate::folders::restore::undo::LateChange;
-use crate::folders::status::{Action, AfterRemoval, PATHS_SHOWN};
+use crate::folders::status::{Action, AfterRemoval, MassChange, PATHS_SHOWN};
 use crate::mesh::{NodeId, Time};
 
 /// Wait before the index is read again after a failure.
@@ -172,7 +172,7 @@ impl Folder {
         self.removals.paths = paths;
     }
 
-    /// A row is about to come into the index.
+    /// A row is about to come into the index. If it replaces a node's last late change, that node's alerts end.
     pub(super) fn note_author(&mut self, path: &FolderPath, row: &Row) {
         let mut ended = BTreeSet::from_iter(self.removals.paths.keys().copied());
         self.removals.forget(path);
@@ -180,7 +180,7 @@ impl Folder {
             self.removals.paths.entry(node).or_default().insert(path.clone(), row.kind().is_live());
         }
         ended.retain(|node| !self.removals.paths.contains_key(node));
-        self.end_alerts_of(|node| ended.contains(node));
+        self.end_alerts_of(&ended);
     }
 
     /// Copies into the state which removals are reported.
@@ -215,20 +215,18 @@ impl Folder {
         }
     }
 
-    /// This node has undone all late changes, including those of a burst that is still open.
-    pub(super) fn end_undone_alerts(&mut self, turn: &mut Turn) {
-        self.review_bursts(true, turn);
-        self.end_alerts_of(|_| true);
-        self.state_changed(turn.now);
-    }
-
-    /// Ends the alerts of the mass changes that these removed nodes have made after their removal.
-    fn end_alerts_of(&mut self, is_undone: impl Fn(&NodeId) -> bool) {
-        for removed in self.removals.nodes.iter().filter(|removed| is_undone(&removed.node)) {
-            for change in &mut self.state.mass_changes {
-                change.dismissed |= removed.is_named(&change.by)
+    /// Ends the alerts of the mass changes that these removed nodes have made after their removal. A burst of theirs
+    /// that is still open is dropped, because its next review would raise an alert again.
+    fn end_alerts_of(&mut self, nodes: &BTreeSet<NodeId>) {
+        for removed in self.removals.nodes.iter().filter(|removed| nodes.contains(&removed.node)) {
+            let is_late = |change: &MassChange| {
+                removed.is_named(&change.by)
                     && self.access.member_named(&change.by).is_none()
-                    && change.before_ms >= removed.removal.at_ms;
+                    && change.before_ms >= removed.removal.at_ms
+            };
+            self.remote_burst.take_if(|burst| is_late(burst.change()));
+            for change in &mut self.state.mass_changes {
+                change.dismissed |= is_late(change);
             }
         }
     }

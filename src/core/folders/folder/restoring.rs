@@ -454,13 +454,6 @@ impl Folder {
             }
             self.state_changed(turn.now);
         }
-        if let Ok(Answer::Restored(RestoreReport { failed: 0, .. })) = &answer
-            && let Some(RestoreOptions { select: Select::BeforeRemoval, to: None, dry_run: false }) =
-                job.options
-            && job.path.is_empty()
-        {
-            self.end_undone_alerts(turn);
-        }
         turn.answer(number, answer);
     }
 }

@@ -7,7 +7,7 @@ use kith_core::folders::restore::{Refusal, RestoreOptions, RestoreReport, Select
 use kith_core::mesh::access::{Access, DatedRemoval, Roster};
 
 use super::{members, play};
-use crate::world::{World, id_of};
+use crate::world::{SECOND, World, id_of};
 
 const ADMIN: usize = 0;
 const NAS: usize = 1;
@@ -42,11 +42,15 @@ fn remove(world: &mut World, skew_ms: i64) {
 }
 
 fn admin_returns(world: &mut World) {
+    admin_boots(world);
+    world.wait();
+}
+
+fn admin_boots(world: &mut World) {
     world.wait();
     world.crash(STOLEN, 0);
     world.set_access(NAS, (*world.machines[ADMIN].access).clone());
     world.boot(ADMIN);
-    world.wait();
 }
 
 fn reported(world: &World, i: usize) -> Vec<String> {
@@ -191,6 +195,27 @@ fn an_undo_ends_the_alerts_on_all_members_and_raises_none() {
         undo(world, ADMIN, false).expect("a report");
         world.wait();
         assert_eq!(world.files(NAS), files);
+        assert_eq!((world.row(ADMIN).alerts, world.row(NAS).alerts), (vec![], vec![]));
+    });
+}
+
+#[test]
+fn an_undo_before_a_burst_is_over_leaves_no_alert() {
+    play(members(3), |world| {
+        let paths = Vec::from_iter((0..30).map(|n| format!("note{n}")));
+        paths.iter().for_each(|path| drop(world.write(ADMIN, path)));
+        world.wait();
+        remove_unnoticed(world, 0);
+        for path in &paths {
+            world.delete(STOLEN, path);
+        }
+        admin_boots(world);
+        let has_all = (0..450).any(|_| {
+            world.run_for(SECOND / 10);
+            world.status(ADMIN).is_some() && reported(world, ADMIN).len() == paths.len()
+        });
+        assert!(has_all);
+        assert_eq!(undo(world, ADMIN, false).expect("a report").restored, 30);
         assert_eq!((world.row(ADMIN).alerts, world.row(NAS).alerts), (vec![], vec![]));
     });
 }
