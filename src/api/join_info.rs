@@ -82,50 +82,48 @@ mod tests {
         Arc::make_mut(&mut node.card).addrs = List::first_of(addrs);
     }
 
-    #[test]
-    fn nodes_that_the_internet_reaches_are_named_behind_this_one() {
+    /// The places of a node with these addresses and one host name.
+    fn places(own: &[SocketAddr], view: &View) -> Vec<String> {
         let entrance = JoinInfo {
             network: "home".into(),
             secret: Secret::default(),
             advertise: Vec::new(),
             hosts: vec!["home.example:8100".into()],
         };
+        entrance.places(own.iter().copied(), view).iter().map(Place::to_string).collect()
+    }
+
+    #[test]
+    fn nodes_that_the_internet_reaches_are_named_behind_this_one() {
         let mut view = samples::view();
-        let own = SocketAddr::from(([192, 168, 1, 5], 8100));
-        let told = |view: &View| -> Vec<String> {
-            entrance.places([own].into_iter(), view).iter().map(ToString::to_string).collect()
-        };
+        let own = [SocketAddr::from(([192, 168, 1, 5], 8100))];
         let me = view.me;
         for node in &mut view.nodes {
             let public = (node.id == me).then_some([203, 0, 113, 1]);
             dialled_at(node, [[10, 0, 0, 7]].into_iter().chain(public));
         }
-        assert_eq!(told(&view), ["192.168.1.5:8100", "home.example:8100"]);
+        assert_eq!(places(&own, &view), ["192.168.1.5:8100", "home.example:8100"]);
         let other = view
             .nodes
             .iter_mut()
             .find(|node| node.id != me && node.state == crate::mesh::view::NodeState::Alive);
         dialled_at(other.unwrap(), [[10, 0, 0, 7], [203, 0, 113, 7]]);
-        assert_eq!(told(&view), ["192.168.1.5:8100", "home.example:8100", "203.0.113.7:8100"]);
+        assert_eq!(
+            places(&own, &view),
+            ["192.168.1.5:8100", "home.example:8100", "203.0.113.7:8100"]
+        );
     }
 
     #[test]
     fn host_names_are_preferred_and_never_crowded_out() {
-        let entrance = JoinInfo {
-            network: "home".into(),
-            secret: Secret::default(),
-            advertise: Vec::new(),
-            hosts: vec!["home.example:8100".into()],
-        };
         let mut view = samples::view();
         let me = view.me;
         for node in view.nodes.iter_mut().filter(|node| node.id != me) {
             dialled_at(node, [[203, 0, 113, 7]]);
             Arc::make_mut(&mut node.card).tags = Text::first_of("host=vps.example:8100");
         }
-        let own = (1..9).map(|n| SocketAddr::from(([192, 168, n, 5], 8100)));
-        let places: Vec<String> =
-            entrance.places(own, &view).iter().map(Place::to_string).collect();
+        let own = Vec::from_iter((1..9).map(|n| SocketAddr::from(([192, 168, n, 5], 8100))));
+        let places = places(&own, &view);
         assert_eq!(places[PLACES_MAX - 1..], ["home.example:8100", "vps.example:8100"]);
     }
 }

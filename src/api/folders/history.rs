@@ -212,13 +212,13 @@ async fn restore_file(
     {
         return Err(Failure::refused(&what, Refused { why: format!("{path}: {why}") }));
     }
-    let names = Names(context.view());
+    let view = context.view();
     let failures = report.failures.into_iter().map(|(path, why)| RestoreFailure { path, why });
     answer(Restored {
         replaced_ms: report.files.iter().filter_map(|file| file.replaced_ms).max().unwrap_or(0),
         restored: report.restored,
         bytes: report.bytes,
-        files: report.files.into_iter().map(|file| names.version(file)).collect(),
+        files: report.files.into_iter().map(|file| path_version(file, &view)).collect(),
         deleted: report.deleted,
         deleted_paths: report.deleted_paths,
         replaced: report.replaced,
@@ -227,7 +227,7 @@ async fn restore_file(
         failed: report.failed,
         failures: failures.collect(),
         undo_ms: (report.replaced > 0 && !body.dry_run).then_some(report.undo_ms),
-        unasked: names.members(&report.unasked),
+        unasked: members(&report.unasked, &view),
     })
 }
 
@@ -269,11 +269,11 @@ async fn folder_versions(
     let found =
         ask_patiently(&context, "folders", &context.services.folder_versions, message).await?;
     let found = found.map_err(|why| Failure::refused(&what, why))?;
-    let names = Names(context.view());
+    let view = context.view();
     answer(FolderVersions {
-        versions: found.versions.into_iter().map(|version| names.version(version)).collect(),
+        versions: found.versions.into_iter().map(|version| path_version(version, &view)).collect(),
         more: found.more,
-        unasked: names.members(&found.unasked),
+        unasked: members(&found.unasked, &view),
     })
 }
 
@@ -333,30 +333,25 @@ async fn changes_in(
     Ok(changes.collect())
 }
 
-/// Looks up the labels of members.
-struct Names(std::sync::Arc<View>);
+fn members(ids: &[NodeId], view: &View) -> Vec<FolderMember> {
+    ids.iter().map(|id| labelled(*id, view)).collect()
+}
 
-impl Names {
-    fn members(&self, ids: &[NodeId]) -> Vec<FolderMember> {
-        ids.iter().map(|id| labelled(*id, &self.0)).collect()
-    }
-
-    fn version(&self, version: FileVersion) -> PathVersion {
-        PathVersion {
-            holders: self.members(&version.holders),
-            path: version.path,
-            number: version.number,
-            kind: match version.kind {
-                Kind::Link { .. } => VersionKind::Link,
-                Kind::Directory => VersionKind::Directory,
-                Kind::File { .. } | Kind::Deleted => VersionKind::File,
-            },
-            bytes: version.kind.content().map_or(0, |content| content.bytes),
-            modified_ms: version.modified_ns.div_euclid(1_000_000),
-            by: version.by,
-            replaced_ms: version.replaced_ms,
-            deleted: version.deleted,
-            here: version.here,
-        }
+fn path_version(version: FileVersion, view: &View) -> PathVersion {
+    PathVersion {
+        holders: members(&version.holders, view),
+        path: version.path,
+        number: version.number,
+        kind: match version.kind {
+            Kind::Link { .. } => VersionKind::Link,
+            Kind::Directory => VersionKind::Directory,
+            Kind::File { .. } | Kind::Deleted => VersionKind::File,
+        },
+        bytes: version.kind.content().map_or(0, |content| content.bytes),
+        modified_ms: version.modified_ns.div_euclid(1_000_000),
+        by: version.by,
+        replaced_ms: version.replaced_ms,
+        deleted: version.deleted,
+        here: version.here,
     }
 }
