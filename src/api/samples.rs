@@ -111,6 +111,8 @@ pub fn linked() -> PeerRow {
         problem: None,
         carriers: vec![],
         indirect: None,
+        hosts: vec![],
+        refused: false,
     }
 }
 

@@ -62,6 +62,12 @@ pub struct Peer {
     /// Whether it is in low-power mode; absent if it is not.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub low_power: bool,
+    /// The host names at which it is dialled, as `host:port`; absent if there are none. Hostile text until escaped.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hosts: Vec<String>,
+    /// Whether it was reached, but one end has refused the last connection; absent otherwise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub refused: bool,
 }
 
 /// The schema of an optional [`Direction`].
@@ -149,6 +155,8 @@ impl Peer {
             over: row.carriers.iter().copied().map(HexId).collect(),
             indirect: row.indirect.clone(),
             low_power: node.is_some_and(|node| PowerMode::of(&node.card) == PowerMode::Low),
+            hosts: row.hosts.clone(),
+            refused: row.refused,
         }
     }
 
@@ -169,6 +177,8 @@ impl Peer {
             over: Vec::new(),
             indirect: None,
             low_power: PowerMode::of(&node.card) == PowerMode::Low,
+            hosts: node.card.hosts().map(str::to_owned).collect(),
+            refused: false,
         }
     }
 }

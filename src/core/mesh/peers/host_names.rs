@@ -23,7 +23,7 @@ const TYPED_MAX: usize = 256;
 pub(super) struct Lookups(BTreeMap<String, Option<Time>>);
 
 impl Peers {
-    fn hosts_of(&self, id: &NodeId) -> impl Iterator<Item = &String> {
+    pub(super) fn hosts_of(&self, id: &NodeId) -> impl Iterator<Item = &String> {
         let typed = self.book.hosts.iter().filter(move |(_, peer)| *peer == id);
         let told = self.known.get(id).into_iter().flat_map(|peer| &peer.hosts);
         typed.map(|(name, _)| name).chain(told)

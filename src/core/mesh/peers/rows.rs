@@ -55,6 +55,10 @@ pub struct PeerRow {
     pub carriers: Vec<NodeId>,
     /// Why there is no direct link to a node that is reached over others.
     pub indirect: Option<String>,
+    /// The host names at which the peer is dialled: its own, and those that the user has given.
+    pub hosts: Vec<String>,
+    /// The peer was reached, but one end has refused the last connection.
+    pub refused: bool,
 }
 
 impl PeerRow {
@@ -72,6 +76,8 @@ impl PeerRow {
             problem: None,
             carriers: Vec::new(),
             indirect: None,
+            hosts: Vec::new(),
+            refused: false,
         }
     }
 }
@@ -139,6 +145,11 @@ impl Peers {
             true => (peer.problem.clone(), None),
             false => (None, peer.problem.clone()),
         };
+        // Closing a duplicate connection also ends the dialling, but leaves no problem.
+        let is_refused = peer.dials.rebuffed && (refused.is_some() || dial.is_some());
+        let mut hosts: Vec<String> = self.hosts_of(&id).cloned().collect();
+        hosts.sort();
+        hosts.dedup();
         PeerRow {
             id: Some(id),
             label: self.label_of(&id).to_owned(),
@@ -160,6 +171,8 @@ impl Peers {
                 .or_else(|| peer.held.then(|| "disconnected by the user".into())),
             carriers: carried.map(|link| link.carriers.clone()).unwrap_or_default(),
             indirect,
+            hosts,
+            refused: is_refused,
         }
     }
 

@@ -156,6 +156,8 @@ fn a_host_name_is_resolved_again_for_each_dial_whether_advertised_or_typed() {
         }
         node.tell(Event::Absent(absent));
         node.run(20);
+        let row = node.peers.rows().into_iter().find(|row| row.id == Some(id(1))).expect("a row");
+        assert_eq!(row.hosts, ["home.example:8100"], "typed: {typed}");
         for address in 1..9 {
             let address = SocketAddr::from(([198, 51, 100, address], 8100));
             node.dns = Some(address);

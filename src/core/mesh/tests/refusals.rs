@@ -44,12 +44,22 @@ fn a_refused_node_says_why_in_its_peers_and_its_status() {
         let out = tell(&mut peers, Time(2), closed);
         let row = peers.rows().into_iter().find(|row| row.id == Some(id(1))).expect("a row");
         assert!(row.problem.as_ref().is_some_and(|p| p.contains(&why)), "{bye:?}: {row:?}");
+        assert_eq!(row.refused, bye != CloseReason::Full, "{bye:?}");
         assert!(peers.problems().iter().any(|p| p.contains(&why)), "{:?}", peers.problems());
         let told = out.iter().any(|e| matches!(e, Effect::Notice(text) if text.contains(&why)));
         assert_eq!(told, bye != CloseReason::Full, "{bye:?}: {out:?}");
         links(&mut peers, Time::from_ms(400_000));
         assert_eq!(peers.problems(), [""; 0], "there is a link");
     }
+}
+
+#[test]
+fn a_goodbye_is_no_refusal() {
+    let mut peers = registry(0, &[], AddressBook::default());
+    let conn = links(&mut peers, Time(1));
+    let how = ConnectionEnd::Said(CloseReason::Leaving, vec![]);
+    tell(&mut peers, Time(2), Event::Closed { conn, how });
+    assert!(!peers.rows().iter().find(|row| row.id == Some(id(1))).expect("a row").refused);
 }
 
 #[test]
