@@ -163,6 +163,11 @@ fn name(report: &Report, id: &NodeId) -> String {
 }
 
 impl Members {
+    /// The entry of this node; none while the list does not name it.
+    pub fn own(&self) -> Option<&Member> {
+        self.members.iter().find(|member| member.id == self.me)
+    }
+
     pub(super) fn of(report: &Report, view: &View) -> Members {
         let offered = |(list, node): (&crate::members::ListId, &NodeId)| OfferedList {
             list: list.to_string(),

@@ -166,7 +166,10 @@ impl Members {
             return problems;
         };
         if self.is_removed(&self.me) {
-            return vec!["this node was removed from the network".into()];
+            return vec![format!(
+                "this node was removed from the network; to join again, run {KITH} down, move its state directory and \
+                 synced folders aside, and run {KITH} up with a new invitation from an admin"
+            )];
         }
         if let Some(holder) = charter.key_holder.filter(|id| self.is_removed(id)) {
             let name = escape(&self.name(&holder));

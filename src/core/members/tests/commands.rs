@@ -51,7 +51,9 @@ fn a_stale_member_does_not_bring_a_removed_one_back() {
         assert!(!w.is_linked(n, 2));
     }
     assert_eq!(w.command(0, add(2)), Err(Refusal::Removed));
-    assert_eq!(w.hosts[2].core.problems(), ["this node was removed from the network"]);
+    let problems = w.hosts[2].core.problems();
+    assert_eq!(problems.len(), 1, "{problems:?}");
+    assert!(problems[0].starts_with("this node was removed from the network; to join again, run"));
 }
 
 #[test]
