@@ -119,7 +119,25 @@ pub struct StateFacts {
     pub newest_ms: Option<u64>,
 }
 
-/// What exists at the path of the state directory.
+impl StateFacts {
+    /// Whether the directory belongs to another user, as far as this one can tell.
+    pub fn is_foreign(&self) -> bool {
+        matches!(self.there, PathState::Directory { ours: false, .. } | PathState::Unseen(_))
+    }
+}
+
+/// The download directory.
+#[derive(Clone, Debug)]
+pub struct DownloadDir {
+    /// Its path.
+    pub dir: PathBuf,
+    /// What exists at this path.
+    pub there: PathState,
+    /// The space on its disk; `None` if the file system reports none.
+    pub space: Option<Space>,
+}
+
+/// What exists at the path of a directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PathState {
     /// A directory.
@@ -182,6 +200,8 @@ pub struct DaemonFacts {
     pub folders: Vec<Folder>,
     /// Whether the daemon enforces a member list.
     pub has_member_list: bool,
+    /// Whether this node was removed from that list.
+    pub is_removed: bool,
 }
 
 impl DaemonFacts {
@@ -231,8 +251,8 @@ pub struct Machine {
     pub memory_kills: Option<u64>,
     /// Total memory in bytes.
     pub memory: Option<u64>,
-    /// The default directory for downloads and its free space.
-    pub downloads: Option<(PathBuf, Space)>,
+    /// The download directory.
+    pub downloads: Option<DownloadDir>,
     /// Whether an interface other than the loopback has an IPv6 address.
     pub ipv6: Option<bool>,
     /// The systemd unit of the daemon.

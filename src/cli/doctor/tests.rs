@@ -57,6 +57,7 @@ fn well() -> Facts {
             peers: from_value(peers).expect("peers"),
             folders: Vec::new(),
             has_member_list: false,
+            is_removed: false,
         })),
         listeners: Some(vec![listener("127.0.0.1:4000"), listener("[::]:8100")]),
         mdns: Vec::new(),
@@ -73,11 +74,16 @@ fn well() -> Facts {
             memory_limit: None,
             memory_kills: Some(0),
             memory: Some(16 << 30),
-            downloads: Some(("profiles/alice/received".into(), space)),
+            downloads: downloads("profiles/alice/received", space),
             ipv6: Some(true),
             unit: None,
         },
     }
+}
+
+fn downloads(dir: &str, space: Space) -> Option<DownloadDir> {
+    let there = PathState::Nothing { can_be_made: true };
+    Some(DownloadDir { dir: dir.into(), there, space: Some(space) })
 }
 
 /// The facts of [`well`], but without a running daemon.
@@ -350,10 +356,10 @@ fn a_narrow_terminal() {
 fn disks_that_are_full() {
     let mut facts = well();
     state(&mut facts).space = Some(Space { free: 200 << 20, total: 250 << 30 });
-    facts.machine.downloads = Some(("/srv/films".into(), Space { free: 3 << 20, total: 1 << 40 }));
+    facts.machine.downloads = downloads("/srv/films", Space { free: 3 << 20, total: 1 << 40 });
     let nearly = wrong(&facts);
     state(&mut facts).space = Some(Space { free: 0, total: 8 << 20 });
-    facts.machine.downloads = Some(("/srv/films".into(), Space { free: 3 << 40, total: 9 << 40 }));
+    facts.machine.downloads = downloads("/srv/films", Space { free: 3 << 40, total: 9 << 40 });
     insta::assert_snapshot!(format!("{nearly}\n{}", wrong(&facts)), @r#"
     warning  disk        200 MiB of 250 GiB free
                          try: free some space, or choose a state directory on another disk: -s state.dir=DIR
@@ -415,7 +421,7 @@ fn a_daemon_in_trouble() {
     warning  daemon      2 run here: profiles/alice, profiles/bob
                          try: name one by -c and -p
     warning  version     the daemon is kith 0.0.9, this program is 0.1.0
-                         try: restart the daemon: run kith stop, then start it
+                         try: kith restart
     warning  health      not connected to any configured peer yet
     warning  health      odd\u{1b}[2J
     warning  peers       2 other nodes, but none is connected
@@ -656,4 +662,52 @@ fn addresses_that_will_not_work_are_reported_while_the_daemon_still_runs() {
     let told = wrong(&facts);
     assert!(told.contains("the next start would fail: cannot listen on 192.0.2.9"), "{told}");
     assert!(told.contains("the advertised name hoem.example:8100 does not resolve"), "{told}");
+}
+
+#[test]
+fn an_unusable_download_directory_fails_if_it_is_configured_for_this_user() {
+    let mut facts = well();
+    facts.values.downloads = Some("/srv/in".into());
+    for (there, problem) in [
+        (PathState::Directory { mode: 0o755, ours: false, writable: false }, "is not writable"),
+        (PathState::Nothing { can_be_made: false }, "does not exist and cannot be created"),
+        (PathState::Nothing { can_be_made: true }, "does not exist and cannot be created"),
+        (PathState::Else, "is not a directory"),
+    ] {
+        facts.machine.downloads = Some(DownloadDir { dir: "/srv/in".into(), there, space: None });
+        let told = wrong(&facts);
+        assert!(told.starts_with(&format!("failed   downloads   /srv/in {problem}")), "{told}");
+    }
+    facts.values.downloads = None;
+    assert!(wrong(&facts).starts_with("warning  downloads"));
+    state(&mut facts).there = PathState::Directory { mode: 0o700, ours: false, writable: true };
+    assert!(!wrong(&facts).contains("downloads"));
+}
+
+#[test]
+fn only_a_device_that_does_not_answer_may_have_moved() {
+    let mut facts = well();
+    let text = |facts: &Facts| shown(&checks::all(facts), TerminalStyle::default());
+    answers(&mut facts).peers.peers[0].hosts = vec!["home.example:8100".into()];
+    assert!(text(&facts).contains("bob (home.example:8100) is online"));
+    let daemon = answers(&mut facts);
+    daemon.has_member_list = true;
+    daemon.status.links = 0;
+    daemon.status.nodes_alive = 1;
+    for peer in &mut daemon.peers.peers {
+        peer.state = crate::api::shapes::NodeState::Failed;
+        peer.link = crate::api::shapes::LinkWord::Down;
+    }
+    let told = text(&facts);
+    assert!(told.contains("bob (home.example:8100) is offline"), "{told}");
+    assert!(told.contains("probably moved"), "{told}");
+
+    answers(&mut facts).peers.peers[1].refused = true;
+    let told = text(&facts);
+    assert!(told.contains("carol answers, but the connection is refused"), "{told}");
+    assert!(!told.contains("connect ADDRESS"), "{told}");
+
+    answers(&mut facts).is_removed = true;
+    let told = text(&facts);
+    assert!(told.contains("no longer a member") && !told.contains("offline"), "{told}");
 }

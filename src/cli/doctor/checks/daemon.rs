@@ -2,7 +2,7 @@
 
 use super::super::super::error::Exit;
 use super::super::Check;
-use super::super::facts::{DaemonAnswer, DaemonFacts, Facts, PathState};
+use super::super::facts::{DaemonAnswer, DaemonFacts, Facts, StateFacts};
 use super::{failed, few, ok, warning};
 use crate::api::folders::Folder;
 use crate::api::shapes::Peer;
@@ -42,9 +42,7 @@ fn silent(facts: &Facts, exit: Exit, why: &str, remedy: &str, out: &mut Vec<Chec
         return;
     }
     // If the state directory belongs to another user, a daemon may run there although this user cannot find it.
-    let unseen = state.is_some_and(|state| {
-        matches!(state.there, PathState::Directory { ours: false, .. } | PathState::Unseen(_))
-    });
+    let unseen = state.is_some_and(StateFacts::is_foreign);
     out.push(match (exit, state.and_then(|state| state.addr.as_ref())) {
         (Exit::NoDaemon, Some(addr)) => warning(
             "daemon",
@@ -64,7 +62,7 @@ fn version(program: &str, daemon: &str, out: &mut Vec<Check>) {
         false => warning(
             "version",
             format!("the daemon is kith {daemon}, this program is {program}"),
-            format!("restart the daemon: run {KITH} stop, then start it"),
+            format!("{KITH} restart"),
         ),
     });
 }
@@ -96,6 +94,10 @@ fn health(answers: &DaemonFacts, out: &mut Vec<Check>) {
 }
 
 fn peers(answers: &DaemonFacts, now_ms: u64, out: &mut Vec<Check>) {
+    if answers.is_removed {
+        // The check of its health says how to join again.
+        return out.push(warning("peers", "none, because this node is no longer a member", ""));
+    }
     let status = &answers.status;
     let said = |peer: &&Peer| {
         let problem = peer.problem.as_ref();
@@ -124,6 +126,7 @@ fn peers(answers: &DaemonFacts, now_ms: u64, out: &mut Vec<Check>) {
             ok("peers", format!("{}, {links} connected directly", there.unwrap_or_default()))
         }
     });
+    host_names(answers, out);
     offline_members(&offline, status.links == 0, now_ms, out);
     let indirect: Vec<&Peer> =
         answers.peers.peers.iter().filter(|peer| peer.indirect.is_some()).collect();
@@ -164,11 +167,24 @@ fn peers(answers: &DaemonFacts, now_ms: u64, out: &mut Vec<Check>) {
     );
 }
 
+/// The name of a device, with its host names if it has any.
+fn with_hosts(peer: &Peer) -> String {
+    match peer.hosts.is_empty() {
+        true => peer.label.clone(),
+        false => format!("{} ({})", peer.label, peer.hosts.join(", ")),
+    }
+}
+
+/// Shows at which host names the online devices are dialled.
+fn host_names(answers: &DaemonFacts, out: &mut Vec<Check>) {
+    let online = answers.peers.peers.iter().filter(|peer| peer.is_online());
+    let named: Vec<&Peer> = online.filter(|peer| !peer.hosts.is_empty()).collect();
+    let describe = |peer: &&Peer| ok("peers", format!("{} is online", with_hosts(peer)));
+    few(&named, describe, |more| ok("peers", format!("{more} more have host names")), out);
+}
+
 /// Lists the offline members. A device that is off looks like one that cannot be reached, so the remedy is for both.
 fn offline_members(offline: &[&Peer], alone: bool, now_ms: u64, out: &mut Vec<Check>) {
-    if offline.is_empty() {
-        return;
-    }
     let report = |what: String| if alone { warning("peers", what, "") } else { ok("peers", what) };
     let describe = |peer: &&Peer| {
         let seen = match peer.since_ms {
@@ -176,9 +192,20 @@ fn offline_members(offline: &[&Peer], alone: bool, now_ms: u64, out: &mut Vec<Ch
             since_ms => format!("last seen {} ago", ago(since_ms, now_ms)),
         };
         let why = peer.problem.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
-        report(format!("{} is offline, {seen}{why}", peer.label))
+        report(format!("{} is offline, {seen}{why}", with_hosts(peer)))
     };
     few(offline, describe, |more| report(format!("{more} more devices are offline")), out);
+    let refused = offline.iter().find(|peer| peer.refused);
+    if let Some(peer) = refused {
+        let what = format!("{} answers, but the connection is refused", peer.label);
+        let remedy =
+            "compare network.name, network.secret, the member list and bans on both devices";
+        out.push(warning("peers", what, remedy));
+    }
+    // If nobody accepts this node, the cause is here and no address helps.
+    if offline.iter().all(|peer| peer.refused) || alone && refused.is_some() {
+        return;
+    }
     let remedy = format!(
         "run {KITH} connect ADDRESS with the current address or host name of that device. If a home's address \
          changes often, give it a dynamic DNS name, and set network.controller.listen.advertise to NAME:PORT there"

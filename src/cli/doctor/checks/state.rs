@@ -1,10 +1,11 @@
 //! Checks of the state directory: permissions, files and disk space.
 
 use super::super::Check;
-use super::super::facts::{Facts, PathState, Space, StateFacts};
+use super::super::facts::{DownloadDir, Facts, PathState, Space, StateFacts};
 use super::{failed, ok, warning};
 use crate::os::inspect::describe_permissions;
 use crate::os::shell::make_private;
+use crate::text::program::KITH;
 use crate::text::{in_shell, size};
 
 /// Limits of free space for the state directory: below the first one the check fails, below the second one it warns.
@@ -144,9 +145,35 @@ fn room(space: Space, out: &mut Vec<Check>) {
     });
 }
 
-/// Reports the free space for downloads if they are on another disk, or if the space is low.
+/// Why downloads into this directory fail, if they do.
+fn download_problem(downloads: &DownloadDir) -> Option<String> {
+    match &downloads.there {
+        PathState::Directory { writable: true, .. } => None,
+        PathState::Directory { .. } => Some("is not writable".into()),
+        // Root may write everywhere by its permissions, but not on a file system without a size, such as /proc.
+        PathState::Nothing { can_be_made: true } if downloads.space.is_some() => None,
+        PathState::Nothing { .. } => Some("does not exist and cannot be created".into()),
+        PathState::Else => Some("is not a directory".into()),
+        PathState::Unseen(why) => Some(format!("is not accessible: {why}")),
+    }
+}
+
+/// Reports an unusable download directory, or its free space if that is low or on another disk.
 fn downloads(facts: &Facts, state: &StateFacts, out: &mut Vec<Check>) {
-    let Some((path, space)) = &facts.machine.downloads else { return };
+    let Some(downloads) = &facts.machine.downloads else { return };
+    let path = &downloads.dir;
+    // This user's permissions say nothing about those of another user's daemon.
+    if let Some(problem) = download_problem(downloads).filter(|_| !state.is_foreign()) {
+        let what = format!("{} {problem}, so downloads fail", path.display());
+        let remedy = format!("fix that, or choose another: {KITH} config set pieces.dir DIR");
+        // A node that only relays or syncs needs no download directory.
+        let is_configured = facts.values.downloads.is_some();
+        return out.push(match is_configured {
+            true => failed("downloads", what, remedy),
+            false => warning("downloads", what, remedy),
+        });
+    }
+    let Some(space) = downloads.space else { return };
     let same = state.space.is_some_and(|state| state.total == space.total);
     let what = format!("{} free for downloads in {}", size(space.free), path.display());
     if space.free < DOWNLOADS_WARNING {

@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
-use super::super::facts::Machine;
-use super::state::space;
+use super::super::facts::{DownloadDir, Machine};
+use super::state::{path_state, space};
 use crate::mesh::ip_scope::is_link_local;
 use crate::net::interfaces::addresses;
 use crate::os::inspect::conditions;
@@ -18,7 +18,11 @@ pub fn look(pid: Option<u32>, downloads: Option<PathBuf>) -> Machine {
         memory_limit: found.memory_limit,
         memory_kills: found.memory_kills,
         memory: found.memory,
-        downloads: downloads.and_then(|dir| space(&dir).map(|space| (dir, space))),
+        downloads: downloads.map(|dir| DownloadDir {
+            there: path_state(&dir),
+            space: space(&dir),
+            dir,
+        }),
         ipv6: found.ipv6.or_else(has_ipv6),
         unit: found.unit,
     }

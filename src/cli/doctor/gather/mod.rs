@@ -17,7 +17,7 @@ use super::facts::CheckedValues;
 use super::facts::{DaemonAnswer, DaemonFacts, Facts, SettingsFacts};
 use super::values::read;
 use crate::api::folders::Folders;
-use crate::api::members::Members;
+use crate::api::members::{MemberRole, Members};
 use crate::api::requests::{Config, Setting};
 use crate::api::shapes::{Peers, Shaped, Status};
 use crate::cli::args::Flags;
@@ -155,9 +155,12 @@ fn ask(flags: &Flags) -> (DaemonAnswer, Option<Asked>) {
         let peers: Shaped<Peers> = client.get("peers")?;
         // Older daemons have no folders and no member list.
         let folders = client.get::<Folders>("folders").map(|all| all.folders).unwrap_or_default();
-        let has_member_list = client.get::<Members>("members").is_ok_and(|all| all.list.is_some());
+        let members = client.get::<Members>("members").ok().filter(|all| all.list.is_some());
+        let has_member_list = members.is_some();
+        let own = members.as_ref().and_then(Members::own);
+        let is_removed = own.is_some_and(|own| own.role == MemberRole::Removed);
         let (status, peers) = (status.body, peers.body);
-        Ok(DaemonFacts { addr, pid: None, status, peers, folders, has_member_list })
+        Ok(DaemonFacts { addr, pid: None, status, peers, folders, has_member_list, is_removed })
     });
     match asked {
         Ok(answers) => {

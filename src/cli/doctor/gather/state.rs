@@ -35,7 +35,8 @@ pub fn look(dir: PathBuf, key: Option<&Path>) -> StateFacts {
     }
 }
 
-fn path_state(dir: &Path) -> PathState {
+/// What exists where a directory is expected.
+pub fn path_state(dir: &Path) -> PathState {
     match fs::metadata(dir) {
         Ok(about) if !about.is_dir() => PathState::Else,
         Ok(_) => match mode(dir) {
