@@ -19,6 +19,8 @@ use crate::text::program::KITH;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(45);
 /// After this part of that time, the user is told how to connect from the other side.
 const HINT_AFTER: Duration = Duration::from_secs(5);
+/// How long a node without its member list waits for it, to learn its name.
+const LIST_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Runs `up`.
 pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
@@ -40,8 +42,12 @@ pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
         let was_running = is_running();
         let entered = node.enter(invitation, args.replace, "up");
         // Waiting to be dialled stops the daemon.
-        if entered.is_err() && was_running && !is_running() {
-            runner.start(!args.no_service)?;
+        if entered.is_err()
+            && was_running
+            && !is_running()
+            && let Err(error) = runner.start(!args.no_service)
+        {
+            print_note(&format!("warning: kith is stopped now: {}", error.in_short()));
         }
         entered?;
     }
@@ -51,14 +57,22 @@ pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
         print("created a private network\n")?;
     }
     let Shaped { body: status, .. } = client.get::<Shaped<Status>>("status")?;
-    print(&format!("{} ({}) is running {how}\n", escape(&status.label), status.id.0.short()))?;
+    let members = member_list(&client)?;
+    let name = members.own().map_or(&status.label, |own| &own.name);
+    print(&format!("{} ({}) is running {how}\n", escape(name), status.id.0.short()))?;
+    for problem in &members.problems {
+        print_note(&format!("warning: {problem}"));
+    }
     if invitation.is_some() {
         let peers = wait_for_peers(&client, join::connect_command(&node.settings()?))?;
         return print(&format!("connected to {peers}\n"));
     }
-    if client.get::<Members>("members")?.list.is_none()
-        && node.settings()?.settings.network.secret.is_empty()
-    {
+    if lacks_own_entry(&members) {
+        print_note(
+            "the member list has not arrived yet, so the other devices may know this one by another name",
+        );
+    }
+    if members.list.is_none() && node.settings()?.settings.network.secret.is_empty() {
         print_note(&format!(
             "warning: this network has no secret or member list, so anyone who can reach it may join; to close it: {KITH} members enable"
         ));
@@ -72,6 +86,17 @@ pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
         print(&format!("to add a machine: {KITH} invite\n"))?;
     }
     Ok(())
+}
+
+/// The member list. A node that has just joined, or that has only its key from a backup, gets it from its first peer.
+fn member_list(client: &Client) -> Result<Members, CliError> {
+    let read = || client.get::<Members>("members");
+    let arrived = poll(LIST_TIMEOUT, || Ok(Some(read()?).filter(|all| !lacks_own_entry(all))))?;
+    arrived.map_or_else(read, Ok)
+}
+
+fn lacks_own_entry(members: &Members) -> bool {
+    members.list.is_some() && members.own().is_none()
 }
 
 /// Waits until a peer is connected, and returns the names of the connected peers. `connect` is the command that makes a

@@ -1,6 +1,7 @@
-//! Changes that a removed device makes through a member that has missed the removal.
+//! A removed device: what it tells its user, and its changes through a member that has missed the removal.
 
 use std::fs;
+use std::os::unix::fs::DirBuilderExt;
 
 use super::Home;
 use crate::common::wait_until;
@@ -54,4 +55,27 @@ fn every_member_reports_them_and_one_command_undoes_them() {
     assert_eq!(desk.run(&["folder", "restore", "--removed"]).code, Some(1));
     desk.ok(&["folder", "restore", "notes/planted"]);
     has(&desk, "notes/planted", Some("late"));
+}
+
+#[test]
+fn a_node_learns_its_name_and_its_removal_from_the_list_and_says_so() {
+    let desk = Home::first("desk");
+    let nas = desk.add("nas");
+    desk.ok(&["rename", "nas", "study"]);
+    nas.ok(&["stop"]);
+    let state = nas.path(".local/share/kith/home");
+    fs::rename(&state, nas.path("old")).unwrap();
+    fs::DirBuilder::new().mode(0o700).create(&state).unwrap();
+    fs::rename(nas.path("old/identity.key"), state.join("identity.key")).unwrap();
+    let up = nas.run(&["up"]);
+    assert_eq!(up.code, Some(0), "{up:?}");
+    assert_ne!(up.stdout.contains("study ("), up.stderr.contains("another name"), "{up:?}");
+
+    nas.wait_for(&["status"], "study (");
+    desk.wait_for(&["status"], "1 online (study)");
+    desk.ok(&["remove", "study", "--yes"]);
+    nas.wait_for(&["status"], "to join again");
+    assert!(nas.run(&["up"]).stderr.contains("to join again"));
+    let doctor = nas.run(&["doctor"]).stdout;
+    assert!(doctor.contains("to join again") && !doctor.contains("connect ADDRESS"), "{doctor}");
 }
