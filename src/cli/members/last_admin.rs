@@ -1,26 +1,34 @@
 //! Warns before the only admin, or the machine with the owner key, leaves its network.
 
-use std::io::{self, IsTerminal};
-use std::path::Path;
-
 use super::prompt;
-use crate::api::shapes::{Shaped, Status};
+use crate::api::members::{MemberRole, Members};
 use crate::cli::client::Client;
-use crate::cli::error::{CliError, Exit};
+use crate::cli::error::CliError;
 use crate::cli::join::NodeKey;
 use crate::cli::own_node::OwnNode;
-use crate::members::{ListSetting, Standing};
-use crate::store::identity::Identity;
-use crate::store::members;
+use crate::members::Standing;
 use crate::text::program::{KITH, PROGRAM};
 
 /// What the other members lose if this node leaves; none if nothing.
 pub fn warning(standing: &Standing) -> Option<String> {
+    loss(standing.is_only_admin, standing.has_owner_key).filter(|_| standing.others > 0)
+}
+
+/// [`warning`] by the list of a running daemon.
+fn warning_by_list(list: &Members) -> Option<String> {
+    let own = list.own().filter(|own| own.role != MemberRole::Removed)?;
+    let others = list.members.iter().filter(|member| member.id != own.id);
+    let roles: Vec<MemberRole> =
+        others.map(|member| member.role).filter(|role| *role != MemberRole::Removed).collect();
+    let is_only_admin = own.role == MemberRole::Admin && !roles.contains(&MemberRole::Admin);
+    loss(is_only_admin, own.has_owner_key).filter(|_| !roles.is_empty())
+}
+
+fn loss(is_only_admin: bool, has_owner_key: bool) -> Option<String> {
     let promote = format!("{KITH} members promote WHO");
     let save = format!("{KITH} members recovery-code");
     let only_admin = "this node is the only admin of its network, so no other member could invite or remove devices";
-    match (standing.is_only_admin, standing.has_owner_key) {
-        _ if standing.others == 0 => None,
+    match (is_only_admin, has_owner_key) {
         (true, true) => Some(format!(
             "{only_admin}, and it has the owner key; first run {promote}, and save the output of {save}"
         )),
@@ -36,42 +44,56 @@ pub fn warning(standing: &Standing) -> Option<String> {
 
 /// Prints the warning. On a terminal, fails unless the user wants to go on or has passed `--yes`.
 pub fn confirm(standing: Option<&Standing>, yes: bool) -> Result<(), CliError> {
-    let Some(warning) = standing.and_then(warning) else { return Ok(()) };
-    prompt::say(&format!("warning: {warning}\n"));
-    if yes || !io::stdin().is_terminal() || prompt::agrees("Continue anyway?")? {
-        return Ok(());
-    }
-    Err(CliError::new(Exit::Failed, "nothing was changed", "it was not confirmed".into(), ""))
+    confirm_if_known(Ok(standing.and_then(warning)), yes)
 }
 
 /// [`confirm`] for a node whose daemon may be stopped.
 pub fn confirm_stored(node: &OwnNode, yes: bool) -> Result<(), CliError> {
     let standing =
         node.settings().and_then(|settings| NodeKey::of(node, &settings)?.standing(&settings));
-    confirm_if_known(standing.map_err(|error| error.in_short()), yes)
+    confirm_if_known(standing.map(|standing| standing.as_ref().and_then(warning)), yes)
 }
 
 /// [`confirm`] for a running daemon.
 pub fn confirm_running(client: &Client) -> Result<(), CliError> {
-    let Shaped { body: status, .. } = client.get::<Shaped<Status>>("status")?;
-    let standing = || {
-        let dir = status.state_dir.as_deref().map(Path::new);
-        let saved = members::read(dir, ListSetting::Stored).map_err(|error| error.to_string())?;
-        let verifier = Identity::generate().map_err(|error| error.to_string())?;
-        Ok(Standing::of(saved, status.id.0, &verifier))
-    };
-    confirm_if_known(standing(), false)
+    confirm_if_known(client.get("members").map(|list: Members| warning_by_list(&list)), false)
 }
 
 /// A damaged list or configuration must not keep a node from leaving.
-fn confirm_if_known(standing: Result<Option<Standing>, String>, yes: bool) -> Result<(), CliError> {
-    match standing {
-        Ok(standing) => confirm(standing.as_ref(), yes),
-        Err(why) => {
-            prompt::say(&format!(
-                "warning: cannot tell whether this node is the only admin: {why}\n"
-            ));
-            Ok(())
+fn confirm_if_known(warning: Result<Option<String>, CliError>, yes: bool) -> Result<(), CliError> {
+    match warning {
+        Ok(warning) => warning.map_or(Ok(()), |warning| prompt::warn(&warning, yes)),
+        Err(error) => {
+            let why = error.in_short();
+            prompt::warn(&format!("cannot tell whether this node is the only admin: {why}"), true)
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{from_value, json};
+
+    use super::*;
+
+    /// The warning for the first of these members.
+    fn warned(roles: &[&str], has_owner_key: bool) -> Option<String> {
+        let id = |at: usize| at.to_string().repeat(64);
+        let members = roles.iter().enumerate().map(|(at, role)| {
+            json!({ "id": id(at), "name": "n", "role": role, "has_owner_key": has_owner_key && at == 0, "online": true })
+        });
+        let members = Vec::from_iter(members);
+        let list =
+            json!({ "list": "1", "me": id(0), "members": members, "offered": [], "problems": [] });
+        warning_by_list(&from_value(list).unwrap())
+    }
+
+    #[test]
+    fn only_a_member_that_others_depend_on_is_warned() {
+        assert!(warned(&["admin", "member"], false).unwrap().contains("only admin"));
+        assert!(warned(&["admin", "admin"], true).unwrap().starts_with("this node has the owner"));
+        assert_eq!(warned(&["admin", "admin"], false), None);
+        assert_eq!(warned(&["admin", "removed"], true), None);
+        assert_eq!(warned(&["removed", "admin"], true), None);
     }
 }

@@ -46,6 +46,15 @@ pub fn agrees(question: &str) -> Result<bool, CliError> {
     Ok(matches!(read()?.trim().to_lowercase().as_str(), "y" | "yes"))
 }
 
+/// Prints a warning. On a terminal, fails unless the user wants to go on or has passed `--yes`; a script goes on.
+pub fn warn(warning: &str, yes: bool) -> Result<(), CliError> {
+    say(&format!("warning: {warning}\n"));
+    if yes || !io::stdin().is_terminal() || agrees("Continue anyway?")? {
+        return Ok(());
+    }
+    Err(CliError::new(Exit::Failed, "nothing was changed", "it was not confirmed".into(), ""))
+}
+
 /// Shows a plan, and fails unless the user confirms it or has passed `--yes`.
 pub fn confirm(yes: bool, plan: &str, question: &str) -> Result<(), CliError> {
     if yes {
