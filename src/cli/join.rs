@@ -261,6 +261,7 @@ impl OwnNode {
         if replace && !stays {
             departure.check()?;
             last_admin::confirm(standing.as_ref(), false)?;
+            super::ssh::confirm_departure(&self.flags)?;
         }
         let may_leave = || match stays || replace {
             true => Ok(()),

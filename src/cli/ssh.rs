@@ -1,16 +1,16 @@
 //! Warns before a command ends the ssh connection over which it was typed.
 
-use std::io::{IsTerminal, stdin};
 use std::net::IpAddr;
 use std::time::Duration;
 
 use super::args::Flags;
 use super::client::{Client, poll};
 use super::daemon;
-use super::error::{CliError, Exit};
+use super::error::CliError;
 use super::letters::print_note;
-use super::members::prompt::agrees;
+use super::members::prompt;
 use crate::api::requests::Forwards;
+use crate::store::departure::DEPARTURE_FILE;
 use crate::text::program::KITH;
 
 const SSH_PORT: u16 = 22;
@@ -19,34 +19,46 @@ const DELIVERY: Duration = Duration::from_millis(500);
 
 /// Warns if stopping the daemon ends the user's ssh connection. On a terminal it also asks, unless `yes` is set.
 pub fn confirm_stop(flags: &Flags, yes: bool) -> Result<(), CliError> {
+    let consequence = format!(
+        "Stopping it disconnects you, and you cannot connect this way until it is started on this machine. To apply \
+         settings or an upgrade instead: {KITH} restart"
+    );
+    confirm(flags, &consequence, yes)
+}
+
+/// Like [`confirm_stop`], before the node leaves its network.
+pub fn confirm_departure(flags: &Flags) -> Result<(), CliError> {
+    let consequence =
+        "Leaving this network disconnects you, and you need another way to reach this machine";
+    confirm(flags, consequence, false)
+}
+
+fn confirm(flags: &Flags, consequence: &str, yes: bool) -> Result<(), CliError> {
     let Some(forwards) = forwards(flags) else { return Ok(()) };
     if has_outgoing_session(&forwards) {
         print_note("warning: this ends the ssh connections that kith forwards from this machine");
     }
-    if !carries_this_session(&forwards) {
-        return Ok(());
+    if carries_this_session(&forwards) {
+        prompt::warn(&format!("kith forwards your ssh connection. {consequence}"), yes)?;
+        await_delivery();
     }
-    print_note(&format!(
-        "warning: kith forwards your ssh connection. Stopping it disconnects you, and you cannot connect this way until \
-         it is started on this machine. To apply settings or an upgrade instead: {KITH} restart"
-    ));
-    if !yes && stdin().is_terminal() {
-        let declined =
-            || CliError::new(Exit::Failed, "kith keeps running", "it was not confirmed".into(), "");
-        return agrees("Stop kith anyway?")?.then_some(()).ok_or_else(declined);
-    }
-    await_delivery();
     Ok(())
 }
 
 /// Says that a restart ends the user's ssh connection, if it does.
 pub fn announce_restart(flags: &Flags) {
-    if is_forwarded(flags) {
-        print_note(
-            "restarting; this ends your ssh connection, which kith forwards. Connect again in a few seconds",
-        );
-        await_delivery();
+    if !is_forwarded(flags) {
+        return;
     }
+    let departs = daemon::state_dir(flags).is_some_and(|dir| dir.join(DEPARTURE_FILE).exists());
+    let outlook = match departs {
+        true => "The offers of the old network end with it",
+        false => "Connect again in a few seconds",
+    };
+    print_note(&format!(
+        "restarting; this ends your ssh connection, which kith forwards. {outlook}"
+    ));
+    await_delivery();
 }
 
 /// Whether the daemon forwards the ssh connection over which this command was typed.

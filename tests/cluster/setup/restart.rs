@@ -92,18 +92,26 @@ fn stopping_warns_only_if_it_ends_the_users_own_connection_and_scripts_go_on() {
     let local = free_port();
     nas.ok(&["offer", &port.to_string()]);
     laptop.ok(&["forward", &local.to_string(), &format!("nas:{port}")]);
-    for (name, client, warns) in
-        [("stop", "127.0.0.1", true), ("down", "127.0.0.1", true), ("stop", "192.0.2.8", false)]
-    {
+    let in_session = |args: &[&str], client: &str| {
         nas.ok(&["up"]);
         laptop.wait_for(&["status"], "1 online (nas)");
         let _session = TcpStream::connect(("127.0.0.1", local)).unwrap();
         nas.wait_for(&["forwards", "--json"], "\"name\": \"laptop\"");
-        let mut command = nas.command(&[name]);
+        let mut command = nas.command(args);
         command.env("SSH_CONNECTION", format!("{client} 50000 127.0.0.1 {port}"));
         let done = Done::of(command.output().unwrap());
         assert_eq!(done.code, Some(0), "{done:?}");
-        assert_eq!(done.stderr.contains("forwards your ssh connection"), warns, "{done:?}");
+        done.stderr
+    };
+    for (name, client, warns) in
+        [("stop", "127.0.0.1", true), ("down", "127.0.0.1", true), ("stop", "192.0.2.8", false)]
+    {
+        let said = in_session(&[name], client);
+        assert_eq!(said.contains("forwards your ssh connection"), warns, "{said}");
         assert_eq!(nas.run(&["status"]).code, Some(3));
     }
+    let club = Home::first("club");
+    let said = in_session(&["up", "--replace", club.ok(&["invite"]).trim()], "127.0.0.1");
+    assert!(said.contains("Leaving this network disconnects you"), "{said}");
+    assert!(!said.contains("Connect again"), "{said}");
 }
