@@ -60,6 +60,7 @@ fn set(node: &OwnNode, key: &str, value: &str) -> Result<(), CliError> {
             "warning: the member list names this node; to change that name, run {KITH} rename NAME"
         ));
     }
+    setup::warn_of_listen_address(&node.flags);
     apply(node)
 }
 

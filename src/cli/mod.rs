@@ -120,8 +120,12 @@ fn perform(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Result<(), Cl
         Verb::Offer(args) => forward::offer(flags, args, style),
         verb => {
             let client = client::Client::to(daemon::find(flags)?);
-            if matches!(verb, Verb::Leave) {
-                ssh::confirm_stop(flags, false)?;
+            match verb {
+                Verb::Leave => ssh::confirm_departure(flags)?,
+                Verb::Status { show } if !show.json => {
+                    setup::warn_of_listen_address(&daemon::or_own_node(flags));
+                }
+                _ => {}
             }
             match queries::show(&client, verb, style) {
                 Some(result) => result,

@@ -43,7 +43,10 @@ pub type LoadSettings = fn(&Flags) -> Result<ValidSettings, Problems>;
 
 /// `node check`: reports that the settings are valid, or lists all errors.
 pub fn check(flags: &Flags, effective: LoadSettings, json: bool) -> Result<(), CliError> {
-    let read = effective(flags);
+    let mut read = effective(flags);
+    if let Ok(valid) = &mut read {
+        valid.warnings.extend(super::setup::listen_warning(flags));
+    }
     if json {
         let checked = match &read {
             Ok(ValidSettings { rows, warnings }) => Checked {

@@ -11,7 +11,7 @@ mod runner;
 mod up;
 
 pub use self::logs::logs;
-pub use self::preflight::listen_problem;
+pub use self::preflight::{listen_problem, listen_warning, warn_of_listen_address};
 pub use self::restart::{relaunch, restart};
 pub use self::up::up;
 

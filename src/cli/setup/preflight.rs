@@ -9,9 +9,10 @@ use crate::cli::args::Flags;
 use crate::cli::config_file::shown;
 use crate::cli::daemon;
 use crate::cli::error::{CliError, Exit};
+use crate::cli::letters::print_note;
 use crate::cli::own_node::OwnNode;
 use crate::os::program::is_named;
-use crate::settings::Loaded;
+use crate::settings::{Loaded, load};
 use crate::store::identity::Identity;
 use crate::store::log_file::{LogFile, Streams};
 use crate::store::state_dir::StateDir;
@@ -56,7 +57,23 @@ pub fn check_program(program: &Path, flags: &Flags) -> Result<(), CliError> {
 
 /// Why a daemon could not listen on the configured IP address, at any port.
 pub fn listen_problem(loaded: &Loaded) -> Option<String> {
-    check_listener(loaded, 0, &[]).err()
+    let is_specific = !loaded.settings.network.controller.listen.addr.ip.is_unspecified();
+    is_specific.then(|| check_listener(loaded, 0, &[]).err()).flatten()
+}
+
+/// [`listen_problem`] as a warning, because the settings may be meant for another machine. Invalid settings have none.
+pub fn listen_warning(flags: &Flags) -> Option<String> {
+    let problem = listen_problem(&load(&flags.sources()).ok()?)?;
+    Some(format!(
+        "the next start on this machine would fail: {problem}; correct network.controller.listen.addr"
+    ))
+}
+
+/// Prints the [`listen_warning`], if there is one.
+pub fn warn_of_listen_address(flags: &Flags) {
+    if let Some(warning) = listen_warning(flags) {
+        print_note(&format!("warning: {warning}"));
+    }
 }
 
 fn check_listener(loaded: &Loaded, port: u16, listening: &[SocketAddr]) -> Result<(), String> {

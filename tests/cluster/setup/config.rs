@@ -70,3 +70,14 @@ fn hooks_warns_of_a_filter_that_can_never_match() {
     let warnings: Vec<&str> = listed.lines().filter(|line| line.starts_with("warning")).collect();
     assert_eq!(warnings, ["warning: hook h names an unknown folder: ntoes"]);
 }
+
+#[test]
+fn a_listen_address_that_this_machine_lacks_is_a_warning() {
+    let nas = Home::first("nas");
+    let warning = "would fail: cannot listen on 192.0.2.9";
+    for args in [&["config", "set", "listen.addr", "192.0.2.9"][..], &["check"], &["status"]] {
+        let done = nas.run(args);
+        assert!(done.code == Some(0) && done.stderr.contains(warning), "{args:?}: {done:?}");
+    }
+    assert!(nas.json("check")["warnings"].to_string().contains(warning));
+}
