@@ -42,7 +42,8 @@ pub struct AskRestore {
     /// Restore the state at this time, Unix milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at_ms: Option<u64>,
-    /// Undo what removed devices have changed after their removal. Files that they added go to the history.
+    /// Undo what removed devices have changed after their removal. Files that they added go to the history. If there
+    /// is nothing to undo, all counts in the response are 0.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub removed: bool,
     /// An absolute directory that receives the files. The folder then stays as it is, and nothing is overwritten.
@@ -74,6 +75,13 @@ pub struct Restored {
     /// The first 1,000 of them.
     #[serde(default)]
     pub deleted_paths: Vec<String>,
+    /// With `removed`, the number of files that a member has edited after a removed device had changed them. They are
+    /// left as they are, and may still contain its change.
+    #[serde(default)]
+    pub edited: u64,
+    /// The first 1,000 of them.
+    #[serde(default)]
+    pub edited_paths: Vec<String>,
     /// Number of existing files that were replaced or deleted. They are in the history now.
     #[serde(default)]
     pub replaced: u64,
@@ -207,9 +215,10 @@ async fn restore_file(
         ask_patiently(&context, "folders", &context.services.restore_file, message).await?;
     let report = report.map_err(|why| Failure::refused(&what, why))?;
     // Clients that restore a single file take the status 200 to mean that it is back.
-    if let ([(path, why)], 0) =
-        (report.failures.as_slice(), report.restored + report.deleted + report.unchanged)
-    {
+    if let ([(path, why)], 0) = (
+        report.failures.as_slice(),
+        report.restored + report.deleted + report.unchanged + report.edited,
+    ) {
         return Err(Failure::refused(&what, Refused { why: format!("{path}: {why}") }));
     }
     let view = context.view();
@@ -221,6 +230,8 @@ async fn restore_file(
         files: report.files.into_iter().map(|file| path_version(file, &view)).collect(),
         deleted: report.deleted,
         deleted_paths: report.deleted_paths,
+        edited: report.edited,
+        edited_paths: report.edited_paths,
         replaced: report.replaced,
         unchanged: report.unchanged,
         approximate: report.approximate,

@@ -6,14 +6,14 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use super::naming::{SANDBOXED, absolute, is_missing, name_or_path, path_or_name};
+use super::print_answer;
 use super::time::parse_time;
-use super::{post_and_print, print_answer};
 use crate::api::folders::{AskRestore, Folders, Restored, quantity};
 use crate::cli::args::RestoreArgs;
-use crate::cli::client::{Client, segment};
+use crate::cli::client::{Client, parse, segment};
 use crate::cli::error::{CliError, Exit};
 use crate::cli::table;
-use crate::cli::terminal_style::{TerminalStyle, print};
+use crate::cli::terminal_style::TerminalStyle;
 use crate::text::escape;
 
 pub fn versions(
@@ -45,29 +45,43 @@ pub fn log(
 }
 
 pub fn restore(client: &Client, args: &RestoreArgs) -> Result<(), CliError> {
-    if let Some(path) = &args.path {
-        return restore_path(client, path_or_name(client, path)?, args);
-    }
-    let mut folders = client.get::<Folders>("folders")?.folders;
-    folders.retain(|folder| !folder.after_removal.is_empty());
-    if folders.is_empty() {
+    let has_found = match &args.path {
+        Some(path) => restore_path(client, path_or_name(client, path)?, "", args)?,
+        None => restore_all(client, args)?,
+    };
+    if !has_found {
         let why = "nothing is reported as changed by a removed device".into();
         return Err(CliError::new(Exit::Failed, "nothing to undo", why, "").in_json(args.json));
     }
-    let mut result = Ok(());
+    Ok(())
+}
+
+/// Undoes the changes of removed devices in all folders. Returns whether any folder has such changes.
+fn restore_all(client: &Client, args: &RestoreArgs) -> Result<bool, CliError> {
+    let mut folders = client.get::<Folders>("folders")?.folders;
+    // A folder without a report may have files that were edited since.
+    folders.retain(|folder| {
+        !folder.after_removal.is_empty() || !folder.paused && folder.stopped.is_none()
+    });
+    let mut result = Ok(false);
     for folder in folders {
-        if !args.json {
-            print(&format!("{}:\n", escape(&folder.name)))?;
-        }
-        // One folder that fails must not keep the others from being restored.
-        if let Err(error) = restore_path(client, folder.path, args) {
-            result = Err(CliError::silent(error.report()));
-        }
+        let heading = format!("{}:\n", escape(&folder.name));
+        result = match restore_path(client, folder.path, &heading, args) {
+            Ok(has_found) => result.map(|earlier| earlier || has_found),
+            // One folder that fails must not keep the others from being restored.
+            Err(error) => Err(CliError::silent(error.report())),
+        };
     }
     result
 }
 
-fn restore_path(client: &Client, path: String, args: &RestoreArgs) -> Result<(), CliError> {
+/// Returns false, and prints nothing, if `--removed` finds nothing here.
+fn restore_path(
+    client: &Client,
+    path: String,
+    heading: &str,
+    args: &RestoreArgs,
+) -> Result<bool, CliError> {
     let ask = AskRestore {
         path,
         removed: args.removed,
@@ -76,8 +90,13 @@ fn restore_path(client: &Client, path: String, args: &RestoreArgs) -> Result<(),
         to: args.to.as_deref().map(absolute).transpose()?,
         dry_run: args.dry_run,
     };
-    let report: Restored =
-        post_and_print(client, "restore", &ask, args.json, |report| table::restored(&ask, report))?;
+    let text = client.post_patiently("folders/restore", &ask)?;
+    let report: Restored = parse(&text)?;
+    let paths = report.restored + report.deleted + report.unchanged + report.failed + report.edited;
+    if args.removed && paths == 0 {
+        return Ok(false);
+    }
+    print_answer(&text, args.json, |report| format!("{heading}{}", table::restored(&ask, report)))?;
     if report.failed > 0 {
         let tense = if args.dry_run { "cannot" } else { "could not" };
         let what = format!("{} {tense} be restored", quantity(report.failed, "path"));
@@ -88,7 +107,7 @@ fn restore_path(client: &Client, path: String, args: &RestoreArgs) -> Result<(),
         let remedy = "choose a directory that the daemon can see";
         return Err(CliError::new(Exit::Failed, what, SANDBOXED.into(), remedy));
     }
-    Ok(())
+    Ok(true)
 }
 
 fn time_ms(text: &str) -> Result<u64, CliError> {

@@ -10,6 +10,7 @@ use crate::api::folders::{
     VersionKind, quantity, restore_command,
 };
 use crate::cli::terminal_style::TerminalStyle;
+use crate::text::program::KITH;
 use crate::text::{escape, size};
 
 /// Maximum number of restored files that are named, except in a dry run.
@@ -102,6 +103,7 @@ pub fn restored(ask: &AskRestore, report: &Restored) -> String {
     for failure in &report.failures {
         text += &format!("  ! {}: {}\n", sentence(&failure.path), sentence(&failure.why));
     }
+    text += &edited(report);
     if report.approximate > 0 {
         let files = quantity(report.approximate, "file");
         text += &format!("no history has the exact version of {files}; an older one is used\n");
@@ -120,6 +122,23 @@ pub fn restored(ask: &AskRestore, report: &Restored) -> String {
         };
     }
     text
+}
+
+/// The files that an undo leaves to the user.
+fn edited(report: &Restored) -> String {
+    if report.edited == 0 {
+        return String::new();
+    }
+    let files = quantity(report.edited, "file");
+    let mut text = format!("{files} edited since may still contain a removed device's change:\n");
+    for path in &report.edited_paths {
+        text += &format!("  {}\n", sentence(path));
+    }
+    let more = report.edited.saturating_sub(report.edited_paths.len() as u64);
+    if more > 0 {
+        text += &format!("  and {more} more\n");
+    }
+    text + &format!("to see who wrote each version: {KITH} folder versions FILE\n")
 }
 
 fn headline(ask: &AskRestore, report: &Restored) -> String {
@@ -250,6 +269,8 @@ mod tests {
             restored: 3,
             bytes: 27,
             files: vec![version(1)],
+            edited: 2,
+            edited_paths: vec!["a\u{1b}b".into()],
             replaced: 2,
             unchanged: 5,
             approximate: 1,
@@ -264,6 +285,10 @@ mod tests {
           to\ndo (version 1, 9 B)
           and 2 more
           ! big: the disk is full
+        2 files edited since may still contain a removed device's change:
+          a\u{1b}b
+          and 1 more
+        to see who wrote each version: kith folder versions FILE
         no history has the exact version of 1 file; an older one is used
         could not query bob; more versions may exist there
         replaced 2 existing files; to undo that: kith folder restore '/srv/bob'\''s notes' --at 2027-01-15T08:00:00.120Z

@@ -72,6 +72,8 @@ export function openHistory(folder: Folder, changed: () => void, { path = "", fi
         undoMs ? button("Undo", "small", () => restore({ path: ask.path, at_ms: undoMs }), { name: "undo" }) : "",
         rows([
           ...(report.failures ?? []).map((failure) => row(failure.path, `failed: ${visible(failure.why, PATH_MAX)}`)),
+          ...(report.edited_paths ?? []).map((edited) => row(edited, "edited since, so it may still contain the change",
+            button("Versions…", "small versions", () => openVersions(folder, `${folder.path}/${edited}`, changed)))),
           ...(report.deleted_paths ?? []).map((added) => row(added, "added by a removed device")),
           ...(report.files ?? []).map((file) => row(file.path, versionLine(file))),
         ]),

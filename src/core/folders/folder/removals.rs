@@ -9,7 +9,8 @@ use crate::folders::event::Effect;
 use crate::folders::frame::FolderFrame;
 use crate::folders::index::{FolderPath, Row, is_within};
 use crate::folders::removal::{Accepted, RemovalRecord, Removed};
-use crate::folders::restore::undo::LateChange;
+use crate::folders::restore::catalog::Catalog;
+use crate::folders::restore::undo::{LateChange, is_edit_of_late_change};
 use crate::folders::status::{Action, AfterRemoval, MassChange, PATHS_SHOWN};
 use crate::mesh::{NodeId, Time};
 
@@ -203,6 +204,35 @@ impl Folder {
                 let has_past = row.entry.version.authors() > late;
                 Some(LateChange { path, row, removed, has_past })
             })
+        })
+    }
+
+    /// The removed nodes with late changes that a row descends from, or is.
+    fn late_ancestors(&self, row: &Row) -> impl Iterator<Item = &Removed> {
+        self.removals.nodes.iter().filter(move |removed| {
+            let record = self.record_of(removed);
+            record.is_some_and(|known| removed.unaccepted(&row.entry, &known.accepted) > 0)
+        })
+    }
+
+    /// Whether any path at or below this one has had a late change.
+    pub(super) fn has_had_late_changes(&self, scope: &str) -> bool {
+        let mut rows = self.index.starting_with(scope).filter(|(path, _)| is_within(path, scope));
+        rows.any(|(_, row)| self.late_ancestors(&row).next().is_some())
+    }
+
+    /// The files in a catalog that a member has edited on top of a late change.
+    pub(super) fn edited_late_changes<'a>(
+        &self,
+        catalog: &'a Catalog,
+    ) -> impl Iterator<Item = &'a FolderPath> {
+        catalog.paths.iter().filter_map(move |(path, versions)| {
+            let row = self.index.get(path).filter(|row| self.late_author(row).is_none())?;
+            let mut ancestors = self.late_ancestors(&row);
+            let current = row.seen().kind;
+            ancestors
+                .any(|removed| is_edit_of_late_change(&current, versions, removed))
+                .then_some(path)
         })
     }
 

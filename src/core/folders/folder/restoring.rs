@@ -120,6 +120,11 @@ impl Folder {
     ) -> Option<Result<Answer, Refusal>> {
         match &mut job.step {
             Step::Waiting { until } => {
+                if let Some(RestoreOptions { select: Select::BeforeRemoval, .. }) = job.options
+                    && !self.has_had_late_changes(&job.path)
+                {
+                    return Some(Ok(Answer::Restored(RestoreReport::default())));
+                }
                 let greeting = turn
                     .peers
                     .keys()
@@ -347,10 +352,7 @@ impl Folder {
         turn: &mut Turn,
     ) -> Result<(Plan, RestoreReport), Refusal> {
         let exports = options.to.is_some();
-        if self.late_changes(scope).next().is_none() {
-            return Err(Refusal::NothingAfterRemoval);
-        }
-        if self.receive_only && !exports {
+        if self.receive_only && !exports && self.late_changes(scope).next().is_some() {
             return Err(Refusal::ReceiveOnly);
         }
         let mut undo = Undo {
@@ -365,6 +367,9 @@ impl Folder {
             } else {
                 undo.add(&change, catalog, (is_complete, exports), turn.unix_ms);
             }
+        }
+        for path in self.edited_late_changes(catalog) {
+            undo.report.edited(path);
         }
         if !exports && !options.dry_run {
             self.adopt(undo.unchanged, turn);

@@ -36,6 +36,8 @@ pub struct Candidate {
     pub local: bool,
     /// When the first of the members had it, Unix milliseconds; 0 if unknown.
     pub first_seen_ms: u64,
+    /// Whether a restore has replaced it on any member.
+    pub discarded: bool,
     vouched: bool,
     here: bool,
     holders: Vec<NodeId>,
@@ -107,6 +109,7 @@ impl Catalog {
             }
             let candidate = Candidate {
                 first_seen_ms: record.since_ms,
+                discarded: record.fate == Fate::Discarded,
                 record,
                 local: true,
                 vouched: true,
@@ -119,6 +122,7 @@ impl Catalog {
             record.since_ms = record.since_ms.saturating_sub_signed(ahead_ms);
         }
         let first_seen_ms = if trusted { record.since_ms } else { u64::MAX };
+        let discarded = trusted && record.fate == Fate::Discarded;
         let mut known = false;
         for candidate in self.paths.get_mut(&*path).into_iter().flatten() {
             if available
@@ -129,6 +133,7 @@ impl Catalog {
             }
             if candidate.record.seen == record.seen {
                 candidate.vouched |= trusted;
+                candidate.discarded |= discarded;
                 candidate.first_seen_ms = candidate.first_seen_ms.min(first_seen_ms);
                 known = true;
             }
@@ -143,6 +148,7 @@ impl Catalog {
                     record,
                     local: false,
                     first_seen_ms,
+                    discarded,
                     vouched: trusted,
                     here: false,
                     holders,

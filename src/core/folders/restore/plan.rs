@@ -50,6 +50,13 @@ impl RestoreReport {
         }
     }
 
+    pub(in crate::folders) fn edited(&mut self, path: &str) {
+        self.edited += 1;
+        if self.edited_paths.len() < LISTED_MAX {
+            self.edited_paths.push(path.to_owned());
+        }
+    }
+
     pub(in crate::folders) fn failed(&mut self, path: &str, why: &str) {
         self.failed += 1;
         if self.failures.len() < PATHS_SHOWN {
@@ -94,7 +101,8 @@ pub fn plan(
                 let since_ms = catalog.current_since_ms.get(path).copied().unwrap_or(0);
                 at(candidates, row, since_ms, at_ms, tracked_since_ms)
             }
-            Select::BeforeRemoval => return Err(Refusal::NothingAfterRemoval),
+            // This is planned by `Undo`.
+            Select::BeforeRemoval => Choice::Nothing,
             Select::Previous if is_file => previous(catalog, path, row),
             Select::Previous => deleted(candidates, row),
             Select::Number(_) if !is_file => return Err(Refusal::NumberOfDirectory),

@@ -75,6 +75,10 @@ pub struct RestoreReport {
     pub deleted: u64,
     /// The first 1,000 of them.
     pub deleted_paths: Vec<String>,
+    /// Number of files that a member has edited after a removed node had changed them. They are left as they are.
+    pub edited: u64,
+    /// The first 1,000 of them.
+    pub edited_paths: Vec<String>,
     /// Number of existing files that were replaced or deleted. They are in the history now.
     pub replaced: u64,
     /// Number of paths that were already in the requested state.
@@ -114,9 +118,6 @@ pub enum Refusal {
     /// The path did not exist at the requested time.
     #[error("no history has a version of this path at that time")]
     NothingAtThatTime,
-    /// There is nothing to undo.
-    #[error("nothing here is reported as changed by a removed device")]
-    NothingAfterRemoval,
     /// The path is ignored or excluded on this machine.
     #[error("this path is ignored or excluded on this machine")]
     Ignored,

@@ -6,6 +6,7 @@ use super::catalog::{Candidate, Catalog, describe_current};
 use super::plan::Plan;
 use super::{FileVersion, RestoreReport};
 use crate::folders::entry::Kind;
+use crate::folders::history::Fate;
 use crate::folders::index::{FolderPath, Row, Seen};
 use crate::folders::removal::Removed;
 
@@ -68,14 +69,32 @@ impl Undo {
     }
 }
 
+/// Whether a removed node wrote this version after its removal.
+fn is_late(candidate: &Candidate, removed: &Removed) -> bool {
+    removed.is_named(&candidate.record.by) && candidate.first_seen_ms > removed.removal.at_ms
+}
+
+/// Whether only edits lead from a late version of a removed node to the `current` file, which may thus still contain
+/// its change. `versions` are the earlier ones, oldest first. A version vector cannot tell, because an undo also
+/// descends from what it undoes.
+pub fn is_edit_of_late_change(current: &Kind, versions: &[Candidate], removed: &Removed) -> bool {
+    let Some(last) = versions.iter().rposition(|version| is_late(version, removed)) else {
+        return false;
+    };
+    let is_as_before = versions.iter().any(|version| {
+        version.first_seen_ms <= removed.removal.at_ms && version.record.seen.kind.is_like(current)
+    });
+    current.has_content()
+        && !is_as_before
+        && !versions[last].discarded
+        && versions[last..].iter().all(|version| version.record.fate == Fate::Replaced)
+}
+
 /// The last state that is not the work of the removed node after its removal.
 fn before<'a>(change: &LateChange, catalog: &'a Catalog, is_complete: bool) -> Before<'a> {
     let at_ms = change.removed.removal.at_ms;
     let candidates = catalog.paths.get(change.path).map_or(&[][..], Vec::as_slice);
-    let is_late = |candidate: &Candidate| {
-        change.removed.is_named(&candidate.record.by) && candidate.first_seen_ms > at_ms
-    };
-    let others = candidates.iter().filter(|candidate| !is_late(candidate));
+    let others = candidates.iter().filter(|candidate| !is_late(candidate, change.removed));
     match others.max_by_key(|candidate| candidate.record.since_ms) {
         Some(last) if last.record.fate.left_nothing() && last.record.until_ms <= at_ms => {
             Before::Nothing

@@ -109,10 +109,16 @@ fn any_member_undoes_exactly_the_late_changes_whatever_the_removed_clock_says() 
                     (done.restored, done.deleted, done.unchanged, done.failed),
                     (3, 2, 1, 0)
                 );
+                assert_eq!(done.edited_paths, ["m/a"]);
             }
             assert_eq!((world.files(ADMIN), world.files(NAS)), (files.clone(), files));
             check_reported(world, &[]);
-            assert_eq!(undo(world, undoer, false), Err(Refusal::NothingAfterRemoval));
+            let again = undo(world, undoer, false).expect("a report");
+            assert_eq!(
+                (again.restored, again.deleted, again.unchanged, again.failed),
+                (0, 0, 0, 0)
+            );
+            assert_eq!(again.edited_paths, ["m/a"]);
 
             let back =
                 RestoreOptions { select: Select::At(report.undo_ms), to: None, dry_run: false };
@@ -217,5 +223,24 @@ fn an_undo_before_a_burst_is_over_leaves_no_alert() {
         assert!(has_all);
         assert_eq!(undo(world, ADMIN, false).expect("a report").restored, 30);
         assert_eq!((world.row(ADMIN).alerts, world.row(NAS).alerts), (vec![], vec![]));
+    });
+}
+
+#[test]
+fn an_edit_of_a_late_change_is_named_but_not_an_edit_after_its_undo() {
+    play(members(3), |world| {
+        assert_eq!(undo(world, ADMIN, false), Ok(RestoreReport::default()));
+        remove_unnoticed(world, 0);
+        world.write(STOLEN, "a");
+        world.write(STOLEN, "b.txt");
+        world.wait();
+        world.write(NAS, "a");
+        admin_returns(world);
+        undo(world, ADMIN, false).expect("a report");
+        world.write(NAS, "b.txt");
+        world.wait();
+        for i in [ADMIN, NAS] {
+            assert_eq!(undo(world, i, true).expect("a plan").edited_paths, ["a"], "member {i}");
+        }
     });
 }
