@@ -4,6 +4,8 @@
 //! Nothing waits for a fixed time: [`wait_until`] polls a condition.
 #![allow(dead_code)] // Each test binary uses a part.
 
+pub mod gateway;
+pub mod internet;
 pub mod namespace;
 pub mod wine;
 

@@ -8,14 +8,8 @@ mod clock;
 #[path = "../common/mod.rs"]
 mod common;
 mod device;
-#[allow(dead_code)] // The tests of NAT traversal use the rest.
-#[path = "../reach/gateway.rs"]
-mod gateway;
 mod house;
 mod judge;
-#[allow(dead_code)]
-#[path = "../reach/lab.rs"]
-mod lab;
 mod life;
 mod model;
 mod network;

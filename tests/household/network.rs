@@ -2,9 +2,9 @@
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 
+use crate::common::gateway::{Gateway, Speaks};
+use crate::common::internet::{Host, Internet, Place};
 use crate::common::namespace::Machine;
-use crate::gateway::{Gateway, Speaks};
-use crate::lab::{Host, Internet, Place};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Site {

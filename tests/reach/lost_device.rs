@@ -8,8 +8,8 @@ use std::sync::Arc;
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::common::internet::{Host, Internet, Place};
 use crate::common::{Done, Node, Setup, program, text, wait_or_say, wait_until};
-use crate::lab::{Host, Internet, Place};
 use crate::{folder, ssh};
 
 const SECRET: &str = "the old secret";

@@ -3,8 +3,6 @@
 #[path = "../common/mod.rs"]
 mod common;
 mod folder;
-mod gateway;
-mod lab;
 mod lost_device;
 mod matrix;
 mod one_relay;

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
+use crate::common::internet::{Host, Internet, Place};
 use crate::common::{Done, Node, wait_or_say};
-use crate::lab::{Host, Internet, Place};
 use crate::{folder, ssh};
 
 const PLACES: [Place; 5] =

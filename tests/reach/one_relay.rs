@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::time::Instant;
 
+use crate::common::internet::{Host, Internet, Place};
 use crate::common::{Node, wait_or_say};
-use crate::lab::{Host, Internet, Place};
 use crate::{folder, ssh};
 
 const MEMBERS: usize = 10;

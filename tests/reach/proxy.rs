@@ -7,8 +7,8 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
+use crate::common::internet::{Host, Internet, Place};
 use crate::common::{Node, program, wait_or_say};
-use crate::lab::{Host, Internet, Place};
 
 const USER: &str = "carmen";
 const PASSWORD: &str = "hunter2";

@@ -1,8 +1,8 @@
 //! An address that has worked works again after either node restarts, although it is on no card.
 
+use crate::common::internet::{Internet, Place};
 use crate::common::namespace::Machine;
 use crate::common::{Node, Setup, wait_or_say};
-use crate::lab::{Internet, Place};
 
 fn setup(machine: &Machine, label: &str) -> Setup {
     let setup = machine.node(label).set("network.controller.listen.port=8100");

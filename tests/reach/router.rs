@@ -4,9 +4,9 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use serde_json::Value;
 
+use crate::common::gateway::{Gateway, OpenPort, Speaks};
+use crate::common::internet::{Host, Internet, Place};
 use crate::common::{Node, Setup, wait_or_say};
-use crate::gateway::{Gateway, OpenPort, Speaks};
-use crate::lab::{Host, Internet, Place};
 
 /// A host behind a router that speaks this protocol.
 fn home(internet: &mut Internet, speaks: Speaks) -> (Host, Gateway) {

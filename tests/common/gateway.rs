@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use crate::common::namespace::Machine;
+use super::namespace::Machine;
 
 /// The protocol that a router understands, or what it does instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,8 +3,8 @@
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::process::Command;
 
-use crate::common::namespace::Machine;
-use crate::common::skipped;
+use super::namespace::Machine;
+use super::skipped;
 
 /// What separates a host from the open network.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
