@@ -201,6 +201,41 @@ mod tests {
         assert!(problems.contains(CHOSEN_FILE), "it says where: {problems}");
     }
 
+    /// As version 0.3.0 writes it. If this fails, fix the code, not the fixture.
+    const RELEASED: &str = r#"# Settings changed through the web UI or the API. They override your configuration files; environment variables and
+# flags override them. Delete a line to use the value from your configuration files again.
+"network.controller.listen.advertise" = "203.0.113.7:8100"
+"network.discovery.mdns" = false
+"pieces.dir" = "~/films"
+"pieces.transfers_max" = 3
+"pieces.upload_bytes_per_second" = "5MiB"
+"#;
+
+    #[test]
+    fn the_released_file_is_read_and_written_with_the_same_bytes() {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::write(dir.path().join("settings.toml"), RELEASED).unwrap();
+        let sets = vec![format!("state.dir={}", dir.path().display())];
+        let env = vec![("HOME".into(), dir.path().into())];
+        let loaded = load(&Sources { sets, env, ..Sources::default() }).unwrap();
+        let network = &loaded.settings.network;
+        assert_eq!(network.controller.listen.advertise.all(), ["203.0.113.7:8100"]);
+        assert_eq!(network.discovery.mdns, crate::settings::Switch::Set(false));
+        assert_eq!(loaded.settings.pieces.exchange.transfers_max, 3);
+        let mut written = String::new();
+        for (key, value) in [
+            ("pieces.transfers_max", "3"),
+            ("pieces.upload_bytes_per_second", "5MiB"),
+            ("pieces.dir", "~/films"),
+            ("network.discovery.mdns", "false"),
+            ("network.controller.listen.advertise", "203.0.113.7:8100"),
+        ] {
+            assert!(loaded.is_chosen(key), "{key}");
+            written = choose(&written, key, Some(value)).unwrap();
+        }
+        assert_eq!(written, RELEASED);
+    }
+
     #[test]
     fn what_decides_who_this_node_is_stays() {
         for key in ["state.dir", "network.secret", "network.key", "nothing", ""] {

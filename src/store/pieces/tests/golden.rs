@@ -6,9 +6,10 @@ use std::path::Path;
 
 use serde_json::json;
 
+use crate::mesh::NodeId;
 use crate::pieces::attributes::{Attribute, Attributes};
 use crate::pieces::manifest::{Entry, Manifest};
-use crate::pieces::{Bitmap, FileId};
+use crate::pieces::{Audience, Bitmap, FileId};
 use crate::store::pieces::catalog::{Catalog, Kind, Loaded, Row};
 use crate::store::pieces::place::{FileIdentity, Stamp};
 use crate::store::tests::golden::{assert_rows, restore};
@@ -98,4 +99,24 @@ fn a_released_catalog_is_read() {
             assert_eq!(catalog.held(&id, 3).unwrap(), held());
         }
     }
+}
+
+#[test]
+fn the_audience_of_a_sent_file_is_read_and_written_as_released() {
+    // Version 0.3.0 adds this row after that of the attributes. Under another key, the file would become public.
+    let manifest =
+        "pieces.manifests.1 | 5d5d9f84557f07679a1fdd28eddf95666ffde2806c9321ebd792339e38cd3453";
+    let next = "pieces.manifests.1 | aeb4";
+    let released = RELEASED.replace(next, &format!("{manifest}02 | 0101 b0*32 00\n{next}"));
+    let (id, mut row, _) = file("s", Kind::Shared);
+    row.audience = Audience::Private { recipients: [NodeId([0xb0; 32])].into(), sender: None };
+
+    let old = tempfile::tempdir().unwrap();
+    restore(&old.path().join("pieces.redb"), &released);
+    assert_eq!(Catalog::open(Some(old.path())).unwrap().1[&id], row);
+
+    let new = tempfile::tempdir().unwrap();
+    restore(&new.path().join("pieces.redb"), RELEASED);
+    Catalog::open(Some(new.path())).unwrap().0.put_row(&id, &row).unwrap();
+    assert_rows(&new.path().join("pieces.redb"), &released);
 }
