@@ -26,6 +26,6 @@ fn messages_that_have_waited_are_shown_in_the_order_of_writing() {
     assert_eq!(texts(&bob, &["messages", "read", &alice.id, "--json"]), written);
 
     let last = wait_state(alice, &ids[11], &["read"]);
-    let [created_ms, expires_ms] = ["created_ms", "expires_ms"].map(|key| last[key].as_u64());
-    assert_eq!(expires_ms, created_ms.map(|ms| ms + 30 * 24 * 3_600_000));
+    let ms = |key: &str| last[key].as_u64().expect("a time");
+    assert_eq!(ms("expires_ms"), ms("created_ms") + 30 * 24 * 3_600_000);
 }
