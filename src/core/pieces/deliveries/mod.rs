@@ -149,7 +149,9 @@ impl Deliveries {
 
     /// Whether offers and receipts can be sent to a peer now.
     fn can_tell(&self, peer: &NodeId) -> bool {
-        self.links.contains_key(peer) && speaks(&self.view, peer)
+        // A linked peer is suspect for a while whenever another node loses its link to it.
+        let node = self.view.node(peer).filter(|node| node.state.is_online());
+        self.links.contains_key(peer) && node.is_some_and(|node| node.card.speaks(DELIVERIES))
     }
 
     /// The deliveries, in the order of their keys. `with`: only those to and from this node.

@@ -164,6 +164,23 @@ fn a_file_is_received_only_when_its_download_is_done_and_waits_again_if_it_is_se
 }
 
 #[test]
+fn offers_and_receipts_reach_a_linked_peer_that_is_suspect() {
+    let mut pair = Pair::linked(true);
+    let mut suspect = View::clone(&view(true));
+    for node in &mut suspect.nodes {
+        node.state = NodeState::Suspect;
+    }
+    for end in [&mut pair.sender, &mut pair.recipient] {
+        end.graph_changed(Arc::new(suspect.clone()), &mut Vec::new());
+    }
+    pair.send(1);
+    assert_eq!(pair.states(), [Waiting; 2]);
+    pair.receive(1);
+    pair.reach(TransferPhase::Done);
+    assert_eq!(pair.states(), [Received; 2]);
+}
+
+#[test]
 fn a_receipt_survives_a_crash_of_both_ends() {
     let mut pair = Pair::linked(true);
     pair.send(1);
