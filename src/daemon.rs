@@ -33,7 +33,7 @@ use crate::net::session::{Clock, LinkContext};
 use crate::net::tls::Tls;
 use crate::os::Faults;
 use crate::settings::{
-    Loaded, Problems, Settings, Sources, Trust, config_home, configured_download_dir, data_dir,
+    DownloadDir, Loaded, Problems, Settings, Sources, Trust, config_home, data_dir,
     default_download_dir, known_by, load,
 };
 use crate::store::book_db::BookDb;
@@ -219,7 +219,7 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
     let known_by = known_by(&sources).or_else(|| loaded.state_dir.clone());
     let control = control(&loaded, state.clone(), &said, id, listen, tally, alarms.clone())?;
     let mut control = ControlConfig { known_by, ..control };
-    control.facts.downloads = configured_download_dir(settings).or_else(|| downloads.clone());
+    control.facts.downloads = DownloadDir::new(downloads.clone(), settings).path();
     log::info!(
         "node {} ({}) listens on {listen}",
         crate::text::escape(&said.card.label),

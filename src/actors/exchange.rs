@@ -39,7 +39,7 @@ use crate::pieces::deliveries::Deliveries;
 use crate::pieces::event::{Effect, Event, TransferId};
 use crate::pieces::exchange::Exchange as ExchangeCore;
 use crate::pieces::frame::{PieceFrame, Reject};
-use crate::settings::{Settings, configured_download_dir};
+use crate::settings::{DownloadDir, Settings};
 use crate::store::pieces::{Download, PieceStore, Target};
 use crate::store::unix_ms;
 use crate::wire::Frame;
@@ -69,8 +69,8 @@ pub struct Ports {
 pub struct Place {
     /// The shared files and downloads.
     pub store: PieceStore,
-    /// The download directory, unless the settings name one.
-    pub dir: Option<PathBuf>,
+    /// The download directory.
+    pub downloads: DownloadDir,
     /// This node's id.
     pub me: NodeId,
 }
@@ -135,8 +135,6 @@ pub struct ExchangeDriver {
     notices: Notices,
     deliveries: Deliveries,
     delivery_work: DeliveryWork,
-    /// The download directory that the settings name.
-    configured_dir: Option<PathBuf>,
 }
 
 impl ExchangeDriver {
@@ -162,16 +160,11 @@ impl ExchangeDriver {
             notices: Notices::default(),
             deliveries,
             delivery_work: DeliveryWork::default(),
-            configured_dir: configured_download_dir(settings),
         }
     }
 }
 
 impl Exchange {
-    fn download_dir(&self) -> Option<PathBuf> {
-        self.configured_dir.clone().or_else(|| self.place.dir.clone())
-    }
-
     fn name_transfer(&mut self) -> TransferId {
         self.next_transfer += 1;
         self.next_transfer - 1
@@ -278,7 +271,7 @@ impl Driver for ExchangeDriver {
     fn configure(actor: &mut Exchange, settings: &Settings, ctx: &mut Context<Exchange>) {
         actor.place.store.set_limits(policy::files(settings));
         actor.limited = Limits::of(&settings.pieces.exchange).any();
-        actor.configured_dir = configured_download_dir(settings);
+        actor.place.downloads.configure(settings);
         actor.handle_event(Event::Configure(settings.pieces.exchange), ctx);
     }
 

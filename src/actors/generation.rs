@@ -40,7 +40,7 @@ use crate::mesh::topology::Identity;
 use crate::mesh::view::View;
 use crate::net::session::LinkContext;
 use crate::pieces::exchange as pieces;
-use crate::settings::Settings;
+use crate::settings::{DownloadDir, Settings};
 use crate::store::book_db::BookDb;
 use crate::store::directory::DirectoryStore;
 use crate::store::folders::{FolderStore, OffersFile};
@@ -240,7 +240,8 @@ impl Generation {
             view: config.pieces,
             hooks: supervisor.hooks.clone(),
         };
-        let place = exchange::Place { store: config.store.clone(), dir: config.downloads, me };
+        let downloads = DownloadDir::new(config.downloads, settings);
+        let place = exchange::Place { store: config.store.clone(), downloads, me };
         let limits = Limits::of(&settings.pieces.exchange);
         let driver = ExchangeDriver::new(ports, place, settings);
         exchange_ctx.run(Exchange::new(core, driver, &shared, lifeline(Child::Exchange)));

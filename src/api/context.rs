@@ -9,6 +9,7 @@ use std::time::Instant;
 use tokio::sync::watch;
 
 use super::access::{AllowedHosts, Token};
+use super::deliveries::TicketCache;
 use super::events::slots::StreamSlots;
 use super::join_info::JoinInfo;
 use super::metrics::requests::Requests;
@@ -60,6 +61,7 @@ pub struct ApiContext {
     pub(super) addr: SocketAddr,
     pub(super) sessions: Sessions,
     pub(super) links: SaveLinks,
+    pub(super) tickets: TicketCache,
     pub(super) uploads: Arc<Uploads>,
     /// Whether the task that removes abandoned uploads is running.
     pub(super) tidies: AtomicBool,

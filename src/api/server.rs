@@ -149,6 +149,7 @@ pub(super) fn serve_at(
         addr,
         sessions: sessions.unwrap_or_default(),
         links: Default::default(),
+        tickets: Default::default(),
         uploads: Arc::new(uploads),
         tidies: AtomicBool::new(false),
         drain,

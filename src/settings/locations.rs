@@ -75,11 +75,33 @@ pub fn config_home(environment: &[(String, OsString)]) -> Option<PathBuf> {
     places::config_dir(environment)
 }
 
-/// The download directory that the settings name: `pieces.dir`, or else `mail.files_dir`. It is absolute, because
-/// transfers outlive the daemon and its working directory.
-pub fn configured_download_dir(settings: &Settings) -> Option<PathBuf> {
-    // An empty path has no absolute form.
-    [&settings.pieces.dir, &settings.mail.files_dir].into_iter().find_map(|dir| absolute(dir).ok())
+/// The download directory: `pieces.dir`, or else `mail.files_dir`, or else a default. It is absolute, because transfers
+/// outlive the daemon and its working directory.
+#[derive(Clone, Debug)]
+pub struct DownloadDir {
+    configured: Option<PathBuf>,
+    default: Option<PathBuf>,
+}
+
+impl DownloadDir {
+    /// `default`: the [`default_download_dir`], if the node has a state directory.
+    pub fn new(default: Option<PathBuf>, settings: &Settings) -> DownloadDir {
+        let mut dir = DownloadDir { configured: None, default };
+        dir.configure(settings);
+        dir
+    }
+
+    /// Follows changed settings.
+    pub fn configure(&mut self, settings: &Settings) {
+        // An empty path has no absolute form.
+        let named = [&settings.pieces.dir, &settings.mail.files_dir];
+        self.configured = named.into_iter().find_map(|dir| absolute(dir).ok());
+    }
+
+    /// The directory, if there is one.
+    pub fn path(&self) -> Option<PathBuf> {
+        self.configured.as_ref().or(self.default.as_ref()).cloned()
+    }
 }
 
 /// The download directory of a node whose settings name none: `Downloads` in the user's home.
@@ -337,6 +359,19 @@ mod tests {
             fs::write(tmp.path().join(format!("network/{name}.toml")), text).unwrap();
         }
         assert_eq!(ports(tmp.path()).into_iter().collect::<Vec<_>>(), [8090, 8091, 8100]);
+    }
+
+    #[test]
+    fn the_download_directory_follows_the_settings_and_returns_to_its_default() {
+        let mut settings = Settings::default();
+        settings.mail.files_dir = "/files".into();
+        let mut dir = DownloadDir::new(Some("/default".into()), &settings);
+        assert_eq!(dir.path(), Some("/files".into()));
+        settings.pieces.dir = "/pieces".into();
+        dir.configure(&settings);
+        assert_eq!(dir.path(), Some("/pieces".into()));
+        dir.configure(&Settings::default());
+        assert_eq!(dir.path(), Some("/default".into()));
     }
 
     #[test]

@@ -40,8 +40,8 @@ pub use explained::explained;
 pub use hooks::{DEFAULT_HOLD, EventKind, HOOKS_MAX, Hook, HookCommand};
 pub use load::{Loaded, SettingLine, Sources, load};
 pub use locations::{
-    config_home, configured_download_dir, data_dir, default_download_dir, in_settings, known_by,
-    ports, state_dir,
+    DownloadDir, config_home, data_dir, default_download_dir, in_settings, known_by, ports,
+    state_dir,
 };
 pub use overrides::{OverriddenSetting, overridden};
 pub use problem::{ProblemParts, Problems, SettingProblem};

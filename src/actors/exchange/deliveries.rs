@@ -7,7 +7,7 @@ use actix::{ActorFutureExt, Context, Handler, ResponseActFuture, ResponseFuture,
 use tokio::sync::oneshot;
 
 use super::super::messages::{
-    DeclineFiles, DeliveriesReport, DeliveriesWanted, FilesSent, Refused, Transfer,
+    DeclineFiles, DeliveriesReport, DeliveriesWanted, DeliveryFilter, FilesSent, Refused, Transfer,
 };
 use super::Exchange;
 use crate::mesh::{NodeId, Time};
@@ -233,15 +233,20 @@ impl Exchange {
         });
     }
 
-    fn deliveries_report(&self, with: Option<NodeId>) -> DeliveriesReport {
+    fn deliveries_report(
+        &self,
+        DeliveryFilter { with, message }: DeliveryFilter,
+    ) -> DeliveriesReport {
         let with_progress = |row: DeliveryRow| {
             let DeliveryKey { direction, peer, file, .. } = row.key;
             let sending =
                 direction == Direction::Outgoing && row.state == DeliveryState::Transferring;
             (row, if sending { self.bytes_given(&peer, &file) } else { 0 })
         };
-        let rows = self.deliveries.rows(with).into_iter().map(with_progress).collect();
-        DeliveriesReport { rows, download_dir: self.download_dir() }
+        let rows = self.deliveries.rows(with).into_iter();
+        let rows = rows.filter(|row| message.is_none_or(|id| id.0 == row.key.message));
+        let download_dir = self.place.downloads.path();
+        DeliveriesReport { rows: rows.map(with_progress).collect(), download_dir }
     }
 }
 
@@ -285,6 +290,11 @@ impl Handler<DeliveriesWanted> for Exchange {
     type Result = ResponseActFuture<Self, DeliveriesReport>;
 
     fn handle(&mut self, wanted: DeliveriesWanted, ctx: &mut Context<Self>) -> Self::Result {
+        let report = self.deliveries_report(wanted.0);
+        let mut rows = report.rows.iter().map(|(row, _)| row);
+        if !rows.any(|row| row.key.direction == Direction::Outgoing && row.record.is_open()) {
+            return Box::pin(actix::fut::ready(report));
+        }
         let now = self.now();
         let work = &self.delivery_work;
         if work.checking_since.is_none() && work.next_round.is_none_or(|at| at <= now) {
@@ -302,6 +312,6 @@ impl Handler<DeliveriesWanted> for Exchange {
         }
         // A check that takes longer is shown by a later request.
         let checked = tokio::time::timeout(CHECKED_WITHIN, checked).into_actor(self);
-        Box::pin(checked.map(move |_, exchange, _| exchange.deliveries_report(wanted.with)))
+        Box::pin(checked.map(move |_, exchange, _| exchange.deliveries_report(wanted.0)))
     }
 }

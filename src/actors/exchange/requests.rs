@@ -62,7 +62,7 @@ impl Handler<GetFile> for Exchange {
         let before = self.place.store.audience_of(&ticket.file);
         ticket.hints.sender = Audience::after_get(before.as_ref(), ticket.hints.sender).sender();
         let directory = out.is_none() || sent_by.is_some();
-        let Some(path) = out.or_else(|| self.download_dir()) else {
+        let Some(path) = out.or_else(|| self.place.downloads.path()) else {
             return Err(refused(
                 "a destination is required, because this daemon has no state directory",
             ));

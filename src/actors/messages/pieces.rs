@@ -131,12 +131,19 @@ pub struct DeclineFiles {
     pub message: Option<LetterId>,
 }
 
-/// To the Exchange: check the sent files that are not received yet, and list the deliveries.
+/// To the Exchange: list deliveries. If a file among them was sent and is not received yet, the sent files are checked
+/// first.
 #[derive(Message)]
 #[rtype(result = "DeliveriesReport")]
-pub struct DeliveriesWanted {
-    /// If given, only deliveries to and from this node.
+pub struct DeliveriesWanted(pub DeliveryFilter);
+
+/// Selects deliveries; by default all.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct DeliveryFilter {
+    /// If given, only those to and from this node.
     pub with: Option<NodeId>,
+    /// If given, only those of this message.
+    pub message: Option<LetterId>,
 }
 
 /// The answer to [`DeliveriesWanted`].

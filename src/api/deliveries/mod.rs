@@ -2,7 +2,9 @@
 
 mod incoming;
 mod sent;
+mod tickets;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use actix_web::{HttpResponse, web};
@@ -11,19 +13,22 @@ use tokio::time::timeout;
 use utoipa::IntoParams;
 
 pub(super) use self::sent::{note_sent, recently_sent, ticketed_files};
+pub(super) use self::tickets::TicketCache;
 use super::answers::{Answer, answer, ask};
 use super::context::ApiContext;
-use super::correspondents;
 use super::failure::{Failure, Refusal};
 use super::local_path::{absolute, portable};
 use super::pieces::{check_wait, download, parse_ticket};
 use super::requests::Begun;
 use super::route_group::routes;
-use super::shapes::{AskReceive, Deliveries, Delivery, HexLetter, Shaped};
-use crate::actors::messages::{DeclineFiles, Deleting, DeliveriesWanted, GetFile};
-use crate::mail::LetterId;
+use super::shapes::{AskReceive, Deliveries, HexLetter, Shaped};
+use super::{correspondents, members};
+use crate::actors::messages::{
+    DeclineFiles, Deleting, DeliveriesWanted, DeliveryFilter, GetFile, Refused,
+};
 use crate::mesh::NodeId;
-use crate::mesh::view::{NodeState, View};
+use crate::mesh::access::Access;
+use crate::mesh::view::View;
 use crate::pieces::deliveries::SentBy;
 
 routes![deliveries, receive_file];
@@ -35,7 +40,7 @@ struct DeliveriesQuery {
     /// The id, id prefix, label, IP or `IP:port` of a node. Only files to and from that node are listed.
     #[param(max_length = 256)]
     with: Option<String>,
-    /// The full id of a message that this node has sent. Only its files are listed.
+    /// The full id of a message. Only its files are listed. A received message is found only together with `with`.
     #[param(value_type = Option<String>, pattern = "^[0-9a-f]{32}$")]
     message: Option<HexLetter>,
     /// How long to wait for a change while a sent file is waiting or transferring, milliseconds.
@@ -62,10 +67,10 @@ async fn deliveries(
         Some(who) => Some(correspondents::with(&context, who).await?),
         None => None,
     };
-    let message = query.message.map(|id| id.0);
+    let which = DeliveryFilter { with, message: query.message.map(|id| id.0) };
     let mut changes = context.pieces.clone();
     changes.mark_unchanged();
-    let before = list(&context, with, message).await?;
+    let before = list(&context, which).await?;
     if query.wait_ms == 0 || before.sent.iter().all(|file| file.state.is_over()) {
         return answer(before);
     }
@@ -73,48 +78,67 @@ async fn deliveries(
     let left = until.saturating_duration_since(tokio::time::Instant::now());
     tokio::select! {
         changed = timeout(left, changes.changed()) => match changed {
-            Ok(Ok(())) => answer(list(&context, with, message).await?),
+            Ok(Ok(())) => answer(list(&context, which).await?),
             _ => answer(before),
         },
         () = context.drain.wait() => answer(before),
     }
 }
 
-async fn list(
-    context: &ApiContext,
-    with: Option<NodeId>,
-    message: Option<LetterId>,
-) -> Result<Deliveries, Failure> {
-    let report = ask("exchange", &context.services.deliveries, DeliveriesWanted { with }).await?;
-    let rows = report.rows.iter().filter(|(row, _)| message.is_none_or(|m| m.0 == row.key.message));
-    let sent = sent::list(context, rows).await?;
-    let incoming = match message {
-        Some(_) => Vec::new(),
-        None => incoming::list(context, with, &report.rows).await?,
+async fn list(context: &ApiContext, which: DeliveryFilter) -> Result<Deliveries, Failure> {
+    let report = ask("exchange", &context.services.deliveries, DeliveriesWanted(which)).await?;
+    let sent = sent::list(context, &report.rows).await?;
+    let incoming = match which {
+        // An id is unique only among the messages of one sender.
+        DeliveryFilter { with: None, message: Some(_) } => Vec::new(),
+        _ => incoming::list(context, which, &report.rows).await?,
     };
     Ok(Deliveries { sent, incoming, download_dir: report.download_dir.as_deref().map(portable) })
+}
+
+/// What is known about the other ends of some deliveries.
+struct OtherEnds {
+    view: Arc<View>,
+    access: Arc<Access>,
+}
+
+impl OtherEnds {
+    async fn of(
+        context: &ApiContext,
+        mut peers: impl Iterator<Item = NodeId>,
+    ) -> Result<OtherEnds, Failure> {
+        let view = context.view();
+        // The view has every member, so only a node that it lacks can be removed.
+        let access = match peers.all(|peer| view.node(&peer).is_some()) {
+            true => Arc::default(),
+            false => members::report(context).await?.access,
+        };
+        Ok(OtherEnds { view, access })
+    }
+
+    fn get(&self, id: &NodeId) -> OtherEnd {
+        OtherEnd {
+            label: self.view.label(id).to_owned(),
+            name: self.view.name(id),
+            online: self.view.node(id).is_some_and(|node| node.state.is_online()),
+            removed: self.access.is_removed(id),
+        }
+    }
 }
 
 /// The other end of a delivery.
 struct OtherEnd {
     label: String,
-    online: bool,
     /// Its name, or its short id.
     name: String,
+    online: bool,
+    removed: bool,
 }
 
 impl OtherEnd {
-    fn of(view: &View, id: &NodeId) -> OtherEnd {
-        let label = view.label(id).to_owned();
-        let online = view.node(id).is_some_and(|node| node.state == NodeState::Alive);
-        let name = if label.is_empty() { id.short() } else { label.clone() };
-        OtherEnd { label, online, name }
+    fn was_removed(&self) -> String {
+        format!("{} was removed from the network", self.name)
     }
-}
-
-fn oldest_first(mut files: Vec<Delivery>) -> Vec<Delivery> {
-    files.sort_by_key(|file| file.at_ms);
-    files
 }
 
 /// Downloads a file that was sent to this node
@@ -132,6 +156,11 @@ async fn receive_file(
     let AskReceive { from, message, ticket, out, force } = body.into_inner();
     let ticket = parse_ticket(&ticket)?;
     let out = out.as_deref().map(absolute).transpose()?;
+    let sender = OtherEnds::of(&context, [from.0].into_iter()).await?.get(&from.0);
+    if sender.removed {
+        let refused = Refused { why: sender.was_removed() };
+        return Err(Failure::refused("cannot receive the file", refused));
+    }
     let sent_by = Some(SentBy { peer: from.0, message: message.0.0 });
     download(&context, GetFile { ticket, out, force, sent_by }).await
 }

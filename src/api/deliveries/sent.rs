@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-use super::{OtherEnd, oldest_first};
-use crate::actors::messages::{DeliveriesWanted, FilesSent, LetterWanted};
+use super::{OtherEnd, OtherEnds};
+use crate::actors::messages::{DeliveriesWanted, DeliveryFilter, FilesSent, LetterWanted};
 use crate::api::answers::ask;
 use crate::api::context::ApiContext;
 use crate::api::failure::Failure;
@@ -45,9 +45,9 @@ pub(in crate::api) async fn note_sent(
 
 /// The sent files that are waiting or transferring, and the latest others.
 pub(in crate::api) async fn recently_sent(context: &ApiContext) -> Result<Vec<Delivery>, Failure> {
-    let wanted = DeliveriesWanted { with: None };
+    let wanted = DeliveriesWanted(DeliveryFilter::default());
     let report = ask("exchange", &context.services.deliveries, wanted).await?;
-    let mut sent = list(context, report.rows.iter()).await?;
+    let mut sent = list(context, &report.rows).await?;
     let mut over = sent.iter().filter(|file| file.state.is_over()).count();
     sent.retain(|file| {
         let surplus = file.state.is_over() && over > RECENT_MAX;
@@ -60,22 +60,24 @@ pub(in crate::api) async fn recently_sent(context: &ApiContext) -> Result<Vec<De
 /// The outgoing deliveries among these rows, each of which comes with the bytes that were sent.
 pub(super) async fn list(
     context: &ApiContext,
-    rows: impl Iterator<Item = &(DeliveryRow, u64)>,
+    rows: &[(DeliveryRow, u64)],
 ) -> Result<Vec<Delivery>, Failure> {
-    let rows: Vec<_> = rows.filter(|(row, _)| row.key.direction == Direction::Outgoing).collect();
-    let view = context.view();
+    let rows = rows.iter().filter(|(row, _)| row.key.direction == Direction::Outgoing);
+    let recipients = OtherEnds::of(context, rows.clone().map(|(row, _)| row.key.peer)).await?;
     let mut letters = BTreeMap::new();
     let mut files = Vec::new();
     for (DeliveryRow { key, record, state }, bytes_sent) in rows {
-        let to = OtherEnd::of(&view, &key.peer);
+        let to = recipients.get(&key.peer);
         let message = LetterId(key.message);
         let (state, why) = match DeliveryState::from(*state) {
+            DeliveryState::Waiting if to.removed => (DeliveryState::Failed, to.was_removed()),
             DeliveryState::Waiting => {
                 if let Entry::Vacant(entry) = letters.entry(message) {
                     let found = ask("courier", &context.services.letter, LetterWanted(message));
                     entry.insert(done("cannot read a sent message", found.await?)?);
                 }
-                let confirms = view.node(&key.peer).is_none_or(|node| node.card.speaks(DELIVERIES));
+                let node = recipients.view.node(&key.peer);
+                let confirms = node.is_none_or(|node| node.card.speaks(DELIVERIES));
                 why_waiting(letters.get(&message).and_then(Option::as_ref), &to, confirms)
             }
             DeliveryState::Failed => {
@@ -94,6 +96,7 @@ pub(super) async fn list(
             with: HexId(key.peer),
             label: to.label,
             online: to.online,
+            removed: to.removed,
             message: HexLetter(message),
             at_ms: record.at_ms,
             file_id: HexFile(key.file),
@@ -106,7 +109,8 @@ pub(super) async fn list(
             ticket: None,
         });
     }
-    Ok(oldest_first(files))
+    files.sort_by_key(|file| file.at_ms);
+    Ok(files)
 }
 
 /// The state of a file that nobody has asked for. It has failed if its message never arrives. `confirms`: whether the

@@ -26,6 +26,8 @@ pub struct Delivery {
     pub label: String,
     /// Whether that node is online.
     pub online: bool,
+    /// Whether that node was removed from the network, so that no file can pass between the two.
+    pub removed: bool,
     /// The message with the ticket.
     pub message: HexLetter,
     /// When the message was sent or has arrived, Unix milliseconds.

@@ -2,6 +2,7 @@
 
 mod bounds;
 mod courier;
+mod deliveries;
 mod documented;
 mod events;
 mod files;
@@ -439,6 +440,7 @@ pub fn context_of(fake: &Fake, services: Services, drain: &Drain) -> web::Data<A
         addr: ([127, 0, 0, 1], 7777).into(),
         sessions: Sessions::default(),
         links: Default::default(),
+        tickets: Default::default(),
         uploads: Default::default(),
         tidies: Default::default(),
         drain: drain.clone(),

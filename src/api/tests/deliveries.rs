@@ -1,0 +1,34 @@
+//! Tests of the search for tickets in received messages.
+
+use super::*;
+use crate::api::deliveries::TicketCache;
+use crate::pieces::ticket::Ticket;
+
+#[actix::test]
+async fn a_conversation_is_searched_again_only_after_it_has_changed() {
+    let fake = Fake::default();
+    let services = services(&fake);
+    let cache = TicketCache::default();
+    let send = |seed: u8, name: &str| {
+        let ticket = Ticket { bytes: 5, ..Ticket::from(samples::file(seed)) };
+        fake.mail.arrive(bob_says(seed, &format!("{name} (5 B)\n{ticket}")));
+    };
+    let names_and_searches = async || {
+        let received = fake.mail.came.lock().unwrap().len() as u64;
+        let tickets = cache.tickets_from(&services, id(2), received).await.unwrap();
+        let names: Vec<String> = tickets.into_iter().map(|sent| sent.name).collect();
+        let asked = fake.asked.lock().unwrap();
+        (names.join(" "), asked.iter().filter(|asked| asked.starts_with("conversation")).count())
+    };
+    send(1, "a");
+    assert_eq!(names_and_searches().await, ("a".into(), 1));
+    assert_eq!(names_and_searches().await, ("a".into(), 1));
+    send(2, "b");
+    assert_eq!(names_and_searches().await, ("a b".into(), 2));
+    // One message arrives and one is deleted, so their number is the same.
+    send(3, "c");
+    fake.mail.came.lock().unwrap().remove(0);
+    assert_eq!(names_and_searches().await, ("b c".into(), 3));
+    fake.mail.came.lock().unwrap().remove(0);
+    assert_eq!(names_and_searches().await, ("c".into(), 4));
+}
