@@ -3,7 +3,8 @@
 use super::args::{DeleteArgs, Flags, ReadArgs};
 use super::client::{Client, segment};
 use super::error::CliError;
-use super::letters::{acknowledge, json, print_note, tell_of_files};
+use super::letters::{acknowledge, json, print_note};
+use super::receive::tell_of_files;
 use super::terminal_style::{print, print_for_good, somebody_reads};
 use super::{daemon, table};
 use crate::api::requests::{AskDelete, Came, Deleted};
@@ -33,7 +34,7 @@ pub fn read(flags: &Flags, args: &ReadArgs) -> Result<(), CliError> {
     }
     if !args.json {
         let came = page.letters.iter().filter(|letter| !letter.sent);
-        tell_of_files(came.filter_map(|letter| letter.text.as_deref()));
+        tell_of_files(&client, came.map(|letter| (letter.id, letter.text.as_deref())));
     }
     if page.older.is_some() && !args.json {
         let shown = page.letters.len();

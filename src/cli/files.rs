@@ -371,9 +371,10 @@ fn wait(
         shown.note(&format!("{who} sent corrupt pieces ({}), which were discarded", liar.lies));
     }
     let verb = if kind == Kind::Share { "share" } else { "get" };
-    let what = match last.name.as_str() {
-        "" => format!("cannot {verb} it"),
-        name => format!("cannot {verb} {name}"),
+    let what = match (last.name.as_str(), awaited.file) {
+        ("", Some(file)) => format!("cannot {verb} file {}", file.short()),
+        ("", None) => format!("cannot {verb} {}", last.path),
+        (name, _) => format!("cannot {verb} {name}"),
     };
     match last.phase {
         Phase::Failed => {

@@ -12,6 +12,7 @@ use super::client::{Client, segment, wait_ms_until};
 use super::error::{CliError, Exit};
 use super::notify::Notices;
 use super::queries::pretty;
+use super::receive::tell_of_files;
 use super::terminal_style::{print, print_for_good, somebody_reads};
 use super::{daemon, interrupt, table};
 use crate::api::letters::TEXT_BYTES_MAX;
@@ -19,7 +20,6 @@ use crate::api::pieces::WAIT_MS_MAX;
 use crate::api::requests::{Acknowledged, AskAcknowledge, AskPush, Came};
 use crate::api::shapes::{Graph, HexId, Inbox, Letter, LetterState, Pushed, Received, Shaped};
 use crate::mail::order::in_written_order;
-use crate::pieces::ticket::Ticket;
 use crate::store::unix_ms;
 use crate::text::escape_to;
 use crate::text::program::KITH;
@@ -264,7 +264,7 @@ pub(super) fn pull_from(
         // A closed pipe is an error here, because letters that nobody saw must stay unread.
         show(&text).map_err(CliError::unread)?;
         if !args.json && !args.plain {
-            tell_of_files(inbox.letters.iter().filter_map(|letter| letter.text.as_deref()));
+            tell_of_files(client, inbox.letters.iter().map(|l| (l.id, l.text.as_deref())));
         }
         if let Some(notices) = &mut notices {
             notices.show(&inbox.letters);
@@ -280,15 +280,6 @@ pub(super) fn pull_from(
             }
             return Ok(());
         }
-    }
-}
-
-/// Tells the user how to get the files that came with letters.
-pub(super) fn tell_of_files<'a>(mut texts: impl Iterator<Item = &'a str>) {
-    if texts.any(|text| !Ticket::all_in(text).is_empty()) {
-        print_note(&format!(
-            "a word that starts with kith1 is a file ticket; {KITH} receive downloads the files"
-        ));
     }
 }
 

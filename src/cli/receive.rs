@@ -1,6 +1,6 @@
 //! `receive`: downloads the files whose tickets have arrived in messages.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -18,6 +18,7 @@ use crate::api::requests::Begun;
 use crate::api::shapes::{
     AskReceive, Deliveries, Delivery, DeliveryState, HexFile, HexId, HexLetter, Shaped, Transfer,
 };
+use crate::pieces::ticket::Ticket;
 use crate::text::program::KITH;
 use crate::text::size;
 
@@ -78,6 +79,7 @@ pub fn receive(flags: &Flags, args: &ReceiveArgs, style: TerminalStyle) -> Resul
         return print(&list(&waiting, style));
     }
     let out = directory(args.out.as_deref(), all.download_dir.is_some())?;
+    let into = out.as_ref().or(all.download_dir.as_ref()).map_or(".", String::as_str);
     let follow = Follow { progress: args.progress, json: args.json, ..Follow::default() };
     files::interrupt_says(&follow, Default::default());
     // Failed files are tried last, because their senders may take a while to refuse them.
@@ -85,6 +87,11 @@ pub fn receive(flags: &Flags, args: &ReceiveArgs, style: TerminalStyle) -> Resul
     let in_json = args.progress == Progress::Json;
     let mut failed = false;
     for file in waiting {
+        if let Some(error) = absent_sender(file) {
+            error.in_json(in_json).report();
+            failed = true;
+            continue;
+        }
         let ask = AskReceive {
             from: file.with,
             message: file.message,
@@ -106,7 +113,9 @@ pub fn receive(flags: &Flags, args: &ReceiveArgs, style: TerminalStyle) -> Resul
                 failed = true;
             }
             _ => {
-                error.in_json(in_json).report();
+                let (exit, why, remedy) = error.words();
+                let what = format!("cannot receive {} into {into}", file.name);
+                CliError::new(exit, what, why, &remedy).in_json(in_json).report();
                 failed = true;
             }
         }
@@ -119,10 +128,40 @@ fn deliveries(client: &Client, with: Option<&str>) -> Result<Deliveries, CliErro
     Ok(client.get::<Shaped<Deliveries>>(&format!("deliveries{query}"))?.body)
 }
 
+/// Tells the user how to get the files in these received messages, or that they cannot arrive.
+pub(super) fn tell_of_files<'a>(
+    client: &Client,
+    messages: impl Iterator<Item = (HexLetter, Option<&'a str>)>,
+) {
+    let tickets_in = |text: Option<&str>| Ticket::all_in(text.unwrap_or_default()).len();
+    let tickets: BTreeMap<_, _> = messages.map(|(id, text)| (id.0, tickets_in(text))).collect();
+    let mut obtainable: usize = tickets.values().sum();
+    if obtainable == 0 {
+        return;
+    }
+    match deliveries(client, None) {
+        Ok(all) => {
+            let shown = all.incoming.iter().filter(|file| tickets.contains_key(&file.message.0));
+            for file in shown.filter(|file| file.removed && file.state == DeliveryState::Failed) {
+                print_note(&format!("{} cannot arrive: {}", file.name, file.why));
+                obtainable = obtainable.saturating_sub(1);
+            }
+        }
+        // The messages are printed already, so the command goes on.
+        Err(error) => print_note(&format!("warning: {}", error.in_short())),
+    }
+    if obtainable > 0 {
+        print_note(&format!(
+            "a word that starts with kith1 is a file ticket; {KITH} receive downloads the files"
+        ));
+    }
+}
+
 /// The present state of an incoming file; None if its message was deleted.
 fn current(client: &Client, file: &Delivery) -> Result<Option<Delivery>, CliError> {
-    let all = deliveries(client, Some(&file.with.0.to_string()))?.incoming;
-    Ok(all.into_iter().find(|now| now.message == file.message && now.file_id == file.file_id))
+    let path = format!("deliveries?with={}&message={}", file.with.0, file.message.0);
+    let files = client.get::<Shaped<Deliveries>>(&path)?.body.incoming;
+    Ok(files.into_iter().find(|now| now.file_id == file.file_id))
 }
 
 /// The files that are not received. One that a sender has sent several times counts once, with its last message.
@@ -134,6 +173,18 @@ pub fn unreceived(incoming: &[Delivery]) -> Vec<&Delivery> {
     files
 }
 
+/// The error for a file whose sender is offline or removed.
+fn absent_sender(file: &Delivery) -> Option<CliError> {
+    let sender = table::other_end(file);
+    let drop = format!("drop the file: {KITH} messages delete {}", file.message.0.short());
+    if file.removed {
+        let why = format!("{sender} was removed from the network, so the file cannot arrive");
+        return Some(cannot_receive(file, why, &drop));
+    }
+    let remedy = format!("run {KITH} receive again when it is online, or {drop}");
+    (!file.online).then(|| cannot_receive(file, format!("{sender} is offline"), &remedy))
+}
+
 /// Downloads one file. It does not wait for a sender that is away, because that would hold up the other files.
 fn download(
     client: &Client,
@@ -142,13 +193,6 @@ fn download(
     follow: &Follow,
 ) -> Result<(), CliError> {
     let sender = table::other_end(file);
-    if !file.online {
-        let remedy = format!(
-            "run {KITH} receive again when it is online, or drop the file: {KITH} messages delete {}",
-            file.message.0.short()
-        );
-        return Err(cannot_receive(file, format!("{sender} is offline"), &remedy));
-    }
     let begun: Begun = client.post("deliveries/receive", ask)?;
     let mut served_at = Instant::now();
     let mut patience = |now: &Transfer| {
@@ -156,7 +200,11 @@ fn download(
             served_at = Instant::now();
             return Ok(POLL_MS);
         }
-        let why = if current(client, file)?.is_some_and(|now| !now.online) {
+        let latest = current(client, file)?;
+        if let Some(error) = latest.as_ref().filter(|now| now.removed).and_then(absent_sender) {
+            return Err(error);
+        }
+        let why = if latest.is_some_and(|now| !now.online) {
             format!("{sender} is offline")
         } else if served_at.elapsed() >= UNREACHABLE {
             format!("{sender} cannot be reached")

@@ -116,11 +116,23 @@ fn a_removed_device_keeps_its_name_in_old_conversations() {
     let laptop = found(machine(&lan, 0, "laptop"));
     let desk = join(machine(&lan, 1, "desk"), &laptop);
     desk.tell(&["msg", "laptop", "farewell", "--wait"]);
+    for (from, to) in [(&desk, "laptop"), (&laptop, "desk")] {
+        std::fs::write(from.home.path().join("cv.txt"), to).unwrap();
+        from.tell(&["send", "cv.txt", "--to", to]);
+    }
+    wait_until("the file's message", || laptop.tell(&["receive", "--list"]).contains("cv.txt"));
     laptop.tell(&["remove", "desk", "--yes"]);
     let laptop = machine(&lan, 0, "laptop").at(switch_off(laptop)).start();
     assert!(laptop.tell(&["inbox", "--peek"]).contains("desk"));
     assert!(laptop.tell(&["messages", "read", "desk"]).contains("farewell"));
     assert!(!laptop.tell(&["graph"]).contains("desk"));
+
+    let removed = "desk was removed from the network";
+    let received = laptop.ask(&["receive"]);
+    assert!(received.code == Some(1) && received.stderr.contains(removed), "{received:?}");
+    let inbox = laptop.ask(&["inbox", "--peek"]);
+    assert!(inbox.stderr.contains(removed) && !inbox.stderr.contains("downloads"), "{inbox:?}");
+    assert_eq!(laptop.json("transfers")["sent"][0]["why"], removed);
 }
 
 #[test]
