@@ -39,6 +39,7 @@ pub fn msg(flags: &Flags, args: &MsgArgs) -> Result<(), CliError> {
         to: args.who.clone(),
         msg,
         wait: args.wait,
+        timeout: args.timeout,
         json: args.json,
         ..PushArgs::default()
     };

@@ -35,6 +35,10 @@ pub struct MsgArgs {
     /// Wait until it is delivered
     #[arg(short, long)]
     pub wait: bool,
+    /// Stop waiting after this time, with exit status 4; delivery continues in the background
+    #[arg(long, value_name = "SECONDS", requires = "wait",
+        value_parser = clap::value_parser!(u32).range(1..))]
+    pub timeout: Option<u32>,
     /// Print JSON
     #[arg(long)]
     pub json: bool,
