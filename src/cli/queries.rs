@@ -49,9 +49,7 @@ pub fn show(client: &Client, verb: &Verb, style: TerminalStyle) -> Option<Result
         }
         Verb::Ping { who, json, watch } => ping(client, who, *json, *watch),
         Verb::Transfers { stop: None, show } => {
-            let draw = |t: Transfers, now, style| {
-                Ok(table::transfers(&t.transfers, style) + &table::sent_files(&t.sent, now, style))
-            };
+            let draw = |all: Transfers, now, style| Ok(table::all_transfers(&all, now, style));
             live(client, "transfers", *show, style, draw)
         }
         Verb::Pieces { show } => {

@@ -60,6 +60,16 @@ fn is_uploading(receivers: &[Receiver]) -> bool {
     receivers.iter().any(|receiver| receiver.row.bytes_per_second > 0)
 }
 
+/// Uploads belong to a file, which may have been shared several times. Only its last transfer keeps them.
+fn list_uploads_once(transfers: &mut [Transfer]) {
+    let mut seen = BTreeSet::new();
+    for transfer in transfers.iter_mut().rev() {
+        if !seen.insert(transfer.row.file) {
+            transfer.receivers.clear();
+        }
+    }
+}
+
 impl Exchange {
     /// Publishes the view soon.
     pub(super) fn show(&mut self, ctx: &mut Context<Self>) {
@@ -102,6 +112,7 @@ impl Exchange {
             gets.into_iter().map(|row| self.shown_get(row)).collect();
         transfers.extend(local.into_iter().map(|row| self.shown_local(row)));
         transfers.sort_by_key(|transfer| transfer.row.transfer);
+        list_uploads_once(&mut transfers);
         self.report_transfers(&transfers, ctx);
         let few = self.files.shown.len() <= FEW;
         let since = self.files.at.map_or(FILES_OLD, |at| now.since(at));
@@ -230,8 +241,7 @@ impl Exchange {
     }
 
     fn label(&self, id: &NodeId) -> String {
-        let node = self.graph.as_ref().and_then(|graph| graph.node(id));
-        node.map(|node| node.card.label.to_string()).unwrap_or_default()
+        self.graph.as_ref().map(|graph| graph.label(id).to_owned()).unwrap_or_default()
     }
 
     fn ticket_of(&self, file: FileId, bytes: u64) -> Ticket {

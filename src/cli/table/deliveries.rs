@@ -1,8 +1,8 @@
 //! The table of sent files, and a line about each for a user who waits.
 
 use super::super::terminal_style::TerminalStyle;
-use super::{Cell, Color, Column, Table, ago, sentence};
-use crate::api::shapes::{Delivery, DeliveryState};
+use super::{Cell, Color, Column, Table, ago, sentence, transfers};
+use crate::api::shapes::{Delivery, DeliveryState, Transfers};
 use crate::text::{escape, size};
 
 const SENT: [Column; 6] = [
@@ -14,11 +14,16 @@ const SENT: [Column; 6] = [
     Column::new("DETAIL").cut(16),
 ];
 
-/// The part of `transfers` about sent files; empty if there are none.
-pub fn sent_files(files: &[Delivery], now_ms: u64, style: TerminalStyle) -> String {
-    if files.is_empty() {
-        return String::new();
+/// `kith transfers`: the shares and downloads, then the sent files.
+pub fn all_transfers(all: &Transfers, now_ms: u64, style: TerminalStyle) -> String {
+    match (&all.transfers[..], &all.sent[..]) {
+        (running, []) => transfers(running, style),
+        ([], sent) => sent_files(sent, now_ms, style),
+        (running, sent) => transfers(running, style) + "\n" + &sent_files(sent, now_ms, style),
     }
+}
+
+fn sent_files(files: &[Delivery], now_ms: u64, style: TerminalStyle) -> String {
     let mut table = Table::new(&SENT, style);
     for file in files {
         let color = match file.state {
@@ -35,7 +40,7 @@ pub fn sent_files(files: &[Delivery], now_ms: u64, style: TerminalStyle) -> Stri
             detail(file).unwrap_or_else(|| "-".into()).into(),
         ]);
     }
-    format!("\n{}", table.lines())
+    table.lines()
 }
 
 /// The escaped name of the sender or recipient.

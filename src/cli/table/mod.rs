@@ -15,7 +15,7 @@ mod members;
 mod route;
 
 pub use conversations::{conversation, deleted};
-pub use deliveries::{delivery_state, other_end, sent_files};
+pub use deliveries::{all_transfers, delivery_state, other_end};
 pub use files::{
     counted, eta, getting_names, moving_rate, percent, pieces, progress, rate, standing, transfers,
 };
