@@ -88,9 +88,11 @@ fn folders(all: &Folders) -> String {
 }
 
 fn files(all: &Deliveries) -> String {
+    let now_ms = unix_ms();
     let incoming = unreceived(&all.incoming);
-    let failed = incoming.iter().filter(|file| file.state == DeliveryState::Failed).count();
-    let mut parts = vec![pending((incoming.len() - failed) as u64, "waiting", "receive")];
+    let waiting = incoming.iter().filter(|file| file.state != DeliveryState::Failed).count();
+    let mut parts = vec![pending(waiting as u64, "waiting", "receive")];
+    let failed = recent_failures(&all.incoming, now_ms);
     if failed > 0 {
         parts.push(pending(failed as u64, "failed", "receive --list"));
     }
@@ -98,18 +100,23 @@ fn files(all: &Deliveries) -> String {
     if under_way > 0 {
         parts.push(pending(under_way as u64, "sent and not yet received", "transfers"));
     }
-    let unsent = recent_failures(&all.sent, unix_ms());
+    let unsent = recent_failures(&all.sent, now_ms);
     if unsent > 0 {
         parts.push(pending(unsent as u64, "sent and failed", "transfers"));
     }
     parts.join(", ")
 }
 
-/// Number of recently sent files that have failed, and that no later file of the same name has replaced.
-fn recent_failures(sent: &[Delivery], now_ms: u64) -> usize {
-    let last = BTreeMap::from_iter(sent.iter().map(|file| ((file.with.0, &file.name), file)));
-    let recent = last.into_values().filter(|file| now_ms.saturating_sub(file.at_ms) < FAILURE_MS);
-    recent.filter(|file| file.state == DeliveryState::Failed).count()
+/// Number of recent files that have failed, and that no file of the same name in a later message has replaced.
+fn recent_failures(files: &[Delivery], now_ms: u64) -> usize {
+    let last_message: BTreeMap<_, _> =
+        files.iter().map(|file| ((file.with.0, &file.name), file.message)).collect();
+    files
+        .iter()
+        .filter(|file| file.state == DeliveryState::Failed)
+        .filter(|file| now_ms.saturating_sub(file.at_ms) < FAILURE_MS)
+        .filter(|file| last_message.get(&(file.with.0, &file.name)) == Some(&file.message))
+        .count()
 }
 
 fn pending(count: u64, state: &str, command: &str) -> String {

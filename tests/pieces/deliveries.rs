@@ -75,7 +75,8 @@ fn a_changed_or_deleted_file_fails_at_both_ends_and_blocks_no_other() {
     assert_eq!(downloads(&desk), ["cv.txt=corrected", "other.txt=other"]);
     let changed = "failed: the file has changed";
     wait_sent(&laptop, &[changed, "received", changed, "failed: the file was deleted", "received"]);
-    assert!(desk.tell(&["status"]).contains("none waiting, 3 failed"));
+    let status = desk.tell(&["status"]);
+    assert!(status.contains("none waiting, 2 failed"), "cv.txt was replaced: {status}");
 
     // A failure is an error only once, and a file that is back is received.
     fs::rename(path(&laptop, "away.txt"), path(&laptop, "gone.txt")).unwrap();
@@ -109,7 +110,9 @@ fn states_survive_restarts_and_an_offline_sender_is_called_offline() {
     let (laptop, desk) = pair();
     send(&laptop, "cv.txt", b"text");
     let (id, home) = (laptop.id.clone(), laptop.kill());
-    wait_until("the sender's absence", || desk.sees(&id) != "alive");
+    wait_until("the sender's absence", || desk.tell(&["receive", "--list"]).contains("offline"));
+    let unheard = desk.ask(&["msg", "laptop", "hello", "--wait", "--timeout", "1"]);
+    assert_eq!(unheard.code, Some(4), "{unheard:?}");
     let offline = desk.ask(&["receive"]);
     assert!(offline.code == Some(1) && offline.stderr.contains("laptop is offline"), "{offline:?}");
 
@@ -121,6 +124,7 @@ fn states_survive_restarts_and_an_offline_sender_is_called_offline() {
     let laptop = node("laptop").at(laptop_home).start();
     let desk = node("desk").at(desk_home).joins(laptop.addr).start();
     wait_sent(&laptop, &["received"]);
+    assert!(laptop.tell(&["transfers"]).starts_with("SENT FILE"));
     assert_eq!(desk.tell(&["receive"]), "no files are waiting\n");
 }
 
@@ -137,6 +141,11 @@ fn a_taken_name_gets_a_number_and_a_file_that_is_sent_again_arrives_again() {
             fs::remove_file(path(&desk, "Downloads/cv (2).txt")).unwrap();
         }
     }
+    wait_until("one upload for the three shares", || {
+        let all = laptop.json("transfers");
+        let transfers = all["transfers"].as_array().unwrap().iter();
+        transfers.filter(|one| !one["receivers"][0].is_null()).count() == 1
+    });
     send(&laptop, "cv.txt", b"forced");
     desk.tell(&["receive", "--force"]);
     assert_eq!(downloads(&desk), ["cv (2).txt=theirs", "cv.txt=forced"]);
@@ -191,4 +200,15 @@ fn receive_returns_when_the_sender_goes_away_and_the_download_continues_when_it_
     let laptop = laptop.joins(desk.addr).start();
     wait_sent(&laptop, &["received"]);
     assert!(fs::read(path(&desk, "Downloads/film.mkv")).unwrap() == film);
+}
+
+#[test]
+fn an_unusable_download_directory_is_named_with_the_file() {
+    let laptop = node("laptop").start();
+    let desk = node("desk").set("pieces.dir=/dev/null/in").joins(laptop.addr).start();
+    wait_until("the recipient's key", || laptop.json("relays")["nodes"][0]["state"] == "ready");
+    send(&laptop, "cv.txt", b"text");
+    let failed = desk.ask(&["receive"]);
+    assert_eq!(failed.code, Some(1), "{failed:?}");
+    assert!(failed.stderr.contains("cannot receive cv.txt into /dev/null/in"), "{failed:?}");
 }
