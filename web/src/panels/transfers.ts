@@ -35,6 +35,7 @@ export function transfersPanel(app: App): Panel {
   const sent = followDeliveries<Transfers>("transfers", (all) => all.sent ?? [], () => !element.hidden && !document.hidden, () => {
     const files = [...(sent.value?.sent ?? [])].reverse();
     sentBox.hidden = files.length === 0;
+    none.hidden = list.childElementCount + files.length > 0;
     keyed(sentList, files, (file) => file.message + file.file_id, makeSent, changeSent);
   });
   document.addEventListener("visibilitychange", () => sent.stale());
@@ -50,7 +51,7 @@ export function transfersPanel(app: App): Panel {
       if (state.outbox !== before?.outbox) sent.stale();
       if (before && state.transfers === before.transfers) return;
       const rows = [...state.transfers.values()].reverse();
-      none.hidden = rows.length > 0;
+      none.hidden = rows.length + sentList.childElementCount > 0;
       clear.hidden = !rows.some((row) => OVER.has(row.phase));
       keyed(list, rows, (row) => String(row.transfer), (row) => make(row), (item, row) => change(app, item, row));
     },
