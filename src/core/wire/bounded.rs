@@ -1,5 +1,5 @@
 //! Values with a size limit in their type. If hostile bytes announce a larger value, reading fails before memory is
-//! allocated for it.
+//! allocated for it. They never grow, so they keep no spare capacity.
 
 use std::fmt;
 use std::ops::Deref;
@@ -23,12 +23,12 @@ fn fits(len: usize, max: usize) -> Result<(), TooLarge> {
 
 /// A list of at most `MAX` items.
 #[derive(Clone, PartialEq, Eq)]
-pub struct List<T, const MAX: usize>(Vec<T>);
+pub struct List<T, const MAX: usize>(Box<[T]>);
 
 impl<T, const MAX: usize> List<T, MAX> {
     /// Takes `items` if there are not too many.
     pub fn new(items: Vec<T>) -> Result<Self, TooLarge> {
-        fits(items.len(), MAX).map(|()| List(items))
+        fits(items.len(), MAX).map(|()| List(items.into()))
     }
 
     /// Takes the first `MAX` of `items`.
@@ -38,13 +38,13 @@ impl<T, const MAX: usize> List<T, MAX> {
 
     /// The items, unwrapped.
     pub fn into_vec(self) -> Vec<T> {
-        self.0
+        self.0.into()
     }
 }
 
 impl<T, const MAX: usize> Default for List<T, MAX> {
     fn default() -> Self {
-        List(Vec::new())
+        List(Box::default())
     }
 }
 
@@ -82,7 +82,7 @@ impl<'de, T: Deserialize<'de>, const MAX: usize> Deserialize<'de> for List<T, MA
                     fits(items.len() + 1, MAX).map_err(A::Error::custom)?;
                     items.push(item);
                 }
-                Ok(List(items))
+                Ok(List(items.into()))
             }
         }
         d.deserialize_seq(Items(std::marker::PhantomData))
@@ -91,12 +91,12 @@ impl<'de, T: Deserialize<'de>, const MAX: usize> Deserialize<'de> for List<T, MA
 
 /// A sequence of at most `MAX` bytes.
 #[derive(Clone, PartialEq, Eq, Default)]
-pub struct Blob<const MAX: usize>(Vec<u8>);
+pub struct Blob<const MAX: usize>(Box<[u8]>);
 
 impl<const MAX: usize> Blob<MAX> {
     /// Takes `bytes` if they fit.
     pub fn new(bytes: Vec<u8>) -> Result<Self, TooLarge> {
-        fits(bytes.len(), MAX).map(|()| Blob(bytes))
+        fits(bytes.len(), MAX).map(|()| Blob(bytes.into()))
     }
 }
 
@@ -129,7 +129,7 @@ impl<'de, const MAX: usize> Deserialize<'de> for Blob<MAX> {
             }
             fn visit_bytes<E: serde::de::Error>(self, bytes: &[u8]) -> Result<Self::Value, E> {
                 fits(bytes.len(), MAX).map_err(E::custom)?;
-                Ok(Blob(bytes.to_vec()))
+                Ok(Blob(bytes.into()))
             }
         }
         d.deserialize_bytes(Bytes)
@@ -138,19 +138,19 @@ impl<'de, const MAX: usize> Deserialize<'de> for Blob<MAX> {
 
 /// A text of at most `MAX` bytes of UTF-8.
 #[derive(Clone, PartialEq, Eq, Default, PartialOrd, Ord)]
-pub struct Text<const MAX: usize>(String);
+pub struct Text<const MAX: usize>(Box<str>);
 
 impl<const MAX: usize> Text<MAX> {
     /// Takes `text` if it fits.
     pub fn new(text: impl Into<String>) -> Result<Self, TooLarge> {
         let text = text.into();
-        fits(text.len(), MAX).map(|()| Text(text))
+        fits(text.len(), MAX).map(|()| Text(text.into()))
     }
 
     /// The beginning of `text`, as much as fits.
     pub fn first_of(text: &str) -> Self {
         let end = (0..=MAX.min(text.len())).rev().find(|end| text.is_char_boundary(*end));
-        Text(text[..end.unwrap_or(0)].to_owned())
+        Text(text[..end.unwrap_or(0)].into())
     }
 }
 
