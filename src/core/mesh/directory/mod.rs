@@ -17,7 +17,7 @@ pub use self::sync::DirectoryMessage;
 pub(super) use self::sync::DirectorySync;
 use super::access::Roster;
 use super::address_book::AddressBook;
-use super::record::{Card, Crypto, Record, SignedCard};
+use super::record::{Card, Crypto, LABEL_BYTES_MAX, Record, SignedCard};
 use super::view::{NodeState, NodeView, View};
 use super::{NodeId, Ver};
 use crate::wire::bounded::{Blob, List, Text};
@@ -37,7 +37,10 @@ pub struct SavedDevice {
 /// What is known of one device. The signed bytes are not kept, because encoding the card gives them again.
 #[derive(Clone, Debug)]
 struct Device {
+    /// The card, with the name on the member list as its label. Views can then share it.
     card: Arc<Card>,
+    /// The label that the device has given itself.
+    own_label: Text<LABEL_BYTES_MAX>,
     /// None if no card is known, and `card` has only what the address book says.
     sig: Option<[u8; 64]>,
     seen_ms: u64,
@@ -45,8 +48,25 @@ struct Device {
 }
 
 impl Device {
+    fn new(card: Arc<Card>, sig: Option<[u8; 64]>, seen_ms: u64) -> Device {
+        Device { own_label: card.label.clone(), card, sig, seen_ms, online: false }
+    }
+
+    fn take_name(&mut self, id: &NodeId, roster: Option<&Roster>) {
+        let listed = roster.and_then(|roster| roster.members.get(id));
+        let name = listed.map_or(&*self.own_label, String::as_str);
+        if *self.card.label != *name {
+            Arc::make_mut(&mut self.card).label = Text::first_of(name);
+        }
+    }
+
+    /// The card as the device wrote it.
+    fn own_card(&self) -> Card {
+        Card { label: self.own_label.clone(), ..Card::clone(&self.card) }
+    }
+
     fn signed(&self) -> Option<SignedCard> {
-        let body = Blob::new(postcard::to_stdvec(&*self.card).ok()?).ok()?;
+        let body = Blob::new(postcard::to_stdvec(&self.own_card()).ok()?).ok()?;
         Some(SignedCard { key: self.card.key, body, sig: Blob::new(self.sig?.to_vec()).ok()? })
     }
 
@@ -100,10 +120,10 @@ impl Directory {
             }
             let addrs = List::first_of(entry.addrs.iter().copied());
             let card = Card { label: Text::first_of(&entry.label), addrs, ..Card::default() };
-            let device =
-                Device { card: card.into(), sig: None, seen_ms: entry.seen_ms, online: false };
-            self.devices.insert(*id, device);
+            self.insert(*id, Device::new(card.into(), None, entry.seen_ms));
         }
+        // Entries that are inserted in order leave the nodes of the tree half empty.
+        self.devices = std::mem::take(&mut self.devices).into_iter().collect();
         self.changes = Changes { unsaved: false, absent: true };
     }
 
@@ -134,6 +154,9 @@ impl Directory {
             let count = self.devices.len();
             self.devices.retain(|id, _| roster.members.contains_key(id));
             self.changes.unsaved |= self.devices.len() < count;
+        }
+        for (id, device) in &mut self.devices {
+            device.take_name(id, self.roster.as_deref());
         }
         self.changes.absent = true;
         let was_member = |id: &NodeId| before.as_ref().is_some_and(|r| r.members.contains_key(id));
@@ -195,7 +218,7 @@ impl Directory {
             return false;
         }
         let sig = <[u8; 64]>::try_from(&record.signed().sig[..]).ok();
-        let mut device = Device { card: card.clone(), sig, seen_ms, online: false };
+        let mut device = Device::new(card.clone(), sig, seen_ms);
         // A card in another encoding than ours could not be passed on.
         if device.signed().is_none_or(|signed| signed.body[..] != record.signed().body[..])
             || !self.make_room(&id)
@@ -203,14 +226,19 @@ impl Directory {
             return false;
         }
         let before = self.devices.get(&id);
-        self.changes.unsaved |= before.is_none_or(|old| !old.card.says_the_same_as(card));
+        self.changes.unsaved |= before.is_none_or(|old| !old.own_card().says_the_same_as(card));
         if let Some(before) = before {
             device.online = before.online;
             device.seen_ms = seen_ms.max(before.seen_ms);
         }
         self.changes.absent |= !device.online;
-        self.devices.insert(id, device);
+        self.insert(id, device);
         true
+    }
+
+    fn insert(&mut self, id: NodeId, mut device: Device) {
+        device.take_name(&id, self.roster.as_deref());
+        self.devices.insert(id, device);
     }
 
     /// Whether the device may have an entry. Removes another entry if that is needed.

@@ -200,6 +200,18 @@ fn a_newcomer_learns_a_member_that_is_off_and_remembers_it_for_ever() {
 }
 
 #[test]
+fn views_share_the_card_of_a_renamed_member_and_it_is_passed_on_as_it_was_signed() {
+    let mut net = with_one_off(Some(roster(3)));
+    net.roster.as_mut().unwrap().members.insert(id(1), "attic".into());
+    net.tell(0, Event::Access(Arc::new(net.access())));
+    assert!(Arc::ptr_eq(&net.sees(0, 1).card, &net.sees(0, 1).card));
+    net.start(2, 1);
+    net.link(2, 0);
+    let learned = net.sees(2, 1).card;
+    assert_eq!((&*learned.label, &learned.addrs[..]), ("attic", &[addr(1)][..]));
+}
+
+#[test]
 fn a_newer_card_reaches_members_that_were_connected_before_it_arrived() {
     let mut net = with_one_off(Some(roster(4)));
     net.start(2, 1);
