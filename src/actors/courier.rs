@@ -212,8 +212,13 @@ impl Driver for CourierDriver {
             Effect::Withdrawn { from } => actor.letters_withdrawn(from, ctx),
             Effect::Received { id, from } => actor.letter_received(id, from, ctx),
             Effect::StateChanged { id, to, state, why } => actor.letter_changed(id, to, state, why),
-            Effect::Clock(Some(text)) => actor.ports.alarms.raise(Topic::Clock, text),
-            Effect::Clock(None) => actor.ports.alarms.clear(Topic::Clock),
+            Effect::Clock(ref alarm) => {
+                match alarm {
+                    Some(text) => actor.ports.alarms.raise(Topic::Clock, text.clone()),
+                    None => actor.ports.alarms.clear(Topic::Clock),
+                }
+                actor.ports.cores.tell(wiring::courier(effect));
+            }
             Effect::Notice(text) => {
                 let now = actor.now();
                 actor.notices.tell(now, &text);

@@ -14,7 +14,7 @@ use super::messages::{
     ChangeMembers, MayJoin, MembersWanted, Redeem, Refused, StatementsWanted, SummaryWanted,
 };
 use crate::alarms::{Alarms, Topic};
-use crate::members::frame::{MemberFrame, Rejection};
+use crate::members::frame::Rejection;
 use crate::members::statement::Signed;
 use crate::members::{Effect, Event, Members as MembersCore, Outcome, Refusal, Saved};
 use crate::mesh::view::View;
@@ -89,12 +89,6 @@ impl Members {
         }
     }
 
-    /// Tells the core what the Courier has found out about the clock.
-    fn check_clock(&mut self, ctx: &mut Context<Self>) {
-        let is_doubted = self.ports.alarms.text(Topic::Clock).is_some();
-        self.handle_event(Event::ClockDoubted(is_doubted), ctx);
-    }
-
     fn save(&self, saved: Box<Saved>, ctx: &mut Context<Self>) {
         let store = self.ports.store.clone();
         let write = tokio::task::spawn_blocking(move || {
@@ -115,13 +109,6 @@ impl Driver for MembersDriver {
 
     fn started(actor: &mut Members, ctx: &mut Context<Members>) {
         actor.follow_graph(ctx);
-    }
-
-    fn receive(actor: &mut Members, event: Event, ctx: &mut Context<Members>) {
-        if matches!(event, Event::FromPeer { frame: MemberFrame::Relayed { .. }, .. }) {
-            actor.check_clock(ctx);
-        }
-        actor.handle_event(event, ctx);
     }
 
     /// The only setting, `network.member_list`, needs a restart.
@@ -183,7 +170,6 @@ impl Handler<Redeem> for Members {
         let job = self.next_job();
         let (connection, answer) = oneshot::channel();
         self.newcomers.insert(job, connection);
-        self.check_clock(ctx);
         self.handle_event(Event::Redeem { job, newcomer, request }, ctx);
         Box::pin(async move { answer.await.unwrap_or(Err(Rejection::Offline)) })
     }

@@ -79,8 +79,9 @@ impl Signal {
                 )
             }
             Signal::Members(event) => {
-                use members::Event::{Access, Handshake, LinkDown, LinkUp};
-                matches!(event, LinkUp { .. } | LinkDown { .. } | Handshake { .. } | Access(_))
+                use members::Event::{Access, ClockDoubted, Handshake, LinkDown, LinkUp};
+                let link = matches!(event, LinkUp { .. } | LinkDown { .. } | Handshake { .. });
+                link || matches!(event, Access(_) | ClockDoubted(_))
             }
             Signal::Folders(event) => {
                 use folders::Event::{Access, LinkDown, LinkUp};
@@ -327,6 +328,9 @@ pub fn courier(effect: courier::Effect) -> Vec<Signal> {
         courier::Effect::Publish(keys) => {
             let keys = Blob::new(keys).expect("they come from a card's field of this size");
             vec![Signal::Topology(topology::Event::Keys(keys))]
+        }
+        courier::Effect::Clock(alarm) => {
+            vec![Signal::Members(members::Event::ClockDoubted(alarm.is_some()))]
         }
         _ => Vec::new(),
     }
