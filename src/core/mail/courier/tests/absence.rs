@@ -272,6 +272,23 @@ fn older_versions_work_as_reader_and_as_mailbox() {
 }
 
 #[test]
+fn a_stored_letter_is_sent_again_soon_while_its_reader_counts_as_online() {
+    let mut w = household(3);
+    let asleep = w.nodes[READER].core.take();
+    let letter = hello(&mut w);
+    w.run_until(secs(120), |w| match state(w, letter) {
+        LetterState::Stored => Ok(()),
+        other => Err(format!("it is {other:?}")),
+    });
+    // The mailbox hands nothing over, and the graph does not change.
+    w.configure(SENDER, |policy| policy.letters.hops = 0);
+    let _stuck = w.nodes[2].core.take();
+    w.nodes[READER].core = asleep;
+    w.run_for(secs(60));
+    assert_eq!(state(&w, letter), LetterState::Delivered);
+}
+
+#[test]
 fn a_removed_node_refuses_new_letters_and_fails_waiting_ones() {
     let mut w = household(2);
     only(&mut w, &[SENDER]);
