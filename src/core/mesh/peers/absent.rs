@@ -44,7 +44,12 @@ fn is_reachable_from_afar(card: &Card) -> bool {
 
 impl Peers {
     /// Takes the offline members from the directory, the latest contact first.
-    pub(super) fn absent_changed(&mut self, now: Time, absent: Vec<NodeView>) {
+    pub(super) fn absent_changed(
+        &mut self,
+        now: Time,
+        absent: Vec<NodeView>,
+        out: &mut Vec<Effect>,
+    ) {
         let public = absent.iter().filter(|node| {
             let known = self.known.get(&node.id);
             is_reachable_from_afar(&node.card) || known.is_some_and(|peer| peer.addrs.is_public())
@@ -54,7 +59,7 @@ impl Peers {
         self.absent.dormant.clear();
         for node in absent {
             if sought.contains(&node.id) {
-                self.seek_member(now, &node);
+                self.seek_member(now, &node, out);
                 continue;
             }
             if let Some(peer) = self.known.get_mut(&node.id) {
@@ -68,7 +73,7 @@ impl Peers {
     }
 
     /// Keeps dialling a member, even after its goodbye: when it comes back, it may be unable to dial this node.
-    fn seek_member(&mut self, now: Time, node: &NodeView) {
+    fn seek_member(&mut self, now: Time, node: &NodeView, out: &mut Vec<Effect>) {
         let is_new = self.known.get(&node.id).is_none();
         let partial = self.status.partial;
         let Some(peer) = self.known.get_or_add(now, node.id, &self.policy, partial) else { return };
@@ -77,8 +82,16 @@ impl Peers {
             return;
         }
         let is_signed = node.card.id() == node.id;
+        let dialled = peer.addrs.to_dial();
         let moved = is_signed && peer.learn(&node.card);
         peer.left |= node.state == NodeState::Left;
+        if moved && !peer.dials.race.is_over() {
+            // The dial to an old address may end only with its timeout.
+            let mut new = peer.addrs.to_dial();
+            new.retain(|addr| !dialled.contains(addr));
+            peer.dials.race.add(now, new);
+            return self.look_up_hosts(now, node.id, out);
+        }
         if peer.held || peer.dials.rebuffed || !peer.is_idle() {
             return;
         }

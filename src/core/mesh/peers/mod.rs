@@ -244,7 +244,7 @@ impl Core for Peers {
                 }
             }
             Event::Graph(nodes) => self.graph_changed(now, &nodes, out),
-            Event::Absent(members) => self.absent_changed(now, members),
+            Event::Absent(members) => self.absent_changed(now, members, out),
             Event::AnsweredAt { peer, host } => self.remember_host(peer, host, out),
             Event::Silent { peer, silent, vouched } => {
                 self.silent(now, peer, silent, vouched, out);

@@ -167,6 +167,20 @@ fn a_host_name_is_resolved_again_for_each_dial_whether_advertised_or_typed() {
 }
 
 #[test]
+fn a_card_that_arrives_during_an_unanswered_dial_is_used_at_once() {
+    let tags = Text::new("host=home.example:8100").unwrap();
+    let absent = vec![off(Card { tags, addrs: List::first_of([addr(1), addr(2)]), ..plain(1) })];
+    let mut node = Lonely::new(&absent, &[], book_with(1));
+    node.dns = Some(PUBLIC);
+    let mut unanswered = Vec::new();
+    node.now = node.peers.next_wake().unwrap();
+    node.peers.wake(node.now, &mut unanswered);
+    assert_eq!(dialled(&unanswered).len(), 1);
+    let addrs = [node.tell(Event::Absent(absent)), node.run(1)].concat();
+    assert!(addrs.contains(&addr(2)) && addrs.contains(&PUBLIC), "{addrs:?}");
+}
+
+#[test]
 fn a_sleep_ends_the_wait_between_dials() {
     let absent = vec![off(plain(1))];
     let mut node = Lonely::new(&absent, &[], AddressBook::default());
