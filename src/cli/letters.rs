@@ -204,7 +204,7 @@ fn wait(
     }
     match letter.state {
         LetterState::Expired | LetterState::Failed => {
-            let what = format!("message {} was not delivered", id.short());
+            let what = format!("the delivery of message {} is not confirmed", id.short());
             let why = match letter.why.as_str() {
                 "" => format!("it has {}", letter.state.as_str()),
                 why => why.to_owned(),

@@ -123,7 +123,7 @@ fn why_waiting(
     let name = &to.name;
     let why = match letter.map(|letter| letter.state) {
         Some(LetterState::Expired) => {
-            return (DeliveryState::Failed, "the message was not delivered in time".into());
+            return (DeliveryState::Failed, "no receipt for the message has come in time".into());
         }
         Some(LetterState::Failed) => {
             let why = letter.map_or("", |letter| &letter.why);

@@ -108,7 +108,7 @@ pub fn turned(letter: &Letter, after: Duration) -> String {
         LetterState::Stored => "held in a mailbox until the recipient is online".into(),
         LetterState::Delivered => "acknowledged by the recipient".into(),
         LetterState::Read => "read by the recipient".into(),
-        LetterState::Expired => "not delivered in time".into(),
+        LetterState::Expired => "no receipt has come in time".into(),
         LetterState::Failed => "it will not be retried".into(),
     };
     let why = (!letter.why.is_empty()).then(|| sentence(&letter.why));
@@ -419,7 +419,7 @@ mod tests {
         stored after 1.23 s: held in a mailbox until the recipient is online
         delivered after 1.23 s: acknowledged by the recipient
         read after 1.23 s: read by the recipient
-        expired after 1.23 s: not delivered in time
+        expired after 1.23 s: no receipt has come in time
         failed after 1.23 s: it will not be retried, no relay, and mail.direct_fallback is ask\u{1b}
         "#);
         let direct = Letter { hops: vec![], ..sent(LetterState::Sent) };

@@ -23,6 +23,7 @@ use crate::mail::seal::ContentKind;
 use crate::mail::work::{PacketSpec, Payload, SealedPacket};
 use crate::mesh::trust::DenialReason;
 use crate::mesh::{NodeId, Time};
+use crate::wire::bounded::Text;
 
 /// Number of tries that follow one another without a pause. After that, the letter pauses between tries.
 const TRIES: u32 = 6;
@@ -319,7 +320,7 @@ impl Outbox {
     fn finish(&mut self, cx: &mut Context, id: LetterId, state: LetterState, why: &str) {
         let Some(OutboxEntry { mut letter, .. }) = self.letters.remove(&id) else { return };
         letter.state = state;
-        letter.why = why.chars().take(WHY_BYTES_MAX / 4).collect();
+        letter.why = Text::<WHY_BYTES_MAX>::first_of(why).to_string();
         match state {
             LetterState::Delivered => {
                 letter.delivered_ms = cx.now_ms();
