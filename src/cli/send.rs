@@ -152,7 +152,8 @@ fn show(file: &Delivery, progress: Progress) -> Result<(), CliError> {
 fn verdict(files: &[Delivery]) -> Result<(), CliError> {
     if let Some(file) = files.iter().find(|file| file.state == DeliveryState::Failed) {
         let what = format!("{} was not received", file.name);
-        return Err(CliError::new(Exit::Failed, what, file.why.clone(), "send it again"));
+        let remedy = if file.removed { "" } else { "send it again" };
+        return Err(CliError::new(Exit::Failed, what, file.why.clone(), remedy));
     }
     if let Some(file) = files.iter().find(|file| !file.state.is_over()) {
         let why = format!("{} is still {}", file.name, table::delivery_state(file));
