@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use actix::{AsyncContext, Context, Handler};
+use actix::{ActorFutureExt, AsyncContext, Context, Handler, fut};
 use bytes::Bytes;
 
 use super::core_actor::{CoreActor, Driver};
@@ -115,6 +115,9 @@ pub(super) struct Blocks {
 
 /// A driver whose actor moves blocks.
 pub(super) trait MovesBlocks: Driver {
+    /// A request is refused if reading a chunk takes longer, so that the peer's other requests get their turn.
+    const READ_TIMEOUT: Option<Duration> = None;
+
     /// The blocks of this actor.
     fn blocks(&mut self) -> &mut Blocks;
     /// Makes the event for a complete answer.
@@ -196,7 +199,20 @@ impl<D: MovesBlocks> CoreActor<D> {
                 None => Payload { bytes: Bytes::from_owner(buffer), decompressed: None },
             })
         };
-        workers.run(ctx, call, move |actor: &mut Self, answer, ctx| {
+        let is_stalled = D::READ_TIMEOUT.is_some_and(|timeout| workers.is_stalled(timeout));
+        let reading = (!is_stalled).then(|| workers.call(call));
+        let answer = async move {
+            match (reading, D::READ_TIMEOUT) {
+                (None, _) => Ok(Err(Reject::Disk)),
+                (Some(reading), None) => reading.await,
+                (Some(reading), Some(timeout)) => {
+                    tokio::time::timeout(timeout, reading).await.unwrap_or(Ok(Err(Reject::Disk)))
+                }
+            }
+        };
+        ctx.spawn(fut::wrap_future::<_, Self>(answer).map(move |answer, actor, ctx| {
+            // After a panic of the thread, the Supervisor builds all actors again.
+            let Ok(answer) = answer else { return };
             let ready = actor.blocks().reading.end(key, offset, answer);
             if actor.is_current(&peer, conn) {
                 for (offset, answer) in ready {
@@ -205,7 +221,7 @@ impl<D: MovesBlocks> CoreActor<D> {
                     }
                 }
             }
-        });
+        }));
     }
 
     /// Puts the result for a chunk into the peer's lane. Returns false if the chunk cannot be sent. Then the later

@@ -8,8 +8,9 @@ mod scans;
 mod sharing;
 mod staging;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, fut};
 use tokio::sync::watch;
@@ -39,7 +40,8 @@ use crate::store::folders::{FolderStore, OffersFile};
 use crate::wire::Frame;
 use crate::wiring::{self, Signal};
 
-/// What the Folders actor uses, and the actors that it informs.
+/// What the Folders actor uses, and the actors that it informs. Each folder has its own lane in every pool of workers,
+/// so that a disk that hangs stops no other folder.
 pub struct Ports {
     /// Reads the parts that peers request, and writes the parts that arrive.
     pub quick: Workers<FolderStore>,
@@ -78,7 +80,8 @@ pub struct FoldersDriver {
     limited: bool,
     /// What the next batch writes.
     batches: BTreeMap<FolderId, Batch>,
-    writing: bool,
+    /// The folders for which a batch is being written.
+    writing: BTreeSet<FolderId>,
     /// Whether a timer will write rows again after the disk was full.
     saving_again: bool,
     /// When something in a folder changed last, in Unix milliseconds.
@@ -106,7 +109,7 @@ impl FoldersDriver {
             preparing: Vec::new(),
             limited: limits.any(),
             batches: BTreeMap::new(),
-            writing: false,
+            writing: BTreeSet::new(),
             saving_again: false,
             changed_ms: BTreeMap::new(),
             unreadable: BTreeMap::new(),
@@ -159,7 +162,8 @@ impl Folders {
         ctx: &mut Context<Self>,
     ) {
         self.tell_exchange(peer, (0, bytes));
-        let workers = self.ports.quick.clone();
+        let Some((file, _)) = parts.first() else { return };
+        let workers = self.ports.quick.lane(file.folder.0);
         let call = move |store: &FolderStore, buffer: &mut [u8]| store.read(&parts, offset, buffer);
         self.read_block((peer, request), (flow, offset, bytes), &workers, call, ctx);
     }
@@ -175,6 +179,8 @@ impl Folders {
 }
 
 impl MovesBlocks for FoldersDriver {
+    const READ_TIMEOUT: Option<Duration> = Some(Duration::from_secs(10));
+
     fn blocks(&mut self) -> &mut Blocks {
         &mut self.blocks
     }
@@ -251,7 +257,7 @@ impl Driver for FoldersDriver {
             }
             Effect::Remember { folder, member, writes } => {
                 let call = move |store: &FolderStore| store.remember_key(&folder, member, writes);
-                actor.ports.writer.run(ctx, call, |_, saved, _| {
+                actor.ports.writer.lane(folder.0).run(ctx, call, |_, saved, _| {
                     if let Err(error) = saved {
                         log::warn!("cannot save a folder member: {error}");
                     }
@@ -291,10 +297,10 @@ impl Driver for FoldersDriver {
             Effect::Prepare { folder, path, content } => {
                 actor.prepare(NewContent { folder, path, content }, ctx);
             }
-            Effect::Store { peer, request, bytes, parts } => {
+            Effect::Store { folder, peer, request, bytes, parts } => {
                 match actor.blocks.arrived.remove(&(peer, request)) {
-                    Some(buffer) => actor.store(Answer { peer, parts, buffer }, ctx),
-                    None => actor.later(Event::Freed { bytes }, ctx),
+                    Some(buffer) => actor.store(Answer { folder, peer, parts, buffer }, ctx),
+                    None => actor.later(Event::Freed { folder, bytes }, ctx),
                 }
             }
         }

@@ -1,82 +1,54 @@
 //! Threads for calls that block: an actor hands them a call on a store, and continues when the answer is there.
 
-use std::collections::VecDeque;
-use std::sync::{Arc, Condvar, LazyLock, Mutex, MutexGuard, PoisonError};
+mod queue;
+
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
+use std::sync::Arc;
+use std::time::Duration;
 
 use actix::{Actor, ActorFutureExt, AsyncContext, Context, fut};
 use tokio::sync::oneshot;
 
+use self::queue::{Lane, Queue};
 use super::lifeline::Lifeline;
 
-/// A call on a store `S`, which also sends the answer.
-type Call<S> = Box<dyn FnOnce(&S) + Send>;
-
-/// Some threads with one queue. Calls start in order. The callers limit how many calls wait.
+/// One lane of a pool of threads. Its calls start in order. The callers limit how many calls wait.
 #[derive(Clone)]
-pub struct Workers<S>(Arc<Pool<S>>);
-
-struct Pool<S> {
-    queue: Arc<Queue<S>>,
-    /// Starts the threads.
-    threads: LazyLock<(), Box<dyn FnOnce() + Send>>,
+pub struct Workers<S> {
+    pool: Arc<Pool<S>>,
+    lane: Lane,
 }
+
+/// Ends the threads when it is dropped.
+struct Pool<S>(Arc<Queue<S>>);
 
 impl<S> Drop for Pool<S> {
     fn drop(&mut self) {
-        self.queue.calls().closed = true;
-        self.queue.changed.notify_all();
-    }
-}
-
-/// The calls that wait for a thread. A thread without a call sleeps at once: the queues of actix and of std look for
-/// new calls several times before, which takes processor time from whoever waits for the answer.
-struct Queue<S> {
-    calls: Mutex<Calls<S>>,
-    changed: Condvar,
-}
-
-struct Calls<S> {
-    waiting: VecDeque<Call<S>>,
-    /// Whether no more calls will come.
-    closed: bool,
-}
-
-impl<S> Queue<S> {
-    fn calls(&self) -> MutexGuard<'_, Calls<S>> {
-        // No change of the queue can panic halfway.
-        self.calls.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Waits for the next call. None if there will be no more.
-    fn next(&self) -> Option<Call<S>> {
-        let idle = |calls: &mut Calls<S>| calls.waiting.is_empty() && !calls.closed;
-        let calls = self.changed.wait_while(self.calls(), idle);
-        calls.unwrap_or_else(PoisonError::into_inner).waiting.pop_front()
+        self.0.close();
     }
 }
 
 impl<S: Clone + Send + Sync + 'static> Workers<S> {
-    /// Makes the handle. The threads start with the first call, and end when every clone of this handle is dropped.
+    /// Makes a pool that runs `threads` calls at a time. The threads start when they are needed, and end when every
+    /// handle is dropped.
     pub fn new(
         threads: usize,
         store: S,
         lifeline: impl Fn() -> Lifeline + Send + Sync + 'static,
     ) -> Workers<S> {
-        let calls = Calls { waiting: VecDeque::new(), closed: false };
-        let queue = Arc::new(Queue { calls: Mutex::new(calls), changed: Condvar::new() });
-        let shared = queue.clone();
-        let start = move || {
-            for _ in 0..threads {
-                let (queue, store, mut lifeline) = (shared.clone(), store.clone(), lifeline());
-                std::thread::spawn(move || {
-                    while let Some(call) = queue.next() {
-                        call(&store);
-                    }
-                    lifeline.release();
-                });
-            }
-        };
-        Workers(Arc::new(Pool { queue, threads: LazyLock::new(Box::new(start)) }))
+        let queue = Queue::new(threads, store, Box::new(move || drop(lifeline())));
+        Workers { pool: Arc::new(Pool(Arc::new(queue))), lane: None }
+    }
+
+    /// The lane of the same pool for everything that concerns `key`. Calls that hang hold up only their own lane.
+    pub fn lane(&self, key: impl Hash) -> Workers<S> {
+        let lane = BuildHasherDefault::<DefaultHasher>::default().hash_one(key);
+        Workers { pool: self.pool.clone(), lane: Some(lane) }
+    }
+
+    /// Whether no call could start in this lane for so long.
+    pub fn is_stalled(&self, time: Duration) -> bool {
+        self.pool.0.is_stalled(self.lane, time)
     }
 
     /// Makes a call. The call is cancelled if the returned receiver is dropped before a thread is free.
@@ -91,9 +63,7 @@ impl<S: Clone + Send + Sync + 'static> Workers<S> {
                 let _ = answer.send(call(store));
             }
         };
-        LazyLock::force(&self.0.threads);
-        self.0.queue.calls().waiting.push_back(Box::new(call));
-        self.0.queue.changed.notify_one();
+        self.pool.0.push(self.lane, Box::new(call));
         receiver
     }
 
@@ -116,7 +86,7 @@ impl<S: Clone + Send + Sync + 'static> Workers<S> {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::atomic::{AtomicUsize, Ordering};
+    use std::sync::mpsc;
 
     use actix::{Handler, Recipient};
 
@@ -135,17 +105,30 @@ mod tests {
         fn handle(&mut self, _: Exited, _: &mut Context<Self>) {}
     }
 
+    fn one_thread() -> Workers<u8> {
+        let boss: Recipient<Exited> = Boss.start().recipient();
+        Workers::new(1, 7, move || Lifeline::new(boss.clone(), Child::Shelf, 0))
+    }
+
     #[actix::test]
     async fn threads_start_with_the_first_call() {
-        let started = Arc::new(AtomicUsize::new(0));
-        let (count, boss): (_, Recipient<Exited>) = (started.clone(), Boss.start().recipient());
-        let lifeline = move || {
-            count.fetch_add(1, Ordering::Relaxed);
-            Lifeline::new(boss.clone(), Child::Shelf, 0)
-        };
-        let workers = Workers::new(1, 7, lifeline);
-        assert_eq!(started.load(Ordering::Relaxed), 0);
+        let workers = one_thread();
+        assert_eq!(workers.pool.0.threads(), 0);
         assert_eq!(workers.call(|store| store + 1).await.ok(), Some(8));
-        assert_eq!(started.load(Ordering::Relaxed), 1);
+        assert_eq!(workers.pool.0.threads(), 1);
+    }
+
+    #[actix::test]
+    async fn a_call_that_hangs_holds_up_only_its_own_lane() {
+        let workers = one_thread();
+        let (hung, other) = (workers.lane("hung"), workers.lane("other"));
+        let (thaw, frozen) = mpsc::channel();
+        let first = hung.call(move |_| frozen.recv());
+        let mut second = workers.lane("hung").call(|store| *store);
+        assert_eq!(other.call(|store| *store).await.ok(), Some(7));
+        assert!(second.try_recv().is_err());
+        assert!(hung.is_stalled(Duration::ZERO) && !workers.is_stalled(Duration::ZERO));
+        thaw.send(1).unwrap();
+        assert_eq!((first.await.ok(), second.await.ok()), (Some(Ok(1)), Some(7)));
     }
 }

@@ -68,35 +68,29 @@ impl Folders {
         add: impl FnOnce(&mut Batch),
     ) {
         add(self.batches.entry(folder).or_default());
-        if !std::mem::replace(&mut self.writing, true) {
-            ctx.spawn(fut::ready(()).map(|(), actor: &mut Self, ctx| actor.write(ctx)));
+        if self.writing.insert(folder) {
+            ctx.spawn(
+                fut::ready(()).map(move |(), actor: &mut Self, ctx| actor.write(folder, ctx)),
+            );
         }
     }
 
-    /// Writes all waiting batches. What comes meanwhile is written afterwards.
-    fn write(&mut self, ctx: &mut Context<Self>) {
-        let mut batches = std::mem::take(&mut self.batches);
-        self.writing = !batches.is_empty();
-        if !self.writing {
+    /// Writes the waiting batch of a folder. What comes meanwhile is written afterwards.
+    fn write(&mut self, folder: FolderId, ctx: &mut Context<Self>) {
+        let Some(mut batch) = self.batches.remove(&folder) else {
+            self.writing.remove(&folder);
             return;
-        }
-        let mut pages = Vec::new();
-        for (folder, batch) in &mut batches {
-            if !batch.rows.is_empty() || !batch.changes.is_empty() {
-                self.changed_ms.insert(*folder, unix_ms());
-            }
-            pages.extend(batch.pages.drain(..).map(|page| (*folder, page)));
-        }
-        let call = move |store: &FolderStore| {
-            Vec::from_iter(
-                batches.into_iter().flat_map(|(folder, batch)| batch.write(store, folder)),
-            )
         };
-        self.ports.writer.run(ctx, call, |actor, events, ctx| {
+        if !batch.rows.is_empty() || !batch.changes.is_empty() {
+            self.changed_ms.insert(folder, unix_ms());
+        }
+        let pages = std::mem::take(&mut batch.pages);
+        let call = move |store: &FolderStore| batch.write(store, folder);
+        self.ports.writer.lane(folder.0).run(ctx, call, move |actor, events, ctx| {
             // The disk works on the next batch while the core handles the results of this one.
-            actor.write(ctx);
+            actor.write(folder, ctx);
             events.into_iter().for_each(|event| actor.handle_event(event, ctx));
-            pages.into_iter().for_each(|(folder, page)| actor.read_history(folder, page, ctx));
+            pages.into_iter().for_each(|page| actor.read_history(folder, page, ctx));
             if actor.store.save_error().is_some()
                 && !std::mem::replace(&mut actor.saving_again, true)
             {
@@ -108,8 +102,9 @@ impl Folders {
     /// With every batch, even an empty one, the store also writes the rows that it could not write before.
     fn save_again(&mut self, ctx: &mut Context<Self>) {
         self.saving_again = false;
-        if let Some(folder) = self.store.folders().first() {
-            self.enqueue(folder.key.id(), ctx, |_| {});
+        let mut folders = self.store.folders().into_iter().map(|folder| folder.key.id());
+        if let Some(idle) = folders.find(|folder| !self.writing.contains(folder)) {
+            self.enqueue(idle, ctx, |_| {});
         }
     }
 
@@ -122,7 +117,7 @@ impl Folders {
         let call = move |store: &FolderStore| {
             store.history(&folder, &path, &cursor, reader.peer.is_some())
         };
-        self.ports.looks.run(ctx, call, move |actor, page, ctx| {
+        self.ports.looks.lane(folder.0).run(ctx, call, move |actor, page, ctx| {
             actor.handle_event(
                 Event::History { folder, reader, page: page.map_err(|error| error.to_string()) },
                 ctx,
@@ -132,7 +127,7 @@ impl Folders {
 
     pub(super) fn review(&mut self, folder: FolderId, removed: Removed, ctx: &mut Context<Self>) {
         let call = move |store: &FolderStore| (store.review(&folder, &removed), removed);
-        self.ports.looks.run(ctx, call, move |actor, (accepted, removed), ctx| {
+        self.ports.looks.lane(folder.0).run(ctx, call, move |actor, (accepted, removed), ctx| {
             if let Err(error) = &accepted {
                 log::warn!("cannot read the index of {}: {error}", actor.name_of(folder));
             }
@@ -141,7 +136,7 @@ impl Folders {
     }
 
     pub(super) fn tidy(&mut self, folder: FolderId, tidy: Tidy, ctx: &mut Context<Self>) {
-        self.ports.long.run(
+        self.ports.long.lane(folder.0).run(
             ctx,
             move |store: &FolderStore| store.tidy(&folder, &tidy),
             move |actor, tidied, ctx| {

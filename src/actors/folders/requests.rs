@@ -61,7 +61,7 @@ impl Handler<AddFolder> for Folders {
     type Result = Later<FolderTicket>;
 
     fn handle(&mut self, message: AddFolder, ctx: &mut Context<Self>) -> Self::Result {
-        let AddFolder { path, ticket, receive_only, confirm_deletes, create } = message;
+        let AddFolder { path, ticket, receive_only, confirm_deletes, gitignore, create } = message;
         let (caller, later) = Caller::new();
         let key = match &ticket {
             Some(ticket) => Ok(ticket.key),
@@ -81,6 +81,14 @@ impl Handler<AddFolder> for Folders {
                     create,
                 })
                 .map_err(refused)?;
+            if gitignore {
+                let set = store.set_ignoring(&folder.key.id(), |ignoring| ignoring.gitignore = true);
+                // Without the option, a later start would publish what the user wants ignored.
+                if let Err(error) = set {
+                    store.remove(&folder.key.id()).map_err(refused)?;
+                    return Err(refused(error));
+                }
+            }
             store.remember(&folder.key.id(), &members).map_err(refused)?;
             Ok(folder)
         };
@@ -125,7 +133,7 @@ impl Handler<LeaveFolder> for Folders {
                 batch.save(store, id);
                 store.remove(&id)
             };
-            actor.ports.writer.run(ctx, call, move |actor, removed, ctx| {
+            actor.ports.writer.lane(id.0).run(ctx, call, move |actor, removed, ctx| {
                 if removed.is_err() {
                     actor.open(id, ctx);
                 }
@@ -162,8 +170,13 @@ impl Handler<LeftoversWanted> for Folders {
             if !path.is_empty() {
                 return caller.answer(Err(refused(AddError::Unknown(root.display().to_string()))));
             }
-            let call = move |store: &FolderStore| store.leftovers(&folder.key.id());
-            actor.ports.looks.run(ctx, call, |_, found, _| caller.answer(found.map_err(refused)));
+            let id = folder.key.id();
+            let call = move |store: &FolderStore| store.leftovers(&id);
+            actor
+                .ports
+                .looks
+                .lane(id.0)
+                .run(ctx, call, |_, found, _| caller.answer(found.map_err(refused)));
         })
     }
 }
@@ -188,6 +201,7 @@ impl Handler<FoldersWanted> for Folders {
                 skipped,
                 withheld,
                 confirm_deletes: options.confirm_deletes,
+                ignoring: self.store.ignoring(&id),
                 excluded: options.excluded.into_iter().collect(),
                 unsaved: self.store.save_error(),
                 shares: self.core.shares(&id),

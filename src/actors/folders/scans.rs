@@ -13,7 +13,7 @@ use super::super::send::to;
 use super::Folders;
 use crate::folders::event::{Event, Warning};
 use crate::folders::scan::Scope;
-use crate::folders::status::{HoldReason, Stop};
+use crate::folders::status::{Hold, HoldReason, Stop};
 use crate::folders::{FolderId, Folders as FoldersCore};
 use crate::store::folders::FolderStore;
 use crate::text::escape;
@@ -74,7 +74,7 @@ impl Folders {
         then: impl FnOnce(&mut Self, &mut Context<Self>) + 'static,
     ) {
         // Changes that have not begun are dropped, and members offer them again. Earlier ones are on the disk before the
-        // index is read, because the same thread does both.
+        // index is read, because one lane does both.
         let mut batch = self.batches.remove(&folder).unwrap_or_default();
         self.opening.entry(folder).or_default();
         let pages = std::mem::take(&mut batch.pages);
@@ -83,7 +83,7 @@ impl Folders {
             batch.save(store, folder);
             store.recall(&folder)
         };
-        self.ports.writer.run(ctx, call, move |actor, opened, ctx| {
+        self.ports.writer.lane(folder.0).run(ctx, call, move |actor, opened, ctx| {
             let exists = actor.store.folders().iter().any(|known| known.key.id() == folder);
             match opened {
                 _ if !exists => drop(actor.unreadable.remove(&folder)),
@@ -122,7 +122,7 @@ impl Folders {
     ) {
         let workers = match scope {
             Scope::Paths(_) => &self.ports.looks,
-            Scope::Large(_) => &self.ports.large,
+            Scope::Large(_) | Scope::Scrub(_) => &self.ports.large,
             Scope::Full { .. } | Scope::Mapped | Scope::Probe => &self.ports.long,
         };
         let core: Recipient<Tell<FoldersCore>> = to(&ctx.address());
@@ -145,7 +145,7 @@ impl Folders {
             });
             tell_slowly(&core, Tell::new(Event::Scanned { folder, scan, report }));
         };
-        workers.run(ctx, call, |_, (), _| {});
+        workers.lane(folder.0).run(ctx, call, |_, (), _| {});
     }
 
     /// The name of a folder, safe to print.
@@ -166,12 +166,16 @@ impl Folders {
                 format!("stopped, because .kithignore cannot be read: {why}")
             }
             Warning::Stopped(Stop::Disk(why)) => format!("stopped: {why}"),
+            Warning::Held(Hold { path, reason: HoldReason::Damaged }) => {
+                format!("{path} is damaged: its content has changed while its metadata has not")
+            }
             Warning::Held(hold) => {
                 let why = match hold.reason {
                     HoldReason::Replaced => "the directory is not the one that was indexed",
                     HoldReason::Restored => "it was restored from a backup",
                     HoldReason::Unmounted => "a file system in it is not mounted",
                     HoldReason::MassChange => "a mass change needs confirmation",
+                    HoldReason::Damaged => "a file is damaged",
                 };
                 format!("local changes are held, because {why}")
             }

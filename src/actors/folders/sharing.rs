@@ -69,7 +69,7 @@ impl Folders {
     fn upgrade(&mut self, key: FolderKey, caller: Caller<PathBuf>, ctx: &mut Context<Self>) {
         self.handle_event(Event::Pause(key.id()), ctx);
         let call = move |store: &FolderStore| store.upgrade(key);
-        self.ports.writer.run(ctx, call, move |actor, upgraded, ctx| {
+        self.ports.writer.lane(key.id().0).run(ctx, call, move |actor, upgraded, ctx| {
             let result = upgraded.map(|folder| folder.root()).map_err(refused);
             actor.open_then(key.id(), ctx, |_, _| caller.answer(result));
         });

@@ -1,6 +1,8 @@
 //! Calls that collect the new content of files. Work that grows with the size of a file has threads of its own, so that
 //! small changes never wait for it.
 
+use std::collections::BTreeMap;
+
 use actix::{ActorFutureExt, AsyncContext, Context, fut};
 
 use super::Folders;
@@ -29,6 +31,7 @@ pub(super) struct NewContent {
 
 /// The answer to a request, not checked yet.
 pub(super) struct Answer {
+    pub folder: FolderId,
     /// The peer that sent it.
     pub peer: NodeId,
     /// The wanted parts, each with its offset in the buffer.
@@ -37,20 +40,13 @@ pub(super) struct Answer {
 }
 
 /// Prepares files. Returns the events that tell the core the results.
-fn prepare_all(files: &[NewContent], store: &FolderStore) -> Vec<Event> {
-    let mut events = Vec::new();
-    for files in files.chunk_by(|one, next| one.folder == next.folder) {
-        let folder = files[0].folder;
-        let files = Vec::from_iter(files.iter().map(|new| (new.path.clone(), new.content)));
-        let results = store.prepare(&folder, &files);
-        events.extend(files.into_iter().zip(results).map(
-            |((path, content), result)| match result {
-                Ok(missing) => Event::Prepared { folder, path, content, missing },
-                Err(error) => Event::NotPrepared { folder, path, content, why: error.to_string() },
-            },
-        ));
-    }
-    events
+fn prepare_all(folder: FolderId, files: Vec<NewContent>, store: &FolderStore) -> Vec<Event> {
+    let files = Vec::from_iter(files.into_iter().map(|new| (new.path, new.content)));
+    let results = store.prepare(&folder, &files);
+    Vec::from_iter(files.into_iter().zip(results).map(|((path, content), result)| match result {
+        Ok(missing) => Event::Prepared { folder, path, content, missing },
+        Err(error) => Event::NotPrepared { folder, path, content, why: error.to_string() },
+    }))
 }
 
 impl Answer {
@@ -75,8 +71,8 @@ fn store_all(answers: Vec<Answer>, store: &FolderStore) -> Vec<Event> {
     let parts = Vec::from_iter(answers.iter().flat_map(Answer::unchecked));
     let mut results = store.store(&parts).into_iter();
     let mut events = Vec::new();
-    for Answer { peer, parts, buffer } in answers {
-        events.push(Event::Freed { bytes: buffer.len() as u32 });
+    for Answer { folder, peer, parts, buffer } in answers {
+        events.push(Event::Freed { folder, bytes: buffer.len() as u32 });
         for ((_, wanted), stored) in parts.into_iter().zip(&mut results) {
             let FilePart { folder, path, content, part } = wanted;
             events.push(match stored {
@@ -91,13 +87,23 @@ fn store_all(answers: Vec<Answer>, store: &FolderStore) -> Vec<Event> {
     events
 }
 
-/// Makes a call, and hands its events to the core.
+/// Groups items by their folders, and keeps their order within each.
+fn by_folder<T>(items: Vec<T>, folder: fn(&T) -> FolderId) -> BTreeMap<FolderId, Vec<T>> {
+    let mut groups = BTreeMap::<FolderId, Vec<T>>::new();
+    for item in items {
+        groups.entry(folder(&item)).or_default().push(item);
+    }
+    groups
+}
+
+/// Makes a call in the lane of a folder, and hands its events to the core.
 fn run(
     workers: &Workers<FolderStore>,
+    folder: FolderId,
     ctx: &mut Context<Folders>,
     call: impl FnOnce(&FolderStore) -> Vec<Event> + Send + 'static,
 ) {
-    workers.run(ctx, call, |actor, events, ctx| {
+    workers.lane(folder.0).run(ctx, call, |actor, events, ctx| {
         events.into_iter().for_each(|event| actor.handle_event(event, ctx));
     });
 }
@@ -106,7 +112,9 @@ impl Folders {
     /// Reserves space for the new content of a file. The small files of one turn share their calls.
     pub(super) fn prepare(&mut self, new: NewContent, ctx: &mut Context<Self>) {
         if new.content.bytes > LARGE_BYTES {
-            return run(&self.ports.copying, ctx, |store| prepare_all(&[new], store));
+            let folder = new.folder;
+            let call = move |store: &FolderStore| prepare_all(folder, vec![new], store);
+            return run(&self.ports.copying, folder, ctx, call);
         }
         self.preparing.push(new);
         match self.preparing.len() {
@@ -119,9 +127,8 @@ impl Folders {
     }
 
     fn prepare_small(&mut self, ctx: &mut Context<Self>) {
-        let files = std::mem::take(&mut self.preparing);
-        if !files.is_empty() {
-            run(&self.ports.quick, ctx, move |store| prepare_all(&files, store));
+        for (folder, files) in by_folder(std::mem::take(&mut self.preparing), |new| new.folder) {
+            run(&self.ports.quick, folder, ctx, move |store| prepare_all(folder, files, store));
         }
     }
 
@@ -130,16 +137,17 @@ impl Folders {
     pub(super) fn store(&mut self, answer: Answer, ctx: &mut Context<Self>) {
         let more_come = self.core.is_requesting();
         if answer.takes_long() {
-            run(&self.ports.copying, ctx, |store| store_all(vec![answer], store));
+            run(&self.ports.copying, answer.folder, ctx, |store| store_all(vec![answer], store));
         } else if answer.parts.len() >= Method::best().at_once() {
-            run(&self.ports.quick, ctx, |store| store_all(vec![answer], store));
+            run(&self.ports.quick, answer.folder, ctx, |store| store_all(vec![answer], store));
         } else if self.gathering.add(answer, more_come, ctx, Folders::store_gathered) {
             self.store_gathered(ctx);
         }
     }
 
     fn store_gathered(&mut self, ctx: &mut Context<Self>) {
-        let answers = self.gathering.take(ctx);
-        run(&self.ports.quick, ctx, |store| store_all(answers, store));
+        for (folder, answers) in by_folder(self.gathering.take(ctx), |answer| answer.folder) {
+            run(&self.ports.quick, folder, ctx, |store| store_all(answers, store));
+        }
     }
 }

@@ -89,6 +89,12 @@ pub(super) enum Item {
     Left = 5,
     /// [`FolderState::removals`].
     Removals = 6,
+    /// [`FolderState::alerts`].
+    Alerts = 16,
+    /// [`FolderState::health`].
+    Health = 17,
+    /// The rule files, the options for ignoring, and how to recognise private files.
+    Privacy = 12,
 }
 
 /// Number of left folders whose entries are kept, in case they are joined again.
@@ -103,6 +109,8 @@ pub fn loss(dir: &Path) -> Option<String> {
 #[derive(Debug)]
 pub(super) struct Tables {
     unsaved: Mutex<Unsaved>,
+    /// Why the last attempt to save has failed. The main thread reads this, so no disk call holds its lock.
+    save_error: Mutex<Option<String>>,
     /// Held while rows are written, so that an old version of a row cannot overwrite a newer one.
     saving: Mutex<()>,
     /// None if the database is only in memory.
@@ -129,8 +137,8 @@ impl Tables {
             _ => (None, Folders::new(), None),
         };
         let database = Mutex::new(database);
-        let (unsaved, saving) = Default::default();
-        Ok((Tables { unsaved, saving, path, database }, folders, aside))
+        let (unsaved, save_error, saving) = Default::default();
+        Ok((Tables { unsaved, save_error, saving, path, database }, folders, aside))
     }
 
     /// Closes the file properly, so that it opens fast the next time.
@@ -171,7 +179,14 @@ impl Tables {
     /// The state of the core for a folder.
     pub fn state(&self, id: &FolderId) -> Result<FolderState, DbError> {
         let removals = self.item(id, Item::Removals)?.unwrap_or_default();
-        Ok(FolderState { removals, ..self.item(id, Item::State)?.unwrap_or_default() })
+        let alerts = self.item(id, Item::Alerts)?.unwrap_or_default();
+        let health = self.item(id, Item::Health)?.unwrap_or_default();
+        Ok(FolderState {
+            removals,
+            alerts,
+            health,
+            ..self.item(id, Item::State)?.unwrap_or_default()
+        })
     }
 
     /// Saves an item at once. If that fails, nothing has changed.

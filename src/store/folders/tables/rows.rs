@@ -63,8 +63,6 @@ impl Change {
 pub(super) struct Unsaved {
     changes: BTreeMap<(FolderId, FolderPath), Vec<Arc<Change>>>,
     pub items: BTreeMap<(FolderId, Item), Vec<u8>>,
-    /// Why the last attempt to save has failed.
-    error: Option<String>,
 }
 
 /// A row, and since when the disk is in that state; 0 if that is unknown.
@@ -82,7 +80,7 @@ impl Tables {
 
     /// Why changes cannot be saved, if they cannot.
     pub fn save_error(&self) -> Option<String> {
-        self.unsaved().error.clone()
+        self.save_error.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Writes changes and items in one transaction, with those that earlier calls could not write. Even if this fails,
@@ -113,10 +111,11 @@ impl Tables {
             return Ok(());
         }
         let written = self.guarded(|database| write(database, &all));
-        match &written {
-            Ok(()) => *self.unsaved() = Unsaved::default(),
-            Err(error) => self.unsaved().error = Some(error.to_string()),
+        if written.is_ok() {
+            *self.unsaved() = Unsaved::default();
         }
+        *self.save_error.lock().unwrap_or_else(PoisonError::into_inner) =
+            written.as_ref().err().map(DbError::to_string);
         written
     }
 
