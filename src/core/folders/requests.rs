@@ -23,6 +23,8 @@ const OPEN_MAX: usize = 64;
 /// Once all open requests and all received parts that are not on the disk yet together have this many bytes, nothing
 /// more is requested.
 const BYTES_MAX: u64 = 32 << 20;
+/// A folder may always have this many bytes, because the disks of other folders may hang.
+const FOLDER_BYTES_MIN: u64 = 4 << 20;
 /// Pause between a peer's answer that it is busy and the next request to it.
 const PAUSE: Duration = Duration::from_secs(1);
 /// Maximum cost of open requests to one peer, so that a peer that hangs leaves room for the others.
@@ -163,22 +165,34 @@ impl Peer {
 pub(super) struct Requests {
     /// Bytes a second that may be asked for.
     limit: ByteRateLimit,
+    /// The same rate for urgent parts alone. They wait only for each other, and the other parts make up for them.
+    urgent_limit: ByteRateLimit,
     next: u64,
     /// Bytes of all open requests, and of the bundles that are being filled.
     open: u64,
-    /// Bytes of received parts that are not on the disk yet.
-    received: u64,
+    /// Bytes of received parts that are not on the disk yet, for each folder that has any.
+    received: BTreeMap<FolderId, u64>,
+    /// The folder of the last requested part.
+    last_folder: Option<FolderId>,
     peers: BTreeMap<NodeId, Peer>,
 }
 
 impl Requests {
     pub fn new(limit: u64) -> Requests {
-        let limit = ByteRateLimit::new(limit);
-        Requests { limit, next: 0, open: 0, received: 0, peers: BTreeMap::new() }
+        Requests {
+            limit: ByteRateLimit::new(limit),
+            urgent_limit: ByteRateLimit::new(limit),
+            next: 0,
+            open: 0,
+            received: BTreeMap::new(),
+            last_folder: None,
+            peers: BTreeMap::new(),
+        }
     }
 
     pub fn configure(&mut self, now: Time, limit: u64) {
         self.limit.configure(now, limit);
+        self.urgent_limit.configure(now, limit);
     }
 
     /// A linked peer understands bundles and deltas.
@@ -212,10 +226,22 @@ impl Requests {
         self.peers.get(peer).is_some_and(|peer| !peer.open.is_empty() && peer.timeouts == 0)
     }
 
-    /// Whether nothing more may be requested in this manner now, from any peer.
-    pub fn is_full(&self, now: Time, manner: Manner) -> bool {
-        let room = if manner == Manner::Urgent { URGENT_ROOM.1 } else { 0 };
-        self.open + self.received >= BYTES_MAX + room || !self.limit.ready(now)
+    /// Whether a folder may request nothing more in this manner now, from any peer.
+    pub fn is_full(&self, folder: FolderId, now: Time, manner: Manner) -> bool {
+        let (room, limit) = match manner {
+            Manner::Urgent => (URGENT_ROOM.1, &self.urgent_limit),
+            Manner::Alone | Manner::Bundled => (0, &self.limit),
+        };
+        let own = self.open + self.received.get(&folder).unwrap_or(&0);
+        let all = self.open + self.received.values().sum::<u64>();
+        all >= BYTES_MAX + room && own >= FOLDER_BYTES_MIN + room || !limit.ready(now)
+    }
+
+    /// Puts sorted folders into the order in which they may request. They take turns, or the first would use up a limit.
+    pub fn in_turn(&self, mut folders: Vec<FolderId>) -> Vec<FolderId> {
+        let served = folders.partition_point(|folder| Some(*folder) <= self.last_folder);
+        folders.rotate_left(served);
+        folders
     }
 
     /// Requests a part. A bundled part may wait for [`Requests::flush`].
@@ -233,6 +259,10 @@ impl Requests {
             part.part = part.part.plain();
         }
         self.limit.take(now, part.bytes().into());
+        if manner == Manner::Urgent {
+            self.urgent_limit.take(now, part.bytes().into());
+        }
+        self.last_folder = Some(part.folder);
         self.open += u64::from(part.bytes());
         let Some(most) =
             peer.bundle_bytes.filter(|_| manner == Manner::Bundled && peer.timeouts == 0)
@@ -280,9 +310,15 @@ impl Requests {
     }
 
     /// Removes a request whose answer has arrived. The answer counts until [`Requests::freed`].
-    pub fn received(&mut self, peer: &NodeId, number: u64, now: Time) -> Option<Request> {
+    pub fn received(
+        &mut self,
+        peer: &NodeId,
+        number: u64,
+        now: Time,
+    ) -> Option<(FolderId, Request)> {
         let request = self.take(peer, number)?;
-        self.received += u64::from(request.bytes);
+        let folder = request.parts.first()?.1.folder;
+        *self.received.entry(folder).or_default() += u64::from(request.bytes);
         let peer = self.peers.get_mut(peer)?;
         let waited = now.since(peer.waiting_since);
         if waited < PATIENCE / 4 {
@@ -291,7 +327,7 @@ impl Requests {
         peer.resize_bundles(waited);
         let longest = peer.open.values().map(|open| open.bytes).max();
         peer.restart_deadline(now, longest.unwrap_or(0));
-        Some(request)
+        Some((folder, request))
     }
 
     /// Removes the requests to peers that have answered nothing before their deadline. Returns their parts.
@@ -313,8 +349,11 @@ impl Requests {
     }
 
     /// The buffer of an answer is free again.
-    pub fn freed(&mut self, bytes: u32) {
-        self.received = self.received.saturating_sub(u64::from(bytes));
+    pub fn freed(&mut self, folder: FolderId, bytes: u32) {
+        let before = self.received.remove(&folder).unwrap_or(0);
+        if before > u64::from(bytes) {
+            self.received.insert(folder, before - u64::from(bytes));
+        }
     }
 
     /// Whether any request is open.
@@ -390,7 +429,8 @@ impl Requests {
         let deadlines =
             self.peers.values().filter(|peer| !peer.open.is_empty()).map(|peer| peer.deadline);
         let bundles = self.peers.values().filter_map(|peer| Some(peer.filling.as_ref()?.1));
-        let waits = pauses.chain([self.limit.next_at()]).filter(|until| *until > now);
+        let limits = [self.limit.next_at(), self.urgent_limit.next_at()];
+        let waits = pauses.chain(limits).filter(|until| *until > now);
         waits.chain(deadlines).chain(bundles).min()
     }
 }

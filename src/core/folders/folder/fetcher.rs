@@ -69,7 +69,7 @@ impl Folder {
         let mut last = None;
         while busy < BUSY_MAX
             && let Some(next) = self.wants.next_hungry(last.as_ref())
-            && !turn.requests.is_full(turn.now, self.wants.manner(&next.1))
+            && !turn.requests.is_full(self.id, turn.now, self.wants.manner(&next.1))
         {
             let path = &last.insert(next).1;
             if self.wants.get(path).is_some_and(|want| want.sources().is_empty()) {
@@ -93,7 +93,7 @@ impl Folder {
     fn is_starved(&self, path: &str, turn: &Turn) -> bool {
         self.wants.get(path).is_some_and(|want| {
             matches!(want.stage, Stage::Fetching { open: 0, .. })
-                && !turn.requests.is_full(turn.now, self.wants.manner(path))
+                && !turn.requests.is_full(self.id, turn.now, self.wants.manner(path))
                 && turn.requests.are_silent(want.sources())
         })
     }
@@ -112,7 +112,7 @@ impl Folder {
             return true;
         };
         let Some(content) = entry.kind.content() else { return true };
-        while !turn.requests.is_full(turn.now, *manner)
+        while !turn.requests.is_full(folder, turn.now, *manner)
             && let Some(peer) = turn.requests.least_busy(&holders[*lacking..], turn.now, *manner)
             && let Some(part) = missing.pop()
         {

@@ -1,14 +1,16 @@
 //! Recognises renames among the members' changes: a deletion, and a new file with the same content and date. The disk
 //! then renames the file once. A move that is not recognised here still costs no transfer, because the deleted file is
 //! taken back from the history.
+//!
+//! A file may also be renamed before its last edit has arrived. Its old version then stays until the new path has the edit.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use super::wants::{Origin, Stage, Want};
 use super::{Folder, Turn};
-use crate::folders::entry::Entry;
-use crate::folders::filter::RULES_FILE;
+use crate::folders::entry::{Content, Entry};
+use crate::folders::filter::is_rules_file;
 use crate::folders::index::FolderPath;
 use crate::mesh::Time;
 
@@ -16,6 +18,8 @@ use crate::mesh::Time;
 const REPORT_TAKES: Duration = Duration::from_millis(50);
 /// Deletions wait at most this long for the next new path.
 const WAIT_MAX: Duration = Duration::from_secs(1);
+/// Maximum number of old versions that stay until their new paths are there.
+const STAYING_MAX: usize = 256;
 
 /// The wanted deletions that may be moves. It holds only paths of wants, and is emptied when the wait ends.
 #[derive(Debug, Default)]
@@ -24,6 +28,10 @@ pub(super) struct Moves {
     departing: BTreeMap<(u64, i64), VecDeque<FolderPath>>,
     /// Old and new paths.
     pairs: VecDeque<(FolderPath, FolderPath)>,
+    /// Files that are to be deleted, by the content that they were about to get.
+    edited: BTreeMap<Content, FolderPath>,
+    /// The old paths of such files, and the new paths that they wait for.
+    staying: BTreeMap<FolderPath, FolderPath>,
     /// Until when deletions wait at least, and at most.
     earliest: Time,
     latest: Option<Time>,
@@ -31,6 +39,12 @@ pub(super) struct Moves {
 
 fn key(entry: &Entry) -> (u64, i64) {
     (entry.kind.fingerprint(), entry.modified_ns)
+}
+
+/// Whether one path would be in the way of the other on a disk that ignores case.
+fn differ_in_case(one: &str, other: &str) -> bool {
+    let mut names = one.split('/').zip(other.split('/'));
+    names.any(|(one, other)| one != other && one.to_lowercase() == other.to_lowercase())
 }
 
 impl Moves {
@@ -45,9 +59,50 @@ impl Moves {
 }
 
 impl Folder {
+    /// Notes a member's entry before it can replace the want of its path.
+    pub(super) fn note_edited_move(&mut self, path: &FolderPath, entry: &Entry) {
+        let moves = &mut self.moves;
+        if let Some(content) = entry.kind.content() {
+            if let Some(from) = moves.edited.remove(&content).filter(|from| from != path)
+                && (moves.staying.len() < STAYING_MAX || moves.staying.contains_key(&from))
+            {
+                moves.staying.insert(from, path.clone());
+            }
+        } else if !entry.kind.is_live()
+            && !is_rules_file(path)
+            && let Some(edit) = self.wants.get(path).and_then(|want| want.entry.kind.content())
+        {
+            let here = self.index.get(path).filter(|row| row.kind().content().is_some());
+            // The file may be renamed for the second time.
+            let first = moves.staying.iter().find(|(_, to)| *to == path).map(|(from, _)| from);
+            moves.edited.extend(here.map(|_| path).or(first).map(|from| (edit, from.clone())));
+        }
+    }
+
+    /// Whether the deletion of a file must wait, because its new path is not there yet.
+    pub(super) fn awaits_new_path(&self, from: &str) -> bool {
+        let is_deletion = |want: &Want| want.origin == Origin::Remote && !want.entry.kind.is_live();
+        self.moves.staying.get(from).is_some_and(|to| {
+            self.wants.get(from).is_some_and(is_deletion)
+                && self.wants.get(to).is_some_and(|want| want.entry.kind.content().is_some())
+                && self.index.file_above(to).is_none()
+                && !self.index.has_below(to)
+                && !differ_in_case(from, to)
+        })
+    }
+
+    /// Lets the deletions begin whose new paths are there, or are not wanted any more.
+    fn end_stays(&mut self) {
+        let ended = self.moves.staying.keys().filter(|from| !self.awaits_new_path(from));
+        for from in Vec::from_iter(ended.cloned()) {
+            self.moves.staying.remove(&from);
+            self.wants.unblock_around(&from);
+        }
+    }
+
     /// Notes a new want of a member's entry. Deletions come before the files that they may be paired with.
     pub(super) fn note_move(&mut self, path: &FolderPath, entry: &Entry, now: Time) {
-        if &**path == RULES_FILE {
+        if is_rules_file(path) {
             return;
         }
         let moves = &mut self.moves;
@@ -69,6 +124,7 @@ impl Folder {
 
     /// Begins the recognised moves. Returns whether other deletions and files must wait, because they may be moves, too.
     pub(super) fn begin_moves(&mut self, turn: &mut Turn) -> bool {
+        self.end_stays();
         while self.wants.has_room_for_move()
             && let Some((from, to)) = self.moves.pairs.pop_front()
         {
@@ -84,6 +140,7 @@ impl Folder {
             || self.members.values().any(|member| member.progress.is_some_and(|p| p.unsent > 0));
         if moves.departing.is_empty() || !more_come || moves.latest <= Some(turn.now) {
             moves.departing.clear();
+            moves.edited.clear();
             moves.latest = None;
         }
         !moves.departing.is_empty() || !moves.pairs.is_empty()

@@ -36,16 +36,20 @@ fn asked(out: &mut Vec<Effect>) -> Vec<(u64, usize)> {
 #[test]
 fn parts_that_a_slow_disk_has_not_taken_yet_count_like_requested_ones() {
     let (mut requests, mut out) = (Requests::new(0), Vec::new());
-    while !requests.is_full(START, Bundled) {
+    while !requests.is_full(FOLDER, START, Bundled) {
         requests.add(START, PEER, piece("film", 1 << 40), Bundled, &mut out);
     }
     assert_eq!(out.len(), 2);
     for (number, _) in asked(&mut out) {
         assert!(requests.received(&PEER, number, START).is_some());
     }
-    assert!(!requests.are_open() && requests.is_full(START, Bundled), "both wait for the disk");
-    requests.freed(16 << 20);
-    assert!(!requests.is_full(START, Bundled));
+    assert!(
+        !requests.are_open() && requests.is_full(FOLDER, START, Bundled),
+        "both wait for the disk"
+    );
+    assert!(!requests.is_full(FolderId([1; 16]), START, Bundled), "other disks may work");
+    requests.freed(FOLDER, 16 << 20);
+    assert!(!requests.is_full(FOLDER, START, Bundled));
 }
 
 #[test]
@@ -55,7 +59,7 @@ fn a_hung_peer_leaves_room_for_others_and_loses_its_requests() {
     while let Some(peer) = requests.least_busy(&[hung], START, Bundled) {
         requests.add(START, peer, piece("film", 1 << 33), Bundled, &mut out);
     }
-    assert!(!requests.is_full(START, Bundled));
+    assert!(!requests.is_full(FOLDER, START, Bundled));
     let deadline = requests.next_wake(START).expect("a deadline");
     assert!(requests.take_overdue(Time(deadline.0 - 1), &mut out).is_empty());
     assert_eq!(requests.take_overdue(deadline, &mut out).len(), 8);
@@ -115,7 +119,7 @@ fn an_abandoned_file_leaves_the_rest_of_its_bundle_in_place() {
     requests.flush(START, &mut out);
     requests.abandon(FOLDER, "b", &mut out);
     let [(number, 2)] = asked(&mut out)[..] else { panic!("one request for b and c") };
-    let request = requests.received(&PEER, number, START).unwrap();
+    let request = requests.received(&PEER, number, START).unwrap().1;
     assert_eq!((request.bytes, request.parts), (200, vec![(100, piece("c", 100))]));
     assert!(!requests.are_open());
 }
@@ -127,4 +131,16 @@ fn a_full_window_has_room_for_urgent_parts() {
         requests.add(START, PEER, piece("film", 1 << 30), Bundled, &mut out);
     }
     assert_eq!(requests.least_busy(&[PEER], START, Urgent), Some(PEER));
+}
+
+#[test]
+fn under_a_speed_limit_an_edit_waits_only_for_other_edits_and_folders_take_turns() {
+    let (mut requests, mut out) = (Requests::new(100_000), Vec::new());
+    requests.add(START, PEER, piece("film", 1 << 40), Bundled, &mut out);
+    assert!(requests.is_full(FOLDER, START, Bundled) && !requests.is_full(FOLDER, START, Urgent));
+    requests.add(START, PEER, piece("note", 50_000), Urgent, &mut out);
+    assert!(requests.is_full(FOLDER, START, Urgent));
+    assert_eq!(requests.next_wake(START), Some(Time::from_ms(500)));
+    let other = FolderId([1; 16]);
+    assert_eq!(requests.in_turn(vec![FOLDER, other]), [other, FOLDER]);
 }

@@ -69,3 +69,22 @@ fn a_file_that_its_only_holder_excludes_is_not_waited_for() {
         world.check_settled();
     });
 }
+
+#[test]
+fn a_renamed_file_keeps_its_old_version_until_its_last_edit_has_arrived() {
+    play(members(2), |world| {
+        let before = world.files(1);
+        world.begin(0, Accident::Stall);
+        world.write(0, "a");
+        for (from, to) in [("a", "second"), ("second", "third")] {
+            world.wait();
+            world.rename(0, from, to);
+            world.wait();
+            assert_eq!(world.files(1), before, "renamed to {to}");
+        }
+        world.end(0, Accident::Stall);
+        world.wait();
+        world.wait();
+        world.check_all_have(&world.files(0));
+    });
+}
