@@ -186,10 +186,18 @@ impl Dir {
         sys::remove_dir(&self.handle, name)
     }
 
+    fn check_same_disk(&self, other: &Dir) -> io::Result<()> {
+        if self.faults.separate_disks && self.meta()?.id() != other.meta()?.id() {
+            return Err(io::ErrorKind::CrossesDevices.into());
+        }
+        Ok(())
+    }
+
     /// Moves a name to another directory. Fails if the new name is taken, also on disks that only know the plain rename.
     pub fn rename(&self, name: &[u8], to: &Dir, new_name: &[u8]) -> io::Result<()> {
         self.check_existing(Op::Rename, name)?;
         to.check_new(Op::Rename, new_name)?;
+        self.check_same_disk(to)?;
         sys::rename(&self.handle, name, &to.handle, new_name)
     }
 
@@ -197,6 +205,7 @@ impl Dir {
     pub fn exchange(&self, name: &[u8], other: &Dir, other_name: &[u8]) -> io::Result<bool> {
         self.check_existing(Op::Rename, name)?;
         other.check_existing(Op::Rename, other_name)?;
+        self.check_same_disk(other)?;
         sys::exchange(&self.handle, name, &other.handle, other_name)
     }
 

@@ -31,18 +31,27 @@ pub enum Op {
 
 /// Decides which operations fail with an I/O error. By default none does.
 #[derive(Clone, Default)]
-pub struct Faults(Option<Arc<dyn Fn(Op) -> bool + Send + Sync>>);
+pub struct Faults {
+    fails: Option<Arc<dyn Fn(Op) -> bool + Send + Sync>>,
+    /// Whether every directory behaves as if it were on a disk of its own.
+    pub(crate) separate_disks: bool,
+}
 
 impl fmt::Debug for Faults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Faults").field(&self.0.is_some()).finish()
+        f.debug_tuple("Faults").field(&self.fails.is_some()).finish()
     }
 }
 
 impl Faults {
     /// Operations fail when `fails` says so. It is called just before each.
     pub fn when(fails: impl Fn(Op) -> bool + Send + Sync + 'static) -> Faults {
-        Faults(Some(Arc::new(fails)))
+        Faults { fails: Some(Arc::new(fails)), separate_disks: false }
+    }
+
+    /// Renames from one directory to another fail, as they can in a pool of disks.
+    pub fn separate_disks() -> Faults {
+        Faults { fails: None, separate_disks: true }
     }
 
     /// In a debug build, the faults in the file that `KITH_TEST_FAULTS` names: how many of a thousand operations fail,
@@ -65,7 +74,7 @@ impl Faults {
     }
 
     pub(crate) fn check(&self, op: Op) -> io::Result<()> {
-        match &self.0 {
+        match &self.fails {
             Some(fails) if fails(op) => Err(crate::sys::fs::error::disk_failure()),
             _ => Ok(()),
         }

@@ -12,6 +12,12 @@ use crate::{Faults, Meta, Op};
 
 /// Bytes that are copied at once. A block of zeros of this size stays a hole.
 const COPY_BYTES: usize = 128 << 10;
+/// The usual unit of disk space.
+const BLOCK_BYTES: usize = 4_096;
+
+fn is_zeros(block: &[u8]) -> bool {
+    *block == [0; BLOCK_BYTES][..block.len()]
+}
 
 /// How a file is opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,6 +64,10 @@ impl File {
     /// As [`crate::Dir::open_as`], for a path. It may not end in a symbolic link.
     pub fn open(path: &Path, how: Open) -> io::Result<File> {
         File::regular(dir::open_path(path, how)?, Faults::default())
+    }
+
+    pub(crate) fn as_std(&self) -> &fs::File {
+        &self.fd
     }
 
     /// Its metadata.
@@ -111,8 +121,38 @@ impl File {
         sys::is_hole(&self.fd, start, end)
     }
 
+    /// Writes bytes, but leaves holes where whole blocks are zeros. `has_data`: whether the range may have data already.
+    pub fn write_sparse(&self, bytes: &[u8], offset: u64, has_data: bool) -> io::Result<()> {
+        let mut unwritten = 0;
+        for (block, at) in bytes.chunks(BLOCK_BYTES).zip((0..).step_by(BLOCK_BYTES)) {
+            let start = offset + at as u64;
+            if is_zeros(block) && (!has_data || self.is_hole(start, start + block.len() as u64)) {
+                if unwritten < at {
+                    self.write_at(&bytes[unwritten..at], offset + unwritten as u64)?;
+                }
+                unwritten = at + block.len();
+            }
+        }
+        match &bytes[unwritten..] {
+            [] => Ok(()),
+            rest => self.write_at(rest, offset + unwritten as u64),
+        }
+    }
+
+    /// The disk space that these bytes take after [`File::write_sparse`].
+    pub fn sparse_bytes(bytes: &[u8]) -> u64 {
+        bytes.chunks(BLOCK_BYTES).filter(|block| !is_zeros(block)).map(<[u8]>::len).sum::<usize>()
+            as u64
+    }
+
     /// Copies this file into an empty one, and syncs the copy. Holes stay holes.
     pub fn copy_to(&self, copy: &File) -> io::Result<()> {
+        self.copy_unsynced_to(copy)?;
+        copy.sync()
+    }
+
+    /// As [`File::copy_to`], without the sync.
+    pub fn copy_unsynced_to(&self, copy: &File) -> io::Result<()> {
         let bytes = self.meta()?.bytes;
         let mut buffer = vec![0; COPY_BYTES];
         for offset in (0..bytes).step_by(COPY_BYTES) {
@@ -122,12 +162,9 @@ impl File {
                 continue;
             }
             self.read_at(block, offset)?;
-            if block.iter().any(|byte| *byte != 0) {
-                copy.write_at(block, offset)?;
-            }
+            copy.write_sparse(block, offset, false)?;
         }
-        copy.set_len(bytes)?;
-        copy.sync()
+        copy.set_len(bytes)
     }
 
     /// Lets an empty file share the disk blocks of this one, until either is written to. Returns false if the file system

@@ -1,5 +1,6 @@
-//! The receiver's side of a [delta transfer](crate::folders::delta). The basis is the file that will be replaced.
-//! Requests reveal which chunks the basis has, so it is used only while it is the version that the members know.
+//! The receiver's side of a [delta transfer](crate::folders::delta). The basis is the file that will be replaced,
+//! or a relative of a new file. Requests reveal which chunks the basis has, so it is used only while it is
+//! a version that the members know.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -9,7 +10,7 @@ use super::partial::{Hash, Pieces};
 use super::stamp::stamp;
 use crate::folders::delta::{Basis, Plan, Slices};
 use crate::folders::entry::Content;
-use crate::folders::index::{Row, Stamp};
+use crate::folders::index::Stamp;
 use crate::folders::layout::Part;
 use crate::os::File;
 
@@ -25,7 +26,8 @@ const LONGER_MAX: u64 = 64;
 pub(super) struct Delta {
     content: Content,
     old: Content,
-    old_stamp: Stamp,
+    /// None for a relative, which is checked whenever it is opened.
+    old_stamp: Option<Stamp>,
     /// The pieces of the basis that the new version does not have as they are. Only these are read, so a small change
     /// of a large file costs little.
     changed: Vec<u32>,
@@ -52,9 +54,12 @@ impl Delta {
     }
 
     /// None if the old version has nothing more to give, or is not worth reading. `old_list`: the hashes of its pieces.
-    pub fn new(content: Content, new: &Pieces, old_row: &Row, old_list: &[Hash]) -> Option<Delta> {
-        let old = old_row.entry.kind.content().filter(|_| old_row.stray.is_none())?;
-        let old_stamp = old_row.stamp?;
+    pub fn new(
+        content: Content,
+        new: &Pieces,
+        (old, old_stamp): (Content, Option<Stamp>),
+        old_list: &[Hash],
+    ) -> Option<Delta> {
         let kept: BTreeSet<&Hash> = new.list.iter().collect();
         let changed = (0..old.pieces()).zip(old_list).filter(|(_, hash)| !kept.contains(hash));
         let changed = Vec::from_iter(changed.map(|(piece, _)| piece));
@@ -74,6 +79,11 @@ impl Delta {
         })
     }
 
+    /// The content of the basis, unless that is the file that will be replaced.
+    pub fn relative(&self) -> Option<Content> {
+        self.old_stamp.is_none().then_some(self.old)
+    }
+
     /// Whether to begin a piece with its chunk list.
     pub fn may_help(&self, piece: u32) -> bool {
         self.content.piece_start(piece) < self.useful_until
@@ -81,7 +91,7 @@ impl Delta {
 
     /// Takes a chunk list, or the slices that were missing. None if the piece must be fetched whole.
     pub fn advance(&mut self, file: &File, part: Part, bytes: &[u8]) -> Option<Step> {
-        file.meta().ok().filter(|meta| stamp(meta) == self.old_stamp)?;
+        file.meta().ok().filter(|meta| self.old_stamp.is_none_or(|old| old == stamp(meta)))?;
         let read = |offset, buffer: &mut [u8]| file.read_at(buffer, offset).is_ok();
         match part {
             Part::Chunks(piece) => {

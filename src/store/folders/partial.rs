@@ -1,9 +1,9 @@
 //! What is known about the files that are being fetched. A path has one partial file, so after a restart, or when a
 //! newer version is wanted, only the pieces that differ are fetched. Only verified pieces are written to it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use sha2::{Digest, Sha256};
@@ -15,7 +15,7 @@ use super::site::locked;
 use crate::folders::entry::Content;
 use crate::folders::index::FolderPath;
 use crate::folders::layout::{HASH_BYTES, Part};
-use crate::os::File;
+use crate::os::{Dir, File, unless_gone};
 use crate::pieces::sha256::{self, Method};
 
 /// Pieces that are copied from another file are read in groups of up to this many bytes. A longer piece is read alone.
@@ -23,13 +23,44 @@ const COPIED_BYTES: u64 = 8 << 20;
 /// After this many bytes the disk is told to begin writing. The final sync is then short, and so are the syncs of other
 /// files, which may have to wait for it.
 const WRITE_BACK_BYTES: u64 = 8 << 20;
+/// Maximum length of a list of [`Recent`] items.
+const RECENT_MAX: usize = 256;
 
 pub(super) type Hash = [u8; HASH_BYTES];
+
+/// The latest items of some kind, newest first.
+#[derive(Debug)]
+pub(super) struct Recent<T>(VecDeque<T>);
+
+impl<T> Default for Recent<T> {
+    fn default() -> Recent<T> {
+        Recent(VecDeque::new())
+    }
+}
+
+impl<T: PartialEq> Recent<T> {
+    pub fn add(&mut self, item: T) {
+        self.0.retain(|other| *other != item);
+        self.0.push_front(item);
+        self.0.truncate(RECENT_MAX);
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = &T> {
+        self.0.iter()
+    }
+}
 
 /// The files of a folder that are being fetched.
 #[derive(Debug, Default)]
 pub(super) struct Partials {
+    /// The main thread takes this lock, so no disk call may hold it.
     registry: Mutex<Registry>,
+    /// Held while an unused file is removed or renamed, so that no download begins with it meanwhile.
+    unused: Mutex<()>,
+    /// The contents of large files that members have deleted.
+    pub deleted: Mutex<Recent<Content>>,
+    /// Contents that took more disk space than estimated.
+    pub underestimated: Mutex<Recent<Content>>,
     /// The sum of [`Partial::promised`].
     promised: Arc<AtomicU64>,
 }
@@ -39,6 +70,10 @@ struct Registry {
     by_path: BTreeMap<FolderPath, Arc<Partial>>,
     /// The records of their claims.
     claims: BTreeSet<(String, u64)>,
+    /// Files that were released while they were being changed.
+    ending: Vec<Arc<Partial>>,
+    /// The names of released files, with the content that they have a part of.
+    released: Recent<(Content, Vec<u8>)>,
 }
 
 /// A file that is being fetched. It is not held open, so that its disk can be unmounted.
@@ -49,8 +84,10 @@ pub(super) struct Partial {
     pub content: Content,
     /// The file in the history that has the content. It is renamed, and nothing is fetched.
     pub claim: Option<Claim>,
-    /// False once another version may take the file over. Every change of the file holds this lock.
-    owns_file: RwLock<bool>,
+    /// False once another version may take the file over.
+    owns_file: AtomicBool,
+    /// Every change of the file holds this lock for reading.
+    changing: RwLock<()>,
     /// Disk space that the file is yet to take.
     promised: AtomicU64,
     promised_by_all: Arc<AtomicU64>,
@@ -67,6 +104,10 @@ pub(super) struct Pieces {
     pub missing: BTreeSet<u32>,
     /// Builds missing pieces from the file that will be replaced.
     pub delta: Option<Delta>,
+    /// Whether only a sample is being fetched, which shows how much disk space the file needs.
+    pub sampling: bool,
+    /// Whether the file fits only if it is as sparse as estimated.
+    pub estimated: bool,
 }
 
 /// The name of a partial file. Format 2 included the hash of the content.
@@ -82,14 +123,25 @@ pub(super) fn partial_name(path: &str) -> Vec<u8> {
 }
 
 impl Registry {
-    /// Waits for a write that is under way, so that none follows.
+    /// Whether a download has this file, or is still changing it.
+    fn uses(&self, name: &[u8]) -> bool {
+        let ending = self.ending.iter().filter(|partial| partial.is_changing());
+        self.by_path.values().chain(ending).any(|partial| partial.name == name)
+    }
+
+    /// No change of the file begins after this.
     fn remove(&mut self, path: &str) {
         let Some(partial) = self.by_path.remove(path) else { return };
         if let Some(claim) = &partial.claim {
             self.claims.remove(&claim.record());
         }
-        *partial.owns_file.write().unwrap_or_else(PoisonError::into_inner) = false;
+        partial.owns_file.store(false, Ordering::SeqCst);
         partial.reduce_promise(u64::MAX);
+        if partial.claim.is_none() && partial.content.pieces() > 1 {
+            self.released.add((partial.content, partial.name.clone()));
+        }
+        self.ending.push(partial);
+        self.ending.retain(|partial| partial.is_changing());
     }
 }
 
@@ -99,7 +151,7 @@ impl Partials {
         registry.by_path.get(path).filter(|partial| partial.content == content).cloned()
     }
 
-    /// Forgets what is known about the partial file of a path. The file stays.
+    /// Forgets what is known about the partial file of a path. The file stays. This never waits for the disk.
     pub fn release(&self, path: &str) {
         locked(&self.registry).remove(path);
     }
@@ -126,9 +178,11 @@ impl Partials {
         self.promised.load(Ordering::Relaxed)
     }
 
-    /// Registers a new partial file, with the first of `claims` that no other path has.
+    /// Registers a new partial file, with the first of `claims` that no other path has. Waits for the last change
+    /// by an earlier attempt.
     pub fn begin(&self, path: &FolderPath, content: Content, claims: Vec<Claim>) -> Arc<Partial> {
         let name = partial_name(path);
+        let unused = locked(&self.unused);
         let mut registry = locked(&self.registry);
         registry.remove(path);
         let claim = claims.into_iter().find(|claim| registry.claims.insert(claim.record()));
@@ -136,13 +190,18 @@ impl Partials {
             name,
             content,
             claim,
-            owns_file: RwLock::new(true),
+            owns_file: AtomicBool::new(true),
+            changing: RwLock::new(()),
             promised: AtomicU64::new(0),
             promised_by_all: Arc::clone(&self.promised),
             written: AtomicU64::new(0),
             pieces: Mutex::default(),
         });
         registry.by_path.insert(path.clone(), Arc::clone(&partial));
+        let ending = registry.ending.iter().filter(|earlier| earlier.name == partial.name);
+        let ending = Vec::from_iter(ending.cloned());
+        drop((registry, unused));
+        ending.iter().for_each(|earlier| earlier.await_change());
         partial
     }
 
@@ -153,12 +212,48 @@ impl Partials {
 
     /// Runs a function unless a file is in use. No download takes the file over meanwhile.
     pub fn if_unused(&self, name: &[u8], run: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+        let _unused = locked(&self.unused);
+        let is_used = locked(&self.registry).uses(name);
+        if is_used { Ok(()) } else { run() }
+    }
+
+    /// Lets a download without a file continue one that was given up with the same content, as after a rename.
+    pub fn adopt(&self, dir: &Dir, partial: &Partial) -> io::Result<()> {
         let registry = locked(&self.registry);
-        if registry.by_path.values().any(|partial| partial.name == name) { Ok(()) } else { run() }
+        let same = registry.released.iter().filter(|(content, _)| *content == partial.content);
+        let names = Vec::from_iter(same.map(|(_, name)| name.clone()));
+        let ending = registry.ending.iter().filter(|earlier| earlier.content == partial.content);
+        let ending = Vec::from_iter(ending.cloned());
+        drop(registry);
+        ending.iter().for_each(|earlier| earlier.await_change());
+        for name in names {
+            if unless_gone(dir.stat(&partial.name))?.is_some() {
+                break;
+            }
+            let rename = || unless_gone(dir.rename(&name, dir, &partial.name)).map(drop);
+            self.if_unused(&name, || partial.change(rename))?;
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Partial {
+    fn drop(&mut self) {
+        // A change that was under way at the release may have promised space.
+        self.reduce_promise(u64::MAX);
     }
 }
 
 impl Partial {
+    fn is_changing(&self) -> bool {
+        self.changing.try_write().is_err()
+    }
+
+    /// Waits for the change that is under way.
+    fn await_change(&self) {
+        drop(self.changing.write().unwrap_or_else(PoisonError::into_inner));
+    }
+
     pub fn is_whole(&self) -> bool {
         let pieces = locked(&self.pieces);
         self.claim.is_some() || !pieces.list.is_empty() && pieces.missing.is_empty()
@@ -172,8 +267,12 @@ impl Partial {
 
     /// Changes the file, unless another version may have taken it over.
     pub fn change<T>(&self, change: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
-        let owns_file = self.owns_file.read().unwrap_or_else(PoisonError::into_inner);
-        if *owns_file { change() } else { Err(io::Error::other("the download was interrupted")) }
+        let _changing = self.changing.read().unwrap_or_else(PoisonError::into_inner);
+        if self.owns_file.load(Ordering::SeqCst) {
+            change()
+        } else {
+            Err(io::Error::other("the download was interrupted"))
+        }
     }
 
     /// The file is yet to take this much disk space.
@@ -193,13 +292,11 @@ impl Partial {
         self.promised_by_all.fetch_sub(before.min(bytes), Ordering::Relaxed);
     }
 
-    /// Writes a piece whose hash is right. In a new file a piece of zeros stays a hole.
+    /// Writes a piece whose hash is right. Holes stay where it has zeros.
     pub fn write(&self, file: &File, is_old: bool, piece: u32, bytes: &[u8]) -> io::Result<()> {
         let len = bytes.len() as u64;
         self.change(|| {
-            if is_old || bytes.iter().any(|byte| *byte != 0) {
-                file.write_at(bytes, self.content.piece_start(piece))?;
-            }
+            file.write_sparse(bytes, self.content.piece_start(piece), is_old)?;
             self.reduce_promise(len);
             Ok(())
         })?;

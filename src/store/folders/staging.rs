@@ -1,12 +1,16 @@
 //! Collects the new content of files in the folder's own directory: from this disk where possible, and otherwise from
 //! the parts that members send.
 
+pub(super) mod relatives;
+pub(super) mod sparse;
+
 use std::cell::OnceCell;
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
 use sha2::{Digest, Sha256};
 
+use self::sparse::Estimate;
 use super::delta::{Delta, Step};
 use super::history::History;
 use super::partial::{Hash, Partial, Pieces, name_of};
@@ -56,10 +60,11 @@ pub enum Stored {
     Needs(Part),
 }
 
-/// The file that will be replaced.
+/// The file that will be replaced, or a relative of a new file.
 struct OldVersion {
     file: File,
-    row: Row,
+    /// None for a relative.
+    row: Option<Row>,
     content: Content,
     /// The hashes of its pieces.
     list: Vec<u8>,
@@ -122,12 +127,14 @@ impl<'a> Staging<'a> {
         let content = partial.content;
         let dir = self.dir()?;
         let mut pieces = locked(&partial.pieces);
+        site.partials.adopt(dir, partial)?;
         let (file, was_there) =
             partial.change(|| open_or_create(dir, &partial.name, &name_of(path, &content.hash)))?;
         // What cannot be read here is fetched from other members.
         let same = sources::open(site, content, sources).ok();
-        let old =
-            (same.is_none() && Delta::suits(content)).then(|| self.old_version(path)).flatten();
+        let old = (same.is_none() && Delta::suits(content))
+            .then(|| self.old_version(path).or_else(|| self.relative(path, content, list)))
+            .flatten();
         let original = same.as_ref().or(old.as_ref().map(|old| &old.file));
         let is_old = partial.change(|| {
             let cloned = match original.filter(|_| !was_there && content.pieces() > 1) {
@@ -140,7 +147,7 @@ impl<'a> Staging<'a> {
             is_old,
             list: list.as_chunks().0.to_vec(),
             missing: (0..content.pieces()).collect(),
-            delta: None,
+            ..Pieces::default()
         };
         partial.recall(&mut pieces, &file)?;
         let missing: u64 = pieces
@@ -150,11 +157,24 @@ impl<'a> Staging<'a> {
             .sum();
         // Overwriting what an earlier attempt wrote, or what the disk has allocated at once, takes no space. Overwriting a
         // reflink does.
-        let needed = if is_old && !was_there {
+        let mut needed = if is_old && !was_there {
             missing
         } else {
             missing.min(content.bytes.saturating_sub(file.meta()?.allocated))
         };
+        if self.may_be_sparse(content) && self.shortfall(needed)? > 0 {
+            match sparse::estimate(content, &pieces, missing, &file, original)? {
+                Estimate::Bytes(bytes) => {
+                    pieces.estimated = bytes < needed;
+                    needed = needed.min(bytes);
+                }
+                Estimate::Sample(piece) if self.shortfall(content.piece_bytes())? == 0 => {
+                    pieces.sampling = true;
+                    return Ok(vec![Part::Piece(piece)]);
+                }
+                Estimate::Sample(_) => {}
+            }
+        }
         History(site).make_room(dir, needed, site.partials.promised())?;
         partial.promise(needed)?;
         if let Some(same) = same {
@@ -163,13 +183,35 @@ impl<'a> Staging<'a> {
         }
         if let Some(OldVersion { file: old, row, content: there, list }) = old {
             partial.copy_from(&mut pieces, &file, (&old, there), list.as_chunks().0)?;
-            pieces.delta = Delta::new(content, &pieces, &row, list.as_chunks().0);
+            if row.as_ref().is_none_or(|row| row.stray.is_none() && row.stamp.is_some()) {
+                let basis = (there, row.and_then(|row| row.stamp));
+                pieces.delta = Delta::new(content, &pieces, basis, list.as_chunks().0);
+            }
         }
         let first_part = |piece: &u32| match &pieces.delta {
             Some(delta) if delta.may_help(*piece) => Part::Chunks(*piece),
             _ => Part::Piece(*piece),
         };
         Ok(pieces.missing.iter().map(first_part).collect())
+    }
+
+    fn may_be_sparse(&self, content: Content) -> bool {
+        content.bytes >= sparse::FILE_BYTES_MIN
+            && !locked(&self.site.partials.underestimated).iter().any(|other| *other == content)
+    }
+
+    /// How many more bytes must be free before these can be promised.
+    fn shortfall(&self, bytes: u64) -> io::Result<u64> {
+        Ok(self.dir()?.space()?.shortfall(bytes.saturating_add(self.site.partials.promised())))
+    }
+
+    fn relative(&self, path: &str, new: Content, list: &[u8]) -> Option<OldVersion> {
+        let site = self.site;
+        let content = relatives::find(site, path, new, list.as_chunks().0)?;
+        let file = relatives::open(site, content)?;
+        let list = sources::known_list(site, content)
+            .or_else(|| sources::make_list(site, &file, content).ok())?;
+        Some(OldVersion { file, row: None, content, list })
     }
 
     fn old_version(&self, path: &str) -> Option<OldVersion> {
@@ -179,7 +221,7 @@ impl<'a> Staging<'a> {
         let file = sources::open_live(site, path).ok()?;
         let list = sources::known_list(site, content)
             .or_else(|| sources::make_list(site, &file, content).ok())?;
-        Some(OldVersion { file, row, content, list })
+        Some(OldVersion { file, row: Some(row), content, list })
     }
 
     /// Writes a received part if its hash is right.
@@ -197,12 +239,30 @@ impl<'a> Staging<'a> {
                 self.begin(path, &partial, bytes, &[]).map(Stored::Missing)
             }
             Part::List => Ok(Stored::Wrong),
-            Part::Piece(piece) => self.store_piece(&partial, piece, hash, bytes),
+            Part::Piece(piece) => self
+                .store_piece(&partial, piece, hash, bytes)
+                .and_then(|stored| self.follow_sample(path, &partial, stored)),
             Part::Chunks(piece) | Part::Slices(piece, _) => {
                 self.store_delta(&partial, piece, received)
             }
         };
         stored.unwrap_or_else(|error| Stored::Failed(error.to_string()))
+    }
+
+    /// Checks the disk space again if the stored piece was a sample.
+    fn follow_sample(
+        &self,
+        path: &FolderPath,
+        partial: &Partial,
+        stored: Stored,
+    ) -> io::Result<Stored> {
+        let pieces = locked(&partial.pieces);
+        if !pieces.sampling || !matches!(stored, Stored::Good) {
+            return Ok(stored);
+        }
+        let list = pieces.list.concat();
+        drop(pieces);
+        self.begin(path, partial, &list, &[]).map(Stored::Missing)
     }
 
     /// Takes a part of a delta transfer. Whatever goes wrong with the delta, the whole piece is fetched instead.
@@ -213,7 +273,12 @@ impl<'a> Staging<'a> {
         received: &UncheckedPart,
     ) -> io::Result<Stored> {
         let fallback = Stored::Needs(Part::Piece(piece));
-        let Ok(basis) = sources::open_live(self.site, received.path) else { return Ok(fallback) };
+        let relative = locked(&partial.pieces).delta.as_ref().and_then(Delta::relative);
+        let basis = match relative {
+            Some(content) => relatives::open(self.site, content),
+            None => sources::open_live(self.site, received.path).ok(),
+        };
+        let Some(basis) = basis else { return Ok(fallback) };
         let step = locked(&partial.pieces)
             .delta
             .as_mut()
@@ -243,7 +308,12 @@ impl<'a> Staging<'a> {
         }
         let dir = self.dir()?;
         let file = dir.open_writable(&partial.name)?;
-        let written = partial.write(&file, pieces.is_old, piece, bytes);
+        let written = if pieces.estimated && dir.space()?.shortfall(File::sparse_bytes(bytes)) > 0 {
+            locked(&self.site.partials.underestimated).add(partial.content);
+            Err(io::Error::new(ErrorKind::StorageFull, "the disk is full"))
+        } else {
+            partial.write(&file, pieces.is_old, piece, bytes)
+        };
         if written.as_ref().is_err_and(|error| {
             matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded)
         }) {

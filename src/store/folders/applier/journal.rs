@@ -1,6 +1,7 @@
 //! The journal names changes before they are made. After a crash or a failed step, it tells what each temporary file is,
 //! and which files in the folder came from other members.
 
+use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 
 use serde::{Deserialize, Serialize};
@@ -58,6 +59,8 @@ pub(in crate::store::folders) struct Unfinished {
     interrupted: Vec<(Planned, bool)>,
     /// Changes whose rows are not in the database yet.
     unsaved: Vec<Planned>,
+    /// Directories that have refused a rename from or to the staging directory.
+    pub(super) distant: BTreeSet<String>,
 }
 
 impl Default for Unfinished {
@@ -68,6 +71,7 @@ impl Default for Unfinished {
             next_number: unix_ms().saturating_mul(1_000),
             interrupted: Vec::new(),
             unsaved: Vec::new(),
+            distant: BTreeSet::new(),
         }
     }
 }

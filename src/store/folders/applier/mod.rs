@@ -3,23 +3,26 @@
 
 mod change;
 mod export;
+mod in_use;
 mod journal;
+mod litter;
+mod pool;
 mod rename;
 mod stage;
 
-use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::io;
-use std::path::PathBuf;
+
 use std::sync::Arc;
 
+use self::in_use::Programs;
 use self::journal::Planned;
 pub(super) use self::journal::Unfinished;
 use self::rename::Route;
 use super::partial::Partial;
 use super::root::{Place, Root};
 use super::site::{Site, locked};
-use super::staging::NEW;
+use super::staging::{NEW, relatives};
 use super::tables::{Change, StoredFile};
 use crate::folders::event::{Apply, Event, Obstacle, RowUpdate};
 use crate::folders::history::Fate;
@@ -56,8 +59,17 @@ enum Failure {
     Changed,
     #[error("{0}")]
     Refused(&'static str),
+    #[error("{0} has it open")]
+    InUse(String),
     #[error(transparent)]
     Disk(#[from] io::Error),
+}
+
+impl Failure {
+    /// An unknown program uses the file.
+    fn in_use() -> Failure {
+        Failure::InUse("another program".into())
+    }
 }
 
 impl From<Failure> for Obstacle {
@@ -79,8 +91,7 @@ pub(super) struct Applier<'a> {
     touched: BTreeSet<String>,
     /// The time of the batch, which names its directory in the history.
     at_ms: u64,
-    /// Files in the folder that other programs have open for writing.
-    open_files: OnceCell<BTreeSet<PathBuf>>,
+    programs: Programs,
     /// The directory of the last change, and how many changes have used it.
     entered: Option<(Arc<Place>, usize)>,
     route: Option<Route>,
@@ -103,7 +114,7 @@ impl<'a> Applier<'a> {
             staging,
             touched: BTreeSet::new(),
             at_ms,
-            open_files: OnceCell::new(),
+            programs: Programs::default(),
             entered: None,
             route: None,
         })
@@ -113,6 +124,7 @@ impl<'a> Applier<'a> {
     pub fn run(site: &Site, changes: Vec<Apply>) -> Vec<Event> {
         let _applying = locked(&site.applying);
         let at_ms = changes.iter().map(|change| change.at_ms).max().unwrap_or_default();
+        changes.iter().for_each(|change| relatives::note_deletion(site, change));
         let planned: Vec<Planned> =
             changes.into_iter().map(|change| locked(&site.unfinished).plan(change)).collect();
         let results = match Applier::new(site, at_ms) {
@@ -121,6 +133,7 @@ impl<'a> Applier<'a> {
         };
         planned.iter().for_each(|planned| site.partials.release(&planned.change.path));
         // New rules must reach the core before it goes on with the files that they cover.
+        site.observe_changes();
         let conditions = site
             .inspect()
             .ok()
@@ -140,6 +153,9 @@ impl<'a> Applier<'a> {
             // The changes are made even without the journal. On a full disk, for example, files can still be deleted.
             log::debug!("applying changes without a journal: {error}");
         }
+        if let Err(error) = self.site.expect_changes(planned.iter().map(|one| &*one.change.path)) {
+            log::debug!("changes of the ignore rules are admitted one by one: {error}");
+        }
         let synced = self.sync_staged(planned);
         let mut results: Vec<Result<Done, Obstacle>> = Vec::with_capacity(planned.len());
         let mut changes = planned.iter().zip(synced).peekable();
@@ -151,7 +167,7 @@ impl<'a> Applier<'a> {
                 changes.next();
                 continue;
             }
-            let applied = synced.map_err(Failure::Disk).and_then(|()| self.apply(planned));
+            let applied = synced.map_err(Failure::Disk).and_then(|()| self.apply_or_copy(planned));
             results.push(applied.map_err(Obstacle::from));
         }
         // The index may name a file only after its directory is synced. Otherwise a loss of power could remove the file,
@@ -264,7 +280,9 @@ impl<'a> Applier<'a> {
         let Ok(root) = Root::open(site) else { return };
         for path in directories.iter().filter(|path| !root.conditions.filter.ignores(path, true)) {
             let (above, name) = split(path);
-            match root.place(above).and_then(|place| place.dir.remove_dir(&real(name))) {
+            let remove = || root.place(above)?.dir.remove_dir(&real(name));
+            let sweep = || litter::sweep(&root, path).and_then(|()| remove());
+            match remove().and_then(|removed| if removed { Ok(true) } else { sweep() }) {
                 Err(error) if !is_gone(&error) => {
                     log::warn!(
                         "cannot remove the empty directory {}: {error}",

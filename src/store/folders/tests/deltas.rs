@@ -1,5 +1,7 @@
 //! Delta transfers from one store to another.
 
+#[cfg(target_os = "linux")]
+use super::super::staging::sparse;
 use super::*;
 
 fn noise(seed: u8, bytes: usize) -> Vec<u8> {
@@ -15,11 +17,20 @@ fn with_file(bytes: &[u8]) -> Bench {
 }
 
 /// Replaces the receiver's file with `new`. `meddle` sees each part on its way. Returns the bytes that were sent.
-fn transfer(receiver: &Bench, new: &[u8], mut meddle: impl FnMut(Part, &mut [u8])) -> usize {
+fn transfer(receiver: &Bench, new: &[u8], meddle: impl FnMut(Part, &mut [u8])) -> usize {
+    transfer_to(receiver, "x", new, meddle)
+}
+
+fn transfer_to(
+    receiver: &Bench,
+    path: &str,
+    new: &[u8],
+    mut meddle: impl FnMut(Part, &mut [u8]),
+) -> usize {
     let (sender, content) = (with_file(new), content(new).0);
     let stamp = sender.row("x").unwrap().stamp;
     let state = FileState { folder: sender.id, path: "x".into(), content, stamp };
-    let mut missing = receiver.prepare("x", content).unwrap();
+    let mut missing = receiver.prepare(path, content).unwrap();
     let mut sent = 0;
     while let Some(part) = missing.pop() {
         let mut bytes = vec![0; content.part_bytes(part) as usize];
@@ -29,7 +40,7 @@ fn transfer(receiver: &Bench, new: &[u8], mut meddle: impl FnMut(Part, &mut [u8]
         }
         sent += bytes.len();
         meddle(part, &mut bytes);
-        match receiver.store_part("x", content, part, &bytes) {
+        match receiver.store_part(path, content, part, &bytes) {
             Stored::Missing(pieces) => missing = pieces,
             Stored::Needs(next) => missing.push(next),
             Stored::Good => {}
@@ -37,8 +48,8 @@ fn transfer(receiver: &Bench, new: &[u8], mut meddle: impl FnMut(Part, &mut [u8]
         }
     }
     receiver.index();
-    receiver.apply(receiver.change("x", file(new))).unwrap();
-    assert!(fs::read(receiver.path("x")).unwrap() == new);
+    receiver.apply(receiver.change(path, file(new))).unwrap();
+    assert!(fs::read(receiver.path(path)).unwrap() == new);
     sent
 }
 
@@ -128,4 +139,70 @@ fn a_version_that_was_given_up_no_longer_writes_to_the_partial_file() {
     assert_eq!(site.partials.promised(), 0);
     bench.apply(bench.change("x", file(b"new"))).unwrap();
     assert_eq!(bench.read("x").unwrap(), "new");
+}
+
+#[test]
+fn an_edited_file_under_a_new_name_is_built_from_the_old_one() {
+    let old = noise(1, 9 * PIECE);
+    let appended = [&old[..], b"one more line\n"].concat();
+    assert!(transfer_to(&with_file(&old), "d/y", &appended, |_, _| {}) < 20_000);
+
+    let receiver = with_file(&old);
+    receiver.apply(receiver.change("x", Kind::Deleted)).unwrap();
+    assert!(transfer_to(&receiver, "d/y", &edited(&old), |_, _| {}) < 30_000);
+}
+
+#[test]
+fn a_download_continues_under_a_new_name() {
+    let bench = Bench::new();
+    let bytes = noise(1, 3 * PIECE);
+    let (content, list) = content(&bytes);
+    bench.prepare("x", content).unwrap();
+    bench.store_part("x", content, Part::List, &list);
+    bench.store_part("x", content, Part::Piece(0), &bytes[..PIECE]);
+    bench.store.release(&bench.id, "x");
+    assert_eq!(bench.fetch("y", &bytes), 2);
+    bench.apply(bench.change("y", file(&bytes))).unwrap();
+    assert!(fs::read(bench.path("y")).unwrap() == bytes);
+}
+
+#[test]
+fn a_release_does_not_wait_for_the_disk() {
+    let bench = Bench::new();
+    let site = bench.store.site(&bench.id).unwrap();
+    let partial = site.partials.begin(&"x".into(), content(b"old").0, Vec::new());
+    let release = || {
+        bench.store.release(&bench.id, "x");
+        Ok(())
+    };
+    partial.change(release).unwrap();
+    site.partials.if_unused(&partial.name, release).unwrap();
+    assert!(partial.change(release).is_err());
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn scattered_holes_stay_holes_and_count_for_the_estimate() {
+    let bench = Bench::new();
+    let mut bytes = vec![0; 16 * PIECE];
+    bytes.iter_mut().step_by(PIECE).for_each(|byte| *byte = 1);
+    bench.fetch("x", &bytes);
+    bench.apply(bench.change("x", file(&bytes))).unwrap();
+    assert!(fs::read(bench.path("x")).unwrap() == bytes);
+    let root = bench.store.site(&bench.id).unwrap().open_root().unwrap();
+    let file = root.open_file(b"x").unwrap();
+    let copy = root.create_file(b"copy").unwrap();
+    file.copy_to(&copy).unwrap();
+    assert_eq!([&file, &copy].map(|file| file.meta().unwrap().allocated), [16 * 4_096; 2]);
+
+    let (content, list) = content(&bytes);
+    let list = list.as_chunks().0.to_vec();
+    let mut pieces = partial::Pieces { list, missing: (0..16).collect(), ..Default::default() };
+    let estimate = loop {
+        match sparse::estimate(content, &pieces, content.bytes, &file, None).unwrap() {
+            sparse::Estimate::Sample(piece) => assert!(pieces.missing.remove(&piece)),
+            sparse::Estimate::Bytes(bytes) => break bytes,
+        }
+    };
+    assert_eq!((estimate, pieces.missing.len()), (16 * 4_096, 12));
 }
