@@ -7,6 +7,7 @@ use crate::common::skipped;
 use crate::machine::{
     Machine, converge, files_in, mentions, names, running, share, sharing, stopped, sync,
 };
+use crate::mounts::Disk;
 
 fn mode(machine: &Machine, path: &str) -> u32 {
     fs::symlink_metadata(machine.path(path)).expect("there").mode() & 0o7777
@@ -67,8 +68,10 @@ fn the_rules_of_a_folder_arrive_before_a_joining_member_publishes_anything() {
     desk.write(".kithignore", "*.pem\n");
     lap.write("server.pem", "secret");
     lap.write("readme", "public");
+    desk.write("app/.kithignore", ".env\n");
+    lap.write("app/.env", "secret");
     share(&[&desk, &lap]);
-    assert_eq!(names(&desk.files()), [".kithignore", "readme"]);
+    assert_eq!(names(&desk.files()), [".kithignore", "app/.kithignore", "readme"]);
 }
 
 #[test]
@@ -214,4 +217,22 @@ fn neither_syncing_nor_restoring_follows_a_link_out_of_the_folder() {
     assert_ne!(nas.try_folder(&["restore", "notes/docs/0"]).code, Some(0));
     nas.try_folder(&["restore", "notes"]);
     assert_eq!(files_in(&nas.at("outside")), outside);
+}
+
+#[test]
+fn a_folder_goes_on_after_a_cleaner_has_removed_its_own_directory() {
+    let [desk, nas] = running(["desk", "nas"]);
+    // The folder waits while any files are being removed from its disk.
+    let Some(_disk) = Disk::in_memory(&desk.at("disk"), 16) else { return };
+    desk.sh("mkdir disk/notes; rm -rf notes; ln -s disk/notes notes");
+    desk.fill("docs", 2);
+    share(&[&desk, &nas]);
+    if fs::metadata(desk.path("")).and_then(|root| root.created()).is_err() {
+        return skipped("this file system records no creation times");
+    }
+    desk.sh("rm -r notes/.kith notes/docs/0");
+    desk.write("new", "after the cleaning");
+    nas.until_has("new", "after the cleaning");
+    desk.until_held("restored");
+    assert_eq!(names(&nas.files()), ["docs/0", "docs/1", "new"]);
 }

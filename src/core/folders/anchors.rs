@@ -46,6 +46,11 @@ impl Anchors {
         behind || before != self.root
     }
 
+    /// Whether a directory is certainly the indexed root. An inode number alone may have been reused.
+    pub fn is_root(&self, identity: Identity) -> bool {
+        identity.inode.is_some() && identity.created_ns.is_some() && self.root == Some(identity)
+    }
+
     /// Compares a directory with what was mounted there. `mount`: its identity if it is a mount point now. Returns
     /// whether anything has changed.
     pub fn observe_directory(&mut self, path: &str, mount: Option<Identity>) -> bool {

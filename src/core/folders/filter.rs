@@ -1,12 +1,20 @@
 //! Which paths of a folder this node neither publishes nor fetches.
 
-use std::collections::BTreeSet;
+mod files;
+mod litter;
+mod marks;
+mod patterns;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use encoding_rs::Encoding;
-use gix_ignore::glob::Pattern;
-use gix_ignore::glob::pattern::Case;
-use gix_ignore::glob::wildmatch::Mode;
+use serde::{Deserialize, Serialize};
 
+pub use self::files::{RuleFiles, Versions};
+pub use self::litter::is_cache;
+pub use self::marks::{Mark, Marks};
+use self::patterns::Patterns;
 use super::index::above;
 use crate::pieces::names::real_path;
 use crate::text::typed::decode;
@@ -15,8 +23,10 @@ use crate::text::typed::decode;
 pub const OWN_DIRECTORY: &str = ".kith";
 /// Temporary files outside [`OWN_DIRECTORY`] begin with this text. They are never synced.
 pub const TEMPORARY_PREFIX: &str = ".kith-tmp-";
-/// The file with the ignore rules, in the root of a folder.
+/// The file with the ignore rules of a directory.
 pub const RULES_FILE: &str = ".kithignore";
+/// The file with git's rules. It applies with [`Ignoring::gitignore`].
+pub const GIT_RULES_FILE: &str = ".gitignore";
 /// Maximum size of [`RULES_FILE`].
 pub const RULES_BYTES_MAX: usize = 1 << 20;
 
@@ -47,11 +57,43 @@ pub enum BadRules {
     /// The file is binary, damaged UTF-16, or UTF-16 without a byte order mark.
     #[error("it is not valid text; save it as UTF-8")]
     NotText,
+    /// The folder has too many rule files.
+    #[error("the folder has more than 10,000 rule files, or more than 16 MiB of rules")]
+    TooMany,
+    /// Too many replaced versions of the file still apply.
+    #[error("the ignore rules have changed too often since the last complete scan")]
+    TooOften,
 }
 
-/// The patterns of one [`RULES_FILE`].
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Rules(Vec<Pattern>);
+/// One version of a rule file. It is stored as its text.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(try_from = "Vec<u8>", into = "Vec<u8>")]
+pub struct Rules {
+    text: Arc<[u8]>,
+    patterns: Arc<Patterns>,
+}
+
+impl PartialEq for Rules {
+    fn eq(&self, other: &Rules) -> bool {
+        self.text == other.text
+    }
+}
+
+impl Eq for Rules {}
+
+impl TryFrom<Vec<u8>> for Rules {
+    type Error = BadRules;
+
+    fn try_from(text: Vec<u8>) -> Result<Rules, BadRules> {
+        Rules::parse(&text)
+    }
+}
+
+impl From<Rules> for Vec<u8> {
+    fn from(rules: Rules) -> Vec<u8> {
+        rules.text.to_vec()
+    }
+}
 
 impl Rules {
     /// Reads the file as git reads `.gitignore`. UTF-16 and Windows code pages are understood, too.
@@ -71,31 +113,106 @@ impl Rules {
         }
         // Git drops a carriage return at the very end, too.
         let text = text.strip_suffix(b"\r").unwrap_or(&text);
-        Ok(Rules(gix_ignore::parse(text, false).map(|(pattern, ..)| pattern).collect()))
+        Ok(Rules { text: bytes.into(), patterns: Arc::new(Patterns::parse(text)) })
     }
 
-    /// Whether the rules ignore a path. As in git, nothing below an ignored directory can be included again.
+    fn text(&self) -> &[u8] {
+        &self.text
+    }
+
+    fn is_empty(&self) -> bool {
+        self.patterns.is_empty()
+    }
+
+    fn has_exceptions(&self) -> bool {
+        self.patterns.has_exceptions()
+    }
+
+    /// Whether these rules alone, in the root of a folder, ignore a path.
     pub fn ignores(&self, path: &str, directory: bool) -> bool {
-        !self.0.is_empty()
-            && (above(path).any(|above| self.matches(above, true)) || self.matches(path, directory))
+        any_level(path, directory, |path, directory| {
+            self.patterns.verdict(&real_path(path), directory) == Some(true)
+        })
+    }
+}
+
+/// Whether a path or a directory above it is ignored. As in git, nothing below an ignored directory can be included again.
+fn any_level(path: &str, directory: bool, ignores: impl Fn(&str, bool) -> bool) -> bool {
+    above(path).any(|above| ignores(above, true)) || ignores(path, directory)
+}
+
+/// The directory and the name of a path.
+fn split(path: &str) -> (&str, &str) {
+    path.rsplit_once('/').unwrap_or(("", path))
+}
+
+/// Whether a path is a [`RULES_FILE`], at any depth.
+pub fn is_rules_file(path: &str) -> bool {
+    split(path).1 == RULES_FILE
+}
+
+/// The versions of rule files that apply, by their directories.
+type Layer = BTreeMap<String, Vec<Rules>>;
+
+/// The rule files of a folder.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RuleTree {
+    kith: Layer,
+    git: Layer,
+}
+
+impl From<Rules> for RuleTree {
+    fn from(root: Rules) -> RuleTree {
+        let mut tree = RuleTree::default();
+        tree.insert(RULES_FILE, vec![root]);
+        tree
+    }
+}
+
+impl RuleTree {
+    fn insert(&mut self, path: &str, versions: Vec<Rules>) {
+        let (directory, name) = split(path);
+        let layer = if name == RULES_FILE { &mut self.kith } else { &mut self.git };
+        if !versions.iter().all(Rules::is_empty) {
+            layer.insert(directory.to_owned(), versions);
+        }
     }
 
-    /// Whether the last pattern that matches the path itself ignores it.
-    fn matches(&self, path: &str, directory: bool) -> bool {
-        let path = real_path(path);
-        let name = path.iter().rposition(|byte| *byte == b'/').map(|slash| slash + 1);
-        let last = self.0.iter().rev().find(|pattern| {
-            let mode = Mode::NO_MATCH_SLASH_LITERAL;
-            pattern.matches_repo_relative_path(
-                path[..].into(),
-                name,
-                Some(directory),
-                Case::Sensitive,
-                mode,
-            )
-        });
-        last.is_some_and(|pattern| !pattern.is_negative())
+    fn is_empty(&self) -> bool {
+        self.kith.is_empty() && self.git.is_empty()
     }
+
+    /// Whether the rules ignore the path itself; none if they leave that open. The nearest file with a matching pattern
+    /// decides, and git's files only if none of kith's does. Of several versions, the one that ignores counts.
+    fn verdict(&self, path: &str, directory: bool) -> Option<bool> {
+        for layer in [&self.kith, &self.git].into_iter().filter(|layer| !layer.is_empty()) {
+            for base in above(path).chain([""]) {
+                let Some(versions) = layer.get(base) else { continue };
+                let relative = real_path(path[base.len()..].trim_start_matches('/'));
+                let mut included = true;
+                for rules in versions {
+                    match rules.patterns.verdict(&relative, directory) {
+                        Some(true) => return Some(true),
+                        Some(false) => {}
+                        None => included = false,
+                    }
+                }
+                if included {
+                    return Some(false);
+                }
+            }
+        }
+        None
+    }
+}
+
+/// What a folder ignores on this device, besides what its [`RULES_FILE`]s name.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ignoring {
+    /// Whether git's rule files apply, too.
+    pub gitignore: bool,
+    /// Whether the caches of file managers, and the lock and swap files of editors, are ignored.
+    pub litter: bool,
 }
 
 /// A line as it is, and what it means in each code page if it is not UTF-8. Each reading ends with a newline.
@@ -113,8 +230,10 @@ fn readings(line: &[u8]) -> Vec<u8> {
 /// Everything that keeps paths out of a folder on this node. It applies in both directions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Filter {
-    /// The current rules, and earlier ones that still apply. A path is ignored if any of them ignores it.
-    pub rules: Vec<Rules>,
+    /// The current rules, and earlier ones that still apply.
+    pub rules: RuleTree,
+    /// The options of the folder.
+    pub ignoring: Ignoring,
     /// Paths that the user has excluded, or that are withheld after another member changed the rules.
     pub excluded: BTreeSet<String>,
     /// Paths of kith's own state and configuration, in ASCII lower case because some disks ignore case.
@@ -126,12 +245,19 @@ impl Filter {
     pub fn ignores(&self, path: &str, directory: bool) -> bool {
         self.is_private(path)
             || is_covered(path, &self.excluded)
-            || self.rules.iter().any(|rules| rules.ignores(path, directory))
+            || !directory && litter::is_git_lock(path)
+            || !path.is_empty()
+                && any_level(path, directory, |path, directory| self.matches(path, directory))
+    }
+
+    fn matches(&self, path: &str, directory: bool) -> bool {
+        let is_litter = || self.ignoring.litter && litter::is_litter(split(path).1, directory);
+        self.rules.verdict(path, directory).unwrap_or_else(is_litter)
     }
 
     /// Whether the user leaves anything out.
     pub fn has_rules(&self) -> bool {
-        !self.excluded.is_empty() || self.rules.iter().any(|rules| !rules.0.is_empty())
+        !self.excluded.is_empty() || !self.rules.is_empty()
     }
 
     /// Whether a path belongs to kith itself.
@@ -200,12 +326,35 @@ mod tests {
 
     #[test]
     fn no_rule_includes_what_belongs_to_kith() {
-        let rules = vec![Rules::parse(b"!*\n").expect("readable")];
+        let rules = Rules::parse(b"!*\n").expect("readable").into();
         let filter = Filter { rules, private: [".local/kith".into()].into(), ..Filter::default() };
         for path in [".kith", "a/.KITH/trash/x", "a/.kith-tmp-7", ".Local/kith/identity.key"] {
             assert!(filter.ignores(path, false), "{path}");
         }
         assert!(!filter.ignores(".kithignore", false) && !filter.ignores(".local/kith2", false));
+    }
+
+    #[test]
+    fn the_nearest_file_decides_and_kiths_rules_come_before_gits_and_litter() {
+        let mut filter = Filter::default();
+        assert!(!filter.ignores(".DS_Store", false) && filter.ignores("a/.git/index.lock", false));
+        filter.ignoring.litter = true;
+        for (path, text) in [
+            (".kithignore", "*.key\n!.env\nbuild/\n"),
+            ("d/.kithignore", "!pub.key\n/top\n!Thumbs.db\n"),
+            ("build/.kithignore", "!*\n"),
+            ("d/.gitignore", "!id.key\n.env\n*.o\n"),
+        ] {
+            filter.rules.insert(path, vec![Rules::parse(text.as_bytes()).expect("readable")]);
+        }
+        let litter = ["Thumbs.db", "d/@eaDir/x", "~$a.docx", ".~lock.a.odt#", "d/.a.swp"];
+        for path in ["pub.key", "d/id.key", "d/top", "build/x", "d/e/a.o"].iter().chain(&litter) {
+            assert!(filter.ignores(path, false), "{path}");
+        }
+        for path in ["d/e/pub.key", "top", "d/e/top", "d/.env", "a.o", "d/Thumbs.db", "Cargo.lock"]
+        {
+            assert!(!filter.ignores(path, false), "{path}");
+        }
     }
 
     proptest! {

@@ -7,9 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use super::entry::{Entry, Kind};
 use super::event::Effect;
-use super::filter::RULES_FILE;
+use super::filter::is_rules_file;
 use super::frame::{ENTRIES_MAX, FolderFrame, Progress};
-use super::index::{FolderPath, Index, bucket};
+use super::index::{FolderPath, Index};
 use super::key::FolderId;
 use super::outbox::Outbox;
 use crate::mesh::{NodeId, Time};
@@ -56,7 +56,7 @@ impl Priority {
 
     pub fn of(path: &str, kind: &Kind) -> Priority {
         match kind {
-            _ if path == RULES_FILE => Priority::Rules,
+            _ if is_rules_file(path) => Priority::Rules,
             Kind::Directory => Priority::Directory,
             Kind::Deleted => Priority::Deletion,
             _ => Priority::File,
@@ -187,7 +187,7 @@ impl Member {
         let theirs = |bucket: usize| buckets.get(bucket).copied().unwrap_or(0);
         let mut pairs: Vec<(u64, u64)> =
             index.digests().iter().enumerate().map(|(at, ours)| (*ours, theirs(at))).collect();
-        let rules = pairs[bucket(RULES_FILE)];
+        let may_have_rules = pairs.iter().any(|(ours, theirs)| *theirs != 0 && theirs != ours);
         if self.modern && self.compared {
             // The member has forgotten nothing, so buckets that are being sent can wait for the next comparison.
             let sweeping =
@@ -199,8 +199,6 @@ impl Member {
             .enumerate()
             .map(|(at, pair)| pair.0 != pair.1 && self.answered.get(at) != Some(pair));
         self.unprobed |= self.outbox.add_buckets(wanted.collect(), index);
-        let (ours, theirs) = rules;
-        let may_have_rules = theirs != 0 && theirs != ours;
         self.quiet_until =
             self.quiet_until.filter(|_| may_have_rules).map(|until| until.min(now + RULES_AWAITED));
         self.compared = true;

@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use super::filter::RULES_FILE;
 use super::index::{BUCKETS, FolderPath, Index, bucket};
 use super::member::Priority;
 use super::packed::PackedMap;
@@ -88,9 +87,9 @@ impl Outbox {
     /// repeated digests cannot keep the last paths from being sent. Returns whether there are such entries.
     pub fn add_buckets(&mut self, mut wanted: Vec<bool>, index: &Index) -> bool {
         debug_assert_eq!(wanted.len(), BUCKETS);
-        let has_rules = index.count_in_buckets(&wanted, Priority::Rules) > 0;
-        if has_rules {
-            self.add(Priority::Rules, RULES_FILE.into());
+        let rules = index.count_in_buckets(&wanted, Priority::Rules);
+        for path in index.in_buckets(&wanted, Priority::Rules, "").take(rules) {
+            self.add(Priority::Rules, path);
         }
         for waiting in self.sweeps.drain(self.sweeps.len().min(1)..) {
             wanted.iter_mut().zip(waiting.buckets).for_each(|(wanted, also)| *wanted |= also);
@@ -98,7 +97,7 @@ impl Outbox {
         let sweep = Sweep::new(wanted, index);
         let has_others = sweep.unread > 0;
         self.sweeps.extend(has_others.then_some(sweep));
-        has_rules || has_others
+        rules > 0 || has_others
     }
 
     /// Makes the fresh changes bulk if there are many. They also must not overtake queued deletions, which may be the old

@@ -6,13 +6,14 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::{Arc, PoisonError};
 
 use super::FolderStore;
-use super::guard::{MARKER, marker_text, read_marker, resolved, write_marker};
+use super::guard::{MARKER, Privacy, marker_text, read_marker, resolved, write_marker};
 use super::root::holds_state;
 use super::site::{Options, Site, locked};
 use super::tables::{Folder, Item};
+use crate::folders::filter::Ignoring;
 use crate::folders::index::{FolderPath, above, is_within};
 use crate::folders::scan::Conditions;
-use crate::folders::state::FolderState;
+use crate::folders::state::{FolderState, Health};
 use crate::folders::status::Stop;
 use crate::folders::{FOLDERS_MAX, FolderId, FolderKey};
 use crate::os::{Dir, canonical, name, path_bytes, rename, unless_gone};
@@ -123,6 +124,7 @@ pub(super) fn unusable(path: &Path) -> impl Fn(io::Error) -> AddError {
 impl FolderStore {
     /// Turns a directory into a folder.
     pub fn add(&self, new: &NewFolder) -> Result<Folder, AddError> {
+        let _placing = locked(&self.0.placing);
         let id = new.key.id();
         let path = resolved(&new.path);
         if let Some(site) = self.site(&id) {
@@ -167,10 +169,16 @@ impl FolderStore {
         let state = FolderState { mass_changes: earlier.mass_changes, ..FolderState::joining() };
         let mut guard: super::guard::Saved = tables.item(&id, Item::Guard)?.unwrap_or_default();
         guard.anchors = Default::default();
+        let is_new = tables.item::<Options>(&id, Item::Options)?.is_none();
+        let privacy = if is_new { Privacy::of_new_folder() } else { Privacy::load(tables, &id)? };
+        let indexed_until_ms =
+            if is_new { super::guard::last_synced_ms(&root).map_err(unusable(&path))? } else { 0 };
         let items = [
             (Item::Options, encode(&options)),
+            (Item::Health, encode(&Health { indexed_until_ms, ..Health::default() })),
             (Item::State, encode(&state)),
             (Item::Guard, encode(&guard)),
+            (Item::Privacy, encode(&privacy)),
             (Item::Generation, encode(&0u64)),
         ];
         tables.put_folder(&folder, &items)?;
@@ -231,8 +239,12 @@ impl FolderStore {
                 Err(AddError::Ambiguous)
             };
         }
+        // The disks of other folders may hang, so they are asked only if the path can lead there.
+        let is_plain = !name_or_path.components().any(|part| part == Component::ParentDir);
+        let named = sites.iter().find(|site| is_plain && name_or_path.starts_with(&site.root));
         let roots: Vec<(PathBuf, &Site)> = sites
             .iter()
+            .filter(|site| named.is_none_or(|named| named.id == site.id))
             .flat_map(|site| [(site.root.clone(), &**site), (resolved(&site.root), &**site)])
             .collect();
         let containing = |path: &Path| roots.iter().find(|(root, _)| path.starts_with(root));
@@ -273,8 +285,9 @@ impl FolderStore {
     pub fn relocate(&self, id: &FolderId, to: &Path) -> Result<Folder, AddError> {
         let site = self.existing(id)?;
         let to = resolved(to);
-        self.check_place(&to, id)?;
         let _applying = locked(&site.applying);
+        let _placing = locked(&self.0.placing);
+        self.check_place(&to, id)?;
         let from = resolved(&site.root);
         let target = unless_gone(Dir::open(&to, &self.0.shared.faults)).map_err(unusable(&to))?;
         let marker = target.as_ref().map(read_marker).transpose().map_err(unusable(&to))?.flatten();
@@ -346,6 +359,20 @@ impl FolderStore {
         Ok(())
     }
 
+    /// What a folder ignores besides its rules. This does not block.
+    pub fn ignoring(&self, id: &FolderId) -> Ignoring {
+        self.site(id).map(|site| *locked(&site.ignoring)).unwrap_or_default()
+    }
+
+    /// Changes what a folder ignores besides its rules. Nothing changes unless it is saved.
+    pub fn set_ignoring(
+        &self,
+        id: &FolderId,
+        change: impl FnOnce(&mut Ignoring),
+    ) -> Result<Arc<Conditions>, AddError> {
+        Ok(self.existing(id)?.set_ignoring(change)?)
+    }
+
     /// Stops syncing a path on this machine.
     pub fn exclude(&self, id: &FolderId, path: &str) -> Result<Arc<Conditions>, AddError> {
         if path.is_empty() {
@@ -360,7 +387,7 @@ impl FolderStore {
             log::warn!("cannot record the exclusion in {}: {error}", site.root.display());
         }
         self.set_options(id, |options| options.excluded.extend([path.to_owned()]))?;
-        Ok(site.change_filter(|_| {})?)
+        Ok(site.follow_exclusion(path)?)
     }
 
     /// Syncs the excluded and withheld paths at and below a path again.
@@ -375,7 +402,7 @@ impl FolderStore {
             return Err(AddError::NotExcluded);
         }
         self.set_options(id, |options| options.excluded.retain(|other| !is_within(other, path)))?;
-        Ok(site.change_filter(|saved| saved.withheld.retain(|other| !is_within(other, path)))?)
+        Ok(site.follow_inclusion(path)?)
     }
 }
 

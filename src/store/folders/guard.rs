@@ -1,27 +1,30 @@
 //! Establishes the conditions under which a folder may be read and written: that its root is the indexed one, and what
 //! is left out.
 
+mod kept;
+mod own;
+mod record;
+mod rules;
+
 use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
-use super::site::{Site, descend, locked};
+pub(super) use self::rules::{Replaced, link_to_rules};
+use super::site::{Site, locked};
 use super::tables::{Item, Tables};
 use crate::folders::anchors::{Anchors, Identity};
-use crate::folders::filter::{Filter, RULES_BYTES_MAX, RULES_FILE, Rules};
+use crate::folders::filter::{Filter, Ignoring, Marks, RULES_FILE, RuleFiles, Versions};
+use crate::folders::index::is_within;
 use crate::folders::scan::Conditions;
 use crate::folders::status::{PATHS_SHOWN, Stop};
 use crate::folders::{FolderId, OWN_DIRECTORY};
-use crate::os::{Dir, FileSystem, FileType, Meta, canonical, is_gone, unless_gone};
-use crate::pieces::names::{check_path, portable_path, real};
+use crate::os::{Dir, FileSystem, Meta, canonical, is_gone, unless_gone};
 use crate::store::database::DbError;
-use crate::store::paths;
-use crate::store::pieces::place::split;
-use crate::store::unix_ms;
+use crate::store::{boot_ms, paths, unix_ms};
 
 /// The file in [`OWN_DIRECTORY`] that says which folder this is. Without it, the root counts as missing.
 pub(super) const MARKER: &[u8] = b"folder";
@@ -30,63 +33,81 @@ const GENERATION: &[u8] = b"generation";
 /// The file in [`OWN_DIRECTORY`] with a number that grows with each exclusion. If the saved one is lower, the state was
 /// rolled back and has lost an exclusion, whose files the user may have deleted.
 const EXCLUSIONS: &[u8] = b"exclusions";
-/// Old rules still apply for this long, because an editor may empty or remove the file while it saves it.
-const RULES_LINGER: Duration = Duration::from_secs(2);
-/// Maximum number of withheld paths. If there are more, the rules that covered them stay in force instead.
-const WITHHELD_MAX: usize = 1 << 16;
-/// Maximum number of replaced versions of the rules that are still in force.
-const REPLACED_RULES_MAX: usize = 64;
 
 /// The part of a [`Guard`] that is saved.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Saved {
     pub anchors: Anchors,
-    /// Paths that were ignored here until another member changed the rules, or their file went missing.
+    /// Paths that were ignored here until another member changed the rules, or their file went missing, and
+    /// private files that were renamed.
     pub withheld: BTreeSet<String>,
-    /// Rules that another member has replaced. They apply until a full scan has turned them into withheld paths.
+    /// The root's part of [`Privacy::files`], where version 0.3.0 keeps it: the replaced texts and the last one.
     replaced_rules: Vec<Vec<u8>>,
-    /// The text that the rules had last. If their file goes missing, it counts as replaced.
     last_rules: Vec<u8>,
     /// The highest number that [`EXCLUSIONS`] has had.
     exclusions: u64,
+}
+
+/// The part of a [`Guard`] that is saved apart from [`Saved`], because version 0.3.0 does not know it.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Privacy {
+    /// Grows with each change. If the record in the folder has a higher one, the state was rolled back.
+    serial: u64,
+    pub ignoring: Ignoring,
+    files: RuleFiles,
+    marks: Marks,
+}
+
+impl Privacy {
+    pub fn load(tables: &Tables, id: &FolderId) -> Result<Privacy, DbError> {
+        Ok(tables.item(id, Item::Privacy)?.unwrap_or_default())
+    }
+
+    pub fn of_new_folder() -> Privacy {
+        let mut privacy = Privacy::default();
+        privacy.ignoring.litter = true;
+        privacy.files.surveyed = true;
+        privacy
+    }
 }
 
 /// What is known about the root and the rules of a folder.
 #[derive(Debug, Default)]
 pub(super) struct Guard {
     pub saved: Saved,
+    pub privacy: Privacy,
     /// Whether `saved` is newer than the database.
     dirty: bool,
+    /// Whether `privacy` is newer than the database.
+    privacy_dirty: bool,
+    /// Whether the database is newer than the record in the folder.
+    unrecorded: bool,
+    /// Whether the record was compared with the state since the root was last missing.
+    compared: bool,
     /// Whether the anchors have changed since the conditions were made.
     observed: bool,
+    /// Whether the filter may have changed since the conditions were made.
+    filter_changed: bool,
+    /// Whether the root's rules were read. There are no conditions before that.
+    inspected: bool,
+    /// Whether the root's file system keeps inode numbers stable.
+    keeps_inodes: bool,
     generation: u64,
-    /// The text of the rules; none before it is read.
-    text: Option<Vec<u8>>,
-    rules: Rules,
-    /// The file that [`RULES_FILE`] links to, if it is a link.
-    rules_target: Option<String>,
-    /// Earlier rules, and when they were last replaced.
-    lingering: Option<(Vec<Rules>, Instant)>,
+    loss: Option<own::Loss>,
     private: BTreeSet<String>,
     /// State directories of any kith daemon that scans have come across.
     found_private: BTreeSet<String>,
     conditions: Arc<Conditions>,
 }
 
-/// What a full scan needs to turn replaced rules into withheld paths.
-#[derive(Debug)]
-pub(super) struct Replaced {
-    texts: Vec<Vec<u8>>,
-    /// The filter without any earlier rules.
-    pub current: Filter,
-    pub rules: Vec<Rules>,
-}
-
 impl Guard {
     pub fn load(tables: &Tables, id: &FolderId) -> Result<Guard, DbError> {
-        let saved = tables.item(id, Item::Guard)?.unwrap_or_default();
+        let saved: Saved = tables.item(id, Item::Guard)?.unwrap_or_default();
+        let mut privacy = Privacy::load(tables, id)?;
+        privacy.files.set_root_texts(&saved.last_rules, &saved.replaced_rules);
         Ok(Guard {
             saved,
+            privacy,
             generation: tables.item(id, Item::Generation)?.unwrap_or(0),
             ..Guard::default()
         })
@@ -96,60 +117,14 @@ impl Guard {
         Arc::clone(&self.conditions)
     }
 
-    /// Whether changing this path changes the rules.
-    pub fn holds_rules(&self, path: &str) -> bool {
-        path == RULES_FILE || self.rules_target.as_deref() == Some(path)
-    }
-
     /// Whether the filter is going to change even if the rules do not.
     pub fn is_lingering(&self) -> bool {
-        self.lingering.is_some()
+        self.privacy.files.is_lingering()
     }
 
-    fn replaced_rules(&self) -> Vec<Rules> {
-        // These texts were in force, so they can be read.
-        self.saved.replaced_rules.iter().filter_map(|text| Rules::parse(text).ok()).collect()
-    }
-
-    /// Takes the rules as they are on the disk; none if their file is missing. Returns whether the filter must be rebuilt.
-    fn follow_rules(&mut self, text: Option<Vec<u8>>) -> Result<bool, Stop> {
-        let missing = text.is_none();
-        let changed = self.follow_text(text.unwrap_or_default())?;
-        let saved = &mut self.saved;
-        if missing && self.lingering.is_none() && !saved.last_rules.is_empty() {
-            let last = std::mem::take(&mut saved.last_rules);
-            if !saved.replaced_rules.contains(&last) {
-                saved.replaced_rules.push(last);
-            }
-            self.dirty = true;
-            return Ok(true);
-        }
-        if let Some(text) =
-            self.text.as_ref().filter(|text| changed && !missing && **text != saved.last_rules)
-        {
-            saved.last_rules.clone_from(text);
-            self.dirty = true;
-        }
-        Ok(changed)
-    }
-
-    fn follow_text(&mut self, text: Vec<u8>) -> Result<bool, Stop> {
-        if self.text.as_ref() == Some(&text) {
-            return Ok(self
-                .lingering
-                .take_if(|(_, since)| since.elapsed() >= RULES_LINGER)
-                .is_some());
-        }
-        let rules = Rules::parse(&text).map_err(|why| Stop::Rules(why.to_string()))?;
-        let old = std::mem::replace(&mut self.rules, rules);
-        let mut earlier = self.lingering.take().map(|(earlier, _)| earlier).unwrap_or_default();
-        if old != Rules::default() && !earlier.contains(&old) && earlier.len() < REPLACED_RULES_MAX
-        {
-            earlier.push(old);
-        }
-        self.lingering = (!earlier.is_empty()).then(|| (earlier, Instant::now()));
-        self.text = Some(text);
-        Ok(true)
+    fn privacy_changed(&mut self) {
+        self.privacy_dirty = true;
+        self.filter_changed = true;
     }
 }
 
@@ -184,6 +159,11 @@ pub(super) fn write_marker(root: &Dir, id: &FolderId) -> io::Result<()> {
     written.or_else(|error| own.remove_file(MARKER).and(Err(error)))
 }
 
+/// When the folder in a directory was last synced, in Unix milliseconds; 0 if it has none.
+pub(super) fn last_synced_ms(root: &Dir) -> io::Result<u64> {
+    read_number(&root.child(OWN_DIRECTORY.as_bytes())?, GENERATION)
+}
+
 fn read_number(own: &Dir, name: &[u8]) -> io::Result<u64> {
     let text = unless_gone(own.open_file(name).and_then(|file| file.read_at_most(32)))?
         .unwrap_or_default();
@@ -194,39 +174,6 @@ fn write_number(root: &Dir, name: &[u8], number: u64) -> io::Result<()> {
     let own = root.child(OWN_DIRECTORY.as_bytes())?;
     let file = unless_gone(own.open_writable(name))?.map_or_else(|| own.create_file(name), Ok)?;
     file.write_at(format!("{number:020}\n").as_bytes(), 0)
-}
-
-/// The text of the rules, and the file that they link to. A link may only lead to a file in the folder.
-fn read_rules(
-    root: &Dir,
-    reopen: impl Fn() -> io::Result<Dir>,
-) -> io::Result<(Option<Vec<u8>>, Option<String>)> {
-    let name = RULES_FILE.as_bytes();
-    let (file, target) = match unless_gone(root.stat(name))? {
-        None => return Ok((None, None)),
-        Some(meta) if meta.kind == FileType::Link => {
-            let target = link_to_rules(&root.read_link(name)?).ok_or_else(|| {
-                io::Error::other("it is a symbolic link that points outside the folder")
-            })?;
-            let (above, name) = split(&target);
-            (
-                descend(reopen()?, above, None).and_then(|dir| dir.open_file(&real(name))),
-                Some(target),
-            )
-        }
-        Some(_) => (root.open_file(name), None),
-    };
-    match file {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok((None, target)),
-        file => Ok((Some(file?.read_at_most(RULES_BYTES_MAX + 1)?), target)),
-    }
-}
-
-/// The path in the folder that a link in its root leads to.
-pub(super) fn link_to_rules(target: &[u8]) -> Option<String> {
-    let target = portable_path(target.strip_prefix(b"./").unwrap_or(target)).ok()?;
-    (check_path(&target).is_ok() && target != RULES_FILE && !Filter::default().is_private(&target))
-        .then_some(target)
 }
 
 /// A path with the links in its existing part resolved.
@@ -257,23 +204,33 @@ impl Site {
 
     /// Opens the root, compares it with the anchors and reads the rules.
     pub fn inspect(&self) -> Result<(Dir, Arc<Conditions>), Stop> {
-        let mut guard = locked(&self.guard);
-        let root = self.open_marked()?;
-        self.observe_root(&mut guard, &root).map_err(disk_stop)?;
-        let (text, target) = read_rules(&root, || self.open_root())
+        let guard = &mut *locked(&self.guard);
+        let root = self.open_marked().inspect_err(|_| guard.compared = false)?;
+        self.observe_root(guard, &root).map_err(disk_stop)?;
+        self.observe_rule_file(guard, Some(&root), RULES_FILE)
             .map_err(|error| Stop::Rules(error.to_string()))?;
-        guard.rules_target = target;
-        if guard.text.is_none() {
-            guard.private = self.private_paths();
+        if guard.privacy.files.expire(boot_ms()) {
+            guard.privacy_changed();
         }
-        let changed = guard.follow_rules(text)?;
-        self.publish(&mut guard, changed);
+        if !std::mem::replace(&mut guard.inspected, true) {
+            guard.private = self.private_paths();
+            guard.filter_changed = true;
+        }
+        self.publish(guard);
         Ok((root, guard.conditions()))
     }
 
     /// Returns the generation on the disk.
     fn observe_root(&self, guard: &mut Guard, root: &Dir) -> io::Result<u64> {
         let identity = identity(&root.meta()?, root.file_system()?);
+        guard.keeps_inodes = identity.inode.is_some();
+        if !guard.compared {
+            self.compare_record(guard, root)?;
+            guard.compared = true;
+            if let Err(error) = own::hide_from_git(root) {
+                log::debug!("git may list {OWN_DIRECTORY} in {}: {error}", self.root.display());
+            }
+        }
         let own = root.child(OWN_DIRECTORY.as_bytes())?;
         let (generation, exclusions) =
             (read_number(&own, GENERATION)?, read_number(&own, EXCLUSIONS)?);
@@ -293,7 +250,7 @@ impl Site {
         let root = self.open_marked().map_err(|_| io::Error::from(io::ErrorKind::NotFound))?;
         // The clock only helps to tell two restored backups apart.
         let generation = self.observe_root(&mut guard, &root)?.saturating_add(1).max(unix_ms());
-        self.publish(&mut guard, false);
+        self.publish(&mut guard);
         if guard.dirty {
             return Err(io::Error::other("the state of the folder's root is not saved"));
         }
@@ -309,45 +266,80 @@ impl Site {
         self.observe_root(&mut guard, &root)?;
         guard.saved.exclusions = guard.saved.exclusions.saturating_add(1);
         guard.dirty = true;
-        self.publish(&mut guard, false);
+        self.publish(&mut guard);
         write_number(&root, EXCLUSIONS, guard.saved.exclusions)
     }
 
     /// Saves what has changed, and makes new conditions if they differ.
-    fn publish(&self, guard: &mut Guard, filter_changed: bool) {
-        guard.dirty |= guard.observed;
+    fn publish(&self, guard: &mut Guard) {
+        // Doubts count at once. If they are lost, the next start finds their causes again.
+        if let Err(error) = self.save_guard(guard) {
+            log::debug!("{error}");
+        }
+        self.update_conditions(guard);
+    }
+
+    fn save_guard(&self, guard: &mut Guard) -> Result<(), DbError> {
+        if guard.privacy_dirty {
+            (guard.saved.last_rules, guard.saved.replaced_rules) = guard.privacy.files.root_texts();
+        }
+        guard.dirty |= guard.observed || guard.privacy_dirty;
+        // Paths are saved as withheld before the rules that covered them are dropped.
         if guard.dirty {
-            // Doubts count at once. If they are lost, the next start finds their causes again.
-            match self.tables().put_item(&self.id, Item::Guard, &guard.saved) {
-                Ok(()) => guard.dirty = false,
-                Err(error) => log::debug!("{error}"),
+            self.tables().put_item(&self.id, Item::Guard, &guard.saved)?;
+            guard.dirty = false;
+        }
+        if guard.privacy_dirty {
+            self.prune_marks(guard);
+            if guard.compared {
+                guard.privacy.serial = guard.privacy.serial.saturating_add(1).max(unix_ms());
+            }
+            self.tables().put_item(&self.id, Item::Privacy, &guard.privacy)?;
+            guard.privacy_dirty = false;
+            guard.unrecorded = true;
+        }
+        if guard.unrecorded && guard.compared {
+            match self.write_record(guard) {
+                Ok(()) => guard.unrecorded = false,
+                Err(error) => {
+                    log::debug!(
+                        "cannot record the private paths in {}: {error}",
+                        self.root.display()
+                    )
+                }
             }
         }
-        if guard.text.is_none() {
+        Ok(())
+    }
+
+    /// Makes new conditions if they differ.
+    fn update_conditions(&self, guard: &mut Guard) {
+        if !guard.inspected {
             return;
         }
+        let mut changed = std::mem::take(&mut guard.observed) || guard.conditions.epoch == 0;
         let mut filter = Arc::clone(&guard.conditions.filter);
-        if filter_changed {
-            let mut new = self.current_filter(guard);
-            new.rules.extend(guard.replaced_rules());
-            new.rules.extend(guard.lingering.iter().flat_map(|(rules, _)| rules.clone()));
-            filter = Arc::new(new);
+        if std::mem::take(&mut guard.filter_changed) {
+            let new = self.filter(guard, Versions::Lingering);
+            if new != *filter {
+                filter = Arc::new(new);
+                changed = true;
+            }
+            *locked(&self.ignoring) = guard.privacy.ignoring;
             *locked(&self.withheld) =
                 guard.saved.withheld.iter().take(PATHS_SHOWN).cloned().collect();
         }
-        let doubts = guard.saved.anchors.doubts();
-        if std::mem::take(&mut guard.observed)
-            || guard.conditions.epoch == 0
-            || filter_changed && filter != guard.conditions.filter
-        {
+        if changed {
+            let doubts = guard.saved.anchors.doubts();
             guard.conditions =
                 Arc::new(Conditions { epoch: guard.conditions.epoch + 1, filter, doubts });
         }
     }
 
-    fn current_filter(&self, guard: &Guard) -> Filter {
+    fn filter(&self, guard: &Guard, versions: Versions) -> Filter {
         Filter {
-            rules: vec![guard.rules.clone()],
+            rules: guard.privacy.files.tree(versions),
+            ignoring: guard.privacy.ignoring,
             excluded: locked(&self.options)
                 .excluded
                 .union(&guard.saved.withheld)
@@ -382,7 +374,7 @@ impl Site {
         let guard = &mut *locked(&self.guard);
         if change(&mut guard.saved.anchors, &guard.conditions) {
             guard.observed = true;
-            self.publish(guard, false);
+            self.publish(guard);
         }
         guard.conditions()
     }
@@ -391,73 +383,57 @@ impl Site {
     pub fn keep_private(&self, path: &str) {
         let mut guard = locked(&self.guard);
         if guard.found_private.insert(path.to_ascii_lowercase()) {
-            self.publish(&mut guard, true);
+            guard.filter_changed = true;
+            self.publish(&mut guard);
         }
     }
 
-    /// Changes withheld paths or replaced rules, and follows changed options. Nothing changes unless it is saved.
-    pub fn change_filter(
+    /// Changes what is kept private. Nothing changes unless it is saved.
+    fn change_privacy(
         &self,
-        change: impl FnOnce(&mut Saved),
-    ) -> Result<Arc<Conditions>, DbError> {
-        let mut guard = locked(&self.guard);
-        let mut saved = guard.saved.clone();
-        change(&mut saved);
-        if saved != guard.saved {
-            self.tables().put_item(&self.id, Item::Guard, &saved)?;
-            guard.saved = saved;
+        guard: &mut Guard,
+        change: impl FnOnce(&mut Guard),
+    ) -> Result<(), DbError> {
+        let before = (guard.saved.withheld.clone(), guard.privacy.clone());
+        change(guard);
+        guard.privacy_changed();
+        let saved = self.save_guard(guard);
+        if saved.is_err() {
+            (guard.saved.withheld, guard.privacy) = before;
         }
-        self.publish(&mut guard, true);
+        self.update_conditions(guard);
+        saved
+    }
+
+    /// Follows the options, in which a path was just excluded.
+    pub fn follow_exclusion(&self, path: &str) -> Result<Arc<Conditions>, DbError> {
+        let guard = &mut *locked(&self.guard);
+        self.change_privacy(guard, |guard| self.mark(guard, path))?;
         Ok(guard.conditions())
     }
 
-    /// Keeps the present rules in force, because another member's change is about to replace them.
-    pub fn retain_rules(&self) -> io::Result<()> {
-        let text = locked(&self.guard).text.clone().unwrap_or_default();
-        let mut full = false;
-        let retained = self.change_filter(|saved| {
-            saved.last_rules.clear();
-            if !text.is_empty() && !saved.replaced_rules.contains(&text) {
-                full = saved.replaced_rules.len() >= REPLACED_RULES_MAX;
-                saved.replaced_rules.extend((!full).then_some(text));
-            }
-        });
-        retained.map_err(io::Error::other)?;
-        if full {
-            Err(io::Error::other(
-                "the ignore rules have changed too often since the last complete scan",
-            ))
-        } else {
-            Ok(())
-        }
+    /// Follows the options, in which a path was just included, and stops withholding it and the paths below it.
+    pub fn follow_inclusion(&self, path: &str) -> Result<Arc<Conditions>, DbError> {
+        let guard = &mut *locked(&self.guard);
+        self.change_privacy(guard, |guard| {
+            guard.saved.withheld.retain(|other| !is_within(other, path));
+        })?;
+        Ok(guard.conditions())
     }
 
-    /// The replaced rules, if there are any.
-    pub fn replaced_rules(&self) -> Option<Replaced> {
-        let guard = locked(&self.guard);
-        let texts = guard.saved.replaced_rules.clone();
-        (!texts.is_empty()).then(|| Replaced {
-            texts,
-            current: self.current_filter(&guard),
-            rules: guard.replaced_rules(),
-        })
-    }
-
-    /// Withholds the paths that only replaced rules covered, and drops those rules.
-    pub fn withhold(
+    /// Changes what is ignored besides the rules.
+    pub fn set_ignoring(
         &self,
-        replaced: &Replaced,
-        paths: Vec<String>,
+        change: impl FnOnce(&mut Ignoring),
     ) -> Result<Arc<Conditions>, DbError> {
-        let unchanged = replaced.current.rules[..] == [locked(&self.guard).rules.clone()];
-        self.change_filter(|saved| {
-            if unchanged
-                && saved.replaced_rules == replaced.texts
-                && saved.withheld.len() + paths.len() <= WITHHELD_MAX
-            {
-                saved.withheld.extend(paths);
-                saved.replaced_rules.clear();
+        let guard = &mut *locked(&self.guard);
+        self.change_privacy(guard, |Guard { privacy, .. }| {
+            change(&mut privacy.ignoring);
+            if !privacy.ignoring.gitignore {
+                privacy.files.drop_git();
             }
-        })
+        })?;
+        *locked(&self.ignoring) = guard.privacy.ignoring;
+        Ok(guard.conditions())
     }
 }

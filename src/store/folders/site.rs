@@ -13,8 +13,10 @@ use super::history::HistoryState;
 use super::partial::Partials;
 use super::root::Abilities;
 use super::skipped::Skipped;
+use super::snapshots::SnapshotState;
 use super::tables::{Change, Folder, Item, Tables};
 use super::vanished::Vanished;
+use crate::folders::filter::Ignoring;
 use crate::folders::state::FolderState;
 use crate::folders::{FolderId, OWN_DIRECTORY};
 use crate::os::watch::Watcher;
@@ -65,9 +67,12 @@ pub(super) struct Site {
     pub partials: Partials,
     pub history: HistoryState,
     pub skipped: Skipped,
+    pub snapshots: SnapshotState,
     pub vanished: Mutex<Vanished>,
     /// The first withheld paths. Reading this never waits for the disk, as the guard may.
     pub withheld: Mutex<Vec<String>>,
+    /// The guard's options, for the same reason.
+    pub ignoring: Mutex<Ignoring>,
     /// The folder's running time when this was made, and the machine's.
     age_at_start: (u64, u64),
 }
@@ -107,18 +112,21 @@ impl Site {
         let id = folder.key.id();
         let tables = &shared.tables;
         let state = tables.state(&id)?;
+        let guard = Guard::load(tables, &id)?;
         let site = Site {
             id,
             root: folder.root(),
             folder,
             options: Mutex::new(tables.item(&id, Item::Options)?.unwrap_or_default()),
-            guard: Mutex::new(Guard::load(tables, &id)?),
+            ignoring: Mutex::new(guard.privacy.ignoring),
+            guard: Mutex::new(guard),
             abilities: Mutex::default(),
             applying: Mutex::default(),
             unfinished: Mutex::default(),
             partials: Partials::default(),
             history: HistoryState::default(),
             skipped: Skipped::default(),
+            snapshots: SnapshotState::default(),
             vanished: Mutex::default(),
             withheld: Mutex::default(),
             age_at_start: (tables.item(&id, Item::Age)?.unwrap_or(0), boot_ms()),
@@ -177,6 +185,8 @@ impl Site {
         if let Some(state) = state {
             self.history.protect(state.protected());
             items.push((Item::State, encode(state)));
+            items.push((Item::Alerts, encode(&state.alerts)));
+            items.push((Item::Health, encode(&state.health)));
             if !state.removals.is_empty() {
                 items.push((Item::Removals, encode(&state.removals)));
             }

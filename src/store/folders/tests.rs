@@ -4,6 +4,7 @@ mod applying;
 mod deltas;
 mod formats;
 mod history;
+mod privacy;
 mod renames;
 mod scanning;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::backoff;
 use crate::folders::entry::{Content, Entry};
 use crate::folders::event::Apply;
-use crate::folders::filter::RULES_FILE;
+use crate::folders::filter::is_rules_file;
 use crate::folders::index::{FolderPath, above, below};
 use crate::folders::layout::Part;
 use crate::folders::member::Priority;
@@ -165,6 +165,8 @@ impl Want {
 #[derive(Debug, Default)]
 pub(super) struct Wants {
     all: BTreeMap<FolderPath, Want>,
+    /// The paths among them that are rule files.
+    rules: BTreeSet<FolderPath>,
     ready: BTreeSet<(Priority, Class, FolderPath)>,
     /// Wants with parts to request: urgent ones, then small files, then the others by size.
     hungry: BTreeSet<(u64, FolderPath)>,
@@ -256,13 +258,14 @@ impl Wants {
 
     /// Whether new ignore rules are on their way.
     pub fn awaits_rules(&self) -> bool {
-        self.get(RULES_FILE).is_some_and(|want| want.failures < 2)
+        self.rules.iter().filter_map(|path| self.get(path)).any(|want| want.failures < 2)
     }
 
     /// Adds a want for a path that has none.
     pub fn insert(&mut self, path: FolderPath, entry: Entry, holders: Vec<NodeId>, origin: Origin) {
         debug_assert!(!self.all.contains_key(&path), "{path} is wanted already");
         self.reverting += usize::from(origin == Origin::Revert);
+        self.rules.extend(is_rules_file(&path).then(|| path.clone()));
         self.all.insert(
             path.clone(),
             Want {
@@ -282,6 +285,7 @@ impl Wants {
     pub fn remove(&mut self, path: &FolderPath) -> Option<Want> {
         self.index(path, false);
         self.troubles.remove(path);
+        self.rules.remove(path);
         let want = self.all.remove(path)?;
         self.reverting -= usize::from(want.origin == Origin::Revert);
         Some(want)

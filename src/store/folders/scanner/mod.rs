@@ -3,6 +3,7 @@
 
 mod inspect;
 mod lists;
+mod privacy;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -10,14 +11,17 @@ use std::sync::{Arc, OnceLock};
 
 use self::inspect::{Inspector, Outcome};
 use self::lists::{Stamps, Targets};
+use self::privacy::Observed;
 use super::guard::Replaced;
 use super::root::{Place, Root, is_barred};
 use super::site::{Site, locked};
 use super::stamp::{CHANGED, DIRECTORY, stamp};
 use crate::folders::entry::Kind;
 use crate::folders::event::Event;
+use crate::folders::filter::{GIT_RULES_FILE, RULES_FILE};
 use crate::folders::index::{FolderPath, Row, Stamp, above};
 use crate::folders::scan::{Found, Notice, ScanReport, Scope, Target};
+use crate::folders::sqlite::database_of;
 use crate::folders::status::{Polling, Stop};
 use crate::os::{Meta, is_gone, name, processes, unless_gone};
 use crate::pieces::names::{check_path, portable, real};
@@ -66,6 +70,9 @@ impl<'a> Scanner<'a> {
         send: &'a mut dyn FnMut(Event),
     ) -> Result<ScanReport, Stop> {
         let applying = locked(&site.applying);
+        if scope == Scope::Probe {
+            site.repair_marker().map_err(|error| Stop::Disk(error.to_string()))?;
+        }
         let root = Root::open(site)?;
         let replaced = site.replaced_rules().filter(|_| matches!(scope, Scope::Full { .. }));
         drop(applying);
@@ -77,7 +84,7 @@ impl<'a> Scanner<'a> {
             unseen: Stamps::default(),
             loaded: Ok(None),
             changed: Targets::default(),
-            verify_all: scope == Scope::Full { verify: true },
+            verify_all: matches!(scope, Scope::Full { verify: true } | Scope::Scrub(_)),
             replaced: replaced.map(|replaced| (replaced, Vec::new())),
             report: ScanReport::default(),
         };
@@ -87,6 +94,7 @@ impl<'a> Scanner<'a> {
             Scope::Probe => return Ok(ScanReport::default()),
             Scope::Full { .. } => scanner.survey_all()?,
             Scope::Mapped => scanner.survey_unnoticed(),
+            Scope::Scrub(paths) => paths.iter().for_each(|path| scanner.add_changed(path)),
             Scope::Paths(targets) => scanner.survey(targets)?,
             Scope::Large(target) => scanner.survey(vec![target])?,
         }
@@ -109,7 +117,8 @@ impl<'a> Scanner<'a> {
 
     /// Checks the root and the rules once more, so that nothing is reported from a folder that has gone, or that a rule
     /// has come to cover during the scan.
-    fn send(&mut self, found: Vec<Found>) -> Result<(), Stop> {
+    fn send(&mut self, mut found: Vec<Found>) -> Result<(), Stop> {
+        self.screen(&mut found);
         let folder = self.site().id;
         let (_, conditions) = self.site().inspect()?;
         if std::mem::replace(&mut self.epoch, conditions.epoch) != conditions.epoch {
@@ -148,6 +157,7 @@ impl<'a> Scanner<'a> {
     fn survey_all(&mut self) -> Result<(), Stop> {
         self.site().skipped.begin_scan();
         self.loaded = Ok(Some(String::new()));
+        self.observe_known_rules("");
         self.walk(&self.root.top.clone());
         self.load_up_to(None);
         std::mem::replace(&mut self.loaded, Ok(None)).map_err(index_stop)?;
@@ -170,15 +180,23 @@ impl<'a> Scanner<'a> {
 
     fn survey(&mut self, targets: Vec<Target>) -> Result<(), Stop> {
         let mut walked: BTreeSet<FolderPath> = BTreeSet::new();
+        let mut observed = Observed::new();
         for Target { path, notice, force } in targets {
             self.site().skipped.forget(&self.site().path(&path));
+            // Its directory may have been left alone until now.
+            self.report.rescan |= self.is_rule_file(&path);
             if !above(&path).any(|above| walked.contains(above)) {
+                // The failure is reported if the scan finds something there.
+                self.observe_way(&path, &mut observed, |_, path, error| {
+                    log::debug!("the rules of {path} stay as they were: {error}")
+                });
                 self.load_stamps(&path)?;
                 match self.root.place(&path) {
                     Ok(_) if self.root.conditions.filter.ignores(&path, true) => {}
                     Ok(place) => self.walk(&place),
                     Err(error) if is_gone(&error) => {
                         self.site().shared.watcher.forget(&self.site().path(&path));
+                        self.observe_known_rules(&path);
                         // Whether or not it has a row, its directory may be empty now.
                         self.unseen.insert(&path, self.unseen.get(&path).unwrap_or(CHANGED));
                     }
@@ -188,8 +206,17 @@ impl<'a> Scanner<'a> {
                 walked.insert(path.clone());
             }
             self.changed.insert(&path, (notice, force));
+            self.add_database_of(&path);
         }
         Ok(())
+    }
+
+    fn is_rule_file(&self, path: &str) -> bool {
+        let (above, name) = split(path);
+        let filter = &self.root.conditions.filter;
+        let applies = name == RULES_FILE && !above.is_empty()
+            || name == GIT_RULES_FILE && filter.ignoring.gitignore;
+        applies && !filter.ignores(above, true)
     }
 
     /// Writes through a memory map change neither the stamp nor cause a notice.
@@ -235,6 +262,11 @@ impl<'a> Scanner<'a> {
             Err(error) if is_gone(&error) => return,
             Err(error) => return self.leave_alone(&place.path, &error),
         };
+        // Rules that were written before a listed file are read before it.
+        match site.observe_rules(Some(&place.dir), &place.path) {
+            Ok(conditions) => self.root.conditions = conditions,
+            Err(error) => return self.leave_alone(&place.path, &error),
+        }
         if !place.path.is_empty() {
             match self.unseen.get(&place.path) {
                 Some(DIRECTORY) => drop(self.unseen.remove(&place.path)),
@@ -262,10 +294,10 @@ impl<'a> Scanner<'a> {
 
     /// Compares a directory entry with the index. Returns whether it is a directory to walk.
     fn compare(&mut self, path: &str, meta: &Meta) -> bool {
+        self.observe_entry(path, meta);
         if self.root.conditions.filter.ignores(path, meta.is_dir()) {
             if let Some((replaced, paths)) = &mut self.replaced
-                && replaced.rules.iter().any(|rules| rules.ignores(path, meta.is_dir()))
-                && !replaced.current.ignores(path, meta.is_dir())
+                && replaced.cover(path, meta.is_dir())
             {
                 paths.push(path.to_owned());
             }
@@ -283,8 +315,16 @@ impl<'a> Scanner<'a> {
     }
 
     fn add_changed(&mut self, path: &str) {
+        self.add_database_of(path);
         if !self.changed.contains(path) {
-            self.changed.insert(path, (Notice { verify: self.verify_all, finished: false }, false));
+            self.changed.insert(path, Default::default());
+        }
+    }
+
+    /// A change of a log or journal is a change of its database.
+    fn add_database_of(&mut self, path: &str) {
+        if let Some(database) = database_of(path).filter(|path| !self.changed.contains(path)) {
+            self.changed.insert(database, Default::default());
         }
     }
 
@@ -336,9 +376,14 @@ impl<'a> Scanner<'a> {
             let targets =
                 &if missing.is_empty() { self.changed.take(BATCH) } else { missing.take(BATCH) };
             self.root.forget_places();
-            let outcomes =
-                Inspector { root: &self.root, moved: &moved, defers_large, removal: &removal }
-                    .inspect(targets);
+            let outcomes = Inspector {
+                root: &self.root,
+                moved: &moved,
+                defers_large,
+                audits: self.verify_all,
+                removal: &removal,
+            }
+            .inspect(targets);
             let mut found = Vec::new();
             for (target, outcome) in targets.iter().zip(outcomes) {
                 match outcome {
@@ -370,11 +415,10 @@ impl<'a> Scanner<'a> {
     fn withhold(&mut self) -> Result<(), Stop> {
         let complete =
             !self.report.incomplete && !locked(&self.site().guard).saved.anchors.waits_for_mounts();
-        match self.replaced.take().filter(|_| complete) {
-            Some((replaced, paths)) => {
-                self.site().withhold(&replaced, paths).map(drop).map_err(index_stop)
-            }
-            None => Ok(()),
+        if complete {
+            self.site().end_survey(self.replaced.take()).map_err(index_stop)
+        } else {
+            Ok(())
         }
     }
 }

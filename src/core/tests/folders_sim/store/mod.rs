@@ -89,7 +89,7 @@ impl Store {
     /// The filter that the disk has now, whether or not a scan has read it.
     pub fn filter(&self) -> Filter {
         let excluded = self.db.excluded.clone();
-        Filter { rules: vec![self.tree.rules()], excluded, ..Filter::default() }
+        Filter { rules: self.tree.rules().into(), excluded, ..Filter::default() }
     }
 
     /// Brings the conditions up to date. `observed`: whether the anchors have changed.

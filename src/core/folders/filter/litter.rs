@@ -1,0 +1,29 @@
+//! Names of files that programs leave in any directory, and that mean nothing on another device.
+
+/// What file managers record about the files of a directory.
+const CACHES: [&str; 4] = [".DS_Store", "Thumbs.db", "ehthumbs.db", "@eaDir"];
+/// The beginnings and ends of the names of editors' lock and swap files.
+const EDITORS: [(&str, &str); 7] = [
+    ("~$", ""),
+    (".~lock.", "#"),
+    (".#", ""),
+    (".", ".swp"),
+    (".", ".swo"),
+    (".", ".swx"),
+    (".", ".kate-swp"),
+];
+
+/// Whether this name is a file manager's cache, which has no use once its directory is otherwise empty.
+pub fn is_cache(name: &str) -> bool {
+    CACHES.contains(&name)
+}
+
+pub(super) fn is_litter(name: &str, directory: bool) -> bool {
+    let is_editors = |(start, end): &(&str, &str)| name.starts_with(start) && name.ends_with(end);
+    is_cache(name) || !directory && EDITORS.iter().any(is_editors)
+}
+
+/// Whether a file is a lock of git. A copy of it would stop git on the other devices.
+pub(super) fn is_git_lock(path: &str) -> bool {
+    path.ends_with(".lock") && path.split('/').any(|name| name == ".git")
+}

@@ -1,0 +1,43 @@
+//! Removes the caches of file managers from a directory that members have deleted, so that they do not keep it alive.
+
+use std::io;
+
+use super::super::root::Root;
+use crate::folders::filter::is_cache;
+use crate::os::Dir;
+
+/// Synology keeps thumbnails in `@eaDir/FILE/`.
+const DEPTH_MAX: usize = 2;
+
+/// Empties a directory if it has nothing but ignored caches.
+pub(super) fn sweep(root: &Root, path: &str) -> io::Result<()> {
+    let filter = &root.conditions.filter;
+    if !filter.ignoring.litter {
+        return Ok(());
+    }
+    let place = root.place(path)?;
+    let names = place.dir.list()?;
+    let is_disposable = |name: &Vec<u8>| {
+        str::from_utf8(name).is_ok_and(|name| {
+            let path = format!("{path}/{name}");
+            is_cache(name) && filter.ignores(&path, false) && !filter.excluded.contains(&path)
+        })
+    };
+    if names.iter().all(is_disposable) {
+        names.iter().try_for_each(|name| remove(&place.dir, name, DEPTH_MAX))?;
+    }
+    drop(place);
+    root.forget_places();
+    Ok(())
+}
+
+fn remove(above: &Dir, name: &[u8], depth: usize) -> io::Result<()> {
+    if !above.stat(name)?.is_dir() {
+        return above.remove_file(name);
+    }
+    if depth > 0 {
+        let dir = above.child(name)?;
+        dir.list()?.iter().try_for_each(|name| remove(&dir, name, depth - 1))?;
+    }
+    above.remove_dir(name).map(drop)
+}

@@ -1,0 +1,86 @@
+//! A copy of what a folder keeps private, in the folder itself. It outlives a rollback or a loss of the state.
+
+use std::collections::BTreeSet;
+use std::io;
+
+use serde::{Deserialize, Serialize};
+
+use super::super::site::{Site, locked};
+use super::{Guard, Privacy};
+use crate::folders::filter::Versions;
+use crate::folders::{FolderId, OWN_DIRECTORY};
+use crate::os::{Dir, unless_gone};
+use crate::pieces::names::check_path;
+use crate::store::database::{decode, encode};
+
+/// The file in [`OWN_DIRECTORY`] with the [`Record`].
+const RECORD: &[u8] = b"private";
+/// A longer file counts as damaged.
+const RECORD_BYTES_MAX: usize = 256 << 20;
+
+#[derive(Serialize, Deserialize)]
+struct Record {
+    folder: FolderId,
+    excluded: BTreeSet<String>,
+    withheld: BTreeSet<String>,
+    privacy: Privacy,
+}
+
+impl Site {
+    /// Compares the record with the state. If the record is newer, what it kept private stays so.
+    pub(super) fn compare_record(&self, guard: &mut Guard, root: &Dir) -> io::Result<()> {
+        let file = unless_gone(root.child(OWN_DIRECTORY.as_bytes())?.open_file(RECORD))?;
+        let bytes = file.map(|file| file.read_at_most(RECORD_BYTES_MAX)).transpose()?;
+        // The state is saved first, so a record that a crash has cut short has nothing to add.
+        let record = bytes.and_then(|bytes| decode::<Record>(&bytes));
+        match record.filter(|record| record.folder == self.id) {
+            Some(record) if record.privacy.serial == guard.privacy.serial => {}
+            Some(record) if record.privacy.serial > guard.privacy.serial => {
+                self.catch_up(guard, record)
+            }
+            _ => guard.unrecorded = true,
+        }
+        Ok(())
+    }
+
+    fn catch_up(&self, guard: &mut Guard, record: Record) {
+        let Privacy { serial, ignoring, files, marks } = record.privacy;
+        guard.privacy.serial = serial;
+        guard.privacy.ignoring.gitignore |= ignoring.gitignore;
+        guard.privacy.files.catch_up(files);
+        let known = locked(&self.options).excluded.clone();
+        let is_valid = |path: &&String| check_path(path).is_ok();
+        // The deletion of excluded files that are gone is held instead.
+        let forgotten = record.excluded.difference(&known).filter(is_valid);
+        let forgotten = forgotten.filter(|path| !matches!(self.stat(path), Ok(None)));
+        guard
+            .saved
+            .withheld
+            .extend(record.withheld.iter().filter(is_valid).chain(forgotten).cloned());
+        guard.privacy.marks.catch_up(marks);
+        guard.privacy_changed();
+    }
+
+    /// Brings the record up to date with the saved state. A folder that keeps nothing private needs none.
+    pub(super) fn write_record(&self, guard: &Guard) -> io::Result<()> {
+        let root = self.open_marked().map_err(|_| io::Error::other("the folder is missing"))?;
+        let own = root.child(OWN_DIRECTORY.as_bytes())?;
+        if unless_gone(own.stat(RECORD))?.is_some() {
+            own.remove_file(RECORD)?;
+        }
+        if !self.filter(guard, Versions::Replaced).has_rules() && !guard.privacy.ignoring.gitignore
+        {
+            return Ok(());
+        }
+        let excluded = locked(&self.options).excluded.clone();
+        let record = Record {
+            folder: self.id,
+            excluded,
+            withheld: guard.saved.withheld.clone(),
+            privacy: guard.privacy.clone(),
+        };
+        let file = own.create_file(RECORD)?;
+        file.write_at(&encode(&record), 0)?;
+        file.sync()
+    }
+}

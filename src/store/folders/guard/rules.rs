@@ -1,0 +1,174 @@
+//! Reads the rule files of a folder, and turns replaced rules into withheld paths.
+
+use std::collections::BTreeSet;
+use std::io::{self, ErrorKind};
+use std::sync::Arc;
+
+use super::super::site::{Site, descend, locked};
+use super::Guard;
+use super::kept::WITHHELD_MAX;
+use crate::folders::filter::{Filter, GIT_RULES_FILE, RULES_BYTES_MAX, RULES_FILE, Versions};
+use crate::folders::scan::Conditions;
+use crate::os::{Dir, unless_gone};
+use crate::pieces::names::{check_path, portable_path, real};
+use crate::store::boot_ms;
+use crate::store::database::DbError;
+use crate::store::pieces::place::split;
+
+/// What a full scan needs to turn replaced rules into withheld paths.
+#[derive(Debug, PartialEq, Eq)]
+pub(in crate::store::folders) struct Replaced {
+    current: Filter,
+    with_replaced: Filter,
+}
+
+impl Replaced {
+    /// Whether only replaced rules ignore a path.
+    pub fn cover(&self, path: &str, directory: bool) -> bool {
+        self.with_replaced.ignores(path, directory) && !self.current.ignores(path, directory)
+    }
+}
+
+/// The path that a link to rules leads to. It must be in the link's directory, or below it.
+pub(in crate::store::folders) fn link_to_rules(target: &[u8]) -> Option<String> {
+    let target = portable_path(target.strip_prefix(b"./").unwrap_or(target)).ok()?;
+    (check_path(&target).is_ok() && target != RULES_FILE && !Filter::default().is_private(&target))
+        .then_some(target)
+}
+
+fn join(directory: &str, name: &str) -> String {
+    if directory.is_empty() { name.to_owned() } else { format!("{directory}/{name}") }
+}
+
+impl Site {
+    /// The text of a rule file, and the path that it links to. `dir`: its directory.
+    fn read_rules(&self, dir: &Dir, path: &str) -> io::Result<(Option<Vec<u8>>, Option<String>)> {
+        let (directory, name) = split(path);
+        let (file, target) = match unless_gone(dir.stat(name.as_bytes()))? {
+            // Git does not follow links to its rules.
+            Some(meta) if meta.is_link() && name == RULES_FILE => {
+                let target = link_to_rules(&dir.read_link(name.as_bytes())?).ok_or_else(|| {
+                    io::Error::other("it is a symbolic link that points outside its directory")
+                })?;
+                let target = join(directory, &target);
+                let (above, name) = split(&target);
+                let dir = descend(self.open_root()?, above, None);
+                (dir.and_then(|dir| dir.open_file(&real(name))), Some(target))
+            }
+            Some(meta) if meta.is_file() || path == RULES_FILE => {
+                (dir.open_file(name.as_bytes()), None)
+            }
+            _ => return Ok((None, None)),
+        };
+        match file {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok((None, target)),
+            file => Ok((Some(file?.read_at_most(RULES_BYTES_MAX + 1)?), target)),
+        }
+    }
+
+    /// Takes a rule file as it is on the disk. `dir`: its directory, unless that is gone.
+    pub(super) fn observe_rule_file(
+        &self,
+        guard: &mut Guard,
+        dir: Option<&Dir>,
+        path: &str,
+    ) -> io::Result<()> {
+        let (text, link) = dir.map_or(Ok((None, None)), |dir| self.read_rules(dir, path))?;
+        let files = &mut guard.privacy.files;
+        if files.observe(path, text.as_deref(), link, boot_ms()).map_err(io::Error::other)? {
+            guard.privacy_changed();
+        }
+        Ok(())
+    }
+
+    /// Reads the rules of a directory. `dir`: none if it is gone.
+    pub fn observe_rules(&self, dir: Option<&Dir>, directory: &str) -> io::Result<Arc<Conditions>> {
+        let guard = &mut *locked(&self.guard);
+        let git = guard.privacy.ignoring.gitignore.then_some(GIT_RULES_FILE);
+        // The root's own file is read whenever the root is inspected.
+        for name in (!directory.is_empty()).then_some(RULES_FILE).into_iter().chain(git) {
+            self.observe_rule_file(guard, dir, &join(directory, name)).map_err(|error| {
+                io::Error::other(format!("its ignore rules ({name}) cannot be read: {error}"))
+            })?;
+        }
+        self.update_conditions(guard);
+        Ok(guard.conditions())
+    }
+
+    /// The directories at and below a path that had rules when they were last read.
+    pub fn directories_with_rules(&self, path: &str) -> BTreeSet<String> {
+        locked(&self.guard).privacy.files.directories_within(path)
+    }
+
+    /// Keeps the present rules in force if the applier is about to change them with one of these paths.
+    pub fn expect_changes<'a>(&self, paths: impl IntoIterator<Item = &'a str>) -> io::Result<()> {
+        let guard = &mut *locked(&self.guard);
+        let git = guard.privacy.ignoring.gitignore;
+        let mut concerned = false;
+        for path in paths {
+            let files = &mut guard.privacy.files;
+            let before = files.expected().len();
+            concerned |= files.expect(path, git).map_err(io::Error::other)?;
+            if files.expected().len() > before {
+                guard.privacy_changed();
+            }
+        }
+        if concerned { self.save_guard(guard).map_err(io::Error::other) } else { Ok(()) }
+    }
+
+    /// Reads the rule files that the applier has changed.
+    pub fn observe_changes(&self) {
+        // A change that is not finished may yet replace a rule file.
+        let finished = locked(&self.unfinished).is_empty();
+        let guard = &mut *locked(&self.guard);
+        for path in guard.privacy.files.expected().clone() {
+            let Ok(root) = self.open_marked() else { return };
+            let observed = unless_gone(descend(root, split(&path).0, None))
+                .and_then(|dir| self.observe_rule_file(guard, dir.as_ref(), &path));
+            match observed {
+                Ok(()) if finished => {
+                    guard.privacy.files.settle(&path);
+                    guard.privacy_changed();
+                }
+                Ok(()) => {}
+                Err(error) => {
+                    log::debug!("the next scan reports that {path} is unreadable: {error}")
+                }
+            }
+        }
+    }
+
+    fn replaced(&self, guard: &Guard) -> Option<Replaced> {
+        let files = &guard.privacy.files;
+        // A scan does not enter the directories that lingering rules ignore.
+        (files.has_replaced() && !files.is_lingering()).then(|| Replaced {
+            current: self.filter(guard, Versions::Current),
+            with_replaced: self.filter(guard, Versions::Replaced),
+        })
+    }
+
+    /// The replaced rules, if there are any that a full scan can end.
+    pub fn replaced_rules(&self) -> Option<Replaced> {
+        self.replaced(&locked(&self.guard))
+    }
+
+    /// Follows a scan that has seen the whole folder: withholds the paths that only replaced rules covered, and drops
+    /// those rules. If there are too many paths, the rules stay in force instead.
+    pub fn end_survey(&self, covered: Option<(Replaced, Vec<String>)>) -> Result<(), DbError> {
+        let guard = &mut *locked(&self.guard);
+        if !std::mem::replace(&mut guard.privacy.files.surveyed, true) {
+            guard.privacy_changed();
+        }
+        let Some((replaced, paths)) = covered else { return Ok(()) };
+        if self.replaced(guard) != Some(replaced)
+            || guard.saved.withheld.len() + paths.len() > WITHHELD_MAX
+        {
+            return Ok(());
+        }
+        self.change_privacy(guard, |guard| {
+            guard.privacy.files.drop_replaced();
+            guard.saved.withheld.extend(paths.iter().cloned());
+            paths.iter().for_each(|path| self.mark(guard, path));
+        })
+    }
+}

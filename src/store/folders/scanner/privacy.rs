@@ -1,0 +1,86 @@
+//! Keeps the filter up to date with what a scan comes across: rule files, and private files under new names.
+
+use std::collections::BTreeMap;
+use std::io;
+
+use super::Scanner;
+use crate::folders::index::above;
+use crate::folders::scan::Found;
+use crate::os::{Meta, unless_gone};
+use crate::pieces::names::real;
+use crate::store::pieces::place::split;
+
+/// The directories that were observed, and whether their rules are known.
+pub(super) type Observed = BTreeMap<String, bool>;
+
+impl Scanner<'_> {
+    fn keeps_paths(&self) -> bool {
+        !self.root.conditions.filter.excluded.is_empty()
+    }
+
+    /// Withholds a directory entry, or paths below it, if they were private under another name.
+    pub(super) fn observe_entry(&mut self, path: &str, meta: &Meta) {
+        if self.keeps_paths() {
+            self.root.conditions = self.site().observe_entry(path, meta);
+        }
+    }
+
+    fn observe_path(&mut self, path: &str) -> io::Result<()> {
+        let (above, name) = split(path);
+        if self.keeps_paths()
+            && !path.is_empty()
+            && !self.root.conditions.filter.ignores(above, true)
+            && let Some(meta) =
+                unless_gone(self.root.place(above).and_then(|place| place.dir.stat(&real(name))))?
+        {
+            self.observe_entry(path, &meta);
+        }
+        Ok(())
+    }
+
+    fn observe_directory(&mut self, path: &str) -> io::Result<()> {
+        self.observe_path(path)?;
+        if !self.root.conditions.filter.ignores(path, true) {
+            let place = unless_gone(self.root.place(path))?;
+            let dir = place.as_ref().map(|place| &place.dir);
+            self.root.conditions = self.site().observe_rules(dir, path)?;
+        }
+        Ok(())
+    }
+
+    /// Observes a path and the directories above it. Returns whether it is certain which rules apply to it; if not,
+    /// `failed` gets the path that cannot be read, once.
+    pub(super) fn observe_way(
+        &mut self,
+        path: &str,
+        observed: &mut Observed,
+        failed: fn(&mut Self, &str, &io::Error),
+    ) -> bool {
+        for directory in std::iter::once("").chain(above(path).rev()) {
+            if !observed.contains_key(directory) {
+                let result = self.observe_directory(directory);
+                let known = result.inspect_err(|error| failed(self, directory, error)).is_ok();
+                observed.insert(directory.to_owned(), known);
+            }
+            if observed.get(directory) == Some(&false) {
+                return false;
+            }
+        }
+        self.observe_path(path).inspect_err(|error| failed(self, path, error)).is_ok()
+    }
+
+    /// Reads the known rule files at and below a path, so that those of missing directories count as missing.
+    pub(super) fn observe_known_rules(&mut self, path: &str) {
+        for directory in self.site().directories_with_rules(path) {
+            if let Err(error) = self.observe_directory(&directory) {
+                log::debug!("the rules of {directory} stay as they were: {error}");
+            }
+        }
+    }
+
+    /// Checks the rules of each finding once more, and drops those whose rules cannot be read.
+    pub(super) fn screen(&mut self, found: &mut Vec<Found>) {
+        let mut observed = Observed::new();
+        found.retain(|found| self.observe_way(&found.path, &mut observed, Self::leave_alone));
+    }
+}
