@@ -383,6 +383,8 @@ impl Generation {
             folder_offers: to(&self.folders),
             accept_folder: to(&self.folders),
             restore_file: to(&self.folders),
+            conflict: to(&self.folders),
+            resolve_conflict: to(&self.folders),
             folders: to(&self.folders),
             leftovers: to(&self.folders),
             control_folder: to(&self.folders),

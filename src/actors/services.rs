@@ -4,14 +4,14 @@ use actix::Recipient;
 
 use super::messages::{
     AcceptFolder, Acknowledge, AddFolder, AddOffer, ChangeMembers, ChangeSetting, ChangeSharing,
-    ClearTransfers, CloseForward, ConfigWanted, Connect, ControlFolder, ConversationWanted, Decide,
-    DeclineFiles, DeleteLetters, DeliveriesWanted, FiguresWanted, FilesSent, FindLetters,
-    FolderLogWanted, FolderOffersWanted, FoldersWanted, Forget, ForwardsWanted, GetFile,
-    LeaveFolder, LeftoversWanted, LetterWanted, LettersWanted, MembersWanted, OpenForward,
-    OpenPort, PeersWanted, PendingRestartWanted, PinsWanted, PlanSharing, Probe, Pull, Push,
-    RefreshRouterPort, RelaysWanted, Reload, RestoreFile, SettingsWanted, Share, Shout, Shutdown,
-    StatusWanted, StopOffer, StopTransfer, Trace, UnpinLabel, VersionsWanted, WebUiAccess,
-    WhyWanted,
+    ClearTransfers, CloseForward, ConfigWanted, ConflictWanted, Connect, ControlFolder,
+    ConversationWanted, Decide, DeclineFiles, DeleteLetters, DeliveriesWanted, FiguresWanted,
+    FilesSent, FindLetters, FolderLogWanted, FolderOffersWanted, FoldersWanted, Forget,
+    ForwardsWanted, GetFile, LeaveFolder, LeftoversWanted, LetterWanted, LettersWanted,
+    MembersWanted, OpenForward, OpenPort, PeersWanted, PendingRestartWanted, PinsWanted,
+    PlanSharing, Probe, Pull, Push, RefreshRouterPort, RelaysWanted, Reload, ResolveConflict,
+    RestoreFile, SettingsWanted, Share, Shout, Shutdown, StatusWanted, StopOffer, StopTransfer,
+    Trace, UnpinLabel, VersionsWanted, WebUiAccess, WhyWanted,
 };
 use crate::hooks::Dispatcher;
 
@@ -115,6 +115,10 @@ pub struct Services {
     pub folders: Recipient<FoldersWanted>,
     /// Folders: lists the versions that lost a conflict in a folder, and its trash.
     pub leftovers: Recipient<LeftoversWanted>,
+    /// Folders: reads the two sides of a conflict.
+    pub conflict: Recipient<ConflictWanted>,
+    /// Folders: resolves a conflict.
+    pub resolve_conflict: Recipient<ResolveConflict>,
     /// Supervisor: lists the settings in force.
     pub config: Recipient<ConfigWanted>,
     /// Supervisor: lists the changed settings that need a restart.

@@ -4,7 +4,7 @@ use actix_web::web;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::answers::{Answer, answer, ask};
+use super::answers::{Answer, answer, ask_patiently};
 use super::context::ApiContext;
 use super::failure::{Failure, Refusal};
 use super::local_path::{absolute, portable};
@@ -27,6 +27,11 @@ pub struct Leftovers {
     pub more: bool,
 }
 
+impl Leftovers {
+    /// Maximum number of files of each kind that are listed.
+    pub const LISTED_MAX: usize = folders::Leftovers::LISTED_MAX;
+}
+
 /// A version that lost a conflict, and the version that won.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LostVersion {
@@ -45,6 +50,9 @@ pub struct FoundFile {
     pub bytes: u64,
     /// When it was last modified, Unix milliseconds.
     pub modified_ms: u64,
+    /// The name of the node that wrote it; empty if unknown.
+    #[serde(default)]
+    pub by: String,
 }
 
 /// A file in the trash of a folder.
@@ -60,8 +68,8 @@ pub struct TrashedFile {
 
 impl From<folders::FoundFile> for FoundFile {
     fn from(found: folders::FoundFile) -> FoundFile {
-        let folders::FoundFile { path, bytes, modified_ms } = found;
-        FoundFile { path: portable(&path), bytes, modified_ms }
+        let folders::FoundFile { path, bytes, modified_ms, by } = found;
+        FoundFile { path: portable(&path), bytes, modified_ms, by }
     }
 }
 
@@ -83,7 +91,7 @@ async fn folder_leftovers(
     query: web::Query<OfFolder>,
 ) -> Answer<Leftovers> {
     let message = LeftoversWanted { root: absolute(&query.folder)? };
-    let found = ask("folders", &context.services.leftovers, message).await?;
+    let found = ask_patiently(&context, "folders", &context.services.leftovers, message).await?;
     let why = |why| Failure::refused(&format!("cannot read {}", query.folder), why);
     let folders::Leftovers { conflicts, trash, more } = found.map_err(why)?;
     let conflict = |one: folders::LostVersion| LostVersion {

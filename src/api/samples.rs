@@ -25,7 +25,7 @@ use crate::pieces::rows::{
 };
 use crate::pieces::ticket::{Hints, Ticket};
 use crate::settings::ExplainedSetting;
-use crate::store::folders::{FoundFile, Leftovers, LostVersion, TrashedFile};
+use crate::store::folders::{Conflict, FoundFile, Leftovers, LostVersion, TrashedFile};
 use crate::wire::bounded::{List, Text};
 
 /// A node id made from a seed.
@@ -419,6 +419,7 @@ pub fn folder() -> ShownFolder {
         ticket,
         skipped: vec![("a\tb".into(), "its name cannot be shared".into())],
         confirm_deletes: false,
+        ignoring: Default::default(),
         excluded: Vec::new(),
         withheld: Vec::new(),
         unsaved: None,
@@ -465,13 +466,31 @@ pub fn settings() -> Vec<ExplainedSetting> {
 
 /// A version that lost a conflict, and a file in the trash.
 pub fn leftovers() -> Leftovers {
-    let found =
-        |path: &str, bytes| FoundFile { path: path.into(), bytes, modified_ms: 1_800_000_000_000 };
+    let found = |path: &str, bytes| FoundFile {
+        path: path.into(),
+        bytes,
+        modified_ms: 1_800_000_000_000,
+        by: "bob".into(),
+    };
     let lost = found("/srv/notes/todo.conflict-bob-2026-12-19-1432.txt", 120);
     let stayed = Some(found("/srv/notes/todo.txt", 140));
     let path = "/srv/notes/old.txt".into();
     let trash = vec![TrashedFile { path, bytes: 9, replaced_ms: 1_800_000_000_000 }];
     Leftovers { conflicts: vec![LostVersion { lost, stayed }], trash, more: false }
+}
+
+/// The conflict in [`leftovers`].
+pub fn conflict() -> Conflict {
+    let LostVersion { lost, stayed } = leftovers().conflicts.remove(0);
+    Conflict {
+        root: "/srv/notes".into(),
+        path: "/srv/notes/todo.txt".into(),
+        current: stayed,
+        copy: lost,
+        lost: crate::folders::index::Seen { kind: file_version().kind, modified_ns: 0 },
+        texts: Ok(["milk\n".into(), "tea\u{1b}\n".into()]),
+        state: "0123456789abcdef".into(),
+    }
 }
 
 /// A folder that bob offers.

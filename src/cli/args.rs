@@ -29,7 +29,8 @@ pub use self::open::OpenArgs;
 pub use self::receive::{MsgArgs, ReceiveArgs};
 pub use self::setup::{ConfigVerb, LogsArgs, RelaunchArgs, StopArgs, UpArgs};
 pub use folders::{
-    AcceptArgs, FolderMode, FolderVerb, OneFolder, OnePath, RestoreArgs, ShareArgs, WaitArgs,
+    AcceptArgs, ConflictSide, FolderMode, FolderOptions, FolderVerb, OneFolder, OnePath,
+    ResolveArgs, RestoreArgs, ShareArgs, WaitArgs,
 };
 pub use letters::{DeleteArgs, LettersArgs, OneLetter, PullArgs, PushArgs, ReadArgs, SendArgs};
 

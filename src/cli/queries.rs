@@ -83,7 +83,8 @@ pub fn folders(
 ) -> Result<(), CliError> {
     let draw = |all: Folders, now, style| match name {
         Some(name) if !all.folders.is_empty() => {
-            Ok(table::folder_details(folders::lookup(&all.folders, name)?, now, style))
+            let folder = folders::lookup(&all.folders, name)?;
+            Ok(table::folder_details(folder, &folders::conflicts_in(client, folder)?, now, style))
         }
         _ => Ok(table::folders(&all, style)),
     };

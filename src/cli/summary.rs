@@ -81,6 +81,10 @@ fn folders(all: &Folders) -> String {
     }
     let mut parts: Vec<String> =
         counts.iter().map(|(state, count)| format!("{count} {state}")).collect();
+    let conflicts = all.folders.iter().map(|folder| folder.conflicts).sum();
+    if conflicts > 0 {
+        parts.push(format!("{} ({KITH} folder conflicts)", quantity(conflicts, "conflict")));
+    }
     if !all.offers.is_empty() {
         parts.push(format!("{} ({KITH} folder list)", quantity(all.offers.len() as u64, "offer")));
     }

@@ -260,7 +260,7 @@ fn exclude_and_wait_say_when_a_file_may_have_no_other_copy() {
     }
     sync(&[&desk, &nas]);
     assert!(desk.folder(&["exclude", "notes/delivered"]).contains("are also on nas"));
-    assert!(nas.try_wait_for(&[&desk], 30).stderr.contains("desk excludes some paths"));
+    assert!(nas.try_wait_for(&[&desk], 30).stderr.contains("desk ignores or excludes some"));
     assert!(nas.folder(&["exclude", "notes/twice"]).contains("keep its local files"));
     nas.folder(&["include", "notes/twice"]);
     sync(&[&nas, &desk]);
@@ -357,4 +357,19 @@ fn bad_input_gets_an_error_that_names_it_and_changes_nothing() {
         assert_eq!(snapshot(), before, "{args:?}");
     }
     assert_eq!(names(&converge(&[&desk, &nas])), ["dir/file"]);
+}
+
+#[test]
+fn gitignore_applies_from_the_first_scan_and_litter_is_ignored_by_default() {
+    let [desk, lap] = running(["desk", "lap"]);
+    for (path, text) in [(".gitignore", "*.o\n"), ("a.o", "built"), ("Thumbs.db", "litter")] {
+        desk.write(path, text);
+    }
+    desk.add(&["--gitignore"]);
+    lap.join(&desk, &[]);
+    sync(&[&desk, &lap]);
+    assert_eq!(names(&lap.files()), [".gitignore"]);
+    let options = desk.folder_json(&["set", "notes", "--ignore-litter", "false"]);
+    assert!(options["gitignore"] == true && options["ignore_litter"] == false, "{options}");
+    assert!(lap.folder(&["set", "notes"]).contains("gitignore false, ignore-litter true"));
 }

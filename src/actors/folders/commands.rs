@@ -6,7 +6,8 @@ use actix::{Context, Handler};
 use tokio::sync::oneshot;
 
 use super::super::messages::{
-    ControlFolder, FolderAction, FolderDone, Refused, RestoreFile, VersionsWanted,
+    ConflictWanted, ControlFolder, FolderAction, FolderDone, Refused, ResolveConflict, RestoreFile,
+    VersionsWanted,
 };
 use super::Folders;
 use super::requests::{Later, later, refused};
@@ -14,7 +15,8 @@ use crate::folders::FolderId;
 use crate::folders::event::{Answer, Command, Event};
 use crate::folders::index::FolderPath;
 use crate::folders::restore::{Refusal, RestoreReport, Versions};
-use crate::store::folders::{AddError, Folder, FolderStore};
+use crate::folders::scan::Notice;
+use crate::store::folders::{AddError, Conflict, Folder, FolderStore};
 
 /// Takes the core's answer to a command.
 pub(super) type Reply = Box<dyn FnOnce(Result<Answer, Refusal>)>;
@@ -44,7 +46,7 @@ impl Folders {
     ) -> Later<T> {
         let (caller, later) = Caller::new();
         let named = named.to_owned();
-        self.ports.quick.run(
+        self.ports.quick.lane(&named).run(
             ctx,
             move |store: &FolderStore| store.find(&named),
             |actor, found, ctx| match found {
@@ -91,12 +93,13 @@ impl Folders {
     /// Makes a change in the store, and goes on if that has worked.
     fn change<T: Send + 'static>(
         &mut self,
+        folder: FolderId,
         caller: Caller<FolderDone>,
         ctx: &mut Context<Self>,
         call: impl FnOnce(&FolderStore) -> Result<T, AddError> + Send + 'static,
         then: impl FnOnce(&mut Self, T, Caller<FolderDone>, &mut Context<Self>) + 'static,
     ) {
-        self.ports.writer.run(ctx, call, |actor, changed, ctx| match changed {
+        self.ports.writer.lane(folder.0).run(ctx, call, |actor, changed, ctx| match changed {
             Ok(value) => then(actor, value, caller, ctx),
             Err(error) => caller.answer(Err(refused(error))),
         });
@@ -126,7 +129,13 @@ impl Folders {
         ctx: &mut Context<Self>,
     ) {
         let folder = known.key.id();
-        let done = FolderDone { name: known.name.clone(), path: known.root(), count: 0, bytes: 0 };
+        let done = FolderDone {
+            name: known.name.clone(),
+            path: known.root(),
+            inside: path.to_string(),
+            count: 0,
+            bytes: 0,
+        };
         let paused = self.store.options(&folder).paused;
         match action {
             FolderAction::Pause | FolderAction::Resume => {
@@ -161,13 +170,13 @@ impl Folders {
                         store.include(&folder, &path)
                     }
                 };
-                self.change(caller, ctx, call, move |actor, conditions, caller, ctx| {
+                self.change(folder, caller, ctx, call, move |actor, conditions, caller, ctx| {
                     actor.handle_event(Event::Conditions { folder, conditions }, ctx);
                     caller.answer(Ok(done));
                 });
             }
             FolderAction::Purge => {
-                self.ports.long.run(
+                self.ports.long.lane(folder.0).run(
                     ctx,
                     move |store: &FolderStore| store.purge(&folder, &path),
                     move |actor, purged, ctx| {
@@ -179,6 +188,18 @@ impl Folders {
                         );
                     },
                 );
+            }
+            FolderAction::Ignore { gitignore, litter } => {
+                let call = move |store: &FolderStore| {
+                    store.set_ignoring(&folder, |ignoring| {
+                        ignoring.gitignore = gitignore.unwrap_or(ignoring.gitignore);
+                        ignoring.litter = litter.unwrap_or(ignoring.litter);
+                    })
+                };
+                self.change(folder, caller, ctx, call, move |actor, conditions, caller, ctx| {
+                    actor.handle_event(Event::Conditions { folder, conditions }, ctx);
+                    caller.answer(Ok(done));
+                });
             }
             FolderAction::Set { confirm_deletes, history_max_bytes } => {
                 self.set(folder, confirm_deletes, history_max_bytes, done, caller, ctx)
@@ -200,7 +221,7 @@ impl Folders {
         let call = move |store: &FolderStore| {
             store.set_options(&folder, |options| options.paused = paused)
         };
-        self.change(caller, ctx, call, move |actor, (), caller, ctx| {
+        self.change(folder, caller, ctx, call, move |actor, (), caller, ctx| {
             actor.handle_event(Event::Pause(folder), ctx);
             // Opening waits for the changes under way, so nothing is written after the answer to a pause.
             actor.open_then(folder, ctx, |_, _| caller.answer(Ok(done)));
@@ -217,6 +238,7 @@ impl Folders {
         ctx: &mut Context<Self>,
     ) {
         self.change(
+            folder,
             caller,
             ctx,
             move |store| store.give_up_waiting(&folder),
@@ -243,7 +265,7 @@ impl Folders {
         ctx: &mut Context<Self>,
     ) {
         self.handle_event(Event::Pause(folder), ctx);
-        self.ports.writer.run(
+        self.ports.writer.lane(folder.0).run(
             ctx,
             move |store: &FolderStore| store.relocate(&folder, &to),
             move |actor, moved, ctx| {
@@ -269,7 +291,7 @@ impl Folders {
                 options.history_max_bytes = history_max_bytes.unwrap_or(options.history_max_bytes);
             })
         };
-        self.change(caller, ctx, call, move |actor, (), caller, ctx| {
+        self.change(folder, caller, ctx, call, move |actor, (), caller, ctx| {
             let options = actor.store.options(&folder);
             actor.handle_event(Event::ConfirmDeletes { folder, on: options.confirm_deletes }, ctx);
             if history_max_bytes.is_some() && !options.paused {
@@ -328,6 +350,44 @@ impl Handler<VersionsWanted> for Folders {
                 if let Answer::Versions(versions) = answer { Some(versions) } else { None }
             };
             actor.command(folder.key.id(), Command::Versions(path), caller, result, ctx);
+        })
+    }
+}
+
+impl Handler<ConflictWanted> for Folders {
+    type Result = Later<Conflict>;
+
+    fn handle(&mut self, message: ConflictWanted, ctx: &mut Context<Self>) -> Self::Result {
+        self.with_folder(&message.path, ctx, |actor, folder, path, caller, ctx| {
+            let folder = folder.key.id();
+            let call = move |store: &FolderStore| store.conflict(&folder, &path);
+            actor
+                .ports
+                .looks
+                .lane(folder.0)
+                .run(ctx, call, |_, found, _| caller.answer(found.map_err(refused)));
+        })
+    }
+}
+
+impl Handler<ResolveConflict> for Folders {
+    type Result = Later<()>;
+
+    fn handle(&mut self, message: ResolveConflict, ctx: &mut Context<Self>) -> Self::Result {
+        let ResolveConflict { copy, state, resolution } = message;
+        self.with_folder(&copy, ctx, |actor, folder, path, caller, ctx| {
+            let folder = folder.key.id();
+            let call =
+                move |store: &FolderStore| store.resolve(&folder, &path, &state, &resolution);
+            actor.ports.writer.lane(folder.0).run(ctx, call, move |actor, changed, ctx| {
+                // A folder that is polled would notice the change only much later.
+                if let Ok(paths) = &changed {
+                    let notice = Notice { verify: false, finished: true };
+                    let paths = paths.iter().map(|path| (path.clone(), notice)).collect();
+                    actor.handle_event(Event::Noticed { folder, paths, rescan: false }, ctx);
+                }
+                caller.answer(changed.map(drop).map_err(refused));
+            });
         })
     }
 }

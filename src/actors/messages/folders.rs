@@ -8,13 +8,14 @@ use std::path::PathBuf;
 use actix::Message;
 
 use super::Refused;
+use crate::folders::filter::Ignoring;
 use crate::folders::restore::{RestoreOptions, RestoreReport, Versions};
 use crate::folders::sharing::{self, Grant, ShareCommand, ShareError, SharePlan, ShareRow};
 use crate::folders::status::LogEntry;
 use crate::folders::ticket::FolderTicket;
 use crate::folders::{FolderId, FolderRow};
 use crate::mesh::NodeId;
-use crate::store::folders::{Destination, Leftovers};
+use crate::store::folders::{Conflict, Destination, Leftovers, Resolution};
 
 /// To the Folders actor: make a new folder from a directory, or join another node's folder and keep its files in this
 /// directory. The answer is the folder's ticket.
@@ -29,6 +30,8 @@ pub struct AddFolder {
     pub receive_only: bool,
     /// Whether mass deletions and rewrites wait for confirmation.
     pub confirm_deletes: bool,
+    /// Whether `.gitignore` files apply, too.
+    pub gitignore: bool,
     /// Whether a missing directory is created. If not, it is an error.
     pub create: bool,
 }
@@ -159,6 +162,13 @@ pub enum FolderAction {
         /// The size cap of the history; 0 selects the default, a tenth of the disk.
         history_max_bytes: Option<u64>,
     },
+    /// Change what is ignored besides the rules of `.kithignore`; none leaves an option as it is.
+    Ignore {
+        /// Whether `.gitignore` files apply.
+        gitignore: Option<bool>,
+        /// Whether system litter is ignored.
+        litter: Option<bool>,
+    },
 }
 
 /// The answer to [`ControlFolder`].
@@ -168,6 +178,8 @@ pub struct FolderDone {
     pub name: String,
     /// The folder's directory.
     pub path: PathBuf,
+    /// The path in the folder that the request has named; empty for the whole folder.
+    pub inside: String,
     /// Number of confirmed or reverted changes, or of purged versions.
     pub count: u64,
     /// Size of the purged versions.
@@ -197,9 +209,11 @@ pub struct ShownFolder {
     pub skipped: Vec<(String, String)>,
     /// Whether mass deletions and rewrites wait for confirmation.
     pub confirm_deletes: bool,
+    /// What is ignored besides the rules of `.kithignore`.
+    pub ignoring: Ignoring,
     /// Paths that the user has excluded on this machine.
     pub excluded: Vec<String>,
-    /// Paths that stay private because they were ignored here until another member changed `.kithignore`; at most 100.
+    /// Paths that stay private because they were ignored or excluded here before; at most 100.
     pub withheld: Vec<String>,
     /// Why the index cannot be saved, if it cannot.
     pub unsaved: Option<String>,
@@ -213,4 +227,24 @@ pub struct ShownFolder {
 pub struct LeftoversWanted {
     /// The directory of the folder.
     pub root: PathBuf,
+}
+
+/// To the Folders actor: read the two sides of a conflict.
+#[derive(Message)]
+#[rtype(result = "Result<Conflict, Refused>")]
+pub struct ConflictWanted {
+    /// A conflict copy, or a file that has exactly one; absolute.
+    pub path: PathBuf,
+}
+
+/// To the Folders actor: resolve a conflict. What is discarded goes to the history.
+#[derive(Message)]
+#[rtype(result = "Result<(), Refused>")]
+pub struct ResolveConflict {
+    /// The conflict copy, absolute.
+    pub copy: PathBuf,
+    /// The [`Conflict::state`] that the resolution is for.
+    pub state: String,
+    /// What stays.
+    pub resolution: Resolution,
 }

@@ -18,9 +18,7 @@ routes![
     rescan_folder,
     confirm_folder,
     dismiss_folder,
-    revert_folder,
     move_folder,
-    exclude_folder,
     include_folder,
     purge_folder,
     set_folder
@@ -40,7 +38,7 @@ pub struct AskAboutFolder {
 pub struct AskRescan {
     /// The folder's name, its absolute path, or the absolute path of anything in it.
     pub folder: String,
-    /// Whether to hash every file, even if its size and times are unchanged.
+    /// Whether to hash every file, even if its size and times are unchanged, to find and repair damage.
     #[serde(default)]
     pub verify: bool,
 }
@@ -75,6 +73,12 @@ pub struct AskFolderOptions {
     /// The size cap of the history in bytes; 0 selects the default, a tenth of the disk.
     #[serde(default)]
     pub history_max_bytes: Option<u64>,
+    /// Whether `.gitignore` files apply, too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gitignore: Option<bool>,
+    /// Whether system litter is ignored, such as `.DS_Store`, `Thumbs.db` and the lock files of editors.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ignore_litter: Option<bool>,
 }
 
 /// Response of the routes that act on a folder.
@@ -138,7 +142,9 @@ async fn confirm_folder(
     control(&context, "confirm the changes in", &body.folder, FolderAction::Confirm).await
 }
 
-/// Dismisses the alerts about mass changes in a folder, and accepts what removed devices have changed
+/// Dismisses the alerts of a folder
+///
+/// Alerts about mass changes end on all members, changes of removed devices are accepted, and `repaired` is cleared.
 #[utoipa::path(post, path = "/api/v1/folders/dismiss", tag = "files", request_body = AskAboutFolder, responses(
     (status = 200, description = "done", body = Shaped<FolderResult>),
     (status = 409, description = "the request was refused", body = Refusal),
@@ -148,20 +154,6 @@ async fn dismiss_folder(
     body: web::Json<AskAboutFolder>,
 ) -> Answer<FolderResult> {
     control(&context, "dismiss the alerts of", &body.folder, FolderAction::Dismiss).await
-}
-
-/// Discards held changes, or the local changes of a receive-only folder
-///
-/// The members' files are downloaded again. Local files go to the history.
-#[utoipa::path(post, path = "/api/v1/folders/revert", tag = "files", request_body = AskAboutFolder, responses(
-    (status = 200, description = "done", body = Shaped<FolderResult>),
-    (status = 409, description = "the request was refused", body = Refusal),
-))]
-async fn revert_folder(
-    context: web::Data<ApiContext>,
-    body: web::Json<AskAboutFolder>,
-) -> Answer<FolderResult> {
-    control(&context, "revert", &body.folder, FolderAction::Revert).await
 }
 
 /// Moves a folder's directory, or uses the copy that is already at the new path
@@ -174,21 +166,6 @@ async fn move_folder(
     body: web::Json<AskMoveFolder>,
 ) -> Answer<FolderResult> {
     control(&context, "move", &body.folder, FolderAction::Move(absolute(&body.to)?)).await
-}
-
-/// Stops syncing a path on this machine
-///
-/// Its local files stay, and deleting them no longer affects other members.
-#[utoipa::path(post, path = "/api/v1/folders/exclude", tag = "files", request_body = AskFolderPath, responses(
-    (status = 200, description = "done", body = Shaped<FolderResult>),
-    (status = 409, description = "the request was refused", body = Refusal),
-))]
-async fn exclude_folder(
-    context: web::Data<ApiContext>,
-    body: web::Json<AskFolderPath>,
-) -> Answer<FolderResult> {
-    absolute(&body.path)?;
-    control(&context, "exclude", &body.path, FolderAction::Exclude).await
 }
 
 /// Syncs an excluded or withheld path again
@@ -227,6 +204,10 @@ async fn set_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskFolderOptions>,
 ) -> Answer<FolderResult> {
+    if body.gitignore.is_some() || body.ignore_litter.is_some() {
+        let action = FolderAction::Ignore { gitignore: body.gitignore, litter: body.ignore_litter };
+        act(&context, "change", &body.folder, action).await?;
+    }
     let action = FolderAction::Set {
         confirm_deletes: body.confirm_deletes,
         history_max_bytes: body.history_max_bytes,
@@ -234,16 +215,29 @@ async fn set_folder(
     control(&context, "change", &body.folder, action).await
 }
 
-/// Sends an action to the folder. `verb` names the action in errors.
-pub(super) async fn control(
+async fn control(
     context: &ApiContext,
     verb: &str,
     folder: &str,
     action: FolderAction,
 ) -> Answer<FolderResult> {
+    answer(act(context, verb, folder, action).await?.into())
+}
+
+/// Sends an action to the folder. `verb` names the action in errors.
+pub(super) async fn act(
+    context: &ApiContext,
+    verb: &str,
+    folder: &str,
+    action: FolderAction,
+) -> Result<FolderDone, Failure> {
     let message = ControlFolder { folder: expand_home(folder)?.into(), action };
     let done = ask_patiently(context, "folders", &context.services.control_folder, message).await?;
-    let FolderDone { name, path, count, bytes } =
-        done.map_err(|why| Failure::refused(&format!("cannot {verb} {folder}"), why))?;
-    answer(FolderResult { name, path: path.display().to_string(), count, bytes })
+    done.map_err(|why| Failure::refused(&format!("cannot {verb} {folder}"), why))
+}
+
+impl From<FolderDone> for FolderResult {
+    fn from(FolderDone { name, path, count, bytes, .. }: FolderDone) -> FolderResult {
+        FolderResult { name, path: path.display().to_string(), count, bytes }
+    }
 }

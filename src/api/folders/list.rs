@@ -76,11 +76,14 @@ pub(in crate::api) fn described(shown: ShownFolder, view: &View) -> Folder {
         holds: row.holds.into_iter().map(FolderHold::from).collect(),
         alerts: row.alerts.into_iter().filter(|alert| !alert.dismissed).map(Into::into).collect(),
         after_removal: row.after_removal.into_iter().map(Into::into).collect(),
+        repaired: row.repaired,
         busy: row.busy,
         polling: row.polling.map(PollingReason::from),
         limit_reached: row.limit_reached,
         history: row.history.into(),
         confirm_deletes: shown.confirm_deletes,
+        gitignore: shown.ignoring.gitignore,
+        ignore_litter: shown.ignoring.litter,
         excluded: shown.excluded,
         withheld: shown.withheld,
         unsaved: shown.unsaved,
@@ -179,6 +182,7 @@ impl From<Hold> for FolderHold {
             HoldReason::Restored => HoldCause::Restored,
             HoldReason::Unmounted => HoldCause::Unmounted,
             HoldReason::MassChange => HoldCause::MassChange,
+            HoldReason::Damaged => HoldCause::Damaged,
         };
         FolderHold { path: hold.path, reason }
     }

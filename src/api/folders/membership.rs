@@ -33,6 +33,9 @@ pub struct AskFolder {
     /// Whether mass deletions and rewrites wait for confirmation.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub confirm_deletes: bool,
+    /// Whether `.gitignore` files apply, too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub gitignore: bool,
     /// Whether a missing directory is created; true by default. If false, a missing directory is an error.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub create: Option<bool>,
@@ -72,12 +75,14 @@ async fn add_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskFolder>,
 ) -> Answer<AddedFolder> {
-    let AskFolder { path, ticket, receive_only, confirm_deletes, create } = body.into_inner();
+    let AskFolder { path, ticket, receive_only, confirm_deletes, gitignore, create } =
+        body.into_inner();
     let message = AddFolder {
         ticket: ticket.as_deref().map(parse_ticket).transpose()?,
         path: absolute(&path)?,
         receive_only,
         confirm_deletes,
+        gitignore,
         create: create.unwrap_or(true),
     };
     let added = ask_patiently(&context, "folders", &context.services.add_folder, message).await?;

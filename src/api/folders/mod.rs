@@ -1,11 +1,14 @@
 //! The routes and shapes of synced folders.
 
+mod conflicts;
 mod control;
+mod discarding;
 mod files;
 mod history;
 mod list;
 mod lookup;
 mod membership;
+mod merge;
 mod notices;
 mod offers;
 mod progress;
@@ -14,9 +17,12 @@ mod shapes;
 mod sharing;
 mod wait;
 
+pub use super::leftovers::{FoundFile, Leftovers, LostVersion};
+pub use conflicts::{AskResolve, ConflictSides, Keep, Resolved};
 pub use control::{
     AskAboutFolder, AskFolderOptions, AskFolderPath, AskMoveFolder, AskRescan, FolderResult,
 };
+pub use discarding::{AskRevert, Excluded, Reverted};
 pub use files::{FolderEntry, FolderEntryKind, FolderFiles};
 pub use history::{
     AskRestore, CLOCK_SLACK_MS, FolderChange, FolderLog, FolderVersions, LOG_LIMIT_MAX,
@@ -45,11 +51,13 @@ use actix_web::http::Method;
 use super::route_group::Group;
 
 /// All routes of synced folders.
-pub(super) fn routes() -> [Group; 9] {
+pub(super) fn routes() -> [Group; 11] {
     [
         list::routes(),
         membership::routes(),
         control::routes(),
+        discarding::routes(),
+        conflicts::routes(),
         history::routes(),
         files::routes(),
         wait::routes(),
@@ -62,7 +70,7 @@ pub(super) fn routes() -> [Group; 9] {
 /// Whether a request may take longer than the usual timeout, because it waits for a scan, a transfer or other members.
 pub(super) fn may_take_long(method: &Method, path: &str) -> bool {
     match path.strip_prefix("/api/v1/folders") {
-        Some("/versions" | "/log" | "/files") => true,
+        Some("/versions" | "/log" | "/files" | "/conflict" | "/leftovers") => true,
         Some(_) => method == Method::POST,
         None => false,
     }

@@ -9,7 +9,7 @@ use utoipa::ToSchema;
 
 use super::shapes::{
     ChangesAfterRemoval, Folder, FolderAccess, FolderHold, FolderStop, HoldCause, MassChangeAlert,
-    MemberPresence, MemberProgress, PollingReason,
+    MemberPresence, MemberProgress, PathAction, PollingReason,
 };
 use crate::text::program::KITH;
 use crate::text::{in_shell, size};
@@ -45,7 +45,7 @@ pub enum NoticeKind {
     Busy,
     /// The folder is polled.
     Polling,
-    /// Paths stay private after a change of `.kithignore`.
+    /// Paths stay private, because they were ignored or excluded before.
     Withheld,
     /// Paths are excluded on this machine.
     Excluded,
@@ -55,6 +55,10 @@ pub enum NoticeKind {
     ReadOnly,
     /// A removed device has changed files after its removal.
     RemovedDevice,
+    /// Files are damaged, and not repaired yet.
+    Damaged,
+    /// Damaged files were repaired from a member.
+    Repaired,
     /// Clients use this kind for kinds that they do not know.
     #[serde(other)]
     Other,
@@ -153,6 +157,7 @@ pub(super) fn notices(folder: &Folder) -> Vec<FolderNotice> {
     all.extend(unshared(folder));
     all.extend(stopped(folder));
     all.extend(held(folder));
+    all.extend(repaired(folder));
     all.extend(folder.after_removal.iter().map(|changes| after_removal(folder, changes)));
     // A stopped folder cannot restore anything.
     let alerts = folder.alerts.iter().filter(|_| folder.stopped.is_none());
@@ -206,6 +211,9 @@ fn held(folder: &Folder) -> Option<FolderNotice> {
     if folder.holds.is_empty() {
         return None;
     }
+    if folder.holds.iter().all(|hold| hold.reason == HoldCause::Damaged) {
+        return Some(damaged(folder));
+    }
     let reasons: Vec<String> = folder.holds.iter().map(hold_reason).collect();
     let text = match folder.local_changes {
         0 => format!("local changes are held, because {}", first_few(&reasons)),
@@ -213,9 +221,50 @@ fn held(folder: &Folder) -> Option<FolderNotice> {
             format!("{} held, because {}", quantity(count, "local change"), first_few(&reasons))
         }
     };
-    let mut fixes = vec![revert(folder, "fetch the files back")];
+    let mut fixes = vec![revert(folder, &format!("fetch the files back{}", lost_edits(folder)))];
     fixes.extend(confirm(folder, "apply the changes on all members"));
     Some(FolderNotice::problem(NoticeKind::Held, text, fixes))
+}
+
+fn damaged(folder: &Folder) -> FolderNotice {
+    let paths: Vec<String> = folder.holds.iter().map(|hold| hold.path.clone()).collect();
+    let text = format!(
+        "damaged here, and not published: {}. The content changed, but the size and times did not; check the disk",
+        first_few(&paths)
+    );
+    let mut fixes = vec![revert(folder, "fetch the members' copy")];
+    fixes.extend(confirm(folder, "publish it as an intended change"));
+    FolderNotice::problem(NoticeKind::Damaged, text, fixes)
+}
+
+fn repaired(folder: &Folder) -> Option<FolderNotice> {
+    if folder.repaired.is_empty() {
+        return None;
+    }
+    let text = format!(
+        "damaged here, and repaired from a member: {}. The damaged content is in the history; check the disk",
+        first_few(&folder.repaired)
+    );
+    let fixes = vec![FolderFix { effect: "clear this notice".into(), ..dismiss(folder) }];
+    Some(FolderNotice::problem(NoticeKind::Repaired, text, fixes))
+}
+
+/// Names the added and modified files that a revert would discard; empty if there are none.
+fn lost_edits(folder: &Folder) -> String {
+    let edits = folder.local_paths.iter().filter(|change| change.action != PathAction::Deleted);
+    let edits: Vec<String> = edits.map(|change| change.path.clone()).collect();
+    let is_cut =
+        edits.len() == folder.local_paths.len() && folder.local_changes > edits.len() as u64;
+    match edits.len() {
+        0 => String::new(),
+        count if is_cut => {
+            format!(
+                " and discard the edits to {} and others",
+                edits[..count.min(PATHS_NAMED)].join(", ")
+            )
+        }
+        _ => format!(" and discard the edits to {}", first_few(&edits)),
+    }
 }
 
 fn hold_reason(hold: &FolderHold) -> String {
@@ -225,6 +274,7 @@ fn hold_reason(hold: &FolderHold) -> String {
         HoldCause::Restored => format!("{place} was restored from a backup or snapshot"),
         HoldCause::Unmounted => format!("the file system at {place} is not mounted"),
         HoldCause::MassChange => format!("a mass change in {place} needs confirmation"),
+        HoldCause::Damaged => format!("{place} is damaged"),
     }
 }
 
@@ -308,7 +358,7 @@ fn coverage(folder: &Folder, all: &mut Vec<FolderNotice>) {
     }
     if !folder.withheld.is_empty() {
         let text = format!(
-            "kept private, although .kithignore no longer ignores them: {}",
+            "kept private, because they were ignored or excluded here before: {}",
             first_few(&folder.withheld)
         );
         let fixes = includes(folder, &folder.withheld, "publish");
@@ -341,7 +391,7 @@ pub(super) fn lag(member: &MemberProgress) -> Option<String> {
         parts.push(format!("has {}", quantity(member.differing, "unpublished local change")));
     }
     if member.partial {
-        parts.push("excludes some paths, and has no current copy of them".into());
+        parts.push("ignores or excludes some paths, and has no current copy of them".into());
     }
     if parts.is_empty() {
         return None;

@@ -62,6 +62,9 @@ pub(super) fn pending(folder: &Folder, chosen: &[HexId]) -> Result<Vec<String>, 
     if folder.scanning {
         pending.push("local changes are still being scanned".into());
     }
+    // A repair usually needs no user, so it is waited for.
+    let damaged = folder.notices.iter().filter(|notice| notice.kind == NoticeKind::Damaged);
+    pending.extend(damaged.map(|notice| notice.text.clone()));
     if folder.wanted > 0 {
         let failing = folder.waiting.first().map(|why| format!(" ({why})")).unwrap_or_default();
         pending.push(format!("this machine lacks {}{failing}", quantity(folder.wanted, "change")));

@@ -120,7 +120,7 @@ pub struct Folder {
     /// Number of local changes that are not published: all of them if it is receive-only, otherwise the held ones.
     #[serde(default)]
     pub local_changes: u64,
-    /// The first 100 of those changes.
+    /// The first 100 of those changes: added and modified files first, the newest first.
     #[serde(default)]
     pub local_paths: Vec<LocalChange>,
     /// Why local changes are held.
@@ -132,6 +132,10 @@ pub struct Folder {
     /// What removed devices have changed after their removal, until it is undone, overwritten or dismissed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub after_removal: Vec<ChangesAfterRemoval>,
+    /// Damaged files that were repaired from a member in the last 30 days, until they are dismissed. Their damaged
+    /// content is in the history.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub repaired: Vec<String>,
     /// Files that change too often to be published; at most 100.
     #[serde(default)]
     pub busy: Vec<String>,
@@ -147,10 +151,16 @@ pub struct Folder {
     /// Whether mass deletions and rewrites wait for confirmation.
     #[serde(default)]
     pub confirm_deletes: bool,
+    /// Whether `.gitignore` files apply, too.
+    #[serde(default)]
+    pub gitignore: bool,
+    /// Whether system litter is ignored, such as `.DS_Store`, `Thumbs.db` and the lock files of editors.
+    #[serde(default)]
+    pub ignore_litter: bool,
     /// Paths that are excluded on this machine.
     #[serde(default)]
     pub excluded: Vec<String>,
-    /// Paths that stay private because they were ignored here until another member changed `.kithignore`; at most 100.
+    /// Paths that stay private because they were ignored or excluded here before; at most 100.
     #[serde(default)]
     pub withheld: Vec<String>,
     /// Why the index cannot be saved, if it cannot.
@@ -204,7 +214,7 @@ pub struct MemberProgress {
     pub failing: u64,
     /// Number of paths at which its disk differs on purpose: local changes on a receive-only copy, and held changes.
     pub differing: u64,
-    /// Whether it excludes paths. Its backlog does not count them.
+    /// Whether it ignores or excludes paths. Its backlog does not count them.
     pub partial: bool,
     /// Whether it runs a version that does not report its backlog.
     pub legacy: bool,
@@ -274,7 +284,7 @@ pub struct LocalChange {
 /// Local changes below a directory are held.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct FolderHold {
-    /// The directory in the folder; empty for the whole folder.
+    /// The directory in the folder, or the damaged file; empty for the whole folder.
     pub path: String,
     /// The reason.
     pub reason: HoldCause,
@@ -292,6 +302,8 @@ pub enum HoldCause {
     Unmounted,
     /// A mass change waits for confirmation, because of `confirm_deletes`.
     MassChange,
+    /// The content of a file has changed although its size and times have not.
+    Damaged,
 }
 
 /// Many files were deleted or rewritten in a short time. Restoring the folder at `before_ms` undoes that.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout_at};
 use utoipa::ToSchema;
 
-use super::control::control;
+use super::control::act;
 use super::progress::{Obstacle, check_running, pending, warnings};
 use super::{Folder, FolderMember, current, find};
 use crate::actors::messages::FolderAction;
@@ -205,7 +205,7 @@ impl Wait<'_> {
         folder: &Folder,
         deadline: Instant,
     ) -> Result<(), Failure> {
-        let scan = control(context, "scan", folder.key(), FolderAction::Rescan { verify: false });
+        let scan = act(context, "scan", folder.key(), FolderAction::Rescan { verify: false });
         match timeout_at(deadline, scan).await {
             Ok(Ok(_)) => self.scanned.push(folder.path.clone()),
             Ok(Err(failure)) => {

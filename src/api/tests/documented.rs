@@ -100,7 +100,9 @@ fn example(path: &str) -> String {
             format!("{path}?folder=/srv/notes")
         }
         "/api/v1/folders/files" => format!("{path}?folder=notes"),
-        "/api/v1/folders/versions" => format!("{path}?path=/srv/notes"),
+        "/api/v1/folders/versions" | "/api/v1/folders/conflict" => {
+            format!("{path}?path=/srv/notes")
+        }
         _ => path.replace("{upload}", "1").replace("{key}", "a"),
     }
 }
@@ -220,6 +222,7 @@ fn bodies() -> BTreeMap<&'static str, Value> {
         ("/api/v1/folders", json!({"path": "/srv/notes"})),
         ("/api/v1/folders/leave", json!({"folder": "notes"})),
         ("/api/v1/folders/restore", json!({"path": "/srv/notes/todo.txt"})),
+        ("/api/v1/folders/resolve", json!({"path": "/srv/notes/todo.txt", "keep": "copy"})),
         ("/api/v1/folders/share", json!({"folder": "notes", "with": ["bob"]})),
         ("/api/v1/folders/unshare", json!({"folder": "notes", "with": ["bob"]})),
         ("/api/v1/folders/accept", json!({"offer": "photos", "parent": "/srv"})),

@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::*;
-use crate::folders::status::{Hold, HoldReason, MassChange, Presence, Stop};
+use crate::folders::status::{Action, Hold, HoldReason, MassChange, Presence, Stop};
 use crate::mesh::access::FolderRole;
 
 type Change = fn(&mut ShownFolder);
@@ -21,6 +21,10 @@ fn fake_with(change: impl FnOnce(&mut ShownFolder)) -> Fake {
 fn hold(shown: &mut ShownFolder) {
     shown.row.holds.push(Hold { path: "photos".into(), reason: HoldReason::Unmounted });
     shown.row.local.count = 7;
+}
+
+fn damage(shown: &mut ShownFolder) {
+    shown.row.holds.push(Hold { path: "a.jpg".into(), reason: HoldReason::Damaged });
 }
 
 fn alert(shown: &mut ShownFolder) {
@@ -61,7 +65,9 @@ async fn the_state_keeps_its_released_meaning() {
 
 #[actix::test]
 async fn problems_degrade_the_status_but_not_the_readiness() {
-    let cases: [(Change, &str); 7] = [
+    let cases: [(Change, &str); 9] = [
+        (damage, "not published: a.jpg"),
+        (|shown| shown.row.repaired.push("a.jpg".into()), "check the disk; to clear this notice"),
         (|shown| shown.row.stopped = Some(Stop::RootMissing), "kith folder move /srv/notes DIR"),
         (hold, "7 local changes held, because the file system at photos is not mounted"),
         (alert, "kith folder restore /srv/notes --at 2023-11-14T22:13:20.120Z"),
@@ -195,6 +201,13 @@ async fn a_wait_does_not_succeed_while_anything_is_unconfirmed() {
 }
 
 #[actix::test]
+async fn a_wait_lasts_until_damage_is_repaired() {
+    let (status, answer) = wait(&fake_with(damage), json!({})).await;
+    assert_eq!((status, &answer["synced"]), (200, &json!(false)));
+    assert!(answer["folders"][0]["pending"][0].as_str().unwrap().contains("a.jpg"), "{answer}");
+}
+
+#[actix::test]
 async fn a_wait_that_needs_the_user_fails_with_the_reason() {
     let cases: [(Change, &str); 5] = [
         (|shown| shown.row.paused = true, "paused"),
@@ -252,4 +265,62 @@ async fn a_restricted_node_says_so_and_an_excluded_one_cannot_wait() {
     let (status, answer) = wait(&fake, json!({})).await;
     assert_eq!(status, 409);
     assert!(answer.to_string().contains("no longer shared"), "{answer}");
+}
+
+#[actix::test]
+async fn an_exclusion_names_only_members_that_certainly_have_the_files() {
+    let cases: [(Change, usize); 8] = [
+        (|_| {}, 1),
+        (|shown| shown.row.members[0].backlog = Some(1), 0),
+        (|shown| shown.row.members[0].backlog = None, 0),
+        (|shown| shown.row.members[0].partial = true, 0),
+        (|shown| shown.row.members[0].differing = 1, 0),
+        (|shown| shown.row.troubles.push(("a".into(), "it is open".into())), 0),
+        (|shown| shown.withheld.push("a/private".into()), 0),
+        (hold, 0),
+    ];
+    for (change, copies) in cases {
+        let fake = fake_with(|shown| {
+            shown.skipped.clear();
+            change(shown);
+        });
+        let (_, body) =
+            post(&fake, "/api/v1/folders/exclude", json!({"path": "/srv/notes/a"})).await;
+        assert_eq!(body["copies"].as_array().unwrap().len(), copies, "{body}");
+    }
+}
+
+#[actix::test]
+async fn a_revert_discards_no_edit_that_was_not_shown() {
+    let fake = fake_with(|shown| {
+        hold(shown);
+        shown.row.local.paths =
+            vec![("thesis".into(), Action::Modified), ("a".into(), Action::Deleted)];
+    });
+    let route = "/api/v1/folders/revert";
+    let (_, status) = get(&fake, "/api/v1/status").await;
+    assert!(status["problems"][0].as_str().unwrap().contains("edits to thesis"), "{status}");
+    let (_, plan) = post(&fake, route, json!({"folder": "notes", "dry_run": true})).await;
+    assert_eq!((&plan["count"], &plan["changes"][0]["path"]), (&json!(7), &json!("thesis")));
+    let (status, refusal) = post(&fake, route, json!({"folder": "notes", "shown": []})).await;
+    assert_eq!(status, 409);
+    assert!(refusal["error"]["why"].as_str().unwrap().ends_with("thesis"), "{refusal}");
+    assert!(!fake.asked.lock().unwrap().iter().any(|what| what.contains("Revert")));
+    let shown = json!({"folder": "notes", "shown": [plan["changes"][0]]});
+    assert_eq!(post(&fake, route, shown).await.1["changes"], plan["changes"]);
+    assert_eq!(last_asked(&fake), "control notes Revert");
+}
+
+#[actix::test]
+async fn a_stale_or_impossible_resolution_changes_nothing() {
+    for (body, expected) in [
+        (json!({"path": "/srv/notes/a", "keep": "copy", "if_unchanged": "0"}), "has changed"),
+        (json!({"path": "/srv/notes/a", "keep": "merged"}), "no version that both sides"),
+    ] {
+        let fake = Fake::default();
+        let (status, answer) = post(&fake, "/api/v1/folders/resolve", body).await;
+        assert_eq!(status, 409);
+        assert!(answer["error"]["why"].as_str().unwrap().contains(expected), "{answer}");
+        assert!(!last_asked(&fake).starts_with("resolve"));
+    }
 }

@@ -304,13 +304,23 @@ answers!(FolderLogWanted, |fake, m| format!("log {} {}", m.folder, m.limit), {
 answers!(
     ControlFolder,
     |fake, m| format!("control {} {:?}", m.folder, m.action),
-    fake.result(FolderDone { name: "notes".into(), path: "/srv/notes".into(), count: 0, bytes: 0 })
+    fake.result(FolderDone {
+        name: "notes".into(),
+        path: "/srv/notes".into(),
+        ..FolderDone::default()
+    })
 );
 answers!(
     LeftoversWanted,
     |fake, m| format!("leftovers {}", m.root.display()),
     fake.result(samples::leftovers())
 );
+answers!(
+    ConflictWanted,
+    |fake, m| format!("conflict {}", m.path.display()),
+    fake.result(samples::conflict())
+);
+answers!(ResolveConflict, |fake, m| format!("resolve {:?}", m.resolution), fake.result(()));
 answers!(FoldersWanted, |fake, _m| "folders".into(), fake.folders.lock().unwrap().clone());
 answers!(PlanSharing, |fake, m| format!("plan {} {:?}", m.folder, m.grant), {
     let plans = vec![Ok(SharePlan { change: None, joined: false }); m.nodes.len()];
@@ -389,6 +399,8 @@ pub fn services(fake: &Fake) -> Services {
         folder_offers: addr.clone().recipient(),
         accept_folder: addr.clone().recipient(),
         restore_file: addr.clone().recipient(),
+        conflict: addr.clone().recipient(),
+        resolve_conflict: addr.clone().recipient(),
         folders: addr.clone().recipient(),
         control_folder: addr.clone().recipient(),
         folder_versions: addr.clone().recipient(),

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, Subcommand};
+use clap::{Args, Subcommand, ValueEnum};
 
 use crate::api::folders::{LOG_LIMIT_MAX, WAIT_TIMEOUT_MS_MAX};
 use crate::text::amount::{self, AmountError};
@@ -94,6 +94,17 @@ pub enum FolderVerb {
         #[arg(long)]
         json: bool,
     },
+    /// List the files that were changed on two devices at once
+    Conflicts {
+        /// The folder's name or directory [default: all folders]
+        #[arg(value_name = "NAME")]
+        folder: Option<String>,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Show the two sides of a conflict, keep one, or merge them
+    Resolve(ResolveArgs),
     /// Scan, then wait until the changes are on the other members' disks
     Wait(WaitArgs),
     /// Pause syncing, also across restarts
@@ -105,15 +116,25 @@ pub enum FolderVerb {
         /// The folder.
         #[command(flatten)]
         one: OneFolder,
-        /// Hash every file, even if its size and times are unchanged
+        /// Hash every file, even if its size and times are unchanged, to find and repair damage
         #[arg(long)]
         verify: bool,
     },
     /// Apply held changes, including deletions, on all members
     Confirm(OneFolder),
     /// Discard held or receive-only changes, and fetch the members' files
-    Revert(OneFolder),
-    /// Dismiss the alerts about mass changes and about changes of removed devices
+    Revert {
+        /// The folder.
+        #[command(flatten)]
+        one: OneFolder,
+        /// Only list what would be discarded
+        #[arg(long)]
+        dry_run: bool,
+        /// Do not ask before edits are discarded
+        #[arg(long)]
+        yes: bool,
+    },
+    /// Dismiss the alerts about mass changes, changes of removed devices and repaired files
     Dismiss(OneFolder),
     /// Move a folder's directory, or record that it has been moved
     Move {
@@ -144,13 +165,27 @@ pub enum FolderVerb {
         /// The folder.
         #[command(flatten)]
         one: OneFolder,
-        /// Whether mass deletions and rewrites wait for confirmation
-        #[arg(long, value_name = "BOOL")]
-        confirm_deletes: Option<bool>,
-        /// Size cap of the history, such as 5GiB; 0 selects the default, a tenth of the disk
-        #[arg(long, value_name = "SIZE", value_parser = history_max)]
-        history_max: Option<u64>,
+        /// The options to change.
+        #[command(flatten)]
+        options: FolderOptions,
     },
+}
+
+/// The options of `folder set`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Args)]
+pub struct FolderOptions {
+    /// Whether mass deletions and rewrites wait for confirmation
+    #[arg(long, value_name = "BOOL")]
+    pub confirm_deletes: Option<bool>,
+    /// Size cap of the history, such as 5GiB; 0 selects the default, a tenth of the disk
+    #[arg(long, value_name = "SIZE", value_parser = history_max)]
+    pub history_max: Option<u64>,
+    /// Whether .gitignore files apply, too
+    #[arg(long, value_name = "BOOL")]
+    pub gitignore: Option<bool>,
+    /// Whether to ignore .DS_Store, Thumbs.db, the lock files of editors and similar files
+    #[arg(long, value_name = "BOOL")]
+    pub ignore_litter: Option<bool>,
 }
 
 /// Options of `folder add` and `folder join`.
@@ -162,6 +197,9 @@ pub struct FolderMode {
     /// Hold mass deletions and rewrites until they are confirmed
     #[arg(long)]
     pub confirm_deletes: bool,
+    /// Also ignore what .gitignore files name
+    #[arg(long)]
+    pub gitignore: bool,
 }
 
 /// The arguments of a command that acts on a folder.
@@ -248,6 +286,34 @@ pub struct RestoreArgs {
     /// Print JSON
     #[arg(long)]
     pub json: bool,
+}
+
+/// The arguments of `folder resolve`.
+#[derive(Clone, Debug, PartialEq, Eq, Args)]
+pub struct ResolveArgs {
+    /// A conflict copy, or the file that it belongs to
+    pub path: PathBuf,
+    /// Keep this side; the other one goes to the history
+    #[arg(long, value_name = "SIDE", group = "how")]
+    pub keep: Option<ConflictSide>,
+    /// Merge the changes of both texts, unless they overlap
+    #[arg(long, group = "how")]
+    pub merge: bool,
+    /// Refuse if a file has changed since the comparison that printed this value
+    #[arg(long, value_name = "STATE", requires = "how")]
+    pub if_unchanged: Option<String>,
+    /// Print JSON
+    #[arg(long)]
+    pub json: bool,
+}
+
+/// A side of a conflict.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum ConflictSide {
+    /// The file under its own name
+    Current,
+    /// The conflict copy
+    Copy,
 }
 
 /// The arguments of `folder wait`.

@@ -6,18 +6,19 @@ use std::path::Path;
 use serde::Serialize;
 
 use super::membership::MARKER;
-use super::naming::{SANDBOXED, absolute, around, is_missing, list, lookup, name_or_path, whole};
+use super::naming::{SANDBOXED, absolute, around, is_missing, name_or_path, whole};
 use super::post_and_print;
 use crate::api::folders::{
-    AskAboutFolder, AskFolderOptions, AskFolderPath, AskMoveFolder, AskRescan, Folder,
-    FolderResult, quantity,
+    AskAboutFolder, AskFolderOptions, AskFolderPath, AskMoveFolder, AskRescan, AskRevert, Excluded,
+    Folder, FolderResult, PathAction, Reverted, quantity,
 };
 use crate::api::shapes::Shaped;
-use crate::cli::args::{OneFolder, OnePath};
-use crate::cli::client::Client;
+use crate::cli::args::{FolderOptions, OneFolder, OnePath};
+use crate::cli::client::{Client, parse};
 use crate::cli::error::{CliError, Exit};
+use crate::cli::members::prompt;
 use crate::cli::queries::pretty;
-use crate::cli::table::{folder_options, sentence};
+use crate::cli::table::{folder_options, reverted, sentence};
 use crate::cli::terminal_style::print;
 use crate::text::program::KITH;
 use crate::text::size;
@@ -45,16 +46,19 @@ pub fn confirm(client: &Client, one: &OneFolder) -> Result<(), CliError> {
     })
 }
 
-pub fn revert(client: &Client, one: &OneFolder) -> Result<(), CliError> {
-    let ask = about(&whole(client, &one.folder)?);
-    act(client, "revert", &ask, one.json, |done| match done.count {
-        0 => format!("{} had no local changes to revert", done.name),
-        count => format!(
-            "reverting {} in {}; replaced local files go to the history",
-            quantity(count, "change"),
-            done.name
-        ),
-    })
+pub fn revert(client: &Client, one: &OneFolder, dry_run: bool, yes: bool) -> Result<(), CliError> {
+    let folder = whole(client, &one.folder)?.key().to_owned();
+    let mut ask = AskRevert { folder, dry_run, shown: None };
+    if !dry_run && !yes && io::stdin().is_terminal() && io::stderr().is_terminal() {
+        let preview = AskRevert { dry_run: true, ..ask.clone() };
+        let plan: Reverted = parse(&client.post_patiently("folders/revert", &preview)?)?;
+        if plan.changes.iter().any(|change| change.action != PathAction::Deleted) {
+            prompt::confirm(false, &reverted(&plan, true), "Discard these changes?")?;
+        }
+        ask.shown = Some(plan.changes);
+    }
+    post_and_print(client, "revert", &ask, one.json, |done| reverted(done, dry_run))?;
+    Ok(())
 }
 
 pub fn dismiss(client: &Client, one: &OneFolder) -> Result<(), CliError> {
@@ -81,52 +85,18 @@ pub fn relocate(client: &Client, one: &OneFolder, dir: &Path) -> Result<(), CliE
 
 pub fn exclude(client: &Client, one: &OnePath) -> Result<(), CliError> {
     let ask = AskFolderPath { path: absolute(&one.path)? };
-    // Afterwards the path no longer counts in any backlog.
-    let copies = if is_missing(&one.path) { None } else { Some(copies(client, &ask.path)?) };
-    act(client, "exclude", &ask, one.json, |_| {
-        let files = match copies.as_deref() {
-            None => String::new(),
-            Some([]) => {
-                "; keep its local files, because no other member has confirmed a copy".into()
-            }
-            Some(members) => format!("; its synced files are also on {}", members.join(", ")),
+    post_and_print(client, "exclude", &ask, one.json, |done: &Excluded| {
+        let members = Vec::from_iter(done.copies.iter().map(|member| member.label.as_str()));
+        let files = if is_missing(&one.path) {
+            String::new()
+        } else if members.is_empty() {
+            "; keep its local files, because no other member has confirmed a copy".into()
+        } else {
+            format!("; except for ignored ones, its files are also on {}", members.join(", "))
         };
-        format!("excluded {} on this machine{files}", ask.path)
-    })
-}
-
-/// Scans the folder around a path, and names the members that have confirmed a copy of all its synced files.
-fn copies(client: &Client, path: &str) -> Result<Vec<String>, CliError> {
-    let folders = list(client)?;
-    let Some(folder) = lookup(&folders, path).ok().filter(|folder| is_syncing(folder, path)) else {
-        return Ok(Vec::new());
-    };
-    let ask = AskRescan { folder: folder.key().to_owned(), verify: false };
-    client.post_patiently("folders/rescan", &ask)?;
-    let folder = around(client, folder.key())?;
-    let published = is_syncing(&folder, path)
-        && !folder.scanning
-        && !folder.limit_reached
-        && folder.local_changes == 0
-        && folder.busy.is_empty()
-        && folder.left_out.is_empty();
-    let members = folder.members.into_iter();
-    let complete = members.filter(|member| {
-        published && member.backlog == Some(0) && !member.partial && member.differing == 0
-    });
-    Ok(complete.map(|member| member.label).collect())
-}
-
-/// Whether the folder runs, and leaves out nothing at, above or below a path on this machine only.
-fn is_syncing(folder: &Folder, path: &str) -> bool {
-    let mut left_out = folder
-        .excluded
-        .iter()
-        .chain(&folder.withheld)
-        .map(|inner| Path::new(&folder.path).join(inner));
-    !folder.paused
-        && folder.stopped.is_none()
-        && !left_out.any(|other| other.starts_with(path) || Path::new(path).starts_with(other))
+        format!("{}\n", sentence(&format!("excluded {} on this machine{files}", ask.path)))
+    })?;
+    Ok(())
 }
 
 pub fn include(client: &Client, one: &OnePath) -> Result<(), CliError> {
@@ -165,16 +135,16 @@ fn confirm_purge(folder: &str) -> Result<(), CliError> {
 }
 
 /// Changes the given options, and prints all options.
-pub fn set(
-    client: &Client,
-    one: &OneFolder,
-    confirm_deletes: Option<bool>,
-    history_max_bytes: Option<u64>,
-) -> Result<(), CliError> {
+pub fn set(client: &Client, one: &OneFolder, options: FolderOptions) -> Result<(), CliError> {
     let mut folder = around(client, &one.folder)?;
-    if confirm_deletes.is_some() || history_max_bytes.is_some() {
-        let key = folder.key().to_owned();
-        let ask = AskFolderOptions { folder: key, confirm_deletes, history_max_bytes };
+    if options != FolderOptions::default() {
+        let ask = AskFolderOptions {
+            folder: folder.key().to_owned(),
+            confirm_deletes: options.confirm_deletes,
+            history_max_bytes: options.history_max,
+            gitignore: options.gitignore,
+            ignore_litter: options.ignore_litter,
+        };
         client.post_patiently("folders/set", &ask)?;
         folder = around(client, &one.folder)?;
     }
@@ -184,6 +154,8 @@ pub fn set(
             "path": folder.path,
             "confirm_deletes": folder.confirm_deletes,
             "history_max_bytes": folder.history.max_bytes,
+            "gitignore": folder.gitignore,
+            "ignore_litter": folder.ignore_litter,
         });
         return print(&pretty(&serde_json::json!(Shaped::new(options))));
     }

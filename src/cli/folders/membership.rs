@@ -39,12 +39,13 @@ pub fn join(client: &Client, ticket: &str, dir: &Path, mode: FolderMode) -> Resu
 }
 
 fn request(dir: &Path, mode: FolderMode) -> Result<AskFolder, CliError> {
-    let FolderMode { receive_only, confirm_deletes } = mode;
+    let FolderMode { receive_only, confirm_deletes, gitignore } = mode;
     Ok(AskFolder {
         path: absolute(dir)?,
         ticket: None,
         receive_only,
         confirm_deletes,
+        gitignore,
         create: None,
     })
 }

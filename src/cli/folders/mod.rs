@@ -1,5 +1,6 @@
 //! `node folder`: the commands for synced folders.
 
+mod conflicts;
 mod control;
 mod history;
 mod membership;
@@ -8,6 +9,7 @@ mod sharing;
 mod time;
 mod wait;
 
+pub use conflicts::conflicts_in;
 pub use naming::lookup;
 pub use time::parse_time;
 
@@ -40,20 +42,22 @@ pub fn folder(flags: &Flags, verb: &FolderVerb, style: TerminalStyle) -> Result<
         FolderVerb::Log { folder, limit, json } => {
             history::log(client, folder.as_deref(), *limit, *json, style)
         }
+        FolderVerb::Conflicts { folder, json } => {
+            conflicts::conflicts(client, folder.as_deref(), *json, style)
+        }
+        FolderVerb::Resolve(args) => conflicts::resolve(client, args),
         FolderVerb::Wait(args) => wait::wait(client, args),
         FolderVerb::Pause(one) => control::pause(client, one),
         FolderVerb::Resume(one) => control::resume(client, one),
         FolderVerb::Rescan { one, verify } => control::rescan(client, one, *verify),
         FolderVerb::Confirm(one) => control::confirm(client, one),
-        FolderVerb::Revert(one) => control::revert(client, one),
+        FolderVerb::Revert { one, dry_run, yes } => control::revert(client, one, *dry_run, *yes),
         FolderVerb::Dismiss(one) => control::dismiss(client, one),
         FolderVerb::Move { one, dir } => control::relocate(client, one, dir),
         FolderVerb::Exclude(one) => control::exclude(client, one),
         FolderVerb::Include(one) => control::include(client, one),
         FolderVerb::Purge { folder, yes, json } => control::purge(client, folder, *yes, *json),
-        FolderVerb::Set { one, confirm_deletes, history_max } => {
-            control::set(client, one, *confirm_deletes, *history_max)
-        }
+        FolderVerb::Set { one, options } => control::set(client, one, *options),
     }
 }
 

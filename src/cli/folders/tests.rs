@@ -6,7 +6,8 @@ use crate::cli::Exit;
 use crate::cli::args::{FolderMode, OneFolder, RestoreArgs, WaitArgs};
 use crate::cli::client::tests::daemon;
 
-const MODE: FolderMode = FolderMode { receive_only: false, confirm_deletes: false };
+const MODE: FolderMode =
+    FolderMode { receive_only: false, confirm_deletes: false, gitignore: false };
 
 fn client(fake: &Fake) -> Client {
     Client::to(daemon(fake).0)
@@ -41,7 +42,7 @@ fn an_unknown_name_or_an_impossible_date_reaches_no_folder() {
     let fake = Fake::default();
     let client = client(&fake);
     let one = OneFolder { folder: "nots".into(), json: false };
-    assert_eq!(control::revert(&client, &one).unwrap_err().exit(), Exit::Usage);
+    assert_eq!(control::revert(&client, &one, false, true).unwrap_err().exit(), Exit::Usage);
     assert_eq!(membership::leave(&client, "nots").unwrap_err().exit(), Exit::Failed);
     let args = RestoreArgs {
         path: Some("/srv/notes".into()),

@@ -3,8 +3,8 @@
 use super::folder_sharing::offers;
 use super::{Cell, Column, SENTENCE_COLUMNS_MAX, Table, ago, sentence};
 use crate::api::folders::{
-    Folder, FolderAccess, FolderNotice, FolderState, FolderStop, Folders, MemberPresence,
-    NoticeKind, quantity,
+    Folder, FolderAccess, FolderNotice, FolderState, FolderStop, Folders, LostVersion,
+    MemberPresence, NoticeKind, Reverted, quantity,
 };
 use crate::cli::terminal_style::TerminalStyle;
 use crate::text::program::KITH;
@@ -44,7 +44,12 @@ pub fn folders(all: &Folders, style: TerminalStyle) -> String {
 }
 
 /// `node folders NAME`
-pub fn folder_details(folder: &Folder, now_ms: u64, style: TerminalStyle) -> String {
+pub fn folder_details(
+    folder: &Folder,
+    conflicts: &[LostVersion],
+    now_ms: u64,
+    style: TerminalStyle,
+) -> String {
     let mut text = overview(&[folder], usize::MAX, style);
     if !folder.members.is_empty() {
         text += &format!("\n{}", members(folder, now_ms, style));
@@ -61,21 +66,54 @@ pub fn folder_details(folder: &Folder, now_ms: u64, style: TerminalStyle) -> Str
     if unlisted > 0 {
         table.pair("changed here", format!("{unlisted} more"));
     }
-    let lists =
-        [("busy", &folder.busy), ("excluded", &folder.excluded), ("withheld", &folder.withheld)];
+    let lists = [
+        ("repaired", &folder.repaired),
+        ("busy", &folder.busy),
+        ("excluded", &folder.excluded),
+        ("withheld", &folder.withheld),
+    ];
     for (word, paths) in lists {
         for path in paths {
             table.pair(word, sentence(path));
         }
     }
+    for conflict in conflicts {
+        table.pair("conflict", sentence(&conflict.lost.path));
+    }
+    if !conflicts.is_empty() {
+        table.pair("to resolve", format!("{KITH} folder resolve PATH"));
+    }
     format!("{text}\n{}", table.lines())
+}
+
+/// `folder revert`: the changes that are discarded, or would be.
+pub fn reverted(done: &Reverted, dry_run: bool) -> String {
+    let name = escape(&done.result.name);
+    let count = done.result.count;
+    if count == 0 {
+        return format!("{name} had no local changes to revert\n");
+    }
+    let verb = if dry_run { "would revert" } else { "reverting" };
+    let changes = quantity(count, "change");
+    let mut text = format!("{verb} {changes} in {name}; replaced local files go to the history\n");
+    for change in &done.changes {
+        text += &format!("  {} here: {}\n", change.action.as_str(), sentence(&change.path));
+    }
+    match count.saturating_sub(done.changes.len() as u64) {
+        0 => text,
+        more => format!("{text}  and {more} more, {count} in total\n"),
+    }
 }
 
 /// The options of a folder, with the names of their flags.
 pub fn folder_options(folder: &Folder) -> String {
     let mode = if folder.receive_only { "receive-only, " } else { "" };
     let cap = size(folder.history.max_bytes);
-    format!("{mode}confirm-deletes {}, history-max {cap}", folder.confirm_deletes)
+    let Folder { confirm_deletes, gitignore, ignore_litter, .. } = folder;
+    format!(
+        "{mode}confirm-deletes {confirm_deletes}, history-max {cap}, gitignore {gitignore}, \
+         ignore-litter {ignore_litter}"
+    )
 }
 
 /// A row for each folder, followed by their notices and at most `most` files of each.
@@ -298,7 +336,7 @@ mod tests {
             shown.row.polling = Some(Polling::FileSystem);
             shown.excluded.push("videos".into());
         });
-        let text = folder_details(&held, 1_800_000_600_000, TerminalStyle::default());
+        let text = folder_details(&held, &[], 1_800_000_600_000, TerminalStyle::default());
         insta::assert_snapshot!(text, @r#"
         NAME   PATH        STATE  FILES  SIZE     WITH
         notes  /srv/notes  held   1204   310 MiB        1 conflict copy
@@ -316,7 +354,7 @@ mod tests {
         bob     22222222  offline  read-write        4  10 min ago
 
         history       0 versions, 0 B
-        options       confirm-deletes false, history-max 0 B
+        options       confirm-deletes false, history-max 0 B, gitignore false, ignore-litter false
         deleted here  a\u{1b}
         changed here  1 more
         busy          app.log

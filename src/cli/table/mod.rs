@@ -2,6 +2,7 @@
 //!
 //! PURE: answers and the time in, text out. All text of peers goes through [`escape`].
 
+mod conflicts;
 mod conversations;
 mod deliveries;
 mod files;
@@ -14,13 +15,14 @@ mod letters;
 mod members;
 mod route;
 
+pub use conflicts::{conflict, conflicts, resolved};
 pub use conversations::{conversation, deleted};
 pub use deliveries::{all_transfers, delivery_state, other_end};
 pub use files::{
     counted, eta, getting_names, moving_rate, percent, pieces, progress, rate, standing, transfers,
 };
 pub use folder_sharing::folder_members;
-pub use folders::{folder, folder_details, folder_options, folders};
+pub use folders::{folder, folder_details, folder_options, folders, reverted};
 pub use forwards::{forwards, offers};
 #[cfg(test)]
 pub use history::local_time;

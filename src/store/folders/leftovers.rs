@@ -8,11 +8,11 @@ use std::path::PathBuf;
 use super::FolderStore;
 use super::history::History;
 use super::site::Site;
-use crate::folders::index::Seen;
+use super::sources::open_live;
+use crate::folders::index::Row;
 use crate::folders::{FolderId, is_conflict, winner_of};
 
-/// Maximum number of files of each kind that are listed.
-const LISTED_MAX: usize = 1_000;
+const LISTED_MAX: usize = Leftovers::LISTED_MAX;
 
 /// A file on this disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,6 +23,8 @@ pub struct FoundFile {
     pub bytes: u64,
     /// The date of the file, Unix milliseconds.
     pub modified_ms: u64,
+    /// The name of the node that wrote it; empty if unknown.
+    pub by: String,
 }
 
 /// A version that lost a conflict.
@@ -56,10 +58,17 @@ pub struct Leftovers {
     pub more: bool,
 }
 
+impl Leftovers {
+    /// Maximum number of files of each kind that are listed.
+    pub const LISTED_MAX: usize = 1_000;
+}
+
 impl FoundFile {
-    fn new(site: &Site, path: &str, seen: &Seen) -> FoundFile {
+    fn new(site: &Site, path: &str, row: &Row) -> FoundFile {
+        let seen = row.seen();
+        let by = if row.stray.is_some() { String::new() } else { row.entry.by.to_string() };
         let modified_ms = u64::try_from(seen.modified_ns / 1_000_000).unwrap_or(0);
-        FoundFile { path: site.path(path), bytes: seen.kind.bytes(), modified_ms }
+        FoundFile { path: site.path(path), bytes: seen.kind.bytes(), modified_ms, by }
     }
 }
 
@@ -82,17 +91,21 @@ fn conflicts(site: &Site) -> io::Result<Vec<LostVersion>> {
     let mut copies = BTreeMap::new();
     let visited = site.tables().visit_rows(&site.id, "", |path, row| {
         if is_conflict(path) && row.kind().has_content() && copies.len() <= LISTED_MAX {
-            copies.insert(path.to_owned(), row.seen());
+            copies.insert(path.to_owned(), row);
         }
     });
     visited.map_err(io::Error::other)?;
-    let describe = |(path, seen): (String, Seen)| {
+    // The index follows a resolution only with the next scan.
+    copies.retain(|path, _| {
+        !open_live(site, path).is_err_and(|error| error.kind() == io::ErrorKind::NotFound)
+    });
+    let describe = |(path, copy): (String, Row)| {
         let winner = winner_of(&path).unwrap_or_default();
         let row = site.tables().row(&site.id, &winner).map_err(io::Error::other)?;
         let stayed = row
             .filter(|row| row.kind().has_content())
-            .map(|row| FoundFile::new(site, &winner, &row.seen()));
-        Ok(LostVersion { lost: FoundFile::new(site, &path, &seen), stayed })
+            .map(|row| FoundFile::new(site, &winner, &row));
+        Ok(LostVersion { lost: FoundFile::new(site, &path, &copy), stayed })
     };
     copies.into_iter().map(describe).collect()
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{FileVersion, LISTED_MAX, Refusal, Versions};
+use super::{FileVersion, LISTED_MAX, Refusal, Timelines, Versions};
 use crate::folders::history::{Fate, Listed, Record};
 use crate::folders::index::{FolderPath, Index, Row, is_within};
 use crate::mesh::NodeId;
@@ -78,6 +78,8 @@ pub struct Catalog {
     pub paths: BTreeMap<FolderPath, Vec<Candidate>>,
     /// When each current file came into this node's index, Unix milliseconds. Only a restore by time asks for that.
     pub current_since_ms: BTreeMap<FolderPath, u64>,
+    /// The states of the path that was asked for.
+    timelines: Timelines,
     versions: usize,
     /// How many of them came from members that may only read.
     unvouched: usize,
@@ -95,10 +97,23 @@ impl Catalog {
             let kind = &listed.record.seen.kind;
             let valid = kind.is_live() && kind.content().is_none_or(|content| content.is_valid());
             if valid && is_within(&listed.path, scope) && check_path(&listed.path).is_ok() {
+                if *listed.path == *scope {
+                    self.add_state(source, &listed.record);
+                }
                 self.add_one(source, listed);
             }
         }
         if self.versions > VERSIONS_MAX { Err(Refusal::TooMany) } else { Ok(()) }
+    }
+
+    fn add_state(&mut self, source: Source, record: &Record) {
+        match source {
+            Source::Local => self.timelines.add(None, record.clone()),
+            Source::Member { id, trusted: true, .. } => {
+                self.timelines.add(Some(id), record.clone())
+            }
+            Source::Member { .. } => {}
+        }
     }
 
     fn add_one(&mut self, source: Source, Listed { path, mut record, available }: Listed) {
@@ -215,7 +230,13 @@ impl Catalog {
         let mut versions: Vec<FileVersion> = all.take(LISTED_MAX + 1).collect();
         let more = versions.len() > LISTED_MAX;
         versions.truncate(LISTED_MAX);
-        Versions { versions, more, unasked }
+        let mut timelines = self.timelines.clone();
+        if let Some(row) = index.get(scope) {
+            let seen = row.seen();
+            let by = row.entry.by;
+            timelines.add(None, Record { seen, by, since_ms: 0, until_ms: 0, fate: Fate::Current });
+        }
+        Versions { versions, more, unasked, timelines }
     }
 }
 

@@ -1,10 +1,12 @@
 //! Which versions of files exist in the histories of a folder's members, and which of them a restore brings back.
 
+mod ancestry;
 pub(super) mod catalog;
 pub(super) mod plan;
 mod request;
 pub(super) mod undo;
 
+pub use self::ancestry::Timelines;
 pub use self::request::{FileVersion, Refusal, RestoreOptions, RestoreReport, Select, Versions};
 
 /// Maximum number of versions that an answer lists.

@@ -1,5 +1,6 @@
 //! Requests to list and restore versions, and their results.
 
+use super::Timelines;
 use crate::folders::entry::Kind;
 use crate::mesh::NodeId;
 
@@ -60,6 +61,8 @@ pub struct Versions {
     pub more: bool,
     /// Members whose history is missing here, because they are offline, too old or did not answer.
     pub unasked: Vec<NodeId>,
+    /// For a file, its states on this node and on the members that may change the folder.
+    pub timelines: Timelines,
 }
 
 /// The result of a restore, or its plan in a dry run.

@@ -1,0 +1,144 @@
+//! Routes after which local files may be gone: `revert` and `exclude`. Both scan first, and say what is at stake.
+
+use actix_web::http::StatusCode;
+use actix_web::web;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::control::{AskFolderPath, FolderResult, act};
+use super::notices::first_few;
+use super::{Folder, FolderMember, LocalChange, PathAction, current, find};
+use crate::actors::messages::FolderAction;
+use crate::api::answers::{Answer, answer};
+use crate::api::context::ApiContext;
+use crate::api::failure::{Code, Failure, Refusal};
+use crate::api::local_path::{absolute, expand_home};
+use crate::api::route_group::routes;
+use crate::api::shapes::Shaped;
+use crate::folders::index::is_within;
+
+routes![revert_folder, exclude_folder];
+
+/// Body of `POST folders/revert`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AskRevert {
+    /// The folder's name or its absolute path.
+    pub folder: String,
+    /// Whether to report the changes without discarding them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub dry_run: bool,
+    /// The `changes` that the user has seen. The request is refused if another file has been added or modified since.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shown: Option<Vec<LocalChange>>,
+}
+
+/// Response to `POST folders/revert`: what is discarded, or would be in a dry run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Reverted {
+    /// The folder, and the number of changes.
+    #[serde(flatten)]
+    pub result: FolderResult,
+    /// The first 100 changes: added and modified files first, the newest first.
+    #[serde(default)]
+    pub changes: Vec<LocalChange>,
+}
+
+/// Response to `POST folders/exclude`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Excluded {
+    /// The folder.
+    #[serde(flatten)]
+    pub result: FolderResult,
+    /// The members that have confirmed a copy of all synced files at the path; ignored files are not synced. If there
+    /// is none, the local files may be the only copy.
+    #[serde(default)]
+    pub copies: Vec<FolderMember>,
+}
+
+/// Discards held changes, or the local changes of a receive-only folder
+///
+/// The members' files are downloaded again. Local files go to the history.
+#[utoipa::path(post, path = "/api/v1/folders/revert", tag = "files", request_body = AskRevert, responses(
+    (status = 200, description = "the discarded changes", body = Shaped<Reverted>),
+    (status = 404, description = "in a dry run: there is no such folder", body = Refusal),
+    (status = 409, description = "the request was refused", body = Refusal),
+))]
+async fn revert_folder(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskRevert>,
+) -> Answer<Reverted> {
+    let what = format!("cannot revert {}", body.folder);
+    let folder = match scanned(&context, &body.folder).await? {
+        Some((folder, _)) => Ok(folder),
+        // A folder whose directory is missing cannot be scanned, but it can be reverted.
+        None => find(&current(&context).await?, &expand_home(&body.folder)?).cloned(),
+    };
+    if body.dry_run {
+        let Folder { name, path, local_changes: count, local_paths: changes, .. } =
+            folder.map_err(|error| error.failure(what))?;
+        return answer(Reverted { result: FolderResult { name, path, count, bytes: 0 }, changes });
+    }
+    let changes = folder.map(|folder| folder.local_paths).unwrap_or_default();
+    let unseen = body.shown.as_ref().map(|shown| unseen(&changes, shown)).unwrap_or_default();
+    if !unseen.is_empty() {
+        let why = format!("it would also discard new changes to {}", first_few(&unseen));
+        let remedy = "review the changes again";
+        return Err(Failure::new(StatusCode::CONFLICT, Code::Refused, what, why, remedy));
+    }
+    let result = act(&context, "revert", &body.folder, FolderAction::Revert).await?.into();
+    answer(Reverted { result, changes })
+}
+
+/// The added and modified files that the user has not seen. Reverting a deletion discards nothing.
+fn unseen(changes: &[LocalChange], shown: &[LocalChange]) -> Vec<String> {
+    let edits = changes.iter().filter(|change| change.action != PathAction::Deleted);
+    edits.filter(|change| !shown.contains(change)).map(|change| change.path.clone()).collect()
+}
+
+/// Stops syncing a path on this machine
+///
+/// Its local files stay, and deleting them no longer affects other members.
+#[utoipa::path(post, path = "/api/v1/folders/exclude", tag = "files", request_body = AskFolderPath, responses(
+    (status = 200, description = "who else has the files", body = Shaped<Excluded>),
+    (status = 409, description = "the request was refused", body = Refusal),
+))]
+async fn exclude_folder(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskFolderPath>,
+) -> Answer<Excluded> {
+    absolute(&body.path)?;
+    // Afterwards the path no longer counts in any backlog.
+    let before = scanned(&context, &body.path).await?;
+    let copies = before.map(|(folder, path)| copies(&folder, &path)).unwrap_or_default();
+    let result = act(&context, "exclude", &body.path, FolderAction::Exclude).await?.into();
+    answer(Excluded { result, copies })
+}
+
+/// Scans the folder that a text names. Returns its status and the path in it; none if it cannot be scanned.
+async fn scanned(context: &ApiContext, text: &str) -> Result<Option<(Folder, String)>, Failure> {
+    let scan = act(context, "scan", text, FolderAction::Rescan { verify: false }).await;
+    let Ok(done) = scan else { return Ok(None) };
+    let root = done.path.display().to_string();
+    let folder = current(context).await?.into_iter().find(|folder| folder.path == root);
+    Ok(folder.map(|folder| (folder, done.inside)))
+}
+
+/// The members that have confirmed a copy of all synced files at a path in a folder.
+fn copies(folder: &Folder, path: &str) -> Vec<FolderMember> {
+    let mut private = folder.excluded.iter().chain(&folder.withheld);
+    let published = !folder.paused
+        && folder.stopped.is_none()
+        && !folder.scanning
+        && !folder.limit_reached
+        && folder.local_changes == 0
+        && folder.holds.is_empty()
+        && folder.busy.is_empty()
+        && folder.waiting.is_empty()
+        && folder.left_out.is_empty()
+        && !private.any(|other| is_within(other, path) || is_within(path, other));
+    let complete = folder.members.iter().filter(|member| {
+        published && member.backlog == Some(0) && !member.partial && member.differing == 0
+    });
+    complete.map(|member| FolderMember { id: member.id, label: member.label.clone() }).collect()
+}
