@@ -58,6 +58,10 @@ export async function answer(world, method, path, asked, query) {
     if (head === "conversation") return [200, conversation(world, arg, label)];
     if (head === "inbox") return [200, inbox(world, query, label)];
     if (head === "relays") return [200, relays(world)];
+    if (path === "folders/conflict") {
+      const { stayed, lost } = leftovers(world, "/home/alice/notes").conflicts[0];
+      return [200, { current: stayed, copy: lost, diff: "@@ -1,2 +1,2 @@\n rent\n-<b>food</b>\n+travel\n", not_text: null, state: "0123456789abcdef" }];
+    }
     if (path === "folders/leftovers") return [200, leftovers(world, query.get("folder"))];
     if (path === "folders/versions") return [200, { versions: [0, 1].map(version), more: false, unasked: [] }];
     if (path === "folders/log") return [200, { changes: world.folders.length ? CHANGES.filter(({ folder }) => (query.get("folder") ?? folder).endsWith(folder)) : [] }];
@@ -97,6 +101,10 @@ export async function answer(world, method, path, asked, query) {
     if (path === "folders/restore") {
       world.trash = world.trash.filter((file) => file.path !== asked.path);
       return [200, { replaced_ms: 0, restored: 1, bytes: 2400, files: [version(1)], replaced: 1, undo_ms: asked.dry_run ? null : Date.now() }];
+    }
+    if (path === "folders/resolve") {
+      if (asked.keep === "merged") return [409, failure("refused", "cannot merge", "both sides changed the same or adjacent lines", "keep one side")];
+      return [200, { path: "/home/alice/notes/budget.ods", discarded: [asked.path] }];
     }
     if (path === "folders/wait") return [200, { synced: false, folders: [{ name: "", path: asked.folder, pending: ["bob (offline) lacks up to 41 changes"], warnings: [] }] }];
     if (/^folders\/(pause|resume|rescan|confirm|dismiss|revert|move|exclude|include|purge|set)$/.test(path)) {

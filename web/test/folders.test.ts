@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { localInput, memberLine, pathIn, restoreLine } from "../src/folders/words";
+import { localInput, memberLine, pathIn, restoreLine, revertLine } from "../src/folders/words";
 import type { MemberProgress } from "../src/shapes";
 
 const bob: MemberProgress = { id: "2".repeat(64), label: "bob", presence: "online", writer: true, backlog: 0, failing: 0, differing: 0, partial: false, legacy: false };
@@ -18,6 +18,13 @@ test("a restore names its failures and the members that were not asked", () => {
   const line = restoreLine({ replaced_ms: 0, restored: 2, bytes: 9, replaced: 1, failed: 1, unasked: [{ id: bob.id, label: "b\u202eob" }] }, true);
   expect(line).toMatch(/^Would restore 2 files .*1 existing file would go to the history.*1 path cannot be restored.*Could not ask b/);
   expect(line).not.toContain("\u202e");
+});
+
+test("a revert names the edits that it discards, and says if there are more", () => {
+  const plan = { name: "n", path: "/n", bytes: 0, changes: [{ path: "thesis", action: "modified" as const }, { path: "a", action: "deleted" as const }] };
+  expect(revertLine({ ...plan, count: 151 })).toBe("151 local changes, including the edits to thesis");
+  expect(revertLine({ ...plan, count: 2, changes: plan.changes.slice(0, 1) })).toBe("2 local changes, including the edits to thesis and others");
+  expect(revertLine({ ...plan, count: 1, changes: plan.changes.slice(1) })).toBe("1 local change");
 });
 
 test("a preset time keeps its milliseconds", () => {

@@ -681,6 +681,11 @@ const tests = {
     assert.match(await page.locator('[data-folder="/home/alice/photos"] .files').textContent(), /^Pending: 2026\/c:d\.jpg: this disk/);
     await page.click('[data-folder="/home/alice/notes"] summary');
     assert.match(await page.locator("[data-conflict]").textContent(), /Current.*budget\.ods.*Conflict copy.*budget\.conflict-desk/);
+    await page.click("[data-conflict] .resolve");
+    assert.equal(await page.locator('.diff [data-side="current"]').textContent(), "-<b>food</b>");
+    const [resolving] = await Promise.all([page.waitForRequest("**/folders/resolve"), page.click("dialog [name=copy]")]);
+    assert.deepEqual([resolving.postDataJSON().keep, resolving.postDataJSON().if_unchanged], ["copy", "0123456789abcdef"]);
+    await page.waitForSelector(".diff", { state: "detached" });
     await page.click('[data-trashed$="todo.txt"] .restore');
     await drawn(page, "[data-trashed]", 1);
     await page.click("[name=add-folder]");

@@ -5,11 +5,11 @@ import { browseButton } from "../browse";
 import { confirmed, type Field, formDialog, sheet, textIn } from "../dialog";
 import { h } from "../dom";
 import { failureOf } from "../failure";
-import type { Folder, FolderFix, FolderResult, FolderWaited } from "../shapes";
-import { attempt, said } from "../toast";
+import type { Excluded, Folder, FolderFix, FolderResult, FolderWaited, Reverted } from "../shapes";
+import { attempt, failed, said } from "../toast";
 import { count, size, visible } from "../words";
 import { openHistory } from "./history";
-import { pathIn } from "./words";
+import { pathIn, revertLine } from "./words";
 
 export type Action = (folder: Folder, changed: () => void) => unknown;
 
@@ -18,6 +18,9 @@ const MIB = 1 << 20;
 
 export const RECEIVE_ONLY: Field = { name: "receive_only", label: "Receive only: do not send changes made here", kind: "check" };
 const CONFIRM_DELETES: Field = { name: "confirm_deletes", label: "Hold mass deletions and rewrites until they are confirmed", kind: "check" };
+const GITIGNORE: Field = { name: "gitignore", label: "Also ignore what .gitignore files name", kind: "check" };
+const IGNORE_LITTER: Field = { name: "ignore_litter", label: "Ignore .DS_Store, Thumbs.db, editor locks and similar files", kind: "check" };
+const SWITCHES = ["confirm_deletes", "gitignore", "ignore_litter"] as const;
 export const FOLDER_OPTIONS = [RECEIVE_ONLY, CONFIRM_DELETES];
 
 const nameOf = (folder: Folder): string => visible(folder.name, 80);
@@ -45,9 +48,12 @@ const confirm: Action = async (folder, changed) => {
 };
 
 const revert: Action = async (folder, changed) => {
-  const words = "Unpublished local changes are discarded, and the members' files are downloaded. Local files go to the history.";
+  const plan = await post<Reverted>("folders/revert", { folder: folder.path, dry_run: true }).catch(failed);
+  if (!plan) return;
+  const words = `This discards ${revertLine(plan)}. The members' files are downloaded, and local files go to the history.`;
   if (!(await confirmed(`Revert ${nameOf(folder)}?`, words, "Revert"))) return;
-  await control("revert", { folder: folder.path }, changed, (done) => `Reverting ${count(done.count, "change")}`);
+  await attempt(post<Reverted>("folders/revert", { folder: folder.path, shown: plan.changes }), (done) => `Reverting ${revertLine(done)}`);
+  changed();
 };
 
 export const purge: Action = async (folder, changed) => {
@@ -61,8 +67,8 @@ export const include = (path: string, changed: () => void): Promise<void> =>
 
 export function addFolder(changed: () => void): void {
   const path = { name: "path", label: "Path", hint: "~/notes", required: true, max: 4096, beside: browseButton({ title: "Choose a folder", folders: true }) };
-  formDialog("Add a folder", "Its files stay where they are. You can then share it with your other devices.", [path, ...FOLDER_OPTIONS], "Add", async (data) => {
-    const options = { receive_only: data.has("receive_only"), confirm_deletes: data.has("confirm_deletes") };
+  formDialog("Add a folder", "Its files stay where they are. You can then share it with your other devices.", [path, ...FOLDER_OPTIONS, GITIGNORE], "Add", async (data) => {
+    const options = { receive_only: data.has("receive_only"), confirm_deletes: data.has("confirm_deletes"), gitignore: data.has("gitignore") };
     await post("folders", { path: textIn(data, "path"), ...options, create: false });
     said("Folder added");
     changed();
@@ -80,10 +86,12 @@ export const move: Action = (folder, changed) => {
 };
 
 export const exclude: Action = (folder, changed) => {
-  const words = "The path is no longer synced on this device. Its local files stay. They may be the only copy, unless another member has every change and excludes nothing.";
+  const words = "The path is no longer synced on this device. Its local files stay. They may be the only copy.";
   const fields = [{ name: "path", label: "File or directory in the folder", hint: "videos", required: true, max: 4096 }];
   formDialog(`Exclude from ${nameOf(folder)}`, words, fields, "Exclude", async (data) => {
-    await post<FolderResult>("folders/exclude", { path: pathIn(folder.path, String(data.get("path"))) });
+    const { copies = [] } = await post<Excluded>("folders/exclude", { path: pathIn(folder.path, String(data.get("path"))) });
+    const members = copies.map(({ label }) => visible(label)).join(", ");
+    said(members ? `Excluded. Except for ignored ones, its files are also on ${members}.` : "Excluded. Keep its local files: no other member has confirmed a copy.");
     changed();
   }, "exclude path");
 };
@@ -91,15 +99,18 @@ export const exclude: Action = (folder, changed) => {
 export const options: Action = (folder, changed) => {
   const fields = [
     CONFIRM_DELETES,
+    GITIGNORE,
+    IGNORE_LITTER,
     { name: "history_max", label: "History limit in MiB; 0 for a tenth of the disk", hint: `unchanged: ${size(folder.history?.max_bytes ?? 0)}`, max: 9 },
   ];
   const dialog = formDialog(`Settings of ${nameOf(folder)}`, "These settings apply to this device only.", fields, "Save", async (data) => {
     const limit = String(data.get("history_max"));
     const cap = limit ? { history_max_bytes: Number(limit) * MIB } : {};
-    await post<FolderResult>("folders/set", { folder: folder.path, confirm_deletes: data.get("confirm_deletes") !== null, ...cap });
+    const switched = SWITCHES.filter((name) => name === "confirm_deletes" || data.has(name) !== (folder[name] ?? false));
+    await post<FolderResult>("folders/set", { folder: folder.path, ...Object.fromEntries(switched.map((name) => [name, data.has(name)])), ...cap });
     changed();
   }, "folder settings");
-  (dialog.querySelector("[name=confirm_deletes]") as HTMLInputElement).checked = folder.confirm_deletes ?? false;
+  for (const name of SWITCHES) (dialog.querySelector(`[name=${name}]`) as HTMLInputElement).checked = folder[name] ?? false;
   (dialog.querySelector("[name=history_max]") as HTMLInputElement).pattern = "[0-9]*";
 };
 

@@ -1,7 +1,10 @@
 // Texts about synced folders. All text of peers goes through `visible`.
 
-import type { Folder, FolderMember, MemberProgress, PathVersion, Restored } from "../shapes";
+import type { Folder, FolderMember, MemberProgress, PathVersion, Restored, Reverted } from "../shapes";
 import { ago, count, nameOf, size, time, visible } from "../words";
+
+/** Most edited files that the description of a revert names. */
+const EDITS_NAMED = 20;
 
 const STATES: Record<Folder["state"], string> = {
   scanning: "scanning",
@@ -40,7 +43,7 @@ export function memberLine(member: MemberProgress, now = Date.now()): string {
     typeof backlog !== "number" ? unknown : backlog === 0 ? "up to date" : `needs ${outdated ? "up to " : ""}${count(backlog, "change")}`,
     member.failing > 0 && `cannot apply ${count(member.failing, "change")}`,
     member.differing > 0 && count(member.differing, "unpublished local change"),
-    member.partial && "excludes some paths",
+    member.partial && "ignores or excludes some paths",
     outdated && (contact ? `last contact ${ago(contact, now)} ago` : "never connected"),
     !member.writer && "read-only",
   ];
@@ -76,6 +79,14 @@ export function restoreLine(report: Restored, preview: boolean): string {
     unaskedLine(report.unasked),
   ];
   return parts.filter(Boolean).join(" ");
+}
+
+/** What a revert discards: the first edits by name, and the number of all changes. */
+export function revertLine({ count: total, changes = [] }: Reverted): string {
+  const edits = changes.filter(({ action }) => action !== "deleted");
+  const named = edits.slice(0, EDITS_NAMED).map(({ path }) => visible(path, 120)).join(", ");
+  const cut = edits.length > EDITS_NAMED || (edits.length === changes.length && total > changes.length);
+  return `${count(total, "local change")}${named && `, including the edits to ${named}${cut ? " and others" : ""}`}`;
 }
 
 /** A time as the value of a `datetime-local` input, with milliseconds. */

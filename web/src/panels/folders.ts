@@ -19,7 +19,7 @@ import { save } from "../save";
 import { askWhoJoins } from "../send";
 import type { Folder, Folders, FoundFile, Leftovers, LeftFolder, LostVersion, Restored, TrashedFile } from "../shapes";
 import type { Panel } from "../tabs";
-import { attempt, copy } from "../toast";
+import { attempt, copy, failed } from "../toast";
 import { ago, count, nameOf, size, time, visible } from "../words";
 import { bar, fillBar, fillPlace, hint } from "./parts";
 
@@ -163,8 +163,10 @@ function fill(box: HTMLElement, root: string, { conflicts, trash, more }: Leftov
         button("Copy path", "small copy", () => void copy(file.path, "Path")),
         button("Download", "small save", () => void save(file.path, name))));
   };
+  const resolve = ({ path }: FoundFile): void => void import("../folders/conflict").then((part) => part.openConflict(path, below(path), changed), failed);
   const conflict = ({ lost, stayed }: LostVersion): HTMLElement =>
-    h("ul", { class: "conflict", "data-conflict": lost.path }, stayed ? version("Current", stayed) : null, version("Conflict copy", lost));
+    h("ul", { class: "conflict", "data-conflict": lost.path }, stayed ? version("Current", stayed) : null, version("Conflict copy", lost),
+      h("li", {}, button("Compare and resolve…", "small resolve", () => resolve(lost))));
   const restore = async ({ path }: TrashedFile): Promise<void> => {
     await attempt(post<Restored>("folders/restore", { path }), () => `Restored ${below(path)}`);
     changed();
@@ -173,7 +175,7 @@ function fill(box: HTMLElement, root: string, { conflicts, trash, more }: Leftov
     h("li", { "data-trashed": file.path }, h("span", { class: "peer" }, below(file.path)), h("span", { class: "muted" }, `${time(file.replaced_ms)} · ${size(file.bytes)}`),
       button("Restore", "small restore", () => void restore(file)));
   box.replaceChildren(
-    ...(conflicts.length ? [muted("These files were changed on two devices at once. The newer version kept the name. Delete the conflict copy when you no longer need it."), ...conflicts.map(conflict)] : []),
+    ...(conflicts.length ? [muted("These files were changed on two devices at once. The newer version kept the name."), ...conflicts.map(conflict)] : []),
     muted(trash.length ? "Recently replaced or deleted:" : "The trash is empty."),
     h("ul", { class: "trash" }, ...trash.slice(0, TRASH_MAX).map(trashed)),
     more || trash.length > TRASH_MAX ? muted("This list is incomplete. Browse the folder to see more.") : "",
