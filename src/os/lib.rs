@@ -24,6 +24,7 @@ mod dir;
 mod error;
 mod faults;
 mod file;
+pub mod lease;
 pub mod lock;
 mod meta;
 pub mod name;

@@ -38,10 +38,26 @@ pub fn is_locked(path: &Path) -> bool {
         .is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
 }
 
-/// The files below a directory that other programs have open for writing, relative to it. Only Linux tells, and only
-/// about processes that this user may inspect.
+/// A file that another program has open.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OpenFile {
+    /// Its path, relative to the directory that was asked for.
+    pub path: PathBuf,
+    /// The name of the program. Hostile text until it is escaped.
+    pub program: String,
+    /// Whether the program may write to it.
+    pub writes: bool,
+}
+
+/// The files below a directory that other programs have open. Only Linux tells, and only about processes that this user
+/// may inspect.
+pub fn open_files(directory: &Path) -> Vec<OpenFile> {
+    sys::open_files(directory)
+}
+
+/// The paths of those [`open_files`] that may be written to.
 pub fn open_for_writing(directory: &Path) -> BTreeSet<PathBuf> {
-    sys::open_for_writing(directory)
+    open_files(directory).into_iter().filter(|file| file.writes).map(|file| file.path).collect()
 }
 
 /// Like [`open_for_writing`], for files that are mapped into memory.

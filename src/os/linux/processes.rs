@@ -7,6 +7,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use crate::processes::OpenFile;
 use crate::unix::program::same_file;
 
 pub(crate) fn user_id() -> u32 {
@@ -41,16 +42,23 @@ fn processes() -> impl Iterator<Item = PathBuf> {
     fs::read_dir("/proc").into_iter().flatten().flatten().filter(is_other).map(|entry| entry.path())
 }
 
-pub(crate) fn open_for_writing(directory: &Path) -> BTreeSet<PathBuf> {
-    let Ok(directory) = directory.canonicalize() else { return BTreeSet::new() };
-    let descriptors = processes()
-        .flat_map(|process| fs::read_dir(process.join("fd")).into_iter().flatten().flatten());
-    let below = descriptors.filter_map(|descriptor| {
-        let file = fs::read_link(descriptor.path()).ok()?.strip_prefix(&directory).ok()?.to_owned();
-        // The mode of the link says how the file was opened.
-        (descriptor.metadata().ok()?.mode() & 0o200 != 0).then_some(file)
-    });
-    below.collect()
+pub(crate) fn open_files(directory: &Path) -> Vec<OpenFile> {
+    let Ok(directory) = directory.canonicalize() else { return Vec::new() };
+    let mut files = Vec::new();
+    for process in processes() {
+        let descriptors = fs::read_dir(process.join("fd")).into_iter().flatten().flatten();
+        files.extend(descriptors.filter_map(|descriptor| {
+            let path =
+                fs::read_link(descriptor.path()).ok()?.strip_prefix(&directory).ok()?.to_owned();
+            // The mode of the link says how the file was opened.
+            let writes = descriptor.metadata().ok()?.mode() & 0o200 != 0;
+            let program = String::from_utf8_lossy(&fs::read(process.join("comm")).ok()?)
+                .trim_end()
+                .to_owned();
+            Some(OpenFile { path, program, writes })
+        }));
+    }
+    files
 }
 
 pub(crate) fn mapped_for_writing(directory: &Path) -> BTreeSet<PathBuf> {
@@ -108,7 +116,7 @@ mod tests {
         program.arg("60").stdin(fs::File::open(home.path().join("read")).unwrap());
         let mut child =
             program.stdout(fs::File::create(home.path().join("log")).unwrap()).spawn().unwrap();
-        let open = open_for_writing(home.path());
+        let open = crate::processes::open_for_writing(home.path());
         child.kill().unwrap();
         child.wait().unwrap();
         assert_eq!(open, BTreeSet::from([PathBuf::from("log")]));

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use rustix::io::Errno;
 use rustix::process::{Pid, getsid, test_kill_process};
 
+use crate::processes::OpenFile;
 use crate::unix::program::same_file;
 
 pub(crate) fn user_id() -> u32 {
@@ -57,8 +58,8 @@ pub(super) fn task_info(pid: u32) -> Option<libc::proc_taskallinfo> {
     }
 }
 
-pub(crate) fn open_for_writing(_directory: &Path) -> BTreeSet<PathBuf> {
-    BTreeSet::new()
+pub(crate) fn open_files(_directory: &Path) -> Vec<OpenFile> {
+    Vec::new()
 }
 
 pub(crate) fn mapped_for_writing(_directory: &Path) -> BTreeSet<PathBuf> {

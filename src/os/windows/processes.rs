@@ -15,6 +15,7 @@ use windows_sys::Win32::System::Threading::{
 };
 
 use super::calls::{check, from_wide, owned, ticks};
+use crate::processes::OpenFile;
 
 /// Maximum length of a path, in UTF-16 units.
 const PATH_UNITS_MAX: u32 = 32_768;
@@ -31,8 +32,8 @@ pub(crate) fn is_running(pid: u32) -> bool {
     }
 }
 
-pub(crate) fn open_for_writing(_directory: &Path) -> BTreeSet<PathBuf> {
-    BTreeSet::new()
+pub(crate) fn open_files(_directory: &Path) -> Vec<OpenFile> {
+    Vec::new()
 }
 
 pub(crate) fn mapped_for_writing(_directory: &Path) -> BTreeSet<PathBuf> {

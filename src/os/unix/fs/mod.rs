@@ -4,6 +4,7 @@ pub(crate) mod access;
 pub(crate) mod dir;
 pub(crate) mod error;
 pub(crate) mod file;
+pub(crate) mod locks;
 pub(crate) mod ownership;
 pub(crate) mod path;
 pub(crate) mod private;
