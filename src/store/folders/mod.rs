@@ -5,16 +5,18 @@
 //! is, its generation, files that are not complete yet, and the history.
 //!
 //! - `guard` and `root` establish that the folder is the indexed one, and what is left out.
-//! - `scanner` finds local changes.
+//! - `scanner` finds local changes. It reads a `database` as one file, and takes `snapshots` of files that are in use.
 //! - `staging` collects new content in a `partial` file, where possible from a `delta`.
 //! - `sources` reads what is here, and `applier` changes the folder.
-//! - `history` keeps what was replaced.
+//! - `history` keeps what was replaced, and `conflicts` resolves conflicts.
 //! - `tables` is the database, `site` what all of these share, and `admin` the user's commands.
 //! - `offers` keeps the offers of folders, and `accept` finds a directory for one.
 
 mod accept;
 mod admin;
 mod applier;
+mod conflicts;
+mod database;
 mod delta;
 mod guard;
 mod hash;
@@ -26,6 +28,7 @@ mod root;
 mod scanner;
 mod site;
 mod skipped;
+mod snapshots;
 mod sources;
 mod staging;
 mod stamp;
@@ -35,17 +38,19 @@ mod vanished;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 pub use self::accept::Destination;
 pub use self::admin::{AddError, NewFolder};
 use self::applier::Applier;
+pub use self::conflicts::{Conflict, ConflictError, MergeArea, NotText, Resolution};
 use self::history::History;
 pub use self::leftovers::{FoundFile, Leftovers, LostVersion, TrashedFile};
 pub use self::offers::{OFFERS_FILE, OffersFile};
 use self::scanner::Scanner;
 pub use self::site::Options;
 use self::site::{Shared, Site, locked};
+use self::snapshots::Snapshots;
 use self::staging::Staging;
 pub use self::staging::{Stored, UncheckedPart};
 use self::tables::{Change, Item, Tables};
@@ -86,6 +91,8 @@ pub struct FolderStore(Arc<Inner>);
 struct Inner {
     shared: Arc<Shared>,
     sites: RwLock<BTreeMap<FolderId, Arc<Site>>>,
+    /// Held while a folder gets its directory, so that no two overlap.
+    placing: Mutex<()>,
 }
 
 /// What a folder leaves out, for people. Hostile text until it is escaped.
@@ -112,7 +119,7 @@ impl FolderStore {
             Ok((id, Arc::new(Site::load(folder, Arc::clone(&shared))?)))
         };
         let sites = RwLock::new(folders.into_iter().map(site).collect::<Result<_, DbError>>()?);
-        Ok((FolderStore(Arc::new(Inner { shared, sites })), aside))
+        Ok((FolderStore(Arc::new(Inner { shared, sites, placing: Mutex::default() })), aside))
     }
 
     /// Closes the list properly, so that it opens fast the next time.
@@ -172,6 +179,9 @@ impl FolderStore {
         locked(&site.unfinished).recovered = false;
         if !paused && let Err(error) = Applier::recover(&site) {
             log::debug!("interrupted changes in {} are not finished: {error}", site.root.display());
+        }
+        if !paused && let Err(error) = Snapshots(&site).tidy() {
+            log::debug!("the snapshots in {} are taken again: {error}", site.root.display());
         }
         let read = || {
             let state = tables.state(id)?;
@@ -298,10 +308,17 @@ impl FolderStore {
             return files.iter().map(|_| Err(io::Error::other("the folder was left"))).collect();
         };
         let staging = Staging::new(&site);
-        files.iter().map(|(path, content)| staging.prepare(path, *content)).collect()
+        let prepare = |(path, content): &(FolderPath, Content)| {
+            // A file may stay open for days, and each attempt would read all that has arrived.
+            if content.pieces() > 1 {
+                Applier::check_unused(&site, path)?;
+            }
+            staging.prepare(path, *content)
+        };
+        files.iter().map(prepare).collect()
     }
 
-    /// Forgets what was prepared for a path. This does not block for long.
+    /// Forgets what was prepared for a path. This does not block.
     pub fn release(&self, id: &FolderId, path: &str) {
         if let Some(site) = self.site(id) {
             site.partials.release(path);
@@ -384,6 +401,7 @@ impl FolderStore {
         Applier::retry(&site);
         let (usage, open) = History(&site).tidy(tidy)?;
         Staging::new(&site).collect(tidy.complete)?;
+        Snapshots(&site).tidy()?;
         if tidy.full {
             site.tables().collect_lists(id, &site.partials.hashes()).map_err(io::Error::other)?;
         }

@@ -1,16 +1,19 @@
 //! Reads content that is on this disk, in the folder or in its history.
 
 use std::io::{self, ErrorKind};
+use std::time::Duration;
 
 use super::hash;
 use super::history::History;
 use super::site::{Site, descend};
-use super::stamp::stamp;
+use super::snapshots::Snapshots;
+use super::stamp::{provisional, stamp};
 use super::tables::Source;
 use crate::folders::delta::chunk_list;
 use crate::folders::entry::Content;
 use crate::folders::event::FileState;
 use crate::folders::layout::Part;
+use crate::folders::sqlite::{HEAD_BYTES, is_database};
 use crate::os::File;
 use crate::pieces::names::real;
 use crate::store::pieces::place::split;
@@ -84,8 +87,13 @@ pub(super) fn read(
     buffer: &mut [u8],
 ) -> io::Result<()> {
     let content = wanted.content;
-    let open_file = || match wanted.stamp {
-        Some(_) => open_live(site, &wanted.path),
+    let mut snapshot = match wanted.stamp {
+        Some(_) => Snapshots(site).open(&wanted.path, content)?,
+        None => None,
+    };
+    let known = wanted.stamp.filter(|_| snapshot.is_none());
+    let mut open_file = || match wanted.stamp {
+        Some(_) => snapshot.take().map_or_else(|| open_live(site, &wanted.path), Ok),
         None => open(
             site,
             content,
@@ -117,13 +125,17 @@ pub(super) fn read(
         _ => file.read_at(buffer, start + u64::from(offset))?,
     }
     let meta = file.meta()?;
+    if known.is_none_or(|known| [stamp(&meta), provisional(stamp(&meta))].contains(&known)) {
+        return Ok(());
+    }
     // A file that has grown may still begin with the content, as a log does. A receive-only folder must not risk that.
     let grown = meta.bytes > content.bytes && !site.folder.receive_only && site.folder.key.writes();
-    if wanted.stamp.is_none_or(|known| known == stamp(&meta)) || grown {
-        Ok(())
-    } else {
-        Err(changed())
+    let mut head = [0; HEAD_BYTES];
+    if grown && !(file.read_at(&mut head, 0).is_ok() && is_database(&head)) {
+        return Ok(());
     }
+    Snapshots(site).rest(&wanted.path, Duration::ZERO);
+    Err(changed())
 }
 
 fn copy_range(bytes: &[u8], offset: u32, buffer: &mut [u8]) -> io::Result<()> {

@@ -25,6 +25,12 @@ pub(super) fn stamp(meta: &Meta) -> Stamp {
     Stamp(fnv1a([meta.inode, meta.bytes].into_iter().chain(times).flat_map(u64::to_be_bytes)))
 }
 
+/// Stands for the stamp of a file that is mapped into memory, and may change without a new stamp. It differs from the
+/// stamp, so a scan reads the file again after it was closed, even if the daemon was not running then.
+pub(super) fn provisional(stamp: Stamp) -> Stamp {
+    Stamp(!stamp.0)
+}
+
 /// Whether a renamed file is otherwise unchanged. The ctime is not compared, because a rename changes it.
 pub(super) fn is_as_it_was(before: &Meta, now: &Meta) -> bool {
     (before.kind, before.bytes, before.modified, before.mode)

@@ -4,14 +4,15 @@
 //! retire the old one. If a step fails after the old file is displaced, the journal finishes the change later.
 
 use std::io::{self, ErrorKind};
-use std::path::Path;
+
 use std::sync::Arc;
 
+use super::super::database::{Database, holds_pages, is_companion};
 use super::super::guard::link_to_rules;
 use super::super::history::{History, surface};
 use super::super::root::{CASE_CLASH, NO_LINKS, Place};
 use super::super::site::locked;
-use super::super::stamp::{DIRECTORY, is_as_it_was, stamp, stamp_of_placed};
+use super::super::stamp::{DIRECTORY, is_as_it_was, provisional, stamp, stamp_of_placed};
 use super::journal::Planned;
 use super::stage::{Role, temporary_name};
 use super::{Applier, Done, Failure, USES_MAX};
@@ -19,10 +20,14 @@ use crate::folders::entry::Kind;
 use crate::folders::event::Apply;
 use crate::folders::filter::RULES_FILE;
 use crate::folders::index::is_within;
-use crate::os::{CAPABILITIES, Dir, Meta, is_gone, processes, unless_gone};
+use crate::folders::sqlite::database_of;
+use crate::os::{CAPABILITIES, Dir, Meta, is_gone, unless_gone};
 use crate::pieces::names::{DEPTH_MAX, real};
 use crate::store::paths;
 use crate::store::pieces::place::split;
+
+/// Only members of version 0.3.0 and older send such files.
+const COMPANION: &str = "it belongs to a database, and only the database itself is synced";
 
 impl Applier<'_> {
     /// Applies one change.
@@ -42,6 +47,10 @@ impl Applier<'_> {
                 Err(Failure::Changed)
             };
         };
+        if is_companion(&place.dir, &change.path)? && (kind.has_content() || change.known.is_some())
+        {
+            return Err(Failure::Refused(COMPANION));
+        }
         let here = self.check(change, &place, &name)?;
         self.touched.insert(above.to_owned());
         match (here, kind) {
@@ -61,7 +70,9 @@ impl Applier<'_> {
             {
                 place.dir.open_file(&name)?.set_executable(*executable)?;
                 place.dir.set_modified(&name, change.row.seen().modified_ns)?;
-                Ok(Done { stamp: Some(stamp(&place.dir.stat(&name)?)), ..Done::default() })
+                let stamp = stamp(&place.dir.stat(&name)?);
+                // The stamp of a database with a log differs from this one, so the next scan reads it again.
+                Ok(Done { stamp: Some(stamp), ..Done::default() })
             }
             (None, Kind::Deleted) => Ok(Done::default()),
             (old, _) => self.place(planned, &place, &name, old),
@@ -94,10 +105,7 @@ impl Applier<'_> {
         if !readable {
             return Err(Failure::Refused("the ignore rules must be a file in the folder"));
         }
-        if locked(&self.site.guard).holds_rules(&change.path) {
-            self.site.retain_rules()?;
-        }
-        Ok(())
+        Ok(self.site.expect_changes([&*change.path])?)
     }
 
     /// Opens the directory of a change. None if it is missing and not to be made.
@@ -147,7 +155,10 @@ impl Applier<'_> {
         let beside = change.keep.as_ref().map(|(beside, _)| real(split(beside).1));
         let taken =
             beside.map(|beside| unless_gone(place.dir.stat(&beside))).transpose()?.flatten();
-        if here.as_ref().map(stamp) != change.known && !unlisted || taken.is_some() {
+        let stamp = here.map(|meta| Database { dir: &place.dir, name }.stamp(&meta)).transpose()?;
+        let is_known =
+            stamp == change.known || stamp.is_some() && stamp.map(provisional) == change.known;
+        if !is_known && !unlisted || taken.is_some() {
             return Err(Failure::Changed);
         }
         Ok(here)
@@ -159,15 +170,11 @@ impl Applier<'_> {
         planned: &Planned,
         place: &Place,
         name: &[u8],
-        old: Option<Meta>,
+        mut old: Option<Meta>,
     ) -> Result<Done, Failure> {
         let change = &planned.change;
         if old.is_some() {
             place.dir.check_unlocked(name)?;
-        }
-        if old.is_some() && place.submounted && self.is_open_for_writing(&change.path) {
-            // The history is on another file system, and a copy would miss later writes.
-            return Err(Failure::Refused("another program has it open for writing"));
         }
         if let Some(old) = old.filter(|_| place.submounted && change.keep.is_none())
             && self.staging.space()?.shortfall(old.allocated) > 0
@@ -183,8 +190,29 @@ impl Applier<'_> {
         let new_name = temporary_name(planned.number, Role::New, local);
         let mut displaced = None;
         let placed = (|| {
+            let open = |old| self.open_outgoing(change, (place, name), &old);
+            let outgoing = old.map(open).transpose()?.flatten();
+            let mut lease = None;
+            if let Some(outgoing) = &outgoing {
+                lease = self.programs.keep_out(self.site, (place, &change.path), outgoing)?;
+                old = Some(self.release_companions(change, (place, name), outgoing)?);
+            }
+            if staged.is_some()
+                && database_of(&change.path).is_some()
+                && holds_pages(dir, &new_name)?
+            {
+                return Err(Failure::Refused(COMPANION));
+            }
+            self.clear_orphans(change, place, name)?;
             if old.is_some() && staged.is_some() && dir.exchange(&new_name, &place.dir, name)? {
                 displaced = Some(new_name.clone());
+                // A program that has just opened the old file gets it under its name.
+                if lease.is_some_and(|lease| lease.is_contested())
+                    && dir.exchange(&new_name, &place.dir, name)?
+                {
+                    displaced = None;
+                    return Err(Failure::in_use());
+                }
                 return Ok(());
             }
             if old.is_some() {
@@ -195,12 +223,13 @@ impl Applier<'_> {
             }
             match change.row.kind() {
                 Kind::Deleted => Ok(()),
-                Kind::Directory => place.dir.make_dir(name, false),
-                _ => dir.rename(&new_name, &place.dir, name),
+                Kind::Directory => Ok(place.dir.make_dir(name, false)?),
+                _ => Ok(dir.rename(&new_name, &place.dir, name)?),
             }
         })();
-        if let Err(error) = placed {
+        if let Err(failure) = placed {
             self.finish_or_keep(planned, displaced.is_some());
+            let Failure::Disk(error) = failure else { return Err(failure) };
             return Err(match error.kind() {
                 ErrorKind::AlreadyExists => Failure::Changed,
                 ErrorKind::NotFound if old.is_some() => Failure::Changed,
@@ -229,11 +258,6 @@ impl Applier<'_> {
             }
         }
         Ok(done)
-    }
-
-    fn is_open_for_writing(&self, path: &str) -> bool {
-        let open = self.open_files.get_or_init(|| processes::open_for_writing(&self.site.root));
-        open.contains(&paths::below(Path::new(""), path))
     }
 
     /// Moves a displaced file to where it stays. `unchanged`: whether it is the file that the index knew.

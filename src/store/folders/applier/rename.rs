@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
+use super::super::database::Database;
 use super::super::root::Place;
 use super::super::stamp::{stamp, stamp_of_placed};
 use super::{Applier, Done, Failure, USES_MAX};
 use crate::folders::event::Apply;
+use crate::folders::sqlite::may_be_database;
 use crate::pieces::names::real;
 use crate::store::pieces::place::split;
 
@@ -53,6 +55,14 @@ impl Applier<'_> {
         let meta = route.from.dir.stat(&old_name)?;
         if Some(stamp(&meta)) != deletion.known {
             return Err(Failure::Changed);
+        }
+        // The companions of a database have its old name, and a program that has it open keeps using that.
+        let (old, new) = (
+            Database { dir: &route.from.dir, name: &old_name },
+            Database { dir: &route.to.dir, name: &new_name },
+        );
+        if old.is_one(&meta)? || may_be_database(meta.bytes) && new.has_pages_elsewhere()? {
+            return Err(Failure::Refused("it is a database"));
         }
         route.from.dir.rename(&old_name, &route.to.dir, &new_name)?;
         // If a program has written to the file or replaced it just now, the next scan finds that at the new path.

@@ -1,22 +1,27 @@
 //! Finds out what is at paths of a folder. Changed files are hashed, several at the same time.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
+use std::path::Path;
 use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::Duration;
 
+use super::super::database::{Database, is_companion, stamp_with_log};
 use super::super::hash::{self, Piece, PieceHasher};
 use super::super::root::{NO_LINKS, Place, Root};
 use super::super::site::locked;
-use super::super::stamp::{CLOCK_STEP, age, stamp, unrounded, unsettled};
+use super::super::snapshots::Snapshots;
+use super::super::stamp::{CLOCK_STEP, age, provisional, stamp, unrounded, unsettled};
 use crate::folders::entry::{Content, Kind};
 use crate::folders::index::{Row, Seen, Stamp};
 use crate::folders::layout::FILE_BYTES_MAX;
-use crate::folders::scan::{Found, Target};
-use crate::os::{CAPABILITIES, File, FileType, Meta, is_gone, unless_gone};
+use crate::folders::scan::{Damage, Found, Notice, Target};
+use crate::os::{CAPABILITIES, File, FileType, Meta, is_gone, processes, unless_gone};
 use crate::pieces::names::real;
 use crate::pieces::sha256::Method;
+use crate::store::paths;
 use crate::store::pieces::place::split;
 
 /// A file of at least this size is not hashed while it is being written to.
@@ -54,10 +59,25 @@ struct State<'a> {
     target: &'a Target,
     row: Option<Row>,
     place: Arc<Place>,
+    name: Cow<'a, [u8]>,
     meta: Meta,
+    /// The metadata of the log, if this is a database that has one.
+    log: Option<Meta>,
 }
 
 impl State<'_> {
+    fn database(&self) -> Database<'_> {
+        Database { dir: &self.place.dir, name: &self.name }
+    }
+
+    fn stamp(&self) -> Stamp {
+        stamp_with_log(&self.meta, self.log.as_ref())
+    }
+
+    fn known_content(&self) -> Option<Content> {
+        self.row.as_ref()?.kind().content()
+    }
+
     fn known(&self) -> Option<Stamp> {
         self.row.as_ref().and_then(|row| row.stamp)
     }
@@ -80,6 +100,8 @@ pub(super) struct Inspector<'a> {
     /// The contents of missing files by their stamps. Renaming a directory leaves the stamps of its files as they are.
     pub moved: &'a BTreeMap<Stamp, Content>,
     pub defers_large: bool,
+    /// Whether files with an unchanged stamp are hashed, to find damage.
+    pub audits: bool,
     /// The result of [`Inspector::is_removal_under_way`], which is found out once for each scan.
     pub removal: &'a OnceLock<bool>,
 }
@@ -155,16 +177,19 @@ impl Inspector<'_> {
             }
             return Ok(Step::Done(missing(target, row)));
         };
-        let state = State { target, row, place, meta };
-        if let Some(row) = state.row.as_ref().filter(|row| {
-            row.stamp == Some(stamp(&meta))
-                && !(target.notice.verify && meta.kind == FileType::File)
-        }) {
+        if meta.is_file() && is_companion(&place.dir, path)? {
+            return Ok(Step::Done(Outcome::Unreported));
+        }
+        let name = real(split(path).1);
+        let log = Database { dir: &place.dir, name: &name }.log(&meta)?;
+        let state = State { target, row, place, name, meta, log };
+        if let Some(row) = state.row.as_ref().filter(|row| self.is_as_indexed(&state, row)) {
             let found = Found {
                 path: target.path.clone(),
                 known: row.stamp,
-                now: Some((row.seen(), stamp(&meta))),
+                now: Some((row.seen(), state.stamp())),
                 parked: None,
+                damage: None,
             };
             return Ok(Step::Done(Outcome::Found { found, linked: false }));
         }
@@ -175,7 +200,7 @@ impl Inspector<'_> {
         if meta.is_dir() && !listed && !self.root.place(path)?.dir.is_empty()? {
             return Ok(Step::Done(missing(target, state.row)));
         }
-        let outcome = match hash::kind_of(&state.place.dir, &real(split(path).1), &meta)? {
+        let outcome = match hash::kind_of(&state.place.dir, &state.name, &meta)? {
             Some(kind) if self.is_unchanged(&state)? => self.found(state, kind)?,
             Some(_) => Outcome::Moving,
             None if meta.is_link() && !CAPABILITIES.links => self.skip(path, NO_LINKS),
@@ -185,6 +210,17 @@ impl Inspector<'_> {
             None => self.skip(path, "it is a socket, a pipe or a device"),
         };
         Ok(Step::Done(outcome))
+    }
+
+    /// Whether a path need not be read.
+    fn is_as_indexed(&self, state: &State, row: &Row) -> bool {
+        let is_trusted = match state.log {
+            Some(_) => {
+                row.kind().content().is_some_and(|content| Snapshots(self.root.site).has(content))
+            }
+            None => !(state.meta.is_file() && (state.target.notice.verify || self.audits)),
+        };
+        is_trusted && row.stamp == Some(state.stamp())
     }
 
     /// Whether ignored files may be being removed. They are not watched, so the removal of a whole folder seems to pause
@@ -224,37 +260,74 @@ impl Inspector<'_> {
         if meta.bytes > FILE_BYTES_MAX {
             return Ok(Step::Done(self.skip(&target.path, "it is larger than 1 TiB")));
         }
-        if let Some(content) = self
-            .moved
-            .get(&stamp(meta))
-            .filter(|content| content.bytes == meta.bytes && !target.notice.verify)
-        {
+        if let Some(content) = self.moved.get(&stamp(meta)).filter(|content| {
+            content.bytes == meta.bytes && !target.notice.verify && state.log.is_none()
+        }) {
             let kind = file_kind(&state, *content);
             return self.found(state, kind).map(Step::Done);
         }
-        let wait = unsettled(meta);
-        if !target.force && (wait > CLOCK_STEP || is_being_written(&state)) {
+        let wait = unsettled(meta).max(state.log.as_ref().map_or(Duration::ZERO, unsettled));
+        let is_resting = Snapshots(self.root.site).is_resting(&target.path);
+        let needs_snapshot =
+            state.log.is_some() || is_resting.is_some() && age(meta.modified_ns()) < RESTS_AFTER;
+        let waits = match needs_snapshot {
+            true => is_resting == Some(true),
+            false => !target.force && is_being_written(&state),
+        };
+        if waits || !target.force && wait > CLOCK_STEP || state.database().is_torn(meta)? {
             return Ok(Step::Done(Outcome::Moving));
         }
-        if self.defers_large && meta.bytes >= LARGE {
+        let is_audited = self.audits && state.known() == Some(state.stamp());
+        if self.defers_large && meta.bytes >= LARGE && !is_audited {
             return Ok(Step::Done(Outcome::Large));
         }
         // Whatever is written after this wait changes the stamp.
         thread::sleep(wait.min(CLOCK_STEP));
-        let file = state.place.dir.open_file(&real(split(&target.path).1))?;
+        let file = state.place.dir.open_file(&state.name)?;
+        if needs_snapshot {
+            return self.snapshot(state, &file).map(Step::Done);
+        }
         Ok(Step::Hash(Box::new((state, file))))
     }
 
-    fn hash_long(&self, state: State, file: &File) -> io::Result<Outcome> {
+    /// Reports a file that is in use by a copy of it.
+    fn snapshot(&self, state: State, file: &File) -> io::Result<Outcome> {
+        let database = state.database();
+        let header = state.log.map(|_| database.log_header()).transpose()?;
+        // Whatever a checkpoint writes to the database during the copy is also in the log, until the log begins anew.
+        let finish = |copy: &File| {
+            let has_pages = header.is_some() && database.write_log_to(copy)?;
+            let is_same_log = header.is_none() || header == Some(database.log_header()?);
+            let is_same_file = state.place.dir.stat(&state.name)?.id() == file.meta()?.id();
+            Ok(is_same_log && is_same_file && (has_pages || self.is_unchanged(&state)?))
+        };
+        let snapshots = Snapshots(self.root.site);
+        let Some((content, list)) = snapshots.take(&state.target.path, file, finish)? else {
+            return Ok(Outcome::Moving);
+        };
+        if let Some(old) = state.known_content().filter(|old| *old != content) {
+            snapshots.remove(old)?;
+        }
+        self.save_list(content, &list);
+        let kind = file_kind(&state, content);
+        self.found(state, kind)
+    }
+
+    fn save_list(&self, content: Content, list: &[u8]) {
         let site = self.root.site;
-        let (content, list) = hash::content(file, state.meta.bytes)?;
-        let known = state.row.as_ref().is_some_and(|row| row.kind().content() == Some(content));
-        let outcome = self.hashed(state, file, content)?;
-        if !known
-            && matches!(outcome, Outcome::Found { .. })
-            && let Err(error) = site.tables().put_list(&site.id, &content.hash, &list)
+        if !list.is_empty()
+            && let Err(error) = site.tables().put_list(&site.id, &content.hash, list)
         {
             log::debug!("a piece list will be rebuilt when needed: {error}");
+        }
+    }
+
+    fn hash_long(&self, state: State, file: &File) -> io::Result<Outcome> {
+        let (content, list) = hash::content(file, state.meta.bytes)?;
+        let known = state.known_content() == Some(content);
+        let outcome = self.hashed(state, file, content)?;
+        if !known && matches!(outcome, Outcome::Found { .. }) {
+            self.save_list(content, &list);
         }
         Ok(outcome)
     }
@@ -269,15 +342,43 @@ impl Inspector<'_> {
                     && hash::content(file, content.bytes)?.0 == content,
             )
         };
-        if self.is_unchanged(&state)? || state.target.force && has_only_grown()? {
+        if self.is_unchanged(&state)?
+            || state.target.force && !state.database().is_one(&state.meta)? && has_only_grown()?
+        {
+            let snapshots = Snapshots(self.root.site);
+            snapshots.forget(&state.target.path);
+            state.known_content().map_or(Ok(()), |old| snapshots.remove(old))?;
             let kind = file_kind(&state, content);
             return self.found(state, kind);
         }
         Ok(Outcome::Moving)
     }
 
+    /// Whether what was read is a state that the file had, and not one in the middle of a transaction.
     fn is_unchanged(&self, state: &State) -> io::Result<bool> {
-        Ok(stamp(&state.place.dir.stat(&real(split(&state.target.path).1))?) == stamp(&state.meta))
+        let is_torn = state.meta.is_file() && state.database().is_torn(&state.meta)?;
+        Ok(!is_torn && stamp(&state.place.dir.stat(&state.name)?) == stamp(&state.meta))
+    }
+
+    /// Whether a file with this content is damaged.
+    fn damage(&self, state: &State, kind: &Kind) -> Option<Damage> {
+        let is_silent = self.audits
+            && !state.target.notice.verify
+            && state.known() == Some(state.stamp())
+            && state.known_content() != kind.content();
+        let is_written = || {
+            let (root, path) =
+                (&self.root.site.root, paths::below(Path::new(""), &state.target.path));
+            processes::mapped_for_writing(root).contains(&path)
+                || processes::open_for_writing(root).contains(&path)
+        };
+        let abilities = state.place.abilities;
+        let is_native = abilities.modes && abilities.dates && abilities.case && abilities.notifies;
+        (is_silent && !is_written()).then_some(if is_native {
+            Damage::Certain
+        } else {
+            Damage::Possible
+        })
     }
 
     fn found(&self, state: State, kind: Kind) -> io::Result<Outcome> {
@@ -288,7 +389,13 @@ impl Inspector<'_> {
         } else {
             None
         };
-        let mut seen = Seen { kind, modified_ns: state.meta.modified_ns() };
+        let damage = self.damage(&state, &kind);
+        let Notice { verify, finished } = state.target.notice;
+        let is_mapped = verify && !finished && state.meta.is_file() && state.log.is_none();
+        let stamp = if is_mapped { provisional(state.stamp()) } else { state.stamp() };
+        let modified_ns =
+            state.log.iter().map(Meta::modified_ns).fold(state.meta.modified_ns(), i64::max);
+        let mut seen = Seen { kind, modified_ns };
         // What the disk cannot store is no change.
         let origin = seen
             .kind
@@ -318,8 +425,9 @@ impl Inspector<'_> {
             found: Found {
                 path,
                 known,
-                now: Some((seen, stamp(&state.meta))),
+                now: Some((seen, stamp)),
                 parked: parked.map(Box::new),
+                damage,
             },
             linked,
         })
@@ -332,6 +440,7 @@ fn missing(target: &Target, row: Option<Row>) -> Outcome {
         known: row.as_ref().and_then(|row| row.stamp),
         now: None,
         parked: None,
+        damage: None,
     };
     Outcome::Missing { found, was: row.map(|row| row.seen()) }
 }

@@ -47,8 +47,10 @@ fn a_late_write_to_a_replaced_file_comes_back_even_in_a_purge() {
     let bench = Bench::new();
     bench.write("x", "start");
     bench.index();
-    let mut handle = fs::File::options().append(true).open(bench.path("x")).unwrap();
     bench.receive("x", "theirs");
+    // This stands for a program that the system does not report, and that has had the file open all along.
+    let batch = fs::read_dir(bench.path(".kith/trash")).unwrap().next().unwrap().unwrap();
+    let mut handle = fs::File::options().append(true).open(batch.path().join("x")).unwrap();
     handle.write_all(b" and more").unwrap();
     bench.store.purge(&bench.id, "").unwrap();
     assert_eq!(bench.texts(""), ["start and more", "theirs"]);

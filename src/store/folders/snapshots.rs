@@ -1,0 +1,181 @@
+//! Copies of files that are in use, from which their published state is served while they go on changing.
+//!
+//! A database with a log always has one, because no other file has its state. Any other file gets one after it has changed
+//! during a transfer. The next snapshot waits while a member reads this one, so a transfer can finish.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::Mutex;
+use std::time::{Duration, Instant};
+
+use data_encoding::HEXLOWER;
+
+use super::hash;
+use super::partial::{Hash, partial_name};
+use super::site::{Site, locked};
+use super::sources;
+use super::stamp::age;
+use super::tables::Source;
+use crate::folders::entry::Content;
+use crate::folders::index::FolderPath;
+use crate::os::{File, unless_gone};
+use crate::text::size;
+
+/// The directory in `.kith`. A snapshot is named after the hash of its content.
+const SNAPSHOTS: &str = "snapshots";
+/// The shortest time between two snapshots of a file.
+const REST_MIN: Duration = Duration::from_secs(5);
+/// The snapshots of a file write at most this many bytes a second, to spare the disk.
+const BYTES_A_SECOND: u64 = 1 << 20;
+/// An attempt that fails, because the file has changed, is followed by this part of the usual rest.
+const FAILED_PART: u32 = 5;
+/// A snapshot counts as being read for this long after each request.
+const READ_FOR: Duration = Duration::from_secs(3);
+/// A file that nothing needs is left alone for this long, because its row may not be saved yet.
+const KEPT: Duration = Duration::from_secs(60);
+/// Maximum number of busy files in a folder. Further ones get snapshots only if they are databases with a log.
+const BUSY_MAX: usize = 4_096;
+
+/// What is known about the snapshots of a folder.
+#[derive(Debug, Default)]
+pub(super) struct SnapshotState {
+    /// The files that need snapshots, and the earliest time for the next one.
+    busy: Mutex<BTreeMap<FolderPath, Instant>>,
+    stored: Mutex<BTreeSet<Hash>>,
+}
+
+/// The snapshots of a folder.
+#[derive(Clone, Copy)]
+pub(super) struct Snapshots<'a>(pub &'a Site);
+
+fn name_of(hash: &Hash) -> Vec<u8> {
+    HEXLOWER.encode(hash).into_bytes()
+}
+
+impl Snapshots<'_> {
+    /// Notes that a file needs snapshots, and that the next one waits for at least this long.
+    pub fn rest(self, path: &FolderPath, rest: Duration) {
+        let mut busy = locked(&self.0.snapshots.busy);
+        if busy.len() < BUSY_MAX || busy.contains_key(path) {
+            let until = Instant::now() + rest;
+            busy.entry(path.clone())
+                .and_modify(|known| *known = until.max(*known))
+                .or_insert(until);
+        }
+    }
+
+    /// Whether the next snapshot of a file has to wait; none if the file is not known to be busy.
+    pub fn is_resting(self, path: &str) -> Option<bool> {
+        locked(&self.0.snapshots.busy).get(path).map(|until| Instant::now() < *until)
+    }
+
+    /// A file is no longer busy.
+    pub fn forget(self, path: &str) {
+        locked(&self.0.snapshots.busy).remove(path);
+    }
+
+    pub fn has(self, content: Content) -> bool {
+        locked(&self.0.snapshots.stored).contains(&content.hash)
+    }
+
+    /// Opens the snapshot with the content of a path for a member, if there is one.
+    pub fn open(self, path: &FolderPath, content: Content) -> io::Result<Option<File>> {
+        if !self.has(content) {
+            return Ok(None);
+        }
+        let dir = self.0.open_own(SNAPSHOTS, false);
+        let file = unless_gone(dir.and_then(|dir| dir.open_file(&name_of(&content.hash))))?;
+        match file {
+            Some(_) => self.rest(path, READ_FOR),
+            None => drop(locked(&self.0.snapshots.stored).remove(&content.hash)),
+        }
+        Ok(file)
+    }
+
+    /// Copies a file. `finish` may complete the copy, and tells whether it has a state that the file really had. Returns
+    /// its content and piece list if so.
+    pub fn take(
+        self,
+        path: &FolderPath,
+        file: &File,
+        finish: impl FnOnce(&File) -> io::Result<bool>,
+    ) -> io::Result<Option<(Content, Vec<u8>)>> {
+        let meta = file.meta()?;
+        let rest =
+            REST_MIN.max(Duration::from_secs(meta.allocated.min(meta.bytes) / BYTES_A_SECOND));
+        let dir = self.0.open_own(SNAPSHOTS, true)?;
+        let shortfall = dir.space()?.shortfall(meta.allocated);
+        if shortfall > 0 {
+            let why =
+                format!("it is in use, and a copy of it needs {} more free space", size(shortfall));
+            return Err(io::Error::new(io::ErrorKind::StorageFull, why));
+        }
+        let unfinished = partial_name(path);
+        unless_gone(dir.remove_file(&unfinished))?;
+        let copy = dir.create_file(&unfinished)?;
+        self.rest(path, rest / FAILED_PART);
+        let taken = (|| {
+            if !file.reflink_to(&copy)? {
+                file.copy_unsynced_to(&copy)?;
+            }
+            if !finish(&copy)? {
+                return Ok(None);
+            }
+            copy.sync()?;
+            let (content, list) = hash::content(&copy, copy.meta()?.bytes)?;
+            Ok::<_, io::Error>(Some((content, list, copy.meta()?.inode)))
+        })();
+        drop(copy);
+        let Ok(Some((content, list, inode))) = taken else {
+            unless_gone(dir.remove_file(&unfinished))?;
+            return taken.map(|_| None);
+        };
+        // Another scan of the same file has begun its own copy.
+        if dir.stat(&unfinished)?.inode != inode {
+            return Ok(None);
+        }
+        let name = name_of(&content.hash);
+        unless_gone(dir.remove_file(&name))?;
+        dir.rename(&unfinished, &dir, &name)?;
+        locked(&self.0.snapshots.stored).insert(content.hash);
+        self.rest(path, rest);
+        Ok(Some((content, list)))
+    }
+
+    /// Removes the snapshot with this content, if there is one.
+    pub fn remove(self, content: Content) -> io::Result<()> {
+        if locked(&self.0.snapshots.stored).remove(&content.hash) {
+            let dir = self.0.open_own(SNAPSHOTS, false);
+            unless_gone(dir.and_then(|dir| dir.remove_file(&name_of(&content.hash))))?;
+        }
+        Ok(())
+    }
+
+    /// Finds the snapshots of an earlier run, and removes those that no file needs.
+    pub fn tidy(self) -> io::Result<()> {
+        let site = self.0;
+        locked(&site.snapshots.busy).retain(|_, until| until.elapsed() < KEPT);
+        let Some(dir) = unless_gone(site.open_own(SNAPSHOTS, false))? else { return Ok(()) };
+        for name in dir.list()? {
+            let Some(meta) = unless_gone(dir.stat(&name))? else { continue };
+            let hash = HEXLOWER.decode(&name).ok().and_then(|hash| Hash::try_from(hash).ok());
+            let content = hash.map(|hash| Content { bytes: meta.bytes, hash });
+            let is_needed = content.map(|content| self.is_needed(content)).transpose()?;
+            if is_needed == Some(true) || age(meta.changed_ns()) < KEPT {
+                locked(&site.snapshots.stored).extend(hash);
+            } else {
+                locked(&site.snapshots.stored).retain(|stored| Some(*stored) != hash);
+                unless_gone(dir.remove_file(&name))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether the index has a file with this content, which the file itself cannot supply.
+    fn is_needed(self, content: Content) -> io::Result<bool> {
+        let site = self.0;
+        let mut live = site.tables().sources(&site.id, &content.hash).map_err(io::Error::other)?;
+        live.retain(|source| matches!(source, Source::Live(_)));
+        Ok(!live.is_empty() && sources::open(site, content, &live).is_err())
+    }
+}
