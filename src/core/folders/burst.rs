@@ -1,10 +1,14 @@
 //! Detects mass changes: many files that are deleted or rewritten without a pause.
+//!
+//! Content that has only moved does not count, nor do the oldest files of a recorder. The history protects the state
+//! before every mass change, but people are alerted only if no tool explains it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::area::{Area, GitSign, git_sign, is_compiled};
 use super::entry::Kind;
-use super::index::fnv1a;
+use super::index::{above, fnv1a};
 use super::status::MassChange;
 use crate::mesh::Time;
 
@@ -18,32 +22,110 @@ const MANY: u64 = 100;
 const SOME: u64 = 10;
 /// Maximum number of new files that are remembered in case their old paths are deleted later.
 const EARLY_MAX: usize = 1 << 17;
+/// Files of a series are rotated once this many deletions have each followed a new file.
+const ROUNDS: u8 = 2;
 
-/// Deletions and rewrites that follow each other closely.
+/// The fingerprint of a content, and the hash of a path that has or had it.
+type Placed = (u64, u64);
+
+/// Numbers of lost files.
+#[derive(Clone, Copy, Debug, Default)]
+struct Tally {
+    deleted: u64,
+    rewritten: u64,
+}
+
+impl Tally {
+    fn of(&mut self, deleted: bool) -> &mut u64 {
+        if deleted { &mut self.deleted } else { &mut self.rewritten }
+    }
+
+    fn total(self) -> u64 {
+        self.deleted + self.rewritten
+    }
+}
+
+/// A file whose content is gone.
+#[derive(Clone, Copy, Debug)]
+struct Loss {
+    /// Its place in [`Burst::areas`].
+    area: usize,
+    deleted: bool,
+}
+
+/// Files in one directory whose names differ only in their digits, as those of a recorder do.
+#[derive(Debug, Default)]
+struct Series {
+    added: u64,
+    deleted: u64,
+    /// Whether a file was added since the last deletion.
+    has_grown: bool,
+    rounds: u8,
+    /// The deletions that count, until the series turns out to be rotated.
+    counted: Vec<Placed>,
+}
+
+impl Series {
+    /// New files take the place of the deleted ones. A burst may begin with the deletions of one round.
+    fn is_rotated(&self) -> bool {
+        self.rounds >= ROUNDS && self.deleted <= 2 * self.added
+    }
+}
+
+fn series_of(path: &str) -> u64 {
+    let (directory, name) = path.rsplit_once('/').unwrap_or(("", path));
+    let (stem, ending) = name.rsplit_once('.').unwrap_or((name, ""));
+    let shape = stem.bytes().filter(|byte| !byte.is_ascii_hexdigit());
+    fnv1a(directory.bytes().chain([0]).chain(shape).chain([0]).chain(ending.bytes()))
+}
+
+/// The result of a review of a mass change.
+#[derive(Debug)]
+pub(super) struct Review {
+    /// The change. It is dismissed if a tool explains it, or may yet do so.
+    pub change: MassChange,
+    /// Whether it is an alert that has grown since the last review.
+    pub has_grown: bool,
+}
+
+/// Deletions and rewrites by one node that follow each other closely.
 #[derive(Debug)]
 pub(super) struct Burst {
+    /// The numbers count all of `lost`.
     change: MassChange,
+    /// When the last file was lost, by the clock of the node that made the change, Unix milliseconds.
+    pub authored_ms: u64,
     /// Number of files in the folder before the burst.
     files: u64,
     /// Hashes of the changes so far. A file that is saved again and again counts once.
     counted: BTreeSet<u64>,
-    /// How many deleted files had each fingerprint, and have not appeared at another path.
-    missing: BTreeMap<u64, u64>,
-    /// The fingerprints and path hashes of files that have appeared without a deletion. If a directory is renamed during
-    /// a scan, its new paths may be seen first.
-    early: BTreeSet<(u64, u64)>,
+    /// The contents that have not appeared at another path.
+    lost: BTreeMap<Placed, Loss>,
+    /// When files have appeared without a loss. If a directory is renamed during a scan, its new paths may be seen first.
+    early: BTreeMap<Placed, Time>,
+    areas: Vec<(Area, Tally)>,
+    places: BTreeMap<Area, usize>,
+    /// The directory of the last change, and its place in `areas`.
+    last_directory: Option<(String, usize)>,
+    /// Number of rewritten files in `lost` that are not generated.
+    authored_rewrites: u64,
+    git_signs: BTreeMap<String, GitSign>,
+    series: BTreeMap<u64, Series>,
+    begun: Time,
+    last_loss: Time,
     last: Time,
     /// When the burst is judged next.
     review_at: Time,
     /// Whether a review has found it to be a mass change.
     reported: bool,
+    /// Number of files in the last alert.
+    alerted: u64,
 }
 
 impl Burst {
     pub fn new(now: Time, unix_ms: u64, files: u64, by: &str) -> Burst {
-        let before_ms = unix_ms.saturating_sub(1);
         let change = MassChange {
-            before_ms,
+            before_ms: unix_ms.saturating_sub(1),
             until_ms: unix_ms,
             deleted: 0,
             rewritten: 0,
@@ -52,50 +134,153 @@ impl Burst {
         };
         Burst {
             change,
+            authored_ms: 0,
             files,
             counted: BTreeSet::new(),
-            missing: BTreeMap::new(),
-            early: BTreeSet::new(),
+            lost: BTreeMap::new(),
+            early: BTreeMap::new(),
+            areas: Vec::new(),
+            places: BTreeMap::new(),
+            last_directory: None,
+            authored_rewrites: 0,
+            git_signs: BTreeMap::new(),
+            series: BTreeMap::new(),
+            begun: now,
+            last_loss: now,
             last: now,
             review_at: now + QUIET,
             reported: false,
+            alerted: 0,
         }
     }
 
-    /// Counts the change of a file from `old` to `new`. Returns whether it is new to this burst.
-    pub fn count(&mut self, path: &str, old: &Kind, new: &Kind, now: Time) -> bool {
+    /// Whether the change of a file from `old` to `new` may lose anything.
+    pub fn is_loss(old: &Kind, new: &Kind) -> bool {
+        let is_empty = old.content().is_some_and(|content| content.bytes == 0);
+        old.has_content() && !is_empty && !old.is_like(new)
+    }
+
+    /// Counts the change of a file from `old` to `new`. Returns whether it is a new loss. `exists`: as in [`Area::of`].
+    pub fn count(
+        &mut self,
+        path: &str,
+        (old, new): (&Kind, &Kind),
+        now: Time,
+        exists: impl Fn(&str) -> bool,
+    ) -> bool {
         let deleted = !new.has_content();
-        let fingerprint = old.fingerprint();
-        self.early.remove(&(fingerprint, fnv1a(path.bytes())));
-        let elsewhere =
-            self.early.range((fingerprint, 0)..=(fingerprint, u64::MAX)).next().copied();
-        if deleted && elsewhere.is_some_and(|file| self.early.remove(&file)) {
+        let area = self.place_of(path, exists);
+        self.note_git_sign(path, Loss { area, deleted }, now);
+        let placed = (old.fingerprint(), fnv1a(path.bytes()));
+        // Programs write a file in several steps.
+        let is_unfinished = self.early.remove(&placed).is_some_and(|at| now.since(at) < GAP);
+        let elsewhere = self.early.range(with_content(placed.0)).next().map(|(file, _)| *file);
+        if is_unfinished && !deleted
+            || elsewhere.is_some_and(|file| self.early.remove(&file).is_some())
+            || deleted && self.rotates(path, placed)
+            || !self.counted.insert(placed.1 ^ u64::from(deleted))
+        {
             return false;
         }
-        if !self.counted.insert(fnv1a(path.bytes().chain([u8::from(deleted)]))) {
-            return false;
+        let loss = Loss { area, deleted };
+        if let Some(earlier) = self.lost.insert(placed, loss) {
+            self.tally(earlier, u64::saturating_sub);
         }
-        if deleted {
-            self.change.deleted += 1;
-            *self.missing.entry(fingerprint).or_default() += 1;
-        } else {
-            self.change.rewritten += 1;
-        }
-        self.extend(now);
-        // Only deletions may turn out to be moves. The state before a rewrite needs protection at once.
+        self.tally(loss, u64::saturating_add);
+        (self.last_loss, self.last) = (now, now);
+        // Deletions may turn out to be moves. The state before a rewrite needs protection at once.
         let urgent = !deleted && self.is_unreported() && self.change.deleted == 0;
         self.postpone_review(if urgent { now } else { now + QUIET });
         true
     }
 
-    /// Notes that content has appeared. If a deleted file had it, that file was moved.
-    pub fn arrived(&mut self, path: &str, kind: &Kind, now: Time) {
-        if let Some(count) = self.missing.get_mut(&kind.fingerprint()).filter(|count| **count > 0) {
-            *count -= 1;
-            self.change.deleted -= 1;
-            self.postpone_review(now + QUIET);
-        } else if self.early.len() < EARLY_MAX {
-            self.early.insert((kind.fingerprint(), fnv1a(path.bytes())));
+    fn place_of(&mut self, path: &str, exists: impl Fn(&str) -> bool) -> usize {
+        if is_compiled(path) {
+            return self.place_for(Area::Generated);
+        }
+        let directory = above(path).next().unwrap_or("");
+        match &self.last_directory {
+            Some((last, place)) if last == directory => *place,
+            _ => {
+                let place = self.place_for(Area::of(directory, exists));
+                self.last_directory = Some((directory.to_owned(), place));
+                place
+            }
+        }
+    }
+
+    fn place_for(&mut self, area: Area) -> usize {
+        *self.places.entry(area).or_insert_with_key(|area| {
+            self.areas.push((area.clone(), Tally::default()));
+            self.areas.len() - 1
+        })
+    }
+
+    fn note_git_sign(&mut self, path: &str, Loss { area, deleted }: Loss, now: Time) {
+        let Area::Git(git) = &self.areas[area].0 else { return };
+        let Some(sign) = git_sign(git, path, deleted) else { return };
+        let known = self.git_signs.entry(git.clone()).or_insert(sign);
+        if sign == GitSign::Harmed {
+            *known = sign;
+        }
+        // The changes of the work tree may come later.
+        self.extend(now);
+    }
+
+    /// Notes a deletion in its series. Returns whether a recorder has made room for a new file.
+    fn rotates(&mut self, path: &str, placed: Placed) -> bool {
+        let series = self.series.entry(series_of(path)).or_default();
+        series.deleted += 1;
+        series.rounds = series.rounds.saturating_add(std::mem::take(&mut series.has_grown).into());
+        if !series.is_rotated() {
+            series.counted.push(placed);
+            return false;
+        }
+        for earlier in std::mem::take(&mut series.counted) {
+            self.recover(earlier);
+        }
+        true
+    }
+
+    /// Whether a recorder deletes old files like this one.
+    pub fn is_rotated(&self, path: &str) -> bool {
+        self.series.get(&series_of(path)).is_some_and(Series::is_rotated)
+    }
+
+    fn tally(&mut self, Loss { area, deleted }: Loss, change: fn(u64, u64) -> u64) {
+        let (area, tally) = &mut self.areas[area];
+        let all = if deleted { &mut self.change.deleted } else { &mut self.change.rewritten };
+        for count in [tally.of(deleted), all] {
+            *count = change(*count, 1);
+        }
+        if !deleted && *area != Area::Generated {
+            self.authored_rewrites = change(self.authored_rewrites, 1);
+        }
+    }
+
+    /// A lost file does not count after all.
+    fn recover(&mut self, placed: Placed) {
+        if let Some(loss) = self.lost.remove(&placed) {
+            self.tally(loss, u64::saturating_sub);
+            self.counted.remove(&(placed.1 ^ u64::from(loss.deleted)));
+        }
+    }
+
+    /// Notes that content has appeared. If a lost file had it, that file was moved or is back. `is_new`: whether the path
+    /// had no file before.
+    pub fn arrived(&mut self, path: &str, kind: &Kind, is_new: bool, now: Time) {
+        let placed = (kind.fingerprint(), fnv1a(path.bytes()));
+        let elsewhere = || self.lost.range(with_content(placed.0)).next().map(|(lost, _)| *lost);
+        if let Some(lost) = self.lost.contains_key(&placed).then_some(placed).or_else(elsewhere) {
+            self.recover(lost);
+            return self.postpone_review(now + QUIET);
+        }
+        if self.early.len() < EARLY_MAX {
+            self.early.insert(placed, now);
+        }
+        if let Some(series) = self.series.get_mut(&series_of(path)).filter(|_| is_new) {
+            series.added += 1;
+            series.has_grown = true;
         }
     }
 
@@ -110,21 +295,69 @@ impl Burst {
         self.last = now;
     }
 
-    pub fn is_mass(&self) -> bool {
-        let changed = self.change.deleted + self.change.rewritten;
+    fn are_many(&self, changed: u64) -> bool {
         changed >= MANY || changed >= SOME && changed * 4 >= self.files
+    }
+
+    pub fn is_mass(&self) -> bool {
+        self.are_many(self.change.deleted + self.change.rewritten)
+    }
+
+    /// Whether the rewrites alone are a mass change, apart from those of builds.
+    pub fn is_mass_rewrite(&self) -> bool {
+        self.are_many(self.authored_rewrites)
+    }
+
+    /// The losses that no tool explains.
+    fn unexplained(&self) -> Tally {
+        let mut sum = Tally::default();
+        for (area, tally) in &self.areas {
+            let is_explained = match area {
+                Area::Personal => false,
+                Area::Generated => true,
+                Area::WorkTree(git) => self.git_signs.get(git) == Some(&GitSign::Moved),
+                Area::Git(git) => self.git_signs.get(git) != Some(&GitSign::Harmed),
+            };
+            if !is_explained {
+                sum.deleted += tally.deleted;
+                sum.rewritten += tally.rewritten;
+            }
+        }
+        sum
+    }
+
+    /// Whether this is a mass change that no tool explains.
+    pub fn is_alarming(&self) -> bool {
+        self.are_many(self.unexplained().total())
     }
 
     pub fn is_over(&self, now: Time) -> bool {
         now.since(self.last) >= GAP
     }
 
-    /// The mass change so far, if this is one.
-    pub fn review(&mut self, now: Time, unix_ms: u64) -> Option<MassChange> {
-        self.review_at = (self.last + GAP).max(now + QUIET);
+    /// The mass change so far, if this is or was one. An alert waits for a pause, because git changes its own files
+    /// last, unless the review `is_final` or the change goes on for long.
+    pub fn review(&mut self, now: Time, unix_ms: u64, is_final: bool) -> Option<Review> {
+        let is_ripe =
+            is_final || now.since(self.last_loss) >= QUIET || now.since(self.begun) >= GAP;
+        let is_alarming = self.is_alarming();
+        self.review_at = match is_alarming && !is_ripe {
+            true => self.last_loss + QUIET,
+            false => (self.last + GAP).max(now + QUIET),
+        };
         self.change.until_ms = unix_ms.saturating_add(GAP.as_secs() * 1_000);
         self.reported |= self.is_mass();
-        self.is_mass().then(|| self.change.clone())
+        if !self.reported {
+            return None;
+        }
+        if !(is_alarming && (is_ripe || self.alerted > 0)) {
+            self.alerted = 0;
+            let change = MassChange { dismissed: true, ..self.change.clone() };
+            return Some(Review { change, has_grown: false });
+        }
+        let Tally { deleted, rewritten } = self.unexplained();
+        let has_grown = std::mem::replace(&mut self.alerted, deleted + rewritten) < self.alerted;
+        Some(Review { change: MassChange { deleted, rewritten, ..self.change.clone() }, has_grown })
     }
 
     /// Whether this is a mass change that no review has reported yet.
@@ -142,43 +375,9 @@ impl Burst {
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::folders::entry::Content;
-
-    fn file(number: u8) -> Kind {
-        Kind::File { content: Content { bytes: 1, hash: [number; 32] }, executable: false }
-    }
-
-    #[test]
-    fn a_move_may_show_its_new_path_first_but_a_new_file_is_not_its_own_copy() {
-        let mut burst = Burst::new(Time(0), 5, 1_000, "desk");
-        for number in 0..200 {
-            burst.arrived(&format!("new/{number}"), &file(number), Time(0));
-            burst.count(&format!("old/{number}"), &file(number), &Kind::Deleted, Time(0));
-        }
-        assert!(!burst.is_mass());
-        for number in 0..200 {
-            burst.arrived(&format!("brief/{number}"), &file(number), Time(0));
-            burst.count(&format!("brief/{number}"), &file(number), &Kind::Deleted, Time(0));
-        }
-        assert_eq!(burst.review(Time(0), 6).map(|change| change.deleted), Some(200));
-    }
-
-    #[test]
-    fn moved_files_and_repeated_saves_are_no_mass_change() {
-        let mut burst = Burst::new(Time(0), 5, 40, "desk");
-        for number in 0..200 {
-            burst.count("log", &file(number), &file(number + 1), Time(0));
-            burst.count(&number.to_string(), &file(number), &Kind::Deleted, Time(0));
-            burst.arrived(&format!("moved/{number}"), &file(number), Time(0));
-        }
-        assert!(!burst.is_mass());
-        for number in 0..9 {
-            burst.count(&format!("d/{number}"), &file(number), &Kind::Deleted, Time(0));
-        }
-        let change = burst.review(Time(0), 6).expect("a quarter of the folder");
-        assert_eq!((change.before_ms, change.deleted, change.rewritten), (4, 9, 1));
-    }
+fn with_content(fingerprint: u64) -> std::ops::RangeInclusive<Placed> {
+    (fingerprint, 0)..=(fingerprint, u64::MAX)
 }
+
+#[cfg(test)]
+mod tests;

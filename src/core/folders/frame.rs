@@ -20,6 +20,7 @@ use super::key::FolderId;
 use super::layout::Part;
 use super::removal::Accepted;
 use super::sharing::{Offer, OfferReply};
+use super::state::{DISMISSALS_MAX, Dismissal};
 use crate::mesh::NodeId;
 use crate::pieces::frame::Reject;
 use crate::pieces::names::PATH_BYTES_MAX;
@@ -210,6 +211,13 @@ pub enum FolderFrame {
         /// The changes.
         accepted: Accepted,
     },
+    /// The recent mass changes that are no alert any more. Only for the same peers as `Accepted`.
+    Dismissed {
+        /// The folder.
+        folder: FolderId,
+        /// The changes.
+        dismissals: List<Dismissal, DISMISSALS_MAX>,
+    },
 }
 
 impl FolderFrame {
@@ -227,6 +235,7 @@ impl FolderFrame {
             | FolderFrame::AskHistory { folder, .. }
             | FolderFrame::History { folder, .. }
             | FolderFrame::Accepted { folder, .. }
+            | FolderFrame::Dismissed { folder, .. }
             | FolderFrame::Synced { folder, .. } => Some(*folder),
             // A request always gets an answer.
             FolderFrame::Ask { .. }
@@ -261,7 +270,8 @@ pub struct Progress {
     pub failing: u32,
     /// Number of unpublished local changes at the sender.
     pub differing: u32,
-    /// Whether the sender excludes or withholds paths, and so may lack files that it does not count as wanted.
+    /// Whether the sender excludes or withholds paths, or ignores files that a member has. It may then lack files that it
+    /// does not count as wanted.
     pub partial: bool,
 }
 

@@ -8,6 +8,7 @@
 //! [`anchors`], [`filter`] and [`retention`] are decisions that the store calls directly, while it reads the disk.
 
 pub mod anchors;
+mod area;
 mod burst;
 mod conflict;
 mod contact;
@@ -34,6 +35,7 @@ pub mod retention;
 pub mod scan;
 mod schedule;
 pub mod sharing;
+pub mod sqlite;
 pub mod state;
 pub mod status;
 pub mod ticket;
@@ -58,7 +60,7 @@ pub use self::key::{FolderId, FolderKey};
 use self::link_budget::LinkBudget;
 use self::peer::{Peer, Peers};
 pub use self::requests::FOLDER_REQUEST;
-use self::requests::Requests;
+use self::requests::{Request, Requests};
 use self::restore::Refusal;
 use self::sharing::{Sharing, Surroundings};
 pub use self::status::FolderRow;
@@ -229,7 +231,7 @@ impl Folders {
     }
 
     fn on_all(&mut self, out: &mut Vec<Effect>, mut run: impl FnMut(&mut Folder, &mut Turn)) {
-        for folder in self.folders.keys().copied().collect::<Vec<_>>() {
+        for folder in self.requests.in_turn(self.folders.keys().copied().collect()) {
             self.on(&folder, out, &mut run);
         }
     }
@@ -269,8 +271,9 @@ impl Folders {
             Event::LinkDown { peer } => self.link_down(&peer, out),
             Event::FromPeer { peer, frame } => self.handle_frame(peer, frame, out),
             Event::Received { peer, request } => {
-                if let Some(open) = self.requests.received(&peer, request, self.now) {
-                    out.push(Effect::Store { peer, request, bytes: open.bytes, parts: open.parts });
+                if let Some((folder, open)) = self.requests.received(&peer, request, self.now) {
+                    let Request { bytes, parts, .. } = open;
+                    out.push(Effect::Store { folder, peer, request, bytes, parts });
                 }
             }
             Event::Sent { peer, request, bytes } => self.uploads.sent(&peer, request, bytes),
@@ -356,7 +359,7 @@ impl Folders {
             }
             Event::Needs { folder, path, content, part } => self
                 .tell(folder, out, |open, _| open.needs(&FilePart { folder, path, content, part })),
-            Event::Freed { bytes } => self.requests.freed(bytes),
+            Event::Freed { folder, bytes } => self.requests.freed(folder, bytes),
             Event::Applied { folder, path, stamp, kept } => {
                 self.tell(folder, out, |folder, turn| folder.applied(&path, stamp, kept, turn))
             }
@@ -537,6 +540,11 @@ impl Folders {
             FolderFrame::Accepted { folder, node, at_ms, accepted } => {
                 self.tell(folder, out, |folder, turn| {
                     folder.member_accepts(peer, (node, at_ms), &accepted, turn)
+                });
+            }
+            FolderFrame::Dismissed { folder, dismissals } => {
+                self.tell(folder, out, |folder, turn| {
+                    folder.member_dismissed(&peer, &dismissals, turn)
                 });
             }
             FolderFrame::Release => {

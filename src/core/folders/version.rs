@@ -125,6 +125,12 @@ impl Version {
         own.map(|(id, time)| (*id as u32, *time))
     }
 
+    /// The latest counter that `earlier` lacks, which is the time of that change by its author's clock; 0 if there is none.
+    pub fn latest_beyond(&self, earlier: &Version) -> u64 {
+        let new = self.0.iter().filter(|counter| earlier.0.binary_search(counter).is_err());
+        new.map(|(_, time)| *time).max().unwrap_or(0)
+    }
+
     /// Number of authors.
     pub fn authors(&self) -> usize {
         self.0.len()

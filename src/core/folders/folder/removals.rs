@@ -254,7 +254,7 @@ impl Folder {
                     && self.access.member_named(&change.by).is_none()
                     && change.before_ms >= removed.removal.at_ms
             };
-            self.remote_burst.take_if(|burst| is_late(burst.change()));
+            self.remote_bursts.retain(|_, burst| !is_late(burst.change()));
             for change in &mut self.state.mass_changes {
                 change.dismissed |= is_late(change);
             }

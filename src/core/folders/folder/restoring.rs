@@ -450,14 +450,7 @@ impl Folder {
             && report.failed + report.approximate == 0
             && report.unasked.is_empty()
         {
-            self.review_bursts(true, turn);
-            let changes = self.state.mass_changes.iter_mut();
-            for change in
-                changes.filter(|change| (at_ms..report.undo_ms).contains(&change.before_ms))
-            {
-                change.dismissed = true;
-            }
-            self.state_changed(turn.now);
+            self.dismiss_undone(at_ms, report.undo_ms, turn);
         }
         turn.answer(number, answer);
     }
