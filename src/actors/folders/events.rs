@@ -171,6 +171,7 @@ pub(crate) fn problems(row: &FolderRow, unsaved: Option<String>) -> Vec<Problem>
         HoldReason::Restored => "local changes are held: it was restored from a backup",
         HoldReason::Unmounted => "local changes are held: a file system is not mounted",
         HoldReason::MassChange => "local changes are held: a mass change needs confirmation",
+        HoldReason::Damaged => "a file is damaged",
     });
     let late = row.after_removal.first();
     let late = late.map(|late| format!("{} changed files after it was removed", late.name));

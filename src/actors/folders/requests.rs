@@ -82,7 +82,8 @@ impl Handler<AddFolder> for Folders {
                 })
                 .map_err(refused)?;
             if gitignore {
-                let set = store.set_ignoring(&folder.key.id(), |ignoring| ignoring.gitignore = true);
+                let set =
+                    store.set_ignoring(&folder.key.id(), |ignoring| ignoring.gitignore = true);
                 // Without the option, a later start would publish what the user wants ignored.
                 if let Err(error) = set {
                     store.remove(&folder.key.id()).map_err(refused)?;

@@ -58,7 +58,7 @@ pub enum Command {
     Confirm,
     /// Scan the whole folder, then replace unpublished local changes with the members' files.
     Revert,
-    /// Dismiss the alerts about mass changes, and accept what removed nodes have changed.
+    /// Dismiss the alerts about mass changes and repairs, and accept what removed nodes have changed.
     Dismiss,
     /// List the versions at and below a path.
     Versions(FolderPath),
@@ -172,7 +172,7 @@ pub enum Event {
         sharing: bool,
         /// Whether it also understands [`FolderFrame::AskMany`], and the parts of delta transfers.
         deltas: bool,
-        /// Whether it also understands [`FolderFrame::Accepted`].
+        /// Whether it also understands the frames from [`FolderFrame::Accepted`] on.
         removals: bool,
         /// Whether a relay carries the link.
         relayed: bool,
@@ -382,6 +382,8 @@ pub enum Event {
     },
     /// The buffer of a request is free again, because the disk has handled its parts.
     Freed {
+        /// The folder.
+        folder: FolderId,
         /// Length of the buffer.
         bytes: u32,
     },
@@ -584,6 +586,8 @@ pub enum Effect {
     /// Check received parts and write them. `Freed` follows, and for each part `Stored`, `Needs`, `Prepared` or
     /// `NotPrepared`.
     Store {
+        /// The folder of all parts.
+        folder: FolderId,
         /// The peer that sent the parts.
         peer: NodeId,
         /// The request that the parts answer.

@@ -178,6 +178,11 @@ impl Index {
         self.rows.iter_from("").map(unpack)
     }
 
+    /// The rows whose paths follow this one.
+    pub(super) fn after<'a>(&'a self, path: &'a str) -> impl Iterator<Item = (FolderPath, Row)> {
+        self.rows.iter_from(path).map(unpack).skip_while(move |(first, _)| **first == *path)
+    }
+
     /// Number of rows, deleted ones included.
     pub fn len(&self) -> usize {
         self.rows.len()

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
+
 use super::entry::Entry;
 use super::filter::Filter;
 use super::index::{FolderPath, Seen, Stamp};
@@ -40,13 +42,15 @@ pub struct Target {
 pub enum Scope {
     /// The whole folder. Only differences from the index are reported.
     Full {
-        /// Whether to hash files whose stamp is unchanged, too.
+        /// Whether to hash files whose stamp is unchanged, too, to find damage.
         verify: bool,
     },
     /// These paths. Each is reported, even if it is unchanged.
     Paths(Vec<Target>),
     /// One file that an earlier scan left in [`ScanReport::large`].
     Large(Target),
+    /// These files, which are hashed even if their stamps are unchanged.
+    Scrub(Vec<FolderPath>),
     /// The files that programs have mapped into memory for writing.
     Mapped,
     /// No files: only whether the folder can run.
@@ -65,6 +69,17 @@ pub struct Found {
     pub now: Option<(Seen, Stamp)>,
     /// For a path without a row: its last entry before it was ignored or the folder was left.
     pub parked: Option<Box<Entry>>,
+    /// Set if the content has changed while the stamp has not, and no program is known to have written to the file.
+    pub damage: Option<Damage>,
+}
+
+/// How sure it is that a file is damaged.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Damage {
+    /// On this file system, a program can hide an edit by setting the date back.
+    Possible,
+    /// Every write would have changed the stamp.
+    Certain,
 }
 
 /// The conditions under which a folder is scanned. They reach the core before anything that was found under them.

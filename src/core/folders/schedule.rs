@@ -150,8 +150,13 @@ impl Schedule {
             .next_full(now)
             .or_else(|| self.next_paths(now))
             .or_else(|| self.next_large(now))?;
-        self.running.insert(number, Running { scope: scope.clone(), begun: now });
+        self.add(number, scope.clone(), now);
         Some(scope)
+    }
+
+    /// Notes that a scan has begun.
+    pub fn add(&mut self, number: u64, scope: Scope, now: Time) {
+        self.running.insert(number, Running { scope, begun: now });
     }
 
     fn next_full(&mut self, now: Time) -> Option<Scope> {
@@ -173,8 +178,8 @@ impl Schedule {
             return None;
         }
         if self.moving_at.take_if(|at| *at <= now).is_some() {
-            for path in self.moving.keys() {
-                self.paths.entry(path.clone()).or_default();
+            for (path, moving) in &self.moving {
+                self.paths.entry(path.clone()).or_insert(moving.notice);
             }
             self.paths_at = Some(now);
         }
@@ -246,7 +251,7 @@ impl Schedule {
                 self.polling = None;
                 &[]
             }
-            Scope::Mapped | Scope::Probe => &[],
+            Scope::Scrub(_) | Scope::Mapped | Scope::Probe => &[],
         };
         let before: BTreeMap<FolderPath, Moving> =
             targets.iter().filter_map(|target| self.moving.remove_entry(&target.path)).collect();
@@ -290,7 +295,7 @@ impl Schedule {
         self.full_needed
             || !self.paths.is_empty()
             || !self.large.is_empty()
-            || self.count(|scope| *scope != Scope::Mapped) > 0
+            || self.count(|scope| !matches!(scope, Scope::Mapped | Scope::Scrub(_))) > 0
     }
 
     /// Whether a full scan is due or under way, or has left large files that were never hashed.

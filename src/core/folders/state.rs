@@ -1,15 +1,22 @@
 //! What the core remembers about a folder across restarts, apart from its index.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 use super::removal::RemovalRecord;
+use super::scan::Damage;
 use super::status::{MassChange, Presence};
 use crate::mesh::NodeId;
+use crate::mesh::record::LABEL_BYTES_MAX;
+use crate::wire::bounded::Text;
 
 /// Maximum number of remembered mass changes.
 const MASS_CHANGES_MAX: usize = 1_024;
+/// Maximum number of remembered dismissals.
+pub const DISMISSALS_MAX: usize = 32;
+/// A dismissal is passed on while it is at most this far from this node's clock, milliseconds.
+const DISMISSAL_MS: u64 = 30 * 24 * 3_600_000;
 
 /// The saved state of a folder.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,6 +40,63 @@ pub struct FolderState {
     /// What is known about the changes of removed nodes. It is saved separately, so that older versions can read the rest.
     #[serde(skip)]
     pub removals: BTreeMap<NodeId, RemovalRecord>,
+    /// Which alerts have ended on any member. It is saved separately, too.
+    #[serde(skip)]
+    pub alerts: Alerts,
+    /// What is known about the files on this disk beyond their rows. It is saved separately, too.
+    #[serde(skip)]
+    pub health: Health,
+}
+
+/// Ends the alerts about the mass changes of one node whose last file changed in an interval. The times are by that
+/// node's clock, in Unix milliseconds, so all members agree on them.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Dismissal {
+    /// The end of the interval.
+    pub until_ms: u64,
+    /// Its beginning.
+    pub from_ms: u64,
+    /// The name of the node.
+    pub by: Text<LABEL_BYTES_MAX>,
+}
+
+/// What members need to agree on the end of an alert.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Alerts {
+    /// The time of the last file of each mass change by its author's clock, by its `before_ms` and `by`.
+    authored_ms: BTreeMap<(u64, String), u64>,
+    dismissals: BTreeSet<Dismissal>,
+}
+
+impl Alerts {
+    pub(super) fn authored_ms(&self, change: &MassChange) -> Option<u64> {
+        self.authored_ms.get(&(change.before_ms, change.by.clone())).copied()
+    }
+
+    pub(super) fn is_dismissed(&self, by: &str, authored_ms: u64) -> bool {
+        let mut own = self.dismissals.iter().filter(|dismissal| *dismissal.by == *by);
+        own.any(|dismissal| (dismissal.from_ms..=dismissal.until_ms).contains(&authored_ms))
+    }
+
+    /// The dismissals that members are told.
+    pub(super) fn recent(&self, unix_ms: u64) -> impl Iterator<Item = &Dismissal> {
+        self.dismissals.iter().filter(move |known| known.until_ms.abs_diff(unix_ms) < DISMISSAL_MS)
+    }
+}
+
+/// Damaged files, and the search for them. Times are Unix milliseconds.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Health {
+    /// When the last scrub began.
+    pub scrub_begun_ms: Option<u64>,
+    /// The last path that the scrub has read; none between two scrubs.
+    pub scrubbed_to: Option<String>,
+    /// The files that are held because they are damaged.
+    pub damaged: BTreeMap<String, Damage>,
+    /// When files were repaired, newest first.
+    pub repaired: Vec<(u64, String)>,
+    /// When the directory was last synced, if it was joined again after the loss of its index; otherwise 0.
+    pub indexed_until_ms: u64,
 }
 
 /// A member as it was last seen.
@@ -67,19 +131,37 @@ impl FolderState {
         mass.chain(reported.map(|record| (record.at_ms, u64::MAX))).collect()
     }
 
-    /// Adds or updates a mass change. Returns whether it is new.
-    pub(super) fn record(&mut self, change: MassChange) -> bool {
+    /// Adds or updates a mass change. A dismissed alert returns only if it `has_grown`. Returns whether an alert begins.
+    pub(super) fn record(&mut self, change: MassChange, authored_ms: u64, has_grown: bool) -> bool {
+        self.alerts.authored_ms.insert((change.before_ms, change.by.clone()), authored_ms);
         let same =
             |known: &&mut MassChange| known.before_ms == change.before_ms && known.by == change.by;
         if let Some(known) = self.mass_changes.iter_mut().rev().find(same) {
-            let grown = change.deleted + change.rewritten > known.deleted + known.rewritten;
-            *known = MassChange { dismissed: known.dismissed && !grown, ..change };
-            return false;
+            let was_dismissed = known.dismissed;
+            let dismissed = change.dismissed || was_dismissed && !has_grown;
+            *known = MassChange { dismissed, ..change };
+            return was_dismissed && !dismissed;
         }
         if self.mass_changes.len() >= MASS_CHANGES_MAX {
-            self.mass_changes.remove(0);
+            let oldest = self.mass_changes.remove(0);
+            self.alerts.authored_ms.remove(&(oldest.before_ms, oldest.by));
         }
+        let begins = !change.dismissed;
         self.mass_changes.push(change);
-        true
+        begins
+    }
+
+    /// Adds dismissals, and ends the alerts that they cover. Returns whether any is new.
+    pub(super) fn dismiss(&mut self, dismissals: &[Dismissal], unix_ms: u64) -> bool {
+        let before = self.alerts.dismissals.clone();
+        self.alerts.dismissals.extend(dismissals.iter().cloned());
+        let recent = Vec::from_iter(self.alerts.recent(unix_ms).cloned());
+        self.alerts.dismissals = recent.into_iter().rev().take(DISMISSALS_MAX).collect();
+        for change in &mut self.mass_changes {
+            let authored_ms = self.alerts.authored_ms(change);
+            change.dismissed |=
+                authored_ms.is_some_and(|ms| self.alerts.is_dismissed(&change.by, ms));
+        }
+        !self.alerts.dismissals.is_subset(&before)
     }
 }

@@ -46,6 +46,8 @@ pub struct FolderRow {
     pub holds: Vec<Hold>,
     /// Mass changes of the last day that the user has not dismissed, newest first.
     pub alerts: Vec<MassChange>,
+    /// Damaged files that were repaired in the last 30 days, newest first, unless the user has dismissed that.
+    pub repaired: Vec<String>,
     /// What removed nodes have changed after their removal.
     pub after_removal: Vec<AfterRemoval>,
     /// Why the folder is polled, if change notifications do not cover it.
@@ -76,6 +78,7 @@ impl FolderRow {
             local: LocalChanges::default(),
             holds: Vec::new(),
             alerts: Vec::new(),
+            repaired: Vec::new(),
             after_removal: Vec::new(),
             polling: None,
             limit_reached: false,
@@ -107,12 +110,14 @@ pub enum HoldReason {
     Unmounted,
     /// A mass change waits for confirmation, because the folder has `confirm_deletes` set.
     MassChange,
+    /// The content of this file has changed while its metadata has not.
+    Damaged,
 }
 
 /// Local changes below a directory are held.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hold {
-    /// The directory; empty for the whole folder.
+    /// The directory, or the damaged file; empty for the whole folder.
     pub path: String,
     /// The reason.
     pub reason: HoldReason,
@@ -145,7 +150,7 @@ impl Action {
 pub struct LocalChanges {
     /// Number of changed paths.
     pub count: usize,
-    /// The first of them.
+    /// Some of them: the newest files first, then the deletions.
     pub paths: Vec<(String, Action)>,
 }
 
@@ -242,7 +247,7 @@ pub struct MemberStatus {
     pub failing: u64,
     /// Number of paths at which its disk differs on purpose: local changes on a receive-only copy, and held changes.
     pub differing: u64,
-    /// Whether it excludes paths. Its backlog does not count them.
+    /// Whether it excludes paths, or ignores files that this node has. Its backlog does not count them.
     pub partial: bool,
     /// Whether it runs a version that does not report its backlog.
     pub legacy: bool,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::wants::Stage;
 use super::{Folder, Phase, Turn};
 use crate::folders::contact::Urgency;
 use crate::folders::entry::Kind;
@@ -33,6 +34,10 @@ impl Folder {
             return;
         }
         for (path, notice) in paths {
+            // A change may have waited for the program that has closed the file.
+            if notice.verify && self.wants.get(&path).is_some_and(|want| want.trouble().is_some()) {
+                self.wants.set_stage(&path, Stage::Ready);
+            }
             self.schedule.noticed(path, notice, turn.now);
         }
         if rescan {
@@ -107,7 +112,11 @@ impl Folder {
         }
         if matches!(scope, Some(Scope::Full { .. })) && self.phase == Phase::Starting {
             self.phase = Phase::Running;
+            self.resume_repairs(turn);
             self.resume_settling(turn);
+        }
+        if let Some(Scope::Scrub(paths)) = &scope {
+            self.scrubbed(paths, turn.now);
         }
         if self.doubts().any(|doubt| doubt.reason == HoldReason::Unmounted) {
             self.schedule.poll_within(PROBE_EVERY, turn.now);
@@ -209,6 +218,7 @@ impl Folder {
             }
         }
         if old.as_ref().is_none_or(|old| old.filter != new.filter) {
+            self.declines = false;
             self.park_ignored(turn);
             if old.is_some() {
                 self.schedule.rescan(turn.now);
@@ -244,6 +254,7 @@ impl Folder {
         self.save(path, RowUpdate::Park, turn);
         self.index.remove(path);
         self.removals.forget(path);
+        self.end_damage(path, false, turn);
         for member in self.members.values_mut() {
             member.contested.remove(path);
         }
