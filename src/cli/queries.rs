@@ -84,7 +84,15 @@ pub fn folders(
     let draw = |all: Folders, now, style| match name {
         Some(name) if !all.folders.is_empty() => {
             let folder = folders::lookup(&all.folders, name)?;
-            Ok(table::folder_details(folder, &folders::conflicts_in(client, folder)?, now, style))
+            // The status is needed most when the folder's disk does not answer.
+            let (conflicts, warning) =
+                match folders::conflicts_in(folder, |route| client.text(route)) {
+                    Ok(conflicts) => (conflicts, String::new()),
+                    Err(error) => {
+                        (Vec::new(), format!("cannot list the conflicts: {}\n", error.in_short()))
+                    }
+                };
+            Ok(table::folder_details(folder, &conflicts, now, style) + &warning)
         }
         _ => Ok(table::folders(&all, style)),
     };

@@ -6,10 +6,11 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::control::{AskFolderPath, FolderResult, act};
+use super::list::described;
 use super::notices::first_few;
 use super::{Folder, FolderMember, LocalChange, PathAction, current, find};
-use crate::actors::messages::FolderAction;
-use crate::api::answers::{Answer, answer};
+use crate::actors::messages::{FolderAction, FoldersWanted};
+use crate::api::answers::{Answer, answer, ask, on_disk};
 use crate::api::context::ApiContext;
 use crate::api::failure::{Code, Failure, Refusal};
 use crate::api::local_path::{absolute, expand_home};
@@ -70,7 +71,7 @@ async fn revert_folder(
 ) -> Answer<Reverted> {
     let what = format!("cannot revert {}", body.folder);
     let folder = match scanned(&context, &body.folder).await? {
-        Some((folder, _)) => Ok(folder),
+        Some(folder) => Ok(folder),
         // A folder whose directory is missing cannot be scanned, but it can be reverted.
         None => find(&current(&context).await?, &expand_home(&body.folder)?).cloned(),
     };
@@ -107,21 +108,30 @@ async fn exclude_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskFolderPath>,
 ) -> Answer<Excluded> {
-    absolute(&body.path)?;
+    let path = absolute(&body.path)?;
+    let rows = ask("folders", &context.services.folders, FoldersWanted).await?;
+    let mut folders =
+        rows.into_iter().map(|shown| (shown.row.scanned, described(shown, &context.view())));
+    let around = folders.find(|(_, folder)| path.starts_with(&folder.path));
+    let is_there = on_disk(move || path.symlink_metadata()).await.is_ok();
     // Afterwards the path no longer counts in any backlog.
-    let before = scanned(&context, &body.path).await?;
-    let copies = before.map(|(folder, path)| copies(&folder, &path)).unwrap_or_default();
-    let result = act(&context, "exclude", &body.path, FolderAction::Exclude).await?.into();
+    let before = match around {
+        // A scan would publish the path's deletion, and waiting for the first one everything in it.
+        Some((is_read, folder)) if !(is_read && is_there) => Some(folder),
+        _ => scanned(&context, &body.path).await?,
+    };
+    let done = act(&context, "exclude", &body.path, FolderAction::Exclude).await?;
+    let copies = before.map(|folder| copies(&folder, &done.inside)).unwrap_or_default();
+    let result = done.into();
     answer(Excluded { result, copies })
 }
 
-/// Scans the folder that a text names. Returns its status and the path in it; none if it cannot be scanned.
-async fn scanned(context: &ApiContext, text: &str) -> Result<Option<(Folder, String)>, Failure> {
+/// Scans the folder that a text names. Returns its status; none if it cannot be scanned.
+async fn scanned(context: &ApiContext, text: &str) -> Result<Option<Folder>, Failure> {
     let scan = act(context, "scan", text, FolderAction::Rescan { verify: false }).await;
     let Ok(done) = scan else { return Ok(None) };
     let root = done.path.display().to_string();
-    let folder = current(context).await?.into_iter().find(|folder| folder.path == root);
-    Ok(folder.map(|folder| (folder, done.inside)))
+    Ok(current(context).await?.into_iter().find(|folder| folder.path == root))
 }
 
 /// The members that have confirmed a copy of all synced files at a path in a folder.

@@ -14,12 +14,15 @@ use crate::cli::table;
 use crate::cli::terminal_style::{TerminalStyle, print};
 
 /// The first conflicts of a folder. A stopped folder has none that could be resolved.
-pub fn conflicts_in(client: &Client, folder: &Folder) -> Result<Vec<LostVersion>, CliError> {
+pub fn conflicts_in(
+    folder: &Folder,
+    get: impl FnOnce(&str) -> Result<String, CliError>,
+) -> Result<Vec<LostVersion>, CliError> {
     if folder.conflicts == 0 || folder.stopped.is_some() {
         return Ok(Vec::new());
     }
     let route = format!("folders/leftovers?folder={}", segment(&folder.path));
-    Ok(parse::<Leftovers>(&client.text_patiently(&route)?)?.conflicts)
+    Ok(parse::<Leftovers>(&get(&route)?)?.conflicts)
 }
 
 pub fn conflicts(
@@ -35,7 +38,7 @@ pub fn conflicts(
     let mut conflicts = Vec::new();
     let mut unlisted = 0;
     for folder in &folders {
-        let found = conflicts_in(client, folder)?;
+        let found = conflicts_in(folder, |route| client.text_patiently(route))?;
         if folder.stopped.is_some() || found.len() >= Leftovers::LISTED_MAX {
             unlisted += folder.conflicts.saturating_sub(found.len() as u64);
         }

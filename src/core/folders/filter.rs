@@ -146,9 +146,9 @@ fn split(path: &str) -> (&str, &str) {
     path.rsplit_once('/').unwrap_or(("", path))
 }
 
-/// Whether a path is a [`RULES_FILE`], at any depth.
+/// Whether a path is a [`RULES_FILE`] or a [`GIT_RULES_FILE`], at any depth. These travel before the files that they cover.
 pub fn is_rules_file(path: &str) -> bool {
-    split(path).1 == RULES_FILE
+    matches!(split(path).1, RULES_FILE | GIT_RULES_FILE)
 }
 
 /// The versions of rule files that apply, by their directories.

@@ -4,6 +4,7 @@ use std::io;
 
 use super::super::root::Root;
 use crate::folders::filter::is_cache;
+use crate::folders::index::is_within;
 use crate::os::Dir;
 
 /// Synology keeps thumbnails in `@eaDir/FILE/`.
@@ -20,7 +21,9 @@ pub(super) fn sweep(root: &Root, path: &str) -> io::Result<()> {
     let is_disposable = |name: &Vec<u8>| {
         str::from_utf8(name).is_ok_and(|name| {
             let path = format!("{path}/{name}");
-            is_cache(name) && filter.ignores(&path, false) && !filter.excluded.contains(&path)
+            is_cache(name)
+                && filter.ignores(&path, false)
+                && !filter.excluded.iter().any(|kept| is_within(kept, &path))
         })
     };
     if names.iter().all(is_disposable) {

@@ -85,7 +85,8 @@ impl Site {
         }
         if self.leads_to_kept(&guard.saved.withheld, path) {
             guard.privacy.marks.insert(path, mark);
-            guard.privacy_changed();
+            // Marks are not part of the filter, which takes long to make.
+            guard.privacy_dirty = true;
         }
     }
 
