@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::publisher::Settling;
-use super::{Folder, Phase, Turn};
+use super::{Folder, Turn};
 use crate::folders::entry::Entry;
 use crate::folders::event::Effect;
 use crate::folders::folder::Miss;
@@ -97,7 +97,7 @@ impl Folder {
         if receive_only {
             // Entries that have lost against this node's changes count now.
             self.recheck(turn);
-        } else if self.phase == Phase::Running {
+        } else if self.is_talking() {
             self.resume_settling(turn);
         }
     }

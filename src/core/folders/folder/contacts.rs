@@ -8,7 +8,7 @@ use std::ops::Bound::{Excluded, Unbounded};
 use std::time::Duration;
 
 use super::wants::Origin;
-use super::{Folder, Phase, Turn};
+use super::{Folder, Turn};
 use crate::folders::contact::{Contact, Sighting, Standing, Urgency};
 use crate::folders::event::Effect;
 use crate::folders::frame::FolderFrame;
@@ -135,7 +135,7 @@ impl Folder {
     /// The members that must be contacted now.
     pub fn demands(&self, me: NodeId, now: Time) -> Vec<(NodeId, Urgency)> {
         let mut demands = Vec::new();
-        if self.phase != Phase::Running {
+        if !self.is_talking() {
             return demands;
         }
         let ring = self.contacts.range((Excluded(me), Unbounded)).chain(self.contacts.range(..me));
@@ -156,7 +156,7 @@ impl Folder {
     /// How much the folder needs the link to a peer; none if it has nothing to do with the peer.
     pub fn need(&mut self, peer: &NodeId, now: Time) -> Option<Need> {
         let Some(member) = self.members.get_mut(peer) else {
-            let greeted = self.contacts.get(peer)?.is_greeted() && self.phase == Phase::Running;
+            let greeted = self.contacts.get(peer)?.is_greeted() && self.is_talking();
             return Some(if greeted { Need::Sync } else { Need::Nothing });
         };
         if self.jobs.values().any(|job| job.is_gathering()) {

@@ -7,7 +7,7 @@ use super::wants::Origin;
 use super::{Folder, Phase, Turn};
 use crate::folders::contact::{Sighting, Urgency};
 use crate::folders::event::Effect;
-use crate::folders::filter::RULES_FILE;
+use crate::folders::filter::is_rules_file;
 use crate::folders::frame::{Absence, FolderFrame, MEMBERS_MAX, NamedEntry, Progress};
 use crate::folders::member::{Member, Outlook};
 use crate::folders::outbox::FRESH_MAX;
@@ -100,7 +100,7 @@ impl Folder {
 
     /// Greets a linked peer. A known member is expected to answer.
     pub fn linked(&mut self, peer: NodeId, turn: &mut Turn) {
-        let greets = self.phase == Phase::Running && self.talks_to(&peer);
+        let greets = self.is_talking() && self.talks_to(&peer);
         if let Some(contact) = self.contacts.get_mut(&peer).filter(|_| greets) {
             contact.greeted(turn.now);
         }
@@ -111,7 +111,7 @@ impl Folder {
     /// Only a peer that knows the folder's id is sent that id.
     pub fn greet(&self, peer: NodeId, known: bool, turn: &mut Turn) {
         let Some(link) = turn.peers.get(&peer) else { return };
-        if self.phase != Phase::Running || !self.talks_to(&peer) {
+        if !self.is_talking() || !self.talks_to(&peer) {
             return;
         }
         let proof = self.key.proof(turn.me, &peer);
@@ -140,8 +140,8 @@ impl Folder {
             return;
         }
         match self.phase {
-            Phase::Running => {}
-            Phase::Starting => return,
+            Phase::Starting if !self.is_talking() => return,
+            Phase::Starting | Phase::Running => {}
             Phase::Paused => return self.say_gone(peer, Absence::Paused, turn),
             Phase::Stopped { .. } => return self.say_gone(peer, Absence::Stopped, turn),
         }
@@ -174,6 +174,7 @@ impl Folder {
             // The list may have been lost, and a member with a `Read` key ignores writers that nobody has named.
             self.name_writers(*peer, turn);
             self.compare_removals(*peer, true, turn);
+            self.tell_dismissals(*peer, turn);
         } else {
             self.repeat_gone(*peer, turn);
         }
@@ -190,7 +191,8 @@ impl Folder {
             self.moves.expect_more(turn.now);
         }
         for (path, entry) in entries {
-            let full = self.wants_under_way() >= room && &*path != RULES_FILE;
+            let full =
+                self.wants_under_way() >= if is_rules_file(&path) { 3 * WANTS_MAX } else { room };
             if full && self.wants.get(&path).is_none() {
                 self.overrun = true;
                 continue;
@@ -237,6 +239,9 @@ impl Folder {
         member.reported(progress, turn.now);
         let caught_up = member.backlog() == Some(0);
         self.confirmations += u64::from(was_behind && caught_up);
+        if caught_up && !self.settling.is_pending() {
+            self.upkeep.confirmed_by(*peer, turn.now);
+        }
         let record = self.state.members.get(peer);
         if caught_up
             && record.is_none_or(|record| {
@@ -264,10 +269,12 @@ impl Folder {
     pub(super) fn talk(&mut self, turn: &mut Turn) {
         let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
         let progress = Progress {
-            wanted: count(self.wanted_here()),
+            // Files that have not been read yet may lack what the member has.
+            wanted: count(self.wanted_here().max((self.phase == Phase::Starting).into())),
             failing: count(self.wants.troubles().len()),
             differing: count(self.index.strays().len()),
-            partial: self.conditions.iter().any(|known| !known.filter.excluded.is_empty()),
+            partial: self.declines
+                || self.conditions.iter().any(|known| !known.filter.excluded.is_empty()),
             ..Progress::default()
         };
         self.news.set_status((progress.differing, progress.partial));

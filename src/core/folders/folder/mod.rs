@@ -4,14 +4,16 @@
 //! - `access` applies the member list, and `writers` tracks who has which key.
 //! - `members` exchanges entries with linked members, and `contacts` decides when the others need a link.
 //! - `puller` brings their changes to this disk, with `fetcher` for the content and `conflicts` for what loses.
-//! - `removals` reports what removed nodes have changed.
+//! - `alerts` reports mass changes, and `removals` what removed nodes have changed. `damage` repairs damaged files.
 //! - `restoring` lists and restores versions; `upkeep` removes what is not needed any more.
 //!
 //! A remote entry comes into the index only after its content is on this disk.
 
 mod access;
+mod alerts;
 mod conflicts;
 mod contacts;
+mod damage;
 mod fetcher;
 mod members;
 mod moves;
@@ -31,6 +33,7 @@ use std::time::Duration;
 
 pub(super) use self::access::{own_role, restriction};
 use self::contacts::News;
+use self::damage::Scrub;
 pub(super) use self::fetcher::Miss;
 use self::moves::Moves;
 use self::publisher::Settling;
@@ -129,7 +132,7 @@ impl Turn<'_> {
 /// Whether a folder runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Phase {
-    /// The first scan is under way. Until it ends, this node talks to no member.
+    /// The first scan of this run is under way. Until it ends, nothing is fetched.
     Starting,
     Running,
     Paused,
@@ -179,7 +182,10 @@ pub(super) struct Folder {
     settling: Settling,
     /// Deletions and rewrites on this disk, and those of other members.
     local_burst: Option<Burst>,
-    remote_burst: Option<Burst>,
+    remote_bursts: BTreeMap<Text<LABEL_BYTES_MAX>, Burst>,
+    /// Whether a member has a file that the present rules ignore.
+    declines: bool,
+    scrub: Scrub,
     moves: Moves,
     /// Whether paths were left out because the index is full.
     limit_reached: bool,
@@ -261,7 +267,9 @@ impl Folder {
             trusting: false,
             settling: Settling::default(),
             local_burst: None,
-            remote_burst: None,
+            remote_bursts: BTreeMap::new(),
+            declines: false,
+            scrub: Scrub::default(),
             moves: Moves::default(),
             limit_reached: false,
             overrun: false,
@@ -286,6 +294,12 @@ impl Folder {
         matches!(self.phase, Phase::Starting | Phase::Running)
     }
 
+    /// Whether entries are exchanged. A new folder sends its files while they are being read, which may take hours.
+    fn is_talking(&self) -> bool {
+        let is_read = self.phase == Phase::Starting && self.state.adopting;
+        self.phase == Phase::Running || is_read && self.conditions.is_some()
+    }
+
     /// Gives up everything that is under way. The folder stays halted until it is opened again.
     pub fn halt(&mut self, why: Absence, turn: &mut Turn) {
         if why == Absence::Paused {
@@ -302,6 +316,7 @@ impl Folder {
             self.drop_want(&path, turn);
         }
         self.schedule = Schedule::new(turn.now);
+        self.scrub = Scrub::default();
         if why != Absence::Left {
             self.save_state_now(turn);
         }
@@ -314,7 +329,9 @@ impl Folder {
         }
         match command {
             Command::Dismiss => {
-                let dismissed = self.dismiss_alerts(turn) + self.accept_late_changes(turn);
+                let dismissed = self.dismiss_everywhere(|_| true, turn)
+                    + self.dismiss_repairs(turn)
+                    + self.accept_late_changes(turn);
                 turn.answer(job, Ok(Answer::Done(dismissed)));
             }
             _ if !self.is_active() => turn.answer(job, Err(Refusal::NotRunning)),
@@ -338,8 +355,13 @@ impl Folder {
             self.pull(turn);
             self.recover_from_overrun(turn);
             self.keep_up(turn);
+            self.scrub(turn);
             self.talk(turn);
             self.pass_on_confirmations(turn);
+            self.keep_in_contact(turn);
+        } else if self.is_talking() {
+            self.join(turn);
+            self.talk(turn);
             self.keep_in_contact(turn);
         }
         self.begin_scans(turn);
@@ -356,9 +378,7 @@ impl Folder {
             Phase::Stopped { probe_at, .. } => *probe_at,
             Phase::Starting => self.schedule.next_wake(),
             Phase::Running => {
-                let bursts =
-                    self.local_burst.iter().chain(&self.remote_burst).map(Burst::review_at);
-                let members = self.members.values().map(Member::next_wake);
+                let bursts = self.bursts().map(Burst::review_at);
                 let jobs = self.jobs.values().filter_map(Job::next_wake);
                 // These wait for a scan once their time has come.
                 let waiting = self
@@ -371,20 +391,16 @@ impl Folder {
                     self.wants.next_retry(now),
                     self.moves.next_wake(now),
                     self.upkeep.next_wake(),
-                    Some(self.join_at),
-                    self.next_contact(now),
+                    self.next_scrub(now),
                 ];
-                others
-                    .into_iter()
-                    .flatten()
-                    .chain(bursts)
-                    .chain(members)
-                    .chain(jobs)
-                    .chain(waiting)
-                    .min()
+                others.into_iter().flatten().chain(bursts).chain(jobs).chain(waiting).min()
             }
         };
-        own.into_iter().chain(self.save_at).chain(self.removals.review_at).min()
+        let talk = self.is_talking().then(|| {
+            let members = self.members.values().map(Member::next_wake);
+            members.chain(self.next_contact(now)).fold(self.join_at, Time::min)
+        });
+        [own, talk, self.save_at, self.removals.review_at].into_iter().flatten().min()
     }
 
     fn is_ignored(&self, path: &str, directory: bool) -> bool {

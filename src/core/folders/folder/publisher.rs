@@ -50,6 +50,10 @@ impl Settling {
     pub fn is_pending(&self) -> bool {
         self.span.is_some()
     }
+
+    pub fn is_mass(&self) -> bool {
+        self.mass
+    }
 }
 
 /// What becomes of a local change.
@@ -65,7 +69,7 @@ impl Folder {
     /// Counts the deletions and rewrites in a batch before any of them is decided, so that none of a mass change is
     /// published early.
     pub(super) fn count_local_changes(&mut self, found: &[Found], turn: &mut Turn) {
-        for Found { path, known, now, .. } in found {
+        for Found { path, known, now, .. } in found.iter().filter(|found| found.damage.is_none()) {
             let new = now.as_ref().map_or(&Kind::Deleted, |(seen, _)| &seen.kind);
             let row = self.index.get(path).filter(|row| row.stamp == *known);
             if row.as_ref().is_some_and(|row| row.kind().is_like(new))
@@ -74,41 +78,37 @@ impl Folder {
                 continue;
             }
             let old = row.map_or(Kind::Deleted, |row| row.entry.kind);
-            self.count_local_change(path, &old, new, turn);
+            self.note_local_change(path, &old, new, turn);
         }
     }
 
-    fn count_local_change(&mut self, path: &str, old: &Kind, new: &Kind, turn: &mut Turn) {
-        if self.receive_only || self.is_doubted(path) {
-            return;
+    fn note_local_change(&mut self, path: &str, old: &Kind, new: &Kind, turn: &Turn) {
+        if self.count_local_change(path, old, new, turn)
+            && (!new.has_content() || self.is_mass_rewrite())
+        {
+            self.settling.mass = true;
+            self.settling.extend(turn.now);
         }
-        if old.has_content() && !old.is_like(new) {
-            let files = self.index.totals().files;
-            let burst = self
-                .local_burst
-                .get_or_insert_with(|| Burst::new(turn.now, turn.unix_ms, files, turn.label));
-            if burst.count(path, old, new, turn.now) && burst.is_mass() {
-                self.settling.mass = true;
-                self.settling.extend(turn.now);
-            }
-        }
-        if let Some(burst) = self.local_burst.as_mut().filter(|_| new.has_content()) {
-            burst.arrived(path, new, turn.now);
-        }
+    }
+
+    fn is_mass_rewrite(&self) -> bool {
+        self.local_burst.as_ref().is_some_and(Burst::is_mass_rewrite)
     }
 
     /// Lets changes settle again that an earlier run did not get to publish.
     pub(super) fn resume_settling(&mut self, turn: &mut Turn) {
         for path in self.index.strays().clone() {
-            let Some(row) = self.index.get(&path) else { continue };
-            self.count_local_change(&path, &row.entry.kind, row.kind(), turn);
+            let Some(row) = self.index.get(&path).filter(|_| !self.is_damaged(&path)) else {
+                continue;
+            };
+            self.note_local_change(&path, &row.entry.kind, row.kind(), turn);
             self.settling.extend(turn.now);
         }
     }
 
     /// The disk reports what is at a path.
     pub(super) fn found(&mut self, found: Found, turn: &mut Turn) {
-        let Found { path, known, now, parked } = found;
+        let Found { path, known, now, parked, damage } = found;
         // This report may be about the change that the disk is making.
         if let Some(Stage::Applying { look, .. }) =
             self.wants.get_mut(&path).map(|want| &mut want.stage)
@@ -128,10 +128,19 @@ impl Folder {
         if self.is_ignored(&path, seen.kind == Kind::Directory) {
             return row.map_or((), |_| self.park(&path, turn));
         }
+        if let Some(row) = &row
+            && self.holds_as_damaged(&path, row, (&seen, stamp), damage, turn)
+        {
+            return;
+        }
         if seen.kind == Kind::Directory && self.is_left_by_deletion(&path, turn)
             || row.is_none() && !self.has_room(turn)
         {
             return;
+        }
+        // A directory has taken the place of a file, whose deletion must be published with it.
+        if let Some(file) = self.index.file_above(&path).filter(|_| seen.kind.is_live()) {
+            return [file, path].iter().for_each(|path| self.look(path, turn));
         }
         let decision = match &row {
             None => self.decide_new(&seen, parked, turn),
@@ -217,8 +226,12 @@ impl Folder {
             };
         }
         let rewritten = old.kind.has_content() && !old.kind.is_like(&seen.kind);
-        if rewritten && self.settling.mass || is_step_back(old, seen) {
+        if rewritten && self.settling.mass && self.is_mass_rewrite() || is_step_back(old, seen) {
             return Decision::Withhold;
+        }
+        // A file that was only touched keeps its version, so every edit replaces it. Of equal versions the later date wins.
+        if seen.kind == old.kind && seen.modified_ns > old.modified_ns && row.is_shared() {
+            return Decision::Publish(Entry { modified_ns: seen.modified_ns, ..old.clone() });
         }
         Decision::Publish(turn.successor(Some(row), seen.clone()))
     }
@@ -231,6 +244,9 @@ impl Folder {
         if !self.receive_only {
             let deleted = !row.kind().is_live();
             let first = !self.index.strays().contains(path);
+            if deleted {
+                self.upkeep.deleted_here(path, turn.now);
+            }
             if deleted && row.entry.kind.has_content() {
                 self.settling
                     .departed
@@ -238,8 +254,9 @@ impl Folder {
                     .or_default()
                     .push(path.clone());
             }
-            // A file that is saved again and again must not keep a mass change from settling.
-            if deleted
+            // Neither a recorder nor a file that is saved again and again must keep other changes from settling.
+            let is_rotated = self.local_burst.as_ref().is_some_and(|burst| burst.is_rotated(path));
+            if deleted && !is_rotated
                 || is_step_back(&row.entry, &row.seen()) && first
                 || !self.settling.is_pending()
             {
@@ -272,7 +289,8 @@ impl Folder {
     /// directory. Otherwise, other members would move their copies aside as conflicts.
     fn publish_displaced(&mut self, path: &str, turn: &mut Turn) {
         let is_published = |row: Row| row.stray.is_none() && row.kind().is_live();
-        if self.settling.mass || !self.index.get(path).is_some_and(is_published) {
+        let may_be_held = self.settling.mass && self.confirm_deletes;
+        if may_be_held || !self.index.get(path).is_some_and(is_published) {
             return;
         }
         for file in above(path) {
@@ -292,7 +310,10 @@ impl Folder {
 
     /// Whether an unpublished change at this path waits for the user.
     pub(super) fn is_held(&self, path: &str) -> bool {
-        self.receive_only || self.state.awaiting_confirmation || self.is_doubted(path)
+        self.receive_only
+            || self.state.awaiting_confirmation
+            || self.is_doubted(path)
+            || self.is_damaged(path)
     }
 
     /// Has the changes that have settled scanned once more.
@@ -309,8 +330,10 @@ impl Folder {
             return;
         }
         self.settling = Settling { warned: self.settling.warned, ..Settling::default() };
-        let mass = self.local_burst.as_ref().is_some_and(Burst::is_mass);
-        if mass && self.confirm_deletes && !self.index.strays().is_empty() {
+        if self.confirm_deletes
+            && self.local_burst.as_ref().is_some_and(Burst::is_alarming)
+            && !self.index.strays().is_empty()
+        {
             self.state.awaiting_confirmation = true;
             self.save_state_now(turn);
         }
@@ -323,7 +346,8 @@ impl Folder {
         for path in &self.settling.ripe {
             self.schedule.look(path.clone(), turn.now);
         }
-        let holds = self.holds();
+        let mut holds = self.holds();
+        holds.retain(|hold| hold.reason != HoldReason::Damaged);
         if !std::mem::replace(&mut self.settling.warned, !holds.is_empty()) {
             holds.into_iter().for_each(|hold| self.warn(Warning::Held(hold), turn));
         }
@@ -336,7 +360,7 @@ impl Folder {
         }
     }
 
-    fn is_reverting(&self, path: &str) -> bool {
+    pub(super) fn is_reverting(&self, path: &str) -> bool {
         self.wants.get(path).is_some_and(|want| want.origin == Origin::Revert)
     }
 
@@ -355,14 +379,18 @@ impl Folder {
             .filter(holding)
             .cloned()
             .chain((undecided && self.state.awaiting_confirmation).then_some(mass))
+            .chain(self.damage_holds())
             .collect()
     }
 
     /// Publishes all held changes. Returns their number.
     pub(super) fn confirm(&mut self, turn: &mut Turn) -> u64 {
+        let others_are_held =
+            self.index.strays().iter().any(|path| self.is_held(path) && !self.is_damaged(path));
         let mut count = 0;
         for path in self.index.strays().clone() {
-            if self.wants.is_applying(&path) {
+            // Confirming other changes must not spread damage.
+            if self.wants.is_applying(&path) || self.is_damaged(&path) && others_are_held {
                 continue;
             }
             if self.is_reverting(&path) {
@@ -370,6 +398,7 @@ impl Folder {
             }
             let Some(row) = self.index.get(&path) else { continue };
             let row = Row::new(turn.successor(Some(&row), row.seen()), row.stamp);
+            self.end_damage(&path, false, turn);
             self.put(&path, row, turn);
             count += 1;
         }
@@ -410,38 +439,6 @@ impl Folder {
         }
         self.suspect_until = self.suspect_until.map(|_| turn.now);
         self.trusting = false;
-    }
-
-    /// Records the mass changes among the bursts that are due, or among all of them.
-    pub(super) fn review_bursts(&mut self, all: bool, turn: &mut Turn) {
-        let busy = [self.settling.is_pending(), self.wants.active() > 0];
-        let mut changes = Vec::new();
-        for (slot, busy) in [&mut self.local_burst, &mut self.remote_burst].into_iter().zip(busy) {
-            let Some(burst) = slot.as_mut().filter(|burst| all || burst.review_at() <= turn.now)
-            else {
-                continue;
-            };
-            if busy && burst.is_mass() {
-                burst.extend(turn.now);
-            }
-            changes.extend(burst.review(turn.now, turn.unix_ms));
-            slot.take_if(|burst| burst.is_over(turn.now));
-        }
-        for change in changes {
-            if self.state.record(change.clone()) {
-                self.warn(Warning::MassChange(change), turn);
-            }
-            self.save_state_now(turn);
-        }
-    }
-
-    /// Dismisses the alerts about mass changes. Returns their number.
-    pub(super) fn dismiss_alerts(&mut self, turn: &mut Turn) -> u64 {
-        self.review_bursts(true, turn);
-        let count = self.alerts(turn.unix_ms).count();
-        self.state.mass_changes.iter_mut().for_each(|change| change.dismissed = true);
-        self.state_changed(turn.now);
-        count as u64
     }
 }
 

@@ -2,9 +2,9 @@
 
 use std::cmp::Ordering;
 
-use super::wants::{Origin, SMALL_BYTES, Stage};
+use super::wants::{Origin, SMALL_BYTES, Stage, Want};
 use super::{Folder, Turn};
-use crate::folders::burst::Burst;
+
 use crate::folders::entry::{Entry, Kind, Verdict};
 use crate::folders::event::{Apply, Effect, Obstacle};
 use crate::folders::history::Fate;
@@ -40,11 +40,16 @@ impl Folder {
             && entry.version.authors() > 0
             && content
             && check_path(path).is_ok();
-        if !valid || self.is_ignored(path, entry.kind == Kind::Directory) {
+        if !valid {
+            return;
+        }
+        if self.is_ignored(path, entry.kind == Kind::Directory) {
+            self.declines |= entry.kind.has_content();
             return;
         }
         let path: FolderPath = path.into();
         self.note_contest(peer, &path, &entry);
+        self.note_edited_move(&path, &entry);
         if self.wants.get(&path).is_some() && !self.gives_way(&path, peer, &entry, turn) {
             return;
         }
@@ -68,6 +73,11 @@ impl Folder {
                     !entry.kind.is_live() && Some(entry.modified_ns) <= self.state.horizon_ns;
                 if self.index.get(&path).is_some() || !collected && self.has_room(turn) {
                     self.count_remote_change(&path, &entry, turn);
+                    if !entry.kind.is_live()
+                        && self.index.get(&path).is_some_and(|row| row.kind().is_live())
+                    {
+                        self.upkeep.deleted_by(peer, &path);
+                    }
                     self.note_move(&path, &entry, turn.now);
                     self.wants.insert(path, entry, vec![*peer], Origin::Remote);
                 }
@@ -132,25 +142,6 @@ impl Folder {
             return true;
         }
         better
-    }
-
-    fn count_remote_change(&mut self, path: &str, entry: &Entry, turn: &Turn) {
-        // Replacing a late change of a removed node is a repair. An alert would offer to bring the damage back.
-        let row = self.index.get(path).filter(|row| self.late_author(row).is_none());
-        let old = row
-            .as_ref()
-            .map(Row::kind)
-            .filter(|old| old.has_content() && !old.is_like(&entry.kind));
-        if let Some(old) = old {
-            let files = self.index.totals().files;
-            let burst = self
-                .remote_burst
-                .get_or_insert_with(|| Burst::new(turn.now, turn.unix_ms, files, &entry.by));
-            burst.count(path, old, &entry.kind, turn.now);
-        }
-        if let Some(burst) = self.remote_burst.as_mut().filter(|_| entry.kind.has_content()) {
-            burst.arrived(path, &entry.kind, turn.now);
-        }
     }
 
     /// Forgets a want. The disk must not have begun to make the change.
@@ -229,6 +220,11 @@ impl Folder {
         if self.is_obsolete(path) || want.origin == Origin::Aside {
             return self.drop_want(path, turn);
         }
+        if let Some(row) = self.index.get(path).filter(|row| self.has_come_back(row, want, turn)) {
+            let row = Row::new(turn.entry(&want.entry.version, row.seen()), row.stamp);
+            self.drop_want(path, turn);
+            return self.put(path, row, turn);
+        }
         let kind = want.entry.kind.clone();
         let remote = want.origin == Origin::Remote;
         let reverts = want.origin == Origin::Revert;
@@ -242,6 +238,10 @@ impl Folder {
             }
             if self.schedule.is_unread(path) {
                 return self.wants.wait(path, "the local file is being hashed", true, turn.now);
+            }
+            if self.awaits_new_path(path) {
+                let why = "it was renamed, and stays until its new version has arrived";
+                return self.wants.wait(path, why, true, turn.now);
             }
             if remote && self.is_being_superseded(path, &want.entry) {
                 return self.wants.wait(path, "its local deletion is pending", true, turn.now);
@@ -275,6 +275,19 @@ impl Folder {
             }
             _ => self.apply_from(path, moved_from, turn),
         }
+    }
+
+    /// Whether a file came back after this node had deleted it. The node has lost its index since, but its directory was
+    /// synced until after the deletion, so the file is no leftover.
+    fn has_come_back(&self, row: &Row, Want { entry, origin, .. }: &Want, turn: &Turn) -> bool {
+        let deleted_ms = u64::try_from(entry.modified_ns / 1_000_000).unwrap_or(u64::MAX);
+        *origin == Origin::Remote
+            && !entry.kind.is_live()
+            && deleted_ms < self.state.health.indexed_until_ms
+            && entry.by == *turn.label
+            && !self.receive_only
+            && row.stray.is_none()
+            && row.entry.version == Version::of_unknown_origin(&row.entry.kind)
     }
 
     /// Whether an entry is a joining member's old copy of a file whose deletion is about to be published.
@@ -420,6 +433,7 @@ impl Folder {
         // The holders wait to hear that a change which they ignore is gone.
         let yields = self.index.get(path).is_some_and(|old| self.may_be_ignored(&old.entry));
         let holders = if want.entry == row.entry && !yields { want.holders } else { Vec::new() };
+        self.end_damage(path, true, turn);
         let directory = *row.kind() == Kind::Directory;
         self.set(path, row, &holders, turn.now);
         // The rules may have changed while the disk made the change.
@@ -489,6 +503,7 @@ impl Folder {
                 return (None, Fate::Discarded);
             }
             Origin::Revert | Origin::Restore(_) => false,
+            Origin::Remote if self.is_damaged(path) => false,
             Origin::Aside => true,
             Origin::Remote if old.stray.is_some() => true,
             Origin::Remote => {

@@ -1,18 +1,19 @@
 //! Describes a folder for people.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use super::{Folder, Phase};
 use crate::folders::contact::Standing;
 use crate::folders::status::{
-    Action, FolderRow, LocalChanges, MassChange, MemberStatus, PATHS_SHOWN, Presence,
+    Action, FolderRow, LocalChanges, MemberStatus, PATHS_SHOWN, Presence,
 };
 use crate::mesh::{NodeId, Time};
 
-/// How long a mass change is an alert, milliseconds.
-const ALERT_MS: u64 = 24 * 3_600_000;
 /// Maximum number of alerts that are shown.
 const ALERTS_SHOWN: usize = 5;
+/// Maximum number of local changes from which those that are shown are chosen.
+const SORTED_MAX: usize = 20_000;
 
 impl Folder {
     pub fn row(&self, now: Time, unix_ms: u64) -> FolderRow {
@@ -57,6 +58,7 @@ impl Folder {
             },
             holds,
             alerts: self.alerts(unix_ms).take(ALERTS_SHOWN).cloned().collect(),
+            repaired: self.repaired(unix_ms).cloned().collect(),
             after_removal: self.after_removal(),
             polling: self.schedule.polling,
             limit_reached: self.limit_reached,
@@ -69,20 +71,18 @@ impl Folder {
         self.wants.len().max(usize::from(self.limit_reached || self.upkeep.is_pruning()))
     }
 
-    pub(super) fn alerts(&self, unix_ms: u64) -> impl Iterator<Item = &MassChange> {
-        let changes = self.state.mass_changes.iter().rev();
-        changes.filter(move |change| {
-            !change.dismissed && unix_ms.saturating_sub(change.until_ms) < ALERT_MS
-        })
-    }
-
+    /// The newest files come first, because a revert discards their content.
     fn local_changes(&self) -> LocalChanges {
-        let rows =
-            self.index.strays().iter().filter_map(|path| Some((path, self.index.get(path)?)));
-        let paths = rows
-            .take(PATHS_SHOWN)
-            .map(|(path, row)| (path.to_string(), Action::between(&row.entry.kind, row.kind())));
-        LocalChanges { count: self.index.strays().len(), paths: paths.collect() }
+        let strays = self.index.strays().iter().take(SORTED_MAX).filter_map(|path| {
+            let row = self.index.get(path)?;
+            let newest = row.kind().has_content().then(|| row.seen().modified_ns);
+            Some((Reverse(newest), path, Action::between(&row.entry.kind, row.kind())))
+        });
+        let mut strays = Vec::from_iter(strays);
+        strays.sort_by_key(|(newest, ..)| *newest);
+        let shown = strays.iter().take(PATHS_SHOWN);
+        let paths = shown.map(|(_, path, action)| (path.to_string(), *action)).collect();
+        LocalChanges { count: self.index.strays().len(), paths }
     }
 
     /// All members that have not left and are not excluded, as far as this node knows.
@@ -139,7 +139,10 @@ impl Folder {
             last_contact_ms: member
                 .map(|_| unix_ms)
                 .or(record.map(|record| record.last_contact_ms)),
-            backlog: self.backlog_of(&id).filter(|count| *count > 0 || !self.is_awaited(&id)),
+            // A folder that does not run may have changes that it has not seen.
+            backlog: self.backlog_of(&id).filter(|count| {
+                *count > 0 || self.phase == Phase::Running && !self.is_awaited(&id)
+            }),
             failing: progress.failing.into(),
             differing: progress.differing.into(),
             partial: progress.partial

@@ -1,6 +1,6 @@
 //! Removes what a folder does not need any more: emptied directories, old versions, partial files and tombstones.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::{Folder, PATHS_MAX, Turn};
@@ -8,8 +8,8 @@ use crate::backoff;
 use crate::folders::event::{Effect, RowUpdate, Tidy};
 use crate::folders::index::{FolderPath, above};
 use crate::folders::status::HistoryUsage;
-use crate::mesh::Time;
 use crate::mesh::access::FolderRole;
+use crate::mesh::{NodeId, Time};
 
 /// An emptied directory stays for this long. If a file was only renamed in it, the directory keeps its permissions.
 const PRUNE_AFTER: Duration = Duration::from_millis(300);
@@ -17,6 +17,8 @@ const PRUNE_AFTER: Duration = Duration::from_millis(300);
 const TIDY_AFTER: Duration = Duration::from_secs(1);
 /// Interval at which the whole history is tidied.
 const TIDY_ALL_EVERY: Duration = Duration::from_secs(1_800);
+/// Maximum number of directories for which the last local deletion is remembered.
+const DELETED_IN_MAX: usize = 1_024;
 /// Tombstones are collected when there are this many. The newer half stays, for nodes that rejoin.
 pub const TOMBSTONES_MAX: usize = 1 << 16;
 
@@ -30,6 +32,11 @@ pub(super) struct Upkeep {
     pruned: BTreeSet<FolderPath>,
     /// Emptied directories that stay because a wanted file belongs in them.
     spared: BTreeSet<FolderPath>,
+    /// When this node has last deleted something in each directory, and when each member has last confirmed all changes.
+    deleted_in: BTreeMap<FolderPath, Time>,
+    confirmed: BTreeMap<NodeId, Time>,
+    /// Directories that stay even if they are empty, because no member has emptied them alone.
+    shared: BTreeSet<FolderPath>,
     prune_at: Option<Time>,
     tidy_at: Time,
     tidy_wait: Duration,
@@ -45,6 +52,9 @@ impl Upkeep {
             pruning: BTreeSet::new(),
             pruned: BTreeSet::new(),
             spared: BTreeSet::new(),
+            deleted_in: BTreeMap::new(),
+            confirmed: BTreeMap::new(),
+            shared: BTreeSet::new(),
             prune_at: None,
             tidy_at: now,
             tidy_wait: TIDY_AFTER,
@@ -63,6 +73,30 @@ impl Upkeep {
             }
         }
         self.prune_at.get_or_insert(now + PRUNE_AFTER);
+    }
+
+    /// A path was deleted on this disk.
+    pub fn deleted_here(&mut self, path: &str, now: Time) {
+        let Some(directory) = above(path).next() else { return };
+        if self.deleted_in.len() >= DELETED_IN_MAX {
+            self.deleted_in.clear();
+        }
+        self.deleted_in.insert(directory.into(), now);
+    }
+
+    /// A member has everything that has changed on this disk.
+    pub fn confirmed_by(&mut self, member: NodeId, now: Time) {
+        self.confirmed.insert(member, now);
+    }
+
+    /// A member has deleted a path. If it has not seen a deletion beside that path, its directory still had a file there.
+    pub fn deleted_by(&mut self, member: &NodeId, path: &str) {
+        let here =
+            above(path).next().and_then(|directory| self.deleted_in.get_key_value(directory));
+        if let Some((directory, _)) = here.filter(|(_, at)| Some(*at) > self.confirmed.get(member))
+        {
+            self.shared.insert(directory.clone());
+        }
     }
 
     /// Ends the wait of the emptied directories, because their files have reached their new paths.
@@ -99,7 +133,7 @@ impl Folder {
             self.prune(turn);
         }
         if !self.upkeep.tidying && self.upkeep.tidy_at <= turn.now {
-            match self.remote_burst.as_ref().filter(|burst| burst.is_unreported()) {
+            match self.remote_bursts.values().find(|burst| burst.is_unreported()) {
                 // The state before a mass change is protected only once the change is recorded.
                 Some(burst) => self.upkeep.tidy_at = burst.review_at().max(turn.now) + TIDY_AFTER,
                 None => self.tidy(turn),
@@ -117,6 +151,15 @@ impl Folder {
     }
 
     fn prune(&mut self, turn: &mut Turn) {
+        for path in &self.upkeep.shared {
+            if self.upkeep.emptied.remove(path) {
+                // If it is empty, it gets an entry.
+                self.schedule.look(path.clone(), turn.now);
+            }
+        }
+        if self.wants.len() == 0 {
+            self.upkeep.shared.clear();
+        }
         let is_unused = |path: &FolderPath| {
             let listed = self.index.get(path).is_some_and(|row| row.kind().is_live());
             !listed && !self.index.has_below(path) && !self.wants.fills(path)
