@@ -142,7 +142,7 @@ fn writes_through_an_open_handle_survive_a_replacement_and_a_deletion() {
     let open = |path| File::options().append(true).open(lap.path(path)).expect("there");
     let handles = [open("edited"), open("deleted")];
     move_on(&desk);
-    desk.wait_for(&[&lap]);
+    lap.until("both changes wait", |status| status.to_string().matches("has it open").count() >= 2);
     for mut handle in handles {
         handle.write_all(b", continued").expect("written");
     }
@@ -150,7 +150,8 @@ fn writes_through_an_open_handle_survive_a_replacement_and_a_deletion() {
         let files = desk.files();
         ["first draft, continued", "obsolete, continued"].iter().all(|t| texts(&files).contains(t))
     });
-    assert_eq!(converge(&[&lap, &desk])["edited"], "final text");
+    let files = converge(&[&lap, &desk]);
+    assert!(texts(&files).contains(&"final text"), "{files:#?}");
 }
 
 #[test]

@@ -1,9 +1,11 @@
 //! Synced folders, with real daemons on loopback and real files. Each invariant in ARCHITECTURE.md has a module.
 
+mod applications;
 mod causality;
 mod commands;
 #[path = "../common/mod.rs"]
 mod common;
+mod conflicts;
 mod deletions;
 mod disk_use;
 mod disks;

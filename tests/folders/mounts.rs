@@ -1,6 +1,7 @@
 //! File systems for tests. Each constructor reports a skipped test and returns `None` if it cannot mount.
 
 use std::fs::{self, File};
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -52,6 +53,11 @@ impl Disk {
         Disk::formatted(path, &["mkfs.exfat"], "mount.exfat-fuse", 64)
     }
 
+    /// A small ordinary disk.
+    pub fn ext4(path: &Path) -> Option<Disk> {
+        Disk::formatted(path, &["mkfs.ext4", "-q", "-I", "256", "-O", "^has_journal"], "mount", 16)
+    }
+
     /// A disk whose timestamps are whole seconds.
     pub fn coarse(path: &Path) -> Option<Disk> {
         Disk::formatted(path, &["mkfs.ext4", "-q", "-I", "128"], "mount", 64)
@@ -88,6 +94,16 @@ impl Disk {
 
     pub fn plug_in(&self) {
         self.try_plug_in().expect("mounted");
+    }
+
+    /// Replaces the first occurrence of some bytes on the device of an unplugged disk.
+    pub fn rot(&self, good: &[u8], bad: &[u8]) {
+        let device = self.device.as_ref().expect("it is formatted");
+        let bytes = fs::read(device).expect("readable");
+        let at =
+            bytes.windows(good.len()).position(|window| window == good).expect("they are there");
+        let device = File::options().write(true).open(device).expect("writable");
+        device.write_all_at(bad, at as u64).and_then(|()| device.sync_all()).expect("written");
     }
 
     pub fn unplug(&self) {

@@ -193,7 +193,10 @@ fn local_changes_on_a_receive_only_copy_are_shown_on_both_sides_until_they_are_r
     let files = converge(&[&desk, &mirror]);
     mirror.sh("cd notes/site; echo defaced >0; rm 1; echo extra >3");
     let status = mirror.until("it says so", |status| status["local_changes"] == 3);
-    assert_eq!(column(&status["local_paths"], "action"), ["modified", "deleted", "added"]);
+    let mut actions = column(&status["local_paths"], "action");
+    // The two files may have the same date.
+    actions[..2].sort();
+    assert_eq!(actions, ["added", "modified", "deleted"]);
     desk.until("it is told", |status| row_of(status, &mirror)["differing"] == 3);
 
     mirror.folder(&["revert", "notes"]);

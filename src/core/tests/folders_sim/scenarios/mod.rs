@@ -1,6 +1,7 @@
 //! One thing at a time, with an exact expectation. The seeds vary only the timing.
 
 mod access;
+mod applications;
 mod backlog;
 mod causality;
 mod deletions;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use kith_core::folders::anchors::Identity;
 use kith_core::folders::entry::Kind;
 use kith_core::folders::index::{FolderPath, above, is_within};
-use kith_core::folders::scan::{Conditions, Found, Notice, ScanReport, Scope, Target};
+use kith_core::folders::scan::{Conditions, Damage, Found, Notice, ScanReport, Scope, Target};
 use kith_core::folders::status::Stop;
 
 use super::Store;
@@ -97,6 +97,10 @@ impl Store {
             }
             Scope::Paths(targets) => targets.as_slice(),
             Scope::Large(target) => std::slice::from_ref(target),
+            Scope::Scrub(files) => {
+                paths.extend(files.iter().map(|path| &**path));
+                &[]
+            }
             Scope::Mapped | Scope::Probe => &[],
         };
         for Target { path, .. } in targets {
@@ -125,7 +129,13 @@ impl Store {
                 }
                 _ => {
                     let parked = self.db.parked.get(&path).cloned().map(Box::new);
-                    found.push(Found { known: self.db.known(&path), path, now, parked });
+                    let row = self.db.rows.get(&path).filter(|_| !self.differs(&path));
+                    let is_rotten = row
+                        .zip(now.as_ref())
+                        .is_some_and(|(row, (seen, _))| *row.kind() != seen.kind);
+                    let damage =
+                        (is_rotten && matches!(scope, Scope::Scrub(_))).then_some(Damage::Certain);
+                    found.push(Found { known: self.db.known(&path), path, now, parked, damage });
                 }
             }
         }

@@ -340,8 +340,8 @@ impl World {
             Effect::Prepare { folder, path, content } => {
                 Event::NotPrepared { folder, path, content, why: IO_ERROR.into() }
             }
-            Effect::Store { peer, bytes, parts, .. } => {
-                self.enqueue(i, Task::Tell(Event::Freed { bytes }));
+            Effect::Store { folder, peer, bytes, parts, .. } => {
+                self.enqueue(i, Task::Tell(Event::Freed { folder, bytes }));
                 for (_, part) in parts {
                     let event = self.store_part(i, peer, part, works);
                     self.enqueue(i, Task::Tell(event));

@@ -102,6 +102,7 @@ impl World {
             frame,
             FolderFrame::Synced { .. }
                 | FolderFrame::Accepted { .. }
+                | FolderFrame::Dismissed { .. }
                 | FolderFrame::Release
                 | FolderFrame::BlindJoin { .. }
                 | FolderFrame::Offer(_)

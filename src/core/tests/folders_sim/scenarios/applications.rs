@@ -1,0 +1,170 @@
+//! What real programs and failing disks do to a folder.
+
+use kith_core::folders::entry::Kind;
+use kith_core::folders::event::{Answer, Command};
+use kith_core::folders::restore::{RestoreOptions, Select};
+use kith_core::folders::status::HoldReason;
+
+use super::{members, play};
+use crate::accidents::Accident;
+use crate::world::{SECOND, Setup, World};
+
+/// Changes a file's content, but not its stamp. A month passes.
+fn rot(world: &mut World, i: usize, path: &str, bit: u8) {
+    let node = world.machines[i].store.tree.nodes.get_mut(path).expect("it exists");
+    let Kind::File { content, .. } = &mut node.seen.kind else { panic!("{path} is a file") };
+    content.hash[31] ^= bit;
+    world.machines[i].skew_ms += 31 * 24 * 3_600_000;
+    world.restart(i);
+    world.wait();
+}
+
+fn alerts(world: &World) -> Vec<usize> {
+    world.all().map(|i| world.row(i).alerts.len()).collect()
+}
+
+#[test]
+fn damage_stays_held_across_a_restart_until_a_member_repairs_it() {
+    play(members(2), |world| {
+        world.write(0, "photo");
+        world.wait();
+        let files = world.files(0);
+        world.crash(1, 0);
+        rot(world, 0, "photo", 1);
+        world.restart(0);
+        world.wait();
+        let holds = world.row(0).holds;
+        assert_eq!((&*holds[0].path, holds[0].reason), ("photo", HoldReason::Damaged));
+        // A failing disk returns other bytes each time.
+        rot(world, 0, "photo", 2);
+        world.boot(1);
+        world.wait();
+        assert_eq!([world.files(0), world.files(1)], [files.clone(), files]);
+        assert_eq!((world.row(0).holds, world.row(0).repaired), (vec![], vec!["photo".into()]));
+        assert_eq!(world.ask(0, Command::Dismiss), Ok(Answer::Done(1)));
+        assert!(world.row(0).repaired.is_empty());
+    });
+}
+
+#[test]
+fn a_damaged_file_that_is_deleted_before_its_repair_stays_deleted() {
+    play(members(2), |world| {
+        let files = world.files(0);
+        world.write(0, "photo");
+        world.wait();
+        world.crash(1, 0);
+        rot(world, 0, "photo", 1);
+        world.delete(0, "photo");
+        world.wait();
+        world.boot(1);
+        world.wait();
+        assert_eq!([world.files(0), world.files(1)], [files.clone(), files]);
+    });
+}
+
+#[test]
+fn the_scrub_pauses_in_low_power_mode() {
+    play(Setup { low_power: true, ..members(2) }, |world| {
+        world.write(0, "photo");
+        world.wait();
+        rot(world, 0, "photo", 1);
+        assert_ne!(world.files(0), world.files(1));
+        assert!(world.row(0).holds.is_empty());
+    });
+}
+
+#[test]
+fn a_later_touch_does_not_beat_an_edit() {
+    play(members(2), |world| {
+        world.crash(1, 0);
+        world.write(0, "a");
+        world.wait();
+        let files = world.files(0);
+        let mut seen = world.machines[1].store.tree.nodes["a"].seen.clone();
+        seen.modified_ns = world.unix_ms(1) as i64 * 1_000_000;
+        world.machines[1].store.tree.put("a", seen);
+        world.boot(1);
+        world.wait();
+        assert_eq!([world.files(0), world.files(1)], [files.clone(), files]);
+    });
+}
+
+#[test]
+fn a_directory_that_two_members_empty_while_they_are_apart_stays() {
+    play(members(2), |world| {
+        world.crash(1, 0);
+        world.rename(0, "m/a", "read-a");
+        world.rename(1, "m/b", "read-b");
+        world.wait();
+        world.boot(1);
+        world.wait();
+        assert!(world.all().all(|i| world.machines[i].store.tree.is_directory("m")));
+        world.check_settled();
+    });
+}
+
+#[test]
+fn a_file_that_becomes_a_directory_during_a_mass_change_makes_no_conflict() {
+    play(members(2), |world| {
+        world.write_bulk(0);
+        world.wait();
+        world.write_bulk(0);
+        world.run_for(SECOND / 2);
+        world.delete(0, "a");
+        world.write(0, "a/main");
+        let files = world.files(0);
+        world.wait();
+        world.check_all_have(&files);
+    });
+}
+
+#[test]
+fn a_recorder_raises_no_alert_and_delays_no_edit() {
+    play(members(2), |world| {
+        for second in 3..60 {
+            world.write(0, &format!("camera/{second}.jpg"));
+            world.run_for(SECOND / 4);
+            world.write(0, &format!("camera/{second}.jpg"));
+            world.delete(0, &format!("camera/{}.jpg", second - 3));
+            let edit = world.write(0, "a");
+            world.run_for(2 * SECOND);
+            assert_eq!(world.files(1)["a"], edit);
+        }
+        world.wait();
+        assert_eq!(alerts(world), [0, 0]);
+    });
+}
+
+#[test]
+fn a_dismissal_on_any_member_ends_the_alert_on_all_but_not_the_next_one() {
+    play(Setup { skewed: true, ..members(3) }, |world| {
+        for dismisser in [0, 1] {
+            world.write_bulk(0);
+            world.wait();
+            world.delete(0, "bulk");
+            world.wait();
+            assert_eq!(alerts(world), [1, 1, 1]);
+            world.begin(2, Accident::Crash);
+            assert_eq!(world.ask(dismisser, Command::Dismiss), Ok(Answer::Done(1)));
+            world.end(2, Accident::Crash);
+            world.wait();
+            assert_eq!(alerts(world), [0, 0, 0]);
+        }
+    });
+}
+
+#[test]
+fn an_undo_ends_the_alert_on_all_members_and_raises_none_itself() {
+    play(members(3), |world| {
+        world.write_bulk(0);
+        world.wait();
+        let files = world.files(0);
+        world.write_bulk(0);
+        world.wait();
+        let select = Select::At(world.row(1).alerts[0].before_ms);
+        let undo = Command::Restore("".into(), RestoreOptions { select, to: None, dry_run: false });
+        world.ask(1, undo).expect("it runs");
+        assert_eq!(alerts(world), [0, 0, 0]);
+        world.check_all_have(&files);
+    });
+}
