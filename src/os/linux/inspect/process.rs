@@ -28,7 +28,8 @@ pub fn holders(inodes: &[u64]) -> BTreeMap<u64, SocketOwner> {
             let inode = fs::read_link(file.path()).ok().and_then(|link| socket(link.to_str()?));
             if let Some(inode) = inode.filter(|inode| inodes.contains(inode)) {
                 let name = content(process.path().join("comm")).unwrap_or_default();
-                found.insert(inode, SocketOwner { pid, name: name.trim().to_owned() });
+                // Children inherit sockets, and are usually listed after their parent.
+                found.entry(inode).or_insert(SocketOwner { pid, name: name.trim().to_owned() });
             }
         }
     }
