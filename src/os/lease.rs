@@ -55,7 +55,8 @@ pub fn has_locks(file: &File) -> bool {
     sys::has_locks(file.as_std())
 }
 
-#[cfg(all(test, target_os = "linux"))]
+#[cfg(target_os = "linux")]
+#[cfg(test)]
 mod tests {
     use std::fs;
 

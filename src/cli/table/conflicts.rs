@@ -68,8 +68,11 @@ pub fn conflict(sides: &ConflictSides, zone: &TimeZone) -> String {
         choices.into_iter().chain(diff.as_ref().map(|_| ("merge both", "--merge")))
     {
         let path = in_shell(&copy.path);
-        let resolve = format!("{KITH} folder resolve {path} {flags} --if-unchanged {state}");
-        lines.push(format!("to {effect}: {}", command(&resolve)));
+        let resolve = format!("{KITH} folder resolve {path}");
+        lines.push(format!(
+            "to {effect}: {}",
+            command(&format!("{resolve} {flags} --if-unchanged {state}"))
+        ));
     }
     lines.join("\n") + "\n"
 }

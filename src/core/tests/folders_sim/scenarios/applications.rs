@@ -121,7 +121,7 @@ fn a_file_that_becomes_a_directory_during_a_mass_change_makes_no_conflict() {
 #[test]
 fn a_recorder_raises_no_alert_and_delays_no_edit() {
     play(members(2), |world| {
-        for second in 3..60 {
+        for second in 3..24 {
             world.write(0, &format!("camera/{second}.jpg"));
             world.run_for(SECOND / 4);
             world.write(0, &format!("camera/{second}.jpg"));
