@@ -5,7 +5,7 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use crate::common::skipped;
+use crate::common::{skipped, wait_until};
 
 /// A mounted file system. Dropping it unmounts it.
 pub struct Disk {
@@ -106,8 +106,9 @@ impl Disk {
         device.write_all_at(bad, at as u64).and_then(|()| device.sync_all()).expect("written");
     }
 
+    /// Unmounts the disk. The daemon may be in the middle of a scan or a retry, but must keep nothing open.
     pub fn unplug(&self) {
-        run("umount", &[text(&self.path)]).expect("nothing on it is in use");
+        wait_until("nothing on it is in use", || run("umount", &[text(&self.path)]).is_ok());
     }
 
     /// Unmounts the disk even if it is in use.
