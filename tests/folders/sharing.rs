@@ -118,6 +118,19 @@ fn accepting_publishes_no_existing_directory_and_equal_names_stay_apart() {
 }
 
 #[test]
+fn an_offer_can_be_accepted_without_publishing_what_git_ignores() {
+    let [desk, lap] = running(["desk", "lap"]);
+    desk.add(&[]);
+    desk.folder(&["share", "notes", "--with", &lap.id]);
+    until_offered(&lap, 1);
+    lap.write(".gitignore", ".env");
+    lap.write(".env", "private");
+    lap.folder(&["accept", "notes", "notes", "--merge", "--gitignore"]);
+    lap.wait_for(&[&desk]);
+    assert_eq!(Vec::from_iter(desk.files().into_keys()), [".gitignore"]);
+}
+
+#[test]
 fn without_a_member_list_access_cannot_be_taken_back() {
     let [desk, lap] = sharing(["desk", "lap"]);
     assert_refused(desk.try_folder(&["unshare", "notes", "--with", "lap"]), "member list");

@@ -78,18 +78,10 @@ impl Handler<AddFolder> for Folders {
                     path,
                     receive_only,
                     confirm_deletes,
+                    gitignore,
                     create,
                 })
                 .map_err(refused)?;
-            if gitignore {
-                let set =
-                    store.set_ignoring(&folder.key.id(), |ignoring| ignoring.gitignore = true);
-                // Without the option, a later start would publish what the user wants ignored.
-                if let Err(error) = set {
-                    store.remove(&folder.key.id()).map_err(refused)?;
-                    return Err(refused(error));
-                }
-            }
             store.remember(&folder.key.id(), &members).map_err(refused)?;
             Ok(folder)
         };

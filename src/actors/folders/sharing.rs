@@ -14,7 +14,7 @@ use crate::folders::FolderKey;
 use crate::folders::event::Event;
 use crate::folders::sharing::{Offer, ShareBook, ShareError};
 use crate::mesh::NodeId;
-use crate::store::folders::{AddError, Destination, FolderStore, OffersFile};
+use crate::store::folders::{AcceptMode, AddError, Destination, FolderStore, OffersFile};
 
 impl Folders {
     pub(super) fn load_offers(&mut self, ctx: &mut Context<Self>) {
@@ -47,7 +47,7 @@ impl Folders {
         &mut self,
         offer: Offer,
         to: Destination,
-        receive_only: bool,
+        mode: AcceptMode,
         caller: Caller<PathBuf>,
         ctx: &mut Context<Self>,
     ) {
@@ -55,7 +55,7 @@ impl Folders {
         let me = self.ports.graph.borrow().me;
         let writers: Vec<NodeId> = offer.writers.iter().copied().filter(|id| *id != me).collect();
         let call = move |store: &FolderStore| {
-            let folder = store.accept(&offer, &to, receive_only)?;
+            let folder = store.accept(&offer, &to, mode)?;
             store.remember(&id, &writers)?;
             Ok::<_, AddError>(folder.root())
         };
@@ -123,12 +123,12 @@ impl Handler<AcceptFolder> for Folders {
     type Result = Later<PathBuf>;
 
     fn handle(&mut self, message: AcceptFolder, ctx: &mut Context<Self>) -> Self::Result {
-        let AcceptFolder { folder, to, receive_only } = message;
+        let AcceptFolder { folder, to, mode } = message;
         let (caller, later) = Caller::new();
         match self.core.offers().into_iter().find(|row| row.offer.key.id() == folder) {
             None => caller.answer(Err(refused(ShareError::NoOffer))),
-            Some(row) if !row.upgrade => self.join_offered(row.offer, to, receive_only, caller, ctx),
-            Some(_) if receive_only || matches!(to, Destination::At { .. }) => caller.answer(Err(refused(
+            Some(row) if !row.upgrade => self.join_offered(row.offer, to, mode, caller, ctx),
+            Some(_) if mode != AcceptMode::default() || matches!(to, Destination::At { .. }) => caller.answer(Err(refused(
                 "this offer adds write access to an existing folder, so it takes no directory or options",
             ))),
             Some(row) => self.upgrade(row.offer.key, caller, ctx),

@@ -15,7 +15,7 @@ use crate::folders::status::LogEntry;
 use crate::folders::ticket::FolderTicket;
 use crate::folders::{FolderId, FolderRow};
 use crate::mesh::NodeId;
-use crate::store::folders::{Conflict, Destination, Leftovers, Resolution};
+use crate::store::folders::{AcceptMode, Conflict, Destination, Leftovers, Resolution};
 
 /// To the Folders actor: make a new folder from a directory, or join another node's folder and keep its files in this
 /// directory. The answer is the folder's ticket.
@@ -85,8 +85,8 @@ pub struct AcceptFolder {
     pub folder: FolderId,
     /// Where it goes, unless it is here already.
     pub to: Destination,
-    /// Whether to only receive changes.
-    pub receive_only: bool,
+    /// How it is synced.
+    pub mode: AcceptMode,
 }
 
 /// To the Folders actor: restore a file, a directory or a whole folder from the history of this node and its members.

@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 use super::control::{AskFolderPath, FolderResult, act};
 use super::list::described;
 use super::notices::first_few;
-use super::{Folder, FolderMember, LocalChange, PathAction, current, find};
+use super::{Folder, FolderMember, LocalChange, PathAction, current, find, quantity};
 use crate::actors::messages::{FolderAction, FoldersWanted};
 use crate::api::answers::{Answer, answer, ask, on_disk};
 use crate::api::context::ApiContext;
@@ -32,6 +32,9 @@ pub struct AskRevert {
     /// The `changes` that the user has seen. The request is refused if another file has been added or modified since.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shown: Option<Vec<LocalChange>>,
+    /// The `count` that the user has seen. It protects new edits that are not among the first 100 changes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shown_count: Option<u64>,
 }
 
 /// Response to `POST folders/revert`: what is discarded, or would be in a dry run.
@@ -80,8 +83,15 @@ async fn revert_folder(
             folder.map_err(|error| error.failure(what))?;
         return answer(Reverted { result: FolderResult { name, path, count, bytes: 0 }, changes });
     }
-    let changes = folder.map(|folder| folder.local_paths).unwrap_or_default();
-    let unseen = body.shown.as_ref().map(|shown| unseen(&changes, shown)).unwrap_or_default();
+    let (count, changes) =
+        folder.map(|folder| (folder.local_changes, folder.local_paths)).unwrap_or_default();
+    let mut unseen = body.shown.as_ref().map(|shown| unseen(&changes, shown)).unwrap_or_default();
+    let is_cut = count > changes.len() as u64
+        && changes.last().is_some_and(|last| last.action != PathAction::Deleted);
+    let more = body.shown_count.map_or(0, |shown| count.saturating_sub(shown));
+    if unseen.is_empty() && is_cut && more > 0 {
+        unseen.push(quantity(more, "file"));
+    }
     if !unseen.is_empty() {
         let why = format!("it would also discard new changes to {}", first_few(&unseen));
         let remedy = "review the changes again";

@@ -19,7 +19,7 @@ use crate::api::route_group::routes;
 use crate::api::shapes::Shaped;
 use crate::folders::FolderId;
 use crate::folders::sharing::{ShareCommand, directory_name};
-use crate::store::folders::Destination;
+use crate::store::folders::{AcceptMode, Destination};
 use crate::text::program::KITH;
 
 /// Minimum length of the beginning of an id that names an offer.
@@ -60,6 +60,9 @@ pub struct AskAccept {
     /// Whether changes made here stay here.
     #[serde(default)]
     pub receive_only: bool,
+    /// Whether `.gitignore` files apply, too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub gitignore: bool,
 }
 
 /// Body of `POST folders/accept-all`.
@@ -72,6 +75,9 @@ pub struct AskAcceptAll {
     /// Whether changes made here stay here.
     #[serde(default)]
     pub receive_only: bool,
+    /// Whether `.gitignore` files apply, too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub gitignore: bool,
 }
 
 /// Body of `POST folders/decline`.
@@ -118,7 +124,8 @@ async fn accept_folder(
         None => Destination::Below(parent(body.parent.as_deref())?),
     };
     let (folder, offer) = find(with_ids(&context).await?, &body.offer)?;
-    let path = accept(&context, folder, to, body.receive_only).await?;
+    let mode = AcceptMode { receive_only: body.receive_only, gitignore: body.gitignore };
+    let path = accept(&context, folder, to, mode).await?;
     let path =
         path.map_err(|why| Failure::refused(&format!("cannot accept {}", offer.name), why))?;
     answer(AcceptedFolders {
@@ -135,9 +142,10 @@ async fn accept_all_folders(
     body: web::Json<AskAcceptAll>,
 ) -> Answer<AcceptedFolders> {
     let to = Destination::Below(parent(body.parent.as_deref())?);
+    let mode = AcceptMode { receive_only: body.receive_only, gitignore: body.gitignore };
     let mut folders = Vec::new();
     for (folder, offer) in with_ids(&context).await? {
-        folders.push(match accept(&context, folder, to.clone(), body.receive_only).await? {
+        folders.push(match accept(&context, folder, to.clone(), mode).await? {
             Ok(path) => AcceptedFolder { offer, path: Some(path), error: None },
             Err(refused) => AcceptedFolder { offer, path: None, error: Some(refused.why) },
         });
@@ -170,9 +178,9 @@ async fn accept(
     context: &ApiContext,
     folder: FolderId,
     to: Destination,
-    receive_only: bool,
+    mode: AcceptMode,
 ) -> Result<Result<String, Refused>, Failure> {
-    let message = AcceptFolder { folder, to, receive_only };
+    let message = AcceptFolder { folder, to, mode };
     let path = ask_patiently(context, "folders", &context.services.accept_folder, message).await?;
     Ok(path.map(|path| path.display().to_string()))
 }

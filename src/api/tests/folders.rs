@@ -312,6 +312,20 @@ async fn a_revert_discards_no_edit_that_was_not_shown() {
 }
 
 #[actix::test]
+async fn a_revert_discards_no_new_edit_beyond_the_listed_ones() {
+    let fake = fake_with(|shown| {
+        hold(shown);
+        shown.row.local.paths = vec![("thesis".into(), Action::Modified)];
+    });
+    let route = "/api/v1/folders/revert";
+    let (_, plan) = post(&fake, route, json!({"folder": "notes", "dry_run": true})).await;
+    let ask = |count| json!({"folder": "notes", "shown": plan["changes"], "shown_count": count});
+    let (_, refusal) = post(&fake, route, ask(5)).await;
+    assert!(refusal["error"]["why"].as_str().unwrap().ends_with("2 files"), "{refusal}");
+    assert_eq!(post(&fake, route, ask(7)).await.0, 200);
+}
+
+#[actix::test]
 async fn a_stale_or_impossible_resolution_changes_nothing() {
     for (body, expected) in [
         (json!({"path": "/srv/notes/a", "keep": "copy", "if_unchanged": "0"}), "has changed"),

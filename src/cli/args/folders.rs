@@ -257,6 +257,9 @@ pub struct AcceptArgs {
     /// Do not publish changes made here
     #[arg(long)]
     pub receive_only: bool,
+    /// Also ignore what .gitignore files name
+    #[arg(long)]
+    pub gitignore: bool,
     /// Print JSON
     #[arg(long)]
     pub json: bool,

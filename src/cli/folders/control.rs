@@ -48,13 +48,14 @@ pub fn confirm(client: &Client, one: &OneFolder) -> Result<(), CliError> {
 
 pub fn revert(client: &Client, one: &OneFolder, dry_run: bool, yes: bool) -> Result<(), CliError> {
     let folder = whole(client, &one.folder)?.key().to_owned();
-    let mut ask = AskRevert { folder, dry_run, shown: None };
+    let mut ask = AskRevert { folder, dry_run, shown: None, shown_count: None };
     if !dry_run && !yes && io::stdin().is_terminal() && io::stderr().is_terminal() {
         let preview = AskRevert { dry_run: true, ..ask.clone() };
         let plan: Reverted = parse(&client.post_patiently("folders/revert", &preview)?)?;
         if plan.changes.iter().any(|change| change.action != PathAction::Deleted) {
             prompt::confirm(false, &reverted(&plan, true), "Discard these changes?")?;
         }
+        ask.shown_count = Some(plan.result.count);
         ask.shown = Some(plan.changes);
     }
     post_and_print(client, "revert", &ask, one.json, |done| reverted(done, dry_run))?;

@@ -138,18 +138,18 @@ pub fn members(client: &Client, one: &OneFolder, style: TerminalStyle) -> Result
 }
 
 pub fn accept(client: &Client, args: &AcceptArgs) -> Result<(), CliError> {
-    let receive_only = args.receive_only;
+    let AcceptArgs { receive_only, gitignore, .. } = *args;
     let path = args.dir.as_deref().map(absolute).transpose()?;
     let parent = path.is_none().then(|| absolute(Path::new("."))).transpose()?;
     let done = match args.offer.clone() {
         Some(offer) => {
-            let ask = AskAccept { offer, path, parent, merge: args.merge, receive_only };
+            let ask = AskAccept { offer, path, parent, merge: args.merge, receive_only, gitignore };
             post_and_print(client, "accept", &ask, args.json, accepted)?
         }
         None => post_and_print(
             client,
             "accept-all",
-            &AskAcceptAll { parent, receive_only },
+            &AskAcceptAll { parent, receive_only, gitignore },
             args.json,
             accepted,
         )?,

@@ -29,13 +29,22 @@ pub enum Destination {
     },
 }
 
+/// How an offered folder is synced here.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct AcceptMode {
+    /// Whether this node publishes no changes.
+    pub receive_only: bool,
+    /// Whether `.gitignore` files apply.
+    pub gitignore: bool,
+}
+
 impl FolderStore {
     /// Joins an offered folder.
     pub fn accept(
         &self,
         offer: &Offer,
         to: &Destination,
-        receive_only: bool,
+        AcceptMode { receive_only, gitignore }: AcceptMode,
     ) -> Result<Folder, AddError> {
         let path = match to {
             Destination::Below(parent) => {
@@ -57,6 +66,7 @@ impl FolderStore {
             path,
             receive_only,
             confirm_deletes: false,
+            gitignore,
             create: true,
         })
     }
@@ -134,13 +144,17 @@ mod tests {
             ("link", "link-2"),
         ];
         for (n, (name, expected)) in (0..).zip(cases) {
-            let folder = store.accept(&offer(n, name), &Destination::Below(parent.clone()), false);
+            let folder = store.accept(
+                &offer(n, name),
+                &Destination::Below(parent.clone()),
+                AcceptMode::default(),
+            );
             assert_eq!(folder.unwrap().root(), parent.join(expected));
         }
         let at = |merge| Destination::At { path: parent.join("private"), merge };
-        let refused = store.accept(&offer(99, "x"), &at(false), false);
+        let refused = store.accept(&offer(99, "x"), &at(false), AcceptMode::default());
         assert!(matches!(refused, Err(AddError::NotEmpty(_))));
         assert!(!parent.join("private/.kith").exists());
-        store.accept(&offer(99, "x"), &at(true), false).unwrap();
+        store.accept(&offer(99, "x"), &at(true), AcceptMode::default()).unwrap();
     }
 }

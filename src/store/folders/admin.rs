@@ -113,6 +113,8 @@ pub struct NewFolder {
     pub receive_only: bool,
     /// Whether mass changes wait for confirmation.
     pub confirm_deletes: bool,
+    /// Whether `.gitignore` files apply.
+    pub gitignore: bool,
     /// Whether a missing directory is created.
     pub create: bool,
 }
@@ -170,7 +172,9 @@ impl FolderStore {
         let mut guard: super::guard::Saved = tables.item(&id, Item::Guard)?.unwrap_or_default();
         guard.anchors = Default::default();
         let is_new = tables.item::<Options>(&id, Item::Options)?.is_none();
-        let privacy = if is_new { Privacy::of_new_folder() } else { Privacy::load(tables, &id)? };
+        let mut privacy =
+            if is_new { Privacy::of_new_folder() } else { Privacy::load(tables, &id)? };
+        privacy.ignoring.gitignore |= new.gitignore;
         let indexed_until_ms =
             if is_new { super::guard::last_synced_ms(&root).map_err(unusable(&path))? } else { 0 };
         let items = [
@@ -200,8 +204,11 @@ impl FolderStore {
         if self.0.shared.private.iter().any(|private| path.starts_with(resolved(private))) {
             return Err(AddError::Private(path.to_owned()));
         }
-        let others =
-            self.sites().into_iter().filter(|site| site.id != *id).map(|site| resolved(&site.root));
+        let others = self
+            .sites()
+            .into_iter()
+            .filter(|site| site.id != *id)
+            .map(|site| locked(&site.real_root).clone());
         match others.into_iter().find(|other| path.starts_with(other) || other.starts_with(path)) {
             Some(other) => Err(AddError::Nested { path: path.to_owned(), other }),
             None => Ok(()),
@@ -239,13 +246,11 @@ impl FolderStore {
                 Err(AddError::Ambiguous)
             };
         }
-        // The disks of other folders may hang, so they are asked only if the path can lead there.
-        let is_plain = !name_or_path.components().any(|part| part == Component::ParentDir);
-        let named = sites.iter().find(|site| is_plain && name_or_path.starts_with(&site.root));
         let roots: Vec<(PathBuf, &Site)> = sites
             .iter()
-            .filter(|site| named.is_none_or(|named| named.id == site.id))
-            .flat_map(|site| [(site.root.clone(), &**site), (resolved(&site.root), &**site)])
+            .flat_map(|site| {
+                [site.root.clone(), locked(&site.real_root).clone()].map(|root| (root, &**site))
+            })
             .collect();
         let containing = |path: &Path| roots.iter().find(|(root, _)| path.starts_with(root));
         let mut path = PathBuf::new();

@@ -327,7 +327,7 @@ impl<'a> Pair<'a> {
         let age_ms = site.age_ms();
         let row = HistoryRow { record, published: side.published().is_some(), age_ms, stored };
         let change = Change::new(side.path.as_str().into(), RowUpdate::Remove, until_ms, age_ms);
-        site.history.recording(&[Change { stored, ..change }]);
+        History(site).recording(&[Change { stored, ..change }]);
         if let Err(error) =
             site.tables().edit_records(|records| records.add(&site.id, &side.path, row))
         {

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-pub(super) use self::rules::{Replaced, link_to_rules};
+pub(super) use self::rules::{Covered, Replaced, link_to_rules};
 use super::site::{Site, locked};
 use super::tables::{Item, Tables};
 use crate::folders::anchors::{Anchors, Identity};

@@ -40,7 +40,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
-pub use self::accept::Destination;
+pub use self::accept::{AcceptMode, Destination};
 pub use self::admin::{AddError, NewFolder};
 use self::applier::Applier;
 pub use self::conflicts::{Conflict, ConflictError, MergeArea, NotText, Resolution};
@@ -172,6 +172,7 @@ impl FolderStore {
                 site.root.display()
             );
         }
+        site.resolve_root();
         site.partials.release_all();
         *locked(&site.abilities) = None;
         site.history.reconcile_soon();

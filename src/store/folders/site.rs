@@ -8,8 +8,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use serde::{Deserialize, Serialize};
 
 use super::applier::Unfinished;
-use super::guard::Guard;
-use super::history::HistoryState;
+use super::guard::{Guard, resolved};
+use super::history::{History, HistoryState};
 use super::partial::Partials;
 use super::root::Abilities;
 use super::skipped::Skipped;
@@ -55,6 +55,8 @@ pub(super) struct Site {
     pub id: FolderId,
     pub folder: Folder,
     pub root: PathBuf,
+    /// `root` with its links resolved, when its own lane last looked. Other folders must not wait for this disk.
+    pub real_root: Mutex<PathBuf>,
     pub shared: Arc<Shared>,
     pub options: Mutex<Options>,
     pub guard: Mutex<Guard>,
@@ -116,6 +118,7 @@ impl Site {
         let site = Site {
             id,
             root: folder.root(),
+            real_root: Mutex::new(folder.root()),
             folder,
             options: Mutex::new(tables.item(&id, Item::Options)?.unwrap_or_default()),
             ignoring: Mutex::new(guard.privacy.ignoring),
@@ -148,6 +151,12 @@ impl Site {
     /// The absolute path of a path in the folder.
     pub fn path(&self, path: &str) -> PathBuf {
         paths::below(&self.root, path)
+    }
+
+    /// Brings [`Site::real_root`] up to date.
+    pub fn resolve_root(&self) {
+        let real = resolved(&self.root);
+        *locked(&self.real_root) = real;
     }
 
     /// Opens the root, without checking that it is this folder.
@@ -201,7 +210,7 @@ impl Site {
                 }
             }
         }
-        self.history.recording(&changes);
+        History(self).recording(&changes);
         self.tables().save(&self.id, changes, items)
     }
 }

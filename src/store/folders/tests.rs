@@ -64,6 +64,7 @@ impl Bench {
             path: bench.path(""),
             receive_only: false,
             confirm_deletes: false,
+            gitignore: false,
             create: true,
         };
         bench.store.add(&new).unwrap();

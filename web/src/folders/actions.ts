@@ -52,7 +52,8 @@ const revert: Action = async (folder, changed) => {
   if (!plan) return;
   const words = `This discards ${revertLine(plan)}. The members' files are downloaded, and local files go to the history.`;
   if (!(await confirmed(`Revert ${nameOf(folder)}?`, words, "Revert"))) return;
-  await attempt(post<Reverted>("folders/revert", { folder: folder.path, shown: plan.changes }), (done) => `Reverting ${revertLine(done)}`);
+  const ask = { folder: folder.path, shown: plan.changes, shown_count: plan.count };
+  await attempt(post<Reverted>("folders/revert", ask), (done) => `Reverting ${revertLine(done)}`);
   changed();
 };
 

@@ -70,6 +70,11 @@ impl RuleFile {
     }
 }
 
+/// The paths that the rule files of a directory below the root may have.
+fn rule_files(directory: &str) -> impl Iterator<Item = String> {
+    [RULES_FILE, GIT_RULES_FILE].into_iter().map(move |name| format!("{directory}/{name}"))
+}
+
 /// All rule files of a folder, by their paths.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct RuleFiles {
@@ -172,9 +177,9 @@ impl RuleFiles {
         self.files.values().any(|file| file.changed_ms.is_some())
     }
 
-    /// Notes that the applier is about to change a path. `git`: whether git's files count. Returns whether that
-    /// changes rules.
-    pub fn expect(&mut self, path: &str, git: bool) -> Result<bool, BadRules> {
+    /// Notes that the applier is about to change a path. `git`: whether git's files count. Returns the rule
+    /// files that this changes.
+    pub fn expect(&mut self, path: &str, git: bool) -> Result<Vec<String>, BadRules> {
         let (_, name) = split(path);
         let directory = &path[..path.len() - name.len()];
         // Some disks ignore case.
@@ -183,18 +188,17 @@ impl RuleFiles {
             .filter(|rules| name.eq_ignore_ascii_case(rules))
             .map(|rules| format!("{directory}{rules}"));
         let linking = self.links.iter().filter(|(_, target)| target.eq_ignore_ascii_case(path));
-        let mut concerned = false;
-        for path in named.chain(linking.map(|(link, _)| link.clone())) {
-            if self.files.get(&*path).is_some_and(|file| file.replaced.len() >= VERSIONS_MAX) {
+        let changed: Vec<String> = named.chain(linking.map(|(link, _)| link.clone())).collect();
+        for path in &changed {
+            if self.files.get(&**path).is_some_and(|file| file.replaced.len() >= VERSIONS_MAX) {
                 return Err(BadRules::TooOften);
             }
-            if self.expected.len() >= FILES_MAX && !self.expected.contains(&path) {
+            if self.expected.len() >= FILES_MAX && !self.expected.contains(path) {
                 return Err(BadRules::TooMany);
             }
-            self.expected.insert(path);
-            concerned = true;
+            self.expected.insert(path.clone());
         }
-        Ok(concerned)
+        Ok(changed)
     }
 
     /// The rule files that the applier is changing.
@@ -213,6 +217,33 @@ impl RuleFiles {
         let files = self.files.range(Arc::<str>::from(&*prefix)..).map(|(path, _)| path);
         let within = files.take_while(|path| path.starts_with(&prefix));
         within.map(|path| split(path).0.to_owned()).collect()
+    }
+
+    /// The versions of a rule file that are replaced, or are about to be.
+    fn outgoing(&self, path: &str) -> Vec<Rules> {
+        let file = self.files.get(path);
+        let mut versions = file.map(|file| file.replaced.clone()).unwrap_or_default();
+        if self.expected.contains(path) || file.is_some_and(|file| file.missing) {
+            versions.push(file.map(|file| file.rules.clone()).unwrap_or_default());
+        }
+        versions
+    }
+
+    /// Whether a directory has rules that apply although they are not in its files, or soon will not be.
+    pub fn has_outgoing(&self, directory: &str) -> bool {
+        rule_files(directory).any(|path| !self.outgoing(&path).is_empty())
+    }
+
+    /// Lets those rules follow a directory that was renamed.
+    pub fn follow_rename(&mut self, from: &str, to: &str) {
+        for (from, to) in rule_files(from).zip(rule_files(to)) {
+            for rules in self.outgoing(&from) {
+                let replaced = &mut self.files.entry((*to).into()).or_default().replaced;
+                if !replaced.contains(&rules) {
+                    replaced.push(rules);
+                }
+            }
+        }
     }
 
     /// Whether any replaced version applies.
@@ -309,7 +340,7 @@ mod tests {
             let mut files = with(RULES_FILE, "*.key");
             files.surveyed = !upgraded;
             if !upgraded {
-                assert_eq!(files.expect("d/.KithIgnore", false), Ok(true));
+                assert_eq!(files.expect("d/.KithIgnore", false), Ok(vec![NESTED.into()]));
             }
             files.observe(NESTED, Some(b"!id.key"), None, 0).expect("readable");
             files.expire(u64::MAX);

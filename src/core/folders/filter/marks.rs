@@ -1,4 +1,5 @@
-//! How withheld and excluded paths, and the directories above them, are recognised under another name.
+//! How withheld and excluded paths, the directories above them, and directories with replaced rules are recognised under
+//! another name.
 
 use std::collections::BTreeMap;
 
@@ -41,6 +42,11 @@ impl From<Marks> for ByPath {
 }
 
 impl Marks {
+    /// Whether no path has a mark.
+    pub fn is_empty(&self) -> bool {
+        self.by_mark.is_empty()
+    }
+
     /// Where a mark was seen last.
     pub fn path_of(&self, mark: Mark) -> Option<&str> {
         self.by_mark.get(&mark).map(String::as_str)

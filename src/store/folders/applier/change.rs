@@ -49,7 +49,12 @@ impl Applier<'_> {
         };
         if is_companion(&place.dir, &change.path)? && (kind.has_content() || change.known.is_some())
         {
-            return Err(Failure::Refused(COMPANION));
+            // A deletion only ends the entry. The file belongs to the database on this disk.
+            return if kind.is_live() {
+                Err(Failure::Refused(COMPANION))
+            } else {
+                Ok(Done::default())
+            };
         }
         let here = self.check(change, &place, &name)?;
         self.touched.insert(above.to_owned());

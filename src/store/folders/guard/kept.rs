@@ -5,8 +5,8 @@ use std::io;
 use std::sync::Arc;
 
 use super::super::site::{Site, descend, locked};
-use super::Guard;
-use crate::folders::filter::Mark;
+use super::{Guard, Privacy};
+use crate::folders::filter::{Mark, RuleFiles};
 use crate::folders::index::{above, fnv1a};
 use crate::folders::scan::Conditions;
 use crate::os::{Meta, unless_gone};
@@ -37,20 +37,35 @@ impl Guard {
 
 impl Site {
     /// What is at a path, if anything.
-    pub(super) fn stat(&self, path: &str) -> io::Result<Option<Meta>> {
+    pub fn stat(&self, path: &str) -> io::Result<Option<Meta>> {
         let (above, name) = split(path);
         unless_gone(descend(self.open_root()?, above, None).and_then(|dir| dir.stat(&real(name))))
     }
 
-    /// Whether a withheld or excluded path is at or below a path.
-    fn leads_to_kept(&self, withheld: &BTreeSet<String>, path: &str) -> bool {
+    /// Whether a withheld or excluded path is at or below a path, or replaced rules apply there.
+    fn needs_mark(&self, withheld: &BTreeSet<String>, files: &RuleFiles, path: &str) -> bool {
         within(withheld, path).next().is_some()
             || within(&locked(&self.options).excluded, path).next().is_some()
+            || files.has_outgoing(path)
     }
 
-    /// Forgets the marks that no withheld or excluded path needs.
+    /// Forgets the marks that are not needed any more.
     pub(super) fn prune_marks(&self, guard: &mut Guard) {
-        guard.privacy.marks.retain(|path| self.leads_to_kept(&guard.saved.withheld, path));
+        let Privacy { files, marks, .. } = &mut guard.privacy;
+        marks.retain(|path| self.needs_mark(&guard.saved.withheld, files, path));
+    }
+
+    /// Whether renames must be followed.
+    pub fn has_marks(&self) -> bool {
+        !locked(&self.guard).privacy.marks.is_empty()
+    }
+
+    /// Notes how to recognise the directory of a rule file, if rules apply there that a rename would leave behind.
+    pub(super) fn mark_rules(&self, guard: &mut Guard, path: &str) {
+        let (directory, _) = split(path);
+        if guard.privacy.files.has_outgoing(directory) {
+            self.mark(guard, directory);
+        }
     }
 
     /// Notes how to recognise a path that was just withheld or excluded, and the directories above it.
@@ -72,18 +87,19 @@ impl Site {
         guard.conditions()
     }
 
-    fn follow(&self, guard: &mut Guard, path: &str, meta: &Meta) {
+    pub(super) fn follow(&self, guard: &mut Guard, path: &str, meta: &Meta) {
         let mark = guard.mark_of(path, meta);
         match guard.privacy.marks.path_of(mark).map(str::to_owned) {
             Some(old) if old == path || self.has_stayed(guard, &old, mark) => return,
             Some(old) => {
                 guard.privacy.marks.remove(mark);
                 guard.privacy_changed();
+                guard.privacy.files.follow_rename(&old, path);
                 self.withhold_moved(guard, &old, path);
             }
             None => {}
         }
-        if self.leads_to_kept(&guard.saved.withheld, path) {
+        if self.needs_mark(&guard.saved.withheld, &guard.privacy.files, path) {
             guard.privacy.marks.insert(path, mark);
             // Marks are not part of the filter, which takes long to make.
             guard.privacy_dirty = true;

@@ -1,6 +1,6 @@
 //! Reads the rule files of a folder, and turns replaced rules into withheld paths.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
 
@@ -9,11 +9,14 @@ use super::Guard;
 use super::kept::WITHHELD_MAX;
 use crate::folders::filter::{Filter, GIT_RULES_FILE, RULES_BYTES_MAX, RULES_FILE, Versions};
 use crate::folders::scan::Conditions;
-use crate::os::{Dir, unless_gone};
+use crate::os::{Dir, Meta, unless_gone};
 use crate::pieces::names::{check_path, portable_path, real};
 use crate::store::boot_ms;
 use crate::store::database::DbError;
 use crate::store::pieces::place::split;
+
+/// The paths that only replaced rules cover, as a scan has seen them.
+pub(in crate::store::folders) type Covered = BTreeMap<String, Meta>;
 
 /// What a full scan needs to turn replaced rules into withheld paths.
 #[derive(Debug, PartialEq, Eq)]
@@ -77,6 +80,7 @@ impl Site {
         let files = &mut guard.privacy.files;
         if files.observe(path, text.as_deref(), link, boot_ms()).map_err(io::Error::other)? {
             guard.privacy_changed();
+            self.mark_rules(guard, path);
         }
         Ok(())
     }
@@ -106,11 +110,12 @@ impl Site {
         let git = guard.privacy.ignoring.gitignore;
         let mut concerned = false;
         for path in paths {
-            let files = &mut guard.privacy.files;
-            let before = files.expected().len();
-            concerned |= files.expect(path, git).map_err(io::Error::other)?;
-            if files.expected().len() > before {
+            let before = guard.privacy.files.expected().len();
+            let changed = guard.privacy.files.expect(path, git).map_err(io::Error::other)?;
+            concerned |= !changed.is_empty();
+            if guard.privacy.files.expected().len() > before {
                 guard.privacy_changed();
+                changed.iter().for_each(|rules| self.mark_rules(guard, rules));
             }
         }
         if concerned { self.save_guard(guard).map_err(io::Error::other) } else { Ok(()) }
@@ -154,7 +159,7 @@ impl Site {
 
     /// Follows a scan that has seen the whole folder: withholds the paths that only replaced rules covered, and drops
     /// those rules. If there are too many paths, the rules stay in force instead.
-    pub fn end_survey(&self, covered: Option<(Replaced, Vec<String>)>) -> Result<(), DbError> {
+    pub fn end_survey(&self, covered: Option<(Replaced, Covered)>) -> Result<(), DbError> {
         let guard = &mut *locked(&self.guard);
         if !std::mem::replace(&mut guard.privacy.files.surveyed, true) {
             guard.privacy_changed();
@@ -167,8 +172,12 @@ impl Site {
         }
         self.change_privacy(guard, |guard| {
             guard.privacy.files.drop_replaced();
-            guard.saved.withheld.extend(paths.iter().cloned());
-            paths.iter().for_each(|path| self.mark(guard, path));
+            guard.saved.withheld.extend(paths.keys().cloned());
+            for (path, meta) in &paths {
+                // The file may have been renamed since the scan saw it.
+                self.follow(guard, path, meta);
+                self.mark(guard, path);
+            }
         })
     }
 }

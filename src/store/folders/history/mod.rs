@@ -31,6 +31,8 @@ const MOVED_WITHIN_MS: u64 = 3_600_000;
 const RECENT_MAX: usize = 256;
 /// If more paths than this have changed, the whole history is tidied.
 const TOUCHED_MAX: usize = 16_384;
+/// The real size of a smaller file is not looked up.
+const SPARSE_MIN: u64 = 1 << 20;
 
 /// What is known about a folder's history between calls.
 #[derive(Debug, Default)]
@@ -70,25 +72,6 @@ impl HistoryState {
     pub fn reconcile_soon(&self) {
         locked(&self.ledger).reconciled = false;
     }
-
-    /// Notes changes of the index that may make records.
-    pub fn recording(&self, changes: &[Change]) {
-        let mut ledger = locked(&self.ledger);
-        for change in changes {
-            if ledger.touched.len() <= TOUCHED_MAX {
-                ledger.touched.insert(change.path.clone());
-            }
-            if let Some(stored) = change.stored {
-                ledger.versions += 1;
-                ledger.bytes += weight(stored.bytes);
-                ledger.recent.push_front(change.path.clone());
-                ledger.recent.truncate(RECENT_MAX);
-            }
-            if change.claimed.is_some() {
-                ledger.subtract(change.row().map_or(0, |row| row.kind().bytes()));
-            }
-        }
-    }
 }
 
 impl Ledger {
@@ -123,11 +106,48 @@ impl StoredFile {
     }
 }
 
+/// The disk space that a file of this length takes. Some file systems report no blocks for any file.
+fn real_size(bytes: u64, stat: impl FnOnce() -> Option<Meta>) -> u64 {
+    let meta = (bytes >= SPARSE_MIN).then(stat).flatten().filter(|meta| meta.allocated > 0);
+    meta.map_or(bytes, |meta| meta.allocated.min(bytes))
+}
+
 /// The history of a folder.
 #[derive(Clone, Copy)]
 pub(super) struct History<'a>(pub &'a Site);
 
 impl History<'_> {
+    /// Notes changes of the index that may make records.
+    pub fn recording(self, changes: &[Change]) {
+        for change in changes {
+            let stored = change.stored.map(|stored| self.size_of(&change.path, stored));
+            let claimed = change.claimed.as_ref().map(|_| {
+                let bytes = change.row().map_or(0, |row| row.kind().bytes());
+                real_size(bytes, || self.0.stat(&change.path).ok().flatten())
+            });
+            let mut ledger = locked(&self.0.history.ledger);
+            if ledger.touched.len() <= TOUCHED_MAX {
+                ledger.touched.insert(change.path.clone());
+            }
+            if let Some(bytes) = stored {
+                ledger.versions += 1;
+                ledger.bytes += weight(bytes);
+                ledger.recent.push_front(change.path.clone());
+                ledger.recent.truncate(RECENT_MAX);
+            }
+            if let Some(bytes) = claimed {
+                ledger.subtract(bytes);
+            }
+        }
+    }
+
+    /// The disk space that a stored file takes. If it cannot be found, its length counts.
+    fn size_of(self, path: &str, stored: StoredFile) -> u64 {
+        real_size(stored.bytes, || {
+            self.directory(stored.batch, path, false).ok()?.stat(&real(split(path).1)).ok()
+        })
+    }
+
     /// The directory that holds a stored file.
     fn directory(self, batch: u64, path: &str, make: bool) -> io::Result<Dir> {
         descend(

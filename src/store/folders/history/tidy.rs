@@ -36,6 +36,8 @@ struct Version {
     path: FolderPath,
     until_ms: u64,
     stored: Option<StoredFile>,
+    /// The disk space that `stored` takes.
+    bytes: u64,
 }
 
 /// What happens to a version.
@@ -65,6 +67,7 @@ impl Survey {
     /// Adds the records of one path. `check`: whether all stored files are checked for late writes.
     fn add(
         &mut self,
+        history: History,
         path: &str,
         rows: &[HistoryRow],
         (now_ms, protected): (u64, &[(u64, u64)]),
@@ -73,14 +76,18 @@ impl Survey {
         let kept = |row: &HistoryRow| Kept {
             until_ms: row.record.until_ms,
             age_ms: now_ms.saturating_sub(row.age_ms),
-            stored: row.stored.map(|stored| stored.bytes),
+            stored: row.stored.map(|stored| history.size_of(path, stored)),
             fate: row.record.fate,
         };
         let kept: Vec<Kept> = rows.iter().map(kept).collect();
         let path = FolderPath::from(path);
         for ((row, kept), rank) in rows.iter().zip(&kept).zip(rank(&kept, protected)) {
-            let version =
-                Version { path: path.clone(), until_ms: kept.until_ms, stored: row.stored };
+            let version = Version {
+                path: path.clone(),
+                until_ms: kept.until_ms,
+                stored: row.stored,
+                bytes: kept.stored.unwrap_or(0),
+            };
             match (rank, kept.stored) {
                 (Rank::Forgotten, _) => self.decided.push((version, Verdict::Forget)),
                 (Rank::Thinned, Some(_)) => self.decided.push((version, Verdict::Unstore)),
@@ -169,7 +176,7 @@ impl History<'_> {
         let mut survey = Survey::default();
         for path in touched.union(checked) {
             let rows = site.tables().records_of(&site.id, path).map_err(io::Error::other)?;
-            survey.add(path, &rows, (site.age_ms(), &protected), checked.contains(path));
+            survey.add(self, path, &rows, (site.age_ms(), &protected), checked.contains(path));
         }
         self.carry_out(&survey.decided).map(drop)
     }
@@ -183,28 +190,27 @@ impl History<'_> {
         let mut current = (String::new(), Vec::new());
         let visited = site.tables().visit_records(&site.id, "", ("", 0), |path, row| {
             if current.0 != path {
-                survey.add(&current.0, &current.1, clock, check);
+                survey.add(self, &current.0, &current.1, clock, check);
                 current = (path.to_owned(), Vec::new());
             }
             current.1.push(row);
             ControlFlow::Continue(())
         });
         visited.map_err(io::Error::other)?;
-        survey.add(&current.0, &current.1, clock, check);
+        survey.add(self, &current.0, &current.1, clock, check);
         let removed = survey
             .decided
             .iter()
-            .filter(|(_, verdict)| *verdict != Verdict::Check)
-            .filter_map(|(version, _)| version.stored);
-        let (thinned, thinned_bytes) = removed
-            .fold((0, 0), |(count, bytes), stored| (count + 1, bytes + weight(stored.bytes)));
+            .filter(|(version, verdict)| version.stored.is_some() && *verdict != Verdict::Check);
+        let (thinned, thinned_bytes) = removed.fold((0, 0), |(count, bytes), (version, _)| {
+            (count + 1, bytes + weight(version.bytes))
+        });
         let evicted = evict(
             survey.evictable,
             survey.bytes.saturating_sub(max_bytes),
             needed.saturating_sub(thinned_bytes),
         );
-        let evicted_files = evicted.iter().filter_map(|version| version.stored);
-        let evicted_bytes: u64 = evicted_files.map(|stored| weight(stored.bytes)).sum();
+        let evicted_bytes: u64 = evicted.iter().map(|version| weight(version.bytes)).sum();
         survey.decided.extend(evicted.into_iter().map(|version| (version, Verdict::Unstore)));
         survey.decided.extend(self.surplus_records(survey.bare_ages)?);
         {
@@ -236,7 +242,12 @@ impl History<'_> {
             let visited = self.0.tables().visit_records(&self.0.id, "", ("", 0), |path, row| {
                 if row.stored.is_none() && row.age_ms < oldest_kept {
                     surplus.push((
-                        Version { path: path.into(), until_ms: row.record.until_ms, stored: None },
+                        Version {
+                            path: path.into(),
+                            until_ms: row.record.until_ms,
+                            stored: None,
+                            bytes: 0,
+                        },
                         Verdict::Forget,
                     ));
                 }
@@ -281,8 +292,8 @@ impl History<'_> {
                 match self.act_on(version, stored, verdict) {
                     Ok(false) => {}
                     Ok(true) => {
-                        locked(&site.history.ledger).subtract(stored.bytes);
-                        removed = (removed.0 + 1, removed.1 + stored.bytes);
+                        locked(&site.history.ledger).subtract(version.bytes);
+                        removed = (removed.0 + 1, removed.1 + version.bytes);
                         edits.push((version, verdict));
                     }
                     Err(error) => log::warn!(
@@ -404,9 +415,11 @@ impl History<'_> {
         self.reconcile()?;
         let mut versions = Vec::new();
         let visited = site.tables().visit_records(&site.id, scope, ("", 0), |path, row| {
-            let version =
-                Version { path: path.into(), until_ms: row.record.until_ms, stored: row.stored };
-            versions.extend(row.stored.map(|_| (version, Verdict::Unstore)));
+            if let Some(stored) = row.stored {
+                let (until_ms, bytes) = (row.record.until_ms, self.size_of(path, stored));
+                let version = Version { path: path.into(), until_ms, stored: row.stored, bytes };
+                versions.push((version, Verdict::Unstore));
+            }
             ControlFlow::Continue(())
         });
         visited.map_err(io::Error::other)?;

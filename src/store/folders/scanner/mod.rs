@@ -12,7 +12,7 @@ use std::sync::{Arc, OnceLock};
 use self::inspect::{Inspector, Outcome};
 use self::lists::{Stamps, Targets};
 use self::privacy::Observed;
-use super::guard::Replaced;
+use super::guard::{Covered, Replaced};
 use super::root::{Place, Root, is_barred};
 use super::site::{Site, locked};
 use super::stamp::{CHANGED, DIRECTORY, stamp};
@@ -47,7 +47,7 @@ pub(super) struct Scanner<'a> {
     changed: Targets,
     verify_all: bool,
     /// Rules that another member has replaced, and the paths that only they cover.
-    replaced: Option<(Replaced, Vec<String>)>,
+    replaced: Option<(Replaced, Covered)>,
     report: ScanReport,
 }
 
@@ -85,13 +85,21 @@ impl<'a> Scanner<'a> {
             loaded: Ok(None),
             changed: Targets::default(),
             verify_all: matches!(scope, Scope::Full { verify: true } | Scope::Scrub(_)),
-            replaced: replaced.map(|replaced| (replaced, Vec::new())),
+            replaced: replaced.map(|replaced| (replaced, Covered::new())),
             report: ScanReport::default(),
         };
         let defers_large = !matches!(scope, Scope::Large(_));
         let full = matches!(scope, Scope::Full { .. });
+        if full {
+            site.resolve_root();
+        }
         match scope {
             Scope::Probe => return Ok(ScanReport::default()),
+            // One walk misses a private file that is moved to a directory that it has passed.
+            Scope::Full { .. } if scanner.replaced.is_some() => {
+                scanner.survey_all()?;
+                scanner.survey_all()?;
+            }
             Scope::Full { .. } => scanner.survey_all()?,
             Scope::Mapped => scanner.survey_unnoticed(),
             Scope::Scrub(paths) => paths.iter().for_each(|path| scanner.add_changed(path)),
@@ -299,7 +307,7 @@ impl<'a> Scanner<'a> {
             if let Some((replaced, paths)) = &mut self.replaced
                 && replaced.cover(path, meta.is_dir())
             {
-                paths.push(path.to_owned());
+                paths.insert(path.to_owned(), *meta);
             }
             return false;
         }

@@ -15,7 +15,7 @@ pub(super) type Observed = BTreeMap<String, bool>;
 
 impl Scanner<'_> {
     fn keeps_paths(&self) -> bool {
-        !self.root.conditions.filter.excluded.is_empty()
+        !self.root.conditions.filter.excluded.is_empty() || self.site().has_marks()
     }
 
     /// Withholds a directory entry, or paths below it, if they were private under another name.

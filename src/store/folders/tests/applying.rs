@@ -3,6 +3,20 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use super::*;
 
 #[test]
+fn an_older_member_can_end_the_entry_of_a_companion_but_not_delete_the_file() {
+    let bench = Bench::new();
+    bench.write("a.db-shm", "index");
+    bench.index();
+    bench.write("a.db", &format!("{:<1$}", "SQLite format 3\0", 4096));
+    bench.apply(bench.change("a.db-shm", Kind::Deleted)).unwrap();
+    assert_eq!(bench.row("a.db-shm").unwrap().entry.kind, Kind::Deleted);
+    assert_eq!(
+        (bench.index(), bench.read("a.db-shm")),
+        (vec!["a.db".into()], Some("index".into()))
+    );
+}
+
+#[test]
 fn a_file_that_became_a_program_while_it_was_moved_is_looked_at_again() {
     let bench = Bench::new();
     bench.write("old", "x");

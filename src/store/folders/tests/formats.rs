@@ -142,3 +142,24 @@ fn what_is_known_about_removed_nodes_is_saved_beside_a_state_that_older_versions
     let bench = bench.restart();
     assert_eq!(bench.store.recall(&bench.id).unwrap().state, state);
 }
+
+#[test]
+fn health_alerts_and_privacy_keep_their_encodings() {
+    use crate::folders::scan::Damage;
+    use crate::folders::state::{Alerts, Health};
+    use crate::store::database::{decode, encode};
+    let health = Health {
+        scrub_begun_ms: Some(5),
+        scrubbed_to: Some("a".into()),
+        damaged: [("b".into(), Damage::Certain)].into(),
+        repaired: vec![(6, "c".into())],
+        indexed_until_ms: 7,
+    };
+    assert_eq!(encode(&health), hex("01 05 01 01 61 01 01 62 01 01 06 01 63 07"));
+    // One mass change of the node `d`, and one dismissal.
+    let alerts = hex("01 01 01 64 02 01 04 03 01 64");
+    assert_eq!(encode(&decode::<Alerts>(&alerts).unwrap()), alerts);
+    // The rule file `r` with a replaced version, and two marks of the path `k`.
+    let privacy = hex("09 01 00 01 01 72 01 78 01 01 79 00 00 01 01 01 6b 02 00 01 02 01 03");
+    assert_eq!(encode(&decode::<guard::Privacy>(&privacy).unwrap()), privacy);
+}

@@ -43,6 +43,19 @@ fn the_cap_removes_intermediate_versions_and_a_purge_removes_all() {
 }
 
 #[test]
+fn a_sparse_version_counts_with_its_real_size() {
+    let bench = Bench::new();
+    bench.store.set_options(&bench.id, |options| options.history_max_bytes = 1 << 20).unwrap();
+    bench.write("disk", "boot");
+    fs::File::options().write(true).open(bench.path("disk")).unwrap().set_len(4 << 20).unwrap();
+    bench.index();
+    bench.receive("disk", "second");
+    bench.receive("disk", "third");
+    let usage = bench.tidy();
+    assert!(usage.versions == 2 && usage.bytes < 1 << 20, "{usage:?}");
+}
+
+#[test]
 fn a_late_write_to_a_replaced_file_comes_back_even_in_a_purge() {
     let bench = Bench::new();
     bench.write("x", "start");

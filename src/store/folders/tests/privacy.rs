@@ -76,7 +76,8 @@ fn no_change_of_nested_rules_by_a_member_publishes_a_file() {
         |bench| bench.receive("d/e/.kithignore", "!key"),
         |bench| bench.receive("d/rules", "other"),
     ];
-    for change in changes {
+    for (change, directory) in changes.into_iter().flat_map(|change| [(change, "d"), (change, "x")])
+    {
         let bench = Bench::new();
         bench.write("d/rules", "key");
         std::os::unix::fs::symlink("rules", bench.path(NESTED)).unwrap();
@@ -85,9 +86,36 @@ fn no_change_of_nested_rules_by_a_member_publishes_a_file() {
         assert_eq!(bench.index(), [NESTED, "d/rules"]);
         change(&bench);
         let bench = bench.restart();
-        assert_eq!(bench.scan(), []);
-        assert_eq!(bench.withheld(), ["d/e/key"]);
+        let key = format!("{directory}/e/key");
+        if directory == "d" {
+            assert_eq!(bench.scan(), []);
+        } else {
+            // No scan has come between the member's change and this rename.
+            bench.rename("d", directory);
+            assert_eq!(bench.published(&key), [""; 0]);
+            assert!(!bench.index().contains(&key));
+            assert_eq!(bench.scan(), []);
+        }
+        assert_eq!(bench.withheld(), [key]);
     }
+}
+
+#[test]
+fn replaced_rules_follow_a_rename_while_no_scan_can_see_the_whole_folder() {
+    let bench = Bench::new();
+    for (path, text) in [(NESTED, "key"), ("d/key", "secret"), ("bad/.kithignore", "k\0")] {
+        bench.write(path, text);
+    }
+    bench.index();
+    bench.apply(bench.change(NESTED, Kind::Deleted)).unwrap();
+    for (from, to) in [("d", "e"), ("e", "f")] {
+        assert_eq!(bench.scan(), []);
+        bench.rename(from, to);
+    }
+    assert_eq!(bench.scan(), []);
+    fs::remove_dir_all(bench.path("bad")).unwrap();
+    assert_eq!(bench.scan(), []);
+    assert_eq!(bench.withheld(), ["f/key"]);
 }
 
 #[test]
