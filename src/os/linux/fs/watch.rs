@@ -24,6 +24,8 @@ struct State {
     directories: BTreeMap<i32, Arc<Path>>,
     /// The reverse of `directories`.
     numbers: BTreeMap<Arc<Path>, i32>,
+    /// Number of watches that were ended.
+    removals: u64,
     /// Whether a thread reads notices.
     reads: bool,
     ended: bool,
@@ -57,16 +59,23 @@ impl Backend {
             | WatchFlags::MOVE_SELF;
         let mut how = WatchFlags::EXCL_UNLINK | WatchFlags::ONLYDIR;
         how.set(WatchFlags::DONT_FOLLOW, !follow);
-        // The lock makes the reader wait until the new directory is in the map.
+        let (inotify, removals) = {
+            let state = self.0.lock();
+            (self.0.inotify()?, state.removals)
+        };
+        // The disk may hang, so this holds no lock. Notices count from the moment that the directory is in the map.
+        let mut number = inotify::add_watch(inotify, directory, wanted | how)?;
         let mut state = self.0.lock();
-        let inotify = self.0.inotify()?;
-        let number = inotify::add_watch(inotify, directory, wanted | how)?;
+        if state.removals != removals {
+            // The watch may have been removed under an earlier path of the directory.
+            number = inotify::add_watch(inotify, directory, wanted | how)?;
+        }
         // A moved directory keeps its watch, and the directory that had this path before loses its own.
         state.remove(number);
         let directory = Arc::<Path>::from(directory);
         if let Some(replaced) = state.numbers.insert(Arc::clone(&directory), number) {
             state.directories.remove(&replaced);
-            remove_watch(inotify, replaced);
+            state.end_watch(inotify, replaced);
         }
         state.directories.insert(number, directory);
         if !state.reads {
@@ -84,7 +93,7 @@ impl Backend {
             state.numbers.range(Arc::from(root)..).take_while(|(path, _)| path.starts_with(root));
         for number in below.map(|(_, number)| *number).collect::<Vec<i32>>() {
             state.remove(number);
-            remove_watch(inotify, number);
+            state.end_watch(inotify, number);
         }
     }
 }
@@ -138,12 +147,13 @@ impl Shared {
     }
 }
 
-fn remove_watch(inotify: &OwnedFd, number: i32) {
-    // The watch is gone already if its directory was deleted.
-    let _ = inotify::remove_watch(inotify, number);
-}
-
 impl State {
+    fn end_watch(&mut self, inotify: &OwnedFd, number: i32) {
+        self.removals += 1;
+        // The watch is gone already if its directory was deleted.
+        let _ = inotify::remove_watch(inotify, number);
+    }
+
     fn remove(&mut self, number: i32) {
         if let Some(path) = self.directories.remove(&number) {
             self.numbers.remove(&path);
