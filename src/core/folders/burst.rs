@@ -95,7 +95,7 @@ pub(super) struct Burst {
     change: MassChange,
     /// When the last file was lost, by the clock of the node that made the change, Unix milliseconds.
     pub authored_ms: u64,
-    /// Number of files in the folder before the burst.
+    /// The most files that the folder has had during the burst.
     files: u64,
     /// Hashes of the changes so far. A file that is saved again and again counts once.
     counted: BTreeSet<u64>,
@@ -288,6 +288,11 @@ impl Burst {
     fn postpone_review(&mut self, at: Time) {
         let urgent = self.is_mass() && self.change.deleted == 0;
         self.review_at = if self.reported || urgent { self.review_at.min(at) } else { at };
+    }
+
+    /// Notes how many files the folder has now. Busy programs keep a burst open while the folder grows.
+    pub fn is_among(&mut self, files: u64) {
+        self.files = self.files.max(files);
     }
 
     /// Keeps the burst open.

@@ -43,6 +43,7 @@ impl Folder {
             let files = self.index.totals().files;
             let begin = || Burst::new(turn.now, turn.unix_ms, files, turn.label);
             let burst = self.local_burst.get_or_insert_with(begin);
+            burst.is_among(files);
             if burst.count(path, (old, new), turn.now, |path| shares(&self.index, path)) {
                 burst.authored_ms = turn.unix_ms;
                 is_mass = burst.is_mass();
@@ -67,6 +68,7 @@ impl Folder {
             let files = self.index.totals().files;
             let begin = || Burst::new(turn.now, turn.unix_ms, files, &entry.by);
             let burst = bursts.entry(by.clone()).or_insert_with(begin);
+            burst.is_among(files);
             if burst.count(path, (old, &entry.kind), turn.now, |path| shares(&self.index, path)) {
                 let authored_ms = entry.version.latest_beyond(&row.entry.version);
                 burst.authored_ms = burst.authored_ms.max(authored_ms);

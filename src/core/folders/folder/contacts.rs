@@ -183,6 +183,8 @@ impl Folder {
         let exchanged = member.has_exchanged() && !self.wants.depend_on(peer);
         let lost = || self.wants.held_by(peer).filter(|(_, want)| want.holders.len() == 1);
         let held = lost().count();
+        // Two holders of a change that keeps failing must not take turns without a pause.
+        let is_finished = exchanged && self.wants.held_by(peer).next().is_none();
         let troubles =
             lost().filter_map(|(path, want)| Some((path.clone(), want.trouble()?.into())));
         let troubles = troubles.take(PATHS_SHOWN).collect();
@@ -194,7 +196,7 @@ impl Folder {
             contact.finished(true, turn.now);
             contact.standing = Standing::Unknown;
             contact.request(Urgency::Routine, turn.now + LEGACY_PAUSE);
-        } else if exchanged && held == 0 {
+        } else if is_finished {
             contact.finished(member.backlog() == Some(0), turn.now);
         } else {
             contact.interrupted(exchanged, turn.now);

@@ -2,6 +2,7 @@
 //!
 //! A damaged file is a held local change, and its repair is a revert. The scrub reads all files about once a month.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::wants::Origin;
@@ -29,6 +30,21 @@ pub(super) struct Scrub {
     /// When the step that is under way began.
     begun: Option<Time>,
     rests_until: Time,
+}
+
+/// Damaged files by the fingerprint and date of their wrong content, to recognise them under another name.
+pub(super) type DamagedFiles = BTreeMap<(u64, i64), DamagedFile>;
+
+#[derive(Debug)]
+pub(super) struct DamagedFile {
+    /// Where it is; none if it has left its path.
+    path: Option<FolderPath>,
+    sound: Seen,
+    damage: Damage,
+}
+
+fn key(seen: &Seen) -> (u64, i64) {
+    (seen.kind.fingerprint(), seen.modified_ns)
 }
 
 fn hold(path: &str) -> Hold {
@@ -61,12 +77,31 @@ impl Folder {
             // Neither a new date nor other wrong bytes make it an edit.
             self.put(path, held(), turn);
         } else {
+            if !seen.kind.is_live() {
+                self.remember_damage(path, row, None);
+            }
             if self.is_reverting(path) {
                 self.drop_want(path, turn);
             }
             self.end_damage(path, false, turn);
         }
+        self.remember_damage(path, &held(), Some(path));
         self.is_damaged(path)
+    }
+
+    /// Notes the wrong content in the row of a damaged path. `now_at`: where the file is.
+    fn remember_damage(&mut self, path: &str, row: &Row, now_at: Option<&FolderPath>) {
+        if let Some(damage) = self.state.health.damaged.get(path).copied() {
+            let file = DamagedFile { path: now_at.cloned(), sound: Seen::of(&row.entry), damage };
+            self.damaged_files.insert(key(&row.seen()), file);
+        }
+    }
+
+    /// If this is a damaged file under another name: what it should be, and how certain the damage is.
+    pub(super) fn known_damage(&self, seen: &Seen) -> Option<(Seen, Damage)> {
+        let file = self.damaged_files.get(&key(seen))?;
+        let is_open = file.path.as_ref().is_none_or(|path| self.is_damaged(path));
+        is_open.then(|| (file.sound.clone(), file.damage))
     }
 
     pub(super) fn damage_holds(&self) -> impl Iterator<Item = Hold> {
@@ -76,8 +111,11 @@ impl Folder {
     /// Goes on with the repairs of an earlier run.
     pub(super) fn resume_repairs(&mut self, turn: &mut Turn) {
         self.state.health.damaged.retain(|path, _| self.index.strays().contains(path.as_str()));
-        for path in self.state.health.damaged.clone().into_keys() {
-            self.repair(&path.into(), turn);
+        for path in self.state.health.damaged.clone().into_keys().map(FolderPath::from) {
+            if let Some(row) = self.index.get(&path) {
+                self.remember_damage(&path, &row, Some(&path));
+            }
+            self.repair(&path, turn);
         }
     }
 

@@ -33,7 +33,7 @@ use std::time::Duration;
 
 pub(super) use self::access::{own_role, restriction};
 use self::contacts::News;
-use self::damage::Scrub;
+use self::damage::{DamagedFiles, Scrub};
 pub(super) use self::fetcher::Miss;
 use self::moves::Moves;
 use self::publisher::Settling;
@@ -186,6 +186,7 @@ pub(super) struct Folder {
     /// Whether a member has a file that the present rules ignore.
     declines: bool,
     scrub: Scrub,
+    damaged_files: DamagedFiles,
     moves: Moves,
     /// Whether paths were left out because the index is full.
     limit_reached: bool,
@@ -270,6 +271,7 @@ impl Folder {
             remote_bursts: BTreeMap::new(),
             declines: false,
             scrub: Scrub::default(),
+            damaged_files: DamagedFiles::new(),
             moves: Moves::default(),
             limit_reached: false,
             overrun: false,

@@ -142,12 +142,16 @@ impl Folder {
         if let Some(file) = self.index.file_above(&path).filter(|_| seen.kind.is_live()) {
             return [file, path].iter().for_each(|path| self.look(path, turn));
         }
+        // A damaged file that is renamed is published with its sound content, and is repaired under its new name.
+        let damaged = self.known_damage(&seen);
+        let meant = damaged.as_ref().map_or(&seen, |(sound, _)| sound);
         let decision = match &row {
-            None => self.decide_new(&seen, parked, turn),
-            Some(row) => self.decide(&path, row, &seen, turn),
+            None => self.decide_new(meant, parked, turn),
+            Some(row) => self.decide(&path, row, meant, turn),
         };
         let entry = row.map_or_else(Entry::unknown, |row| row.entry);
-        let arrived = seen.kind.has_content().then(|| seen.kind.fingerprint());
+        let arrived = meant.kind.has_content().then(|| meant.kind.fingerprint());
+        let damaged = damaged.map(|(_, damage)| (seen.clone(), damage));
         match decision {
             Decision::Agrees => self.put(&path, Row::new(entry, stamp), turn),
             Decision::Publish(entry) => self.put(&path, Row::new(entry, stamp), turn),
@@ -159,6 +163,11 @@ impl Folder {
             self.publish_move(fingerprint, &path, turn);
         }
         self.publish_displaced(&path, turn);
+        if let Some((seen, damage)) = damaged
+            && let Some(row) = self.index.get(&path)
+        {
+            self.holds_as_damaged(&path, &row, (&seen, stamp), Some(damage), turn);
+        }
     }
 
     fn found_unchanged(

@@ -50,16 +50,18 @@ impl Folder {
         let path: FolderPath = path.into();
         self.note_contest(peer, &path, &entry);
         self.note_edited_move(&path, &entry);
+        let verdict = self.judge(&path, &entry);
+        // This holds even if the entry is wanted, because the index may have overtaken the want.
+        if verdict == Verdict::Keep
+            && let Some((member, row)) = self.members.get_mut(peer).zip(self.index.get(&path))
+        {
+            member.tell(path.clone(), &row.entry.kind);
+        }
         if self.wants.get(&path).is_some() && !self.gives_way(&path, peer, &entry, turn) {
             return;
         }
-        match self.judge(&path, &entry) {
-            Verdict::Same => {}
-            Verdict::Keep => {
-                if let Some((member, row)) = self.members.get_mut(peer).zip(self.index.get(&path)) {
-                    member.tell(path, &row.entry.kind);
-                }
-            }
+        match verdict {
+            Verdict::Same | Verdict::Keep => {}
             // New entries from a member that can only read are ignored.
             Verdict::Take { .. } if !self.may_write(peer) => {
                 let restricted = self.role(peer) < FolderRole::Write;

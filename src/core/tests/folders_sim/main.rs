@@ -123,6 +123,12 @@ fn ignored_files_stay_private_and_are_never_deleted_elsewhere() {
 }
 
 #[test]
+fn a_member_that_offers_an_overtaken_deletion_is_told_of_the_edit() {
+    let storm = Storm { changes: 60, filter_changes: 10, faults: 4, ..Storm::default() };
+    storm.run(500, some_members(500));
+}
+
+#[test]
 fn the_laws_hold_when_everything_happens_at_once() {
     let storm = Storm {
         changes: 60,

@@ -63,6 +63,28 @@ fn a_damaged_file_that_is_deleted_before_its_repair_stays_deleted() {
 }
 
 #[test]
+fn a_damaged_file_that_is_renamed_before_its_repair_is_repaired_under_its_new_name() {
+    play(members(2), |world| {
+        let sound = world.write(0, "album/photo");
+        world.wait();
+        world.crash(1, 0);
+        rot(world, 0, "album/photo", 1);
+        world.rename(0, "album/photo", "album/best");
+        world.wait();
+        world.crash(0, 0);
+        world.rename(0, "album", "2026");
+        world.boot(0);
+        world.wait();
+        world.boot(1);
+        world.wait();
+        let files = world.files(1);
+        assert_eq!(files["2026/best"], sound);
+        assert!(!files.keys().any(|path| path.starts_with("album/")), "{files:?}");
+        assert_eq!(world.files(0), files);
+    });
+}
+
+#[test]
 fn the_scrub_pauses_in_low_power_mode() {
     play(Setup { low_power: true, ..members(2) }, |world| {
         world.write(0, "photo");
@@ -129,6 +151,22 @@ fn a_recorder_raises_no_alert_and_delays_no_edit() {
             let edit = world.write(0, "a");
             world.run_for(2 * SECOND);
             assert_eq!(world.files(1)["a"], edit);
+        }
+        world.wait();
+        assert_eq!(alerts(world), [0, 0]);
+    });
+}
+
+#[test]
+fn a_few_edits_are_no_mass_change_in_a_folder_that_has_grown_since_the_first() {
+    play(members(2), |world| {
+        world.write(0, "a");
+        world.run_for(SECOND);
+        (0..50).for_each(|number| drop(world.write(0, &format!("new/{number}"))));
+        for step in 0..14 {
+            world.run_for(4 * SECOND);
+
+            world.write(0, &if step == 0 { "b.txt".into() } else { format!("new/{step}") });
         }
         world.wait();
         assert_eq!(alerts(world), [0, 0]);

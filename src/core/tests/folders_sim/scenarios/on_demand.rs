@@ -207,6 +207,22 @@ fn a_failing_disk_stays_in_the_status_without_holding_a_link() {
 }
 
 #[test]
+fn a_change_that_keeps_failing_is_retried_ever_more_rarely_even_if_two_members_have_it() {
+    play(relayed(3), |world| {
+        world.machines[1].failing.insert(Operation::Apply);
+        world.write(0, "a");
+        world.run_for(180 * SECOND);
+        let before = world.relay.opened;
+        world.run_for(120 * SECOND);
+        let opened = world.relay.opened - before;
+        assert!(opened <= 20, "{opened} links were opened in two minutes");
+        world.end(1, Accident::FailingDisk);
+        world.run_for(120 * SECOND);
+        world.check_all_have(&world.files(0));
+    });
+}
+
+#[test]
 fn a_link_with_a_stream_stays_until_the_stream_has_ended() {
     play(relayed(2), |world| {
         world.relay.streams.insert((0, 1));
