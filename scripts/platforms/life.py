@@ -34,7 +34,7 @@ def run(work: Path, test: Path, windows_program: Path, seeds: list[int], seconds
         }
         with step(f"seed {seed}"):
             done = subprocess.run(
-                [test, "life::", "--nocapture"],
+                [test, "life::after_a_week", "--nocapture"],
                 cwd=ROOT,
                 env=os.environ | wine.env | settings,
                 timeout=seconds + JUDGING,

@@ -1,6 +1,6 @@
 //! Random use of a folder on three machines. People save, rename, delete and replace files, while daemons stop, crash
 //! and hang, disks fail and go away, ignore rules change, and backups of state and folders come back. `judge` then
-//! checks the six invariants.
+//! checks the six invariants. In `programs`, real programs take the place of the people.
 //!
 //! `KITH_LIFE_SECONDS` sets the duration (default 15), `KITH_LIFE_SEED` the seed of the random changes. With
 //! `KITH_LIFE_KEEP` a failed run leaves its files. `KITH_LIFE_WINDOWS` names a Windows executable for one of the
@@ -8,6 +8,7 @@
 
 mod judge;
 mod people;
+mod programs;
 mod windows;
 
 use std::fs;
@@ -71,7 +72,7 @@ impl Life {
         let script =
             machines[LAP].windows.is_some().then(|| windows::save_script(&machines, &mut people));
         let mut life = Life { volume, machines, troubles: [None; 3], people, script };
-        (0..3).for_each(|i| life.back_up(i));
+        (0..3).for_each(|i| life.back_up(i, i != NAS));
         life
     }
 
@@ -83,16 +84,20 @@ impl Life {
                 self.people.change(&self.machines[i]);
             }
             thread::sleep(Duration::from_millis(self.people.rng.below(150)));
-            for i in 0..3 {
-                if self.troubles[i].is_some_and(|(_, until)| until <= Instant::now()) {
-                    self.heal(i);
-                }
-            }
+            self.end_troubles();
             let i = self.people.rng.index(3);
             self.happen(i);
             self.people.watch_keepsakes(&self.machines);
         }
         (0..3).for_each(|i| self.heal(i));
+    }
+
+    fn end_troubles(&mut self) {
+        for i in 0..3 {
+            if self.troubles[i].is_some_and(|(_, until)| until <= Instant::now()) {
+                self.heal(i);
+            }
+        }
     }
 
     /// Lets something happen to a machine, or nothing.
@@ -109,17 +114,8 @@ impl Life {
                 set_rules(&self.machines[i], extra);
             }
             _ if self.troubles[i].is_some() => {}
-            24 => self.begin(i, Trouble::Down, Machine::crash),
-            25 => self.begin(i, Trouble::Down, Machine::stop),
-            26 => self.begin(i, Trouble::Stalled, |machine| machine.node().signal("STOP")),
-            27..30 => {
-                let rate = [5, 50, 300, 1000][self.people.rng.index(4)];
-                let operation = FAULTS.get(self.people.rng.index(FAULTS.len() + 3));
-                let faults = format!("{rate} {}", operation.unwrap_or(&""));
-                self.say(i, &format!("fails {faults}"));
-                self.begin(i, Trouble::Faults, |machine| machine.fail_disk(faults.trim()));
-            }
-            30..32 => self.back_up(i),
+            24..30 => self.begin_trouble(i, event - 24),
+            30..32 => self.back_up(i, i != NAS),
             32 => self.roll_back(i, true, false),
             33..37 if i == NAS => self.unmount(),
             33 => self.roll_back(i, true, true),
@@ -127,6 +123,22 @@ impl Life {
             35 => self.swap_in_backup(i),
             37..43 if self.machines[i].windows.is_some() => self.kill_and_restart(i),
             _ => {}
+        }
+    }
+
+    /// Begins the trouble with this number, which is below 6.
+    fn begin_trouble(&mut self, i: usize, number: u64) {
+        match number {
+            0 => self.begin(i, Trouble::Down, Machine::crash),
+            1 => self.begin(i, Trouble::Down, Machine::stop),
+            2 => self.begin(i, Trouble::Stalled, |machine| machine.node().signal("STOP")),
+            _ => {
+                let rate = [5, 50, 300, 1000][self.people.rng.index(4)];
+                let operation = FAULTS.get(self.people.rng.index(FAULTS.len() + 3));
+                let faults = format!("{rate} {}", operation.unwrap_or(&""));
+                self.say(i, &format!("fails {faults}"));
+                self.begin(i, Trouble::Faults, |machine| machine.fail_disk(faults.trim()));
+            }
         }
     }
 
@@ -179,13 +191,13 @@ impl Life {
         }
     }
 
-    /// Takes a snapshot of the state and the folder.
-    fn back_up(&mut self, i: usize) {
+    /// Takes a snapshot of the state, and perhaps of the folder.
+    fn back_up(&mut self, i: usize, folder: bool) {
         self.say(i, "is backed up");
         let machine = &mut self.machines[i];
         machine.stop();
         machine.sh("rm -rf backup; mkdir backup; cp -a state backup");
-        if i != NAS {
+        if folder {
             machine.sh("cp -a notes backup");
         }
         machine.start();
@@ -296,15 +308,13 @@ fn set_rules(machine: &Machine, extra: &str) {
     fs::rename(machine.at("rules"), machine.path(".kithignore")).expect("renamed");
 }
 
-#[test]
-fn after_a_week_of_life_and_accidents_all_invariants_hold() {
+/// Runs a test with the seed and the duration that the environment sets.
+fn live(test: fn(&mut Life, u64, Duration)) {
     let number = |name| std::env::var(name).ok().and_then(|text| text.parse().ok());
     let seed = number("KITH_LIFE_SEED").unwrap_or(1);
     let mut life = Life::new(seed);
-    let outcome = catch_unwind(AssertUnwindSafe(|| {
-        life.run(Duration::from_secs(number("KITH_LIFE_SECONDS").unwrap_or(15)));
-        judge::judge(&mut life);
-    }));
+    let duration = Duration::from_secs(number("KITH_LIFE_SECONDS").unwrap_or(15));
+    let outcome = catch_unwind(AssertUnwindSafe(|| test(&mut life, seed, duration)));
     eprintln!("seed {seed}: {}", life.people.summary());
     if let Err(panic) = outcome {
         if std::env::var_os("KITH_LIFE_KEEP").is_some() {
@@ -312,4 +322,12 @@ fn after_a_week_of_life_and_accidents_all_invariants_hold() {
         }
         resume_unwind(panic);
     }
+}
+
+#[test]
+fn after_a_week_of_life_and_accidents_all_invariants_hold() {
+    live(|life, _, duration| {
+        life.run(duration);
+        judge::judge(life);
+    });
 }

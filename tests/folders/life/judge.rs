@@ -27,18 +27,24 @@ pub(super) fn judge(life: &mut Life) {
     if life.machines[LAP].windows.is_some() {
         windows::check_misfits(life);
     }
-    come_to_rest(life);
+    judge_files(life);
     let Life { machines, people, script, .. } = life;
     if let Some(script) = script {
         script.check(machines);
     }
-    check_equal(machines);
-    check_nothing_is_lost(&machines[0], people);
+
     check_nothing_is_invented(&machines[0], people);
     for machine in &*machines {
         check_privacy(machine);
         check_disk_use(machine);
     }
+}
+
+/// The checks that hold whoever has written the files.
+pub(super) fn judge_files(life: &mut Life) {
+    come_to_rest(life);
+    check_equal(&life.machines);
+    check_nothing_is_lost(&life.machines[0], &life.people);
 }
 
 /// Nothing stays stuck: `folder wait` succeeds on all machines, twice in a row.

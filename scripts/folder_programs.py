@@ -1,0 +1,234 @@
+"""Real programs that work in a synced folder, for the random folder test and the benchmark.
+
+  folder_programs.py PROGRAM FOLDER NAME RECORDS SEED PACE   runs a program in FOLDER/apps/NAME until its input closes
+  folder_programs.py check FOLDER RECORDS                    checks a copy of the folder afterwards
+
+Each program notes what it has committed in the directory RECORDS, which is not synced. Its pauses are divided by PACE.
+"""
+
+import io
+import itertools
+import json
+import os
+import random
+import select
+import sqlite3
+import subprocess
+import sys
+import tarfile
+from collections.abc import Callable, Iterator
+from contextlib import closing
+from dataclasses import dataclass
+from pathlib import Path
+
+# A program yields the seconds for which it rests.
+Steps = Iterator[float]
+
+SOURCE_FILES = 150
+PACKAGE_FILES = 200
+SEGMENTS_KEPT = 15
+SHARED = "shared"
+
+
+@dataclass(frozen=True)
+class Place:
+    apps: Path
+    name: str
+    records: Path
+    rng: random.Random
+
+    def directory(self, name: str) -> Path:
+        path = self.apps / self.name / name
+        path.mkdir(parents=True)
+        return path
+
+    def record(self, program: str, value: str) -> None:
+        with open(self.records / f"{self.name}.{program}", "a") as file:
+            print(value, file=file)
+
+
+def run(directory: Path, *command: str) -> str:
+    """Runs a command without the user's configuration."""
+    env = {"PATH": os.environ["PATH"], "HOME": os.devnull, "GIT_CONFIG_NOSYSTEM": "1", "GIT_OPTIONAL_LOCKS": "0"}
+    done = subprocess.run(command, cwd=directory, env=env, capture_output=True, text=True)
+    if done.returncode:
+        sys.exit(f"{' '.join(command)} has failed in {directory}:\n{done.stdout}{done.stderr}")
+    return done.stdout.strip()
+
+
+def connect(path: Path, mode: str = "rw") -> sqlite3.Connection:
+    return sqlite3.connect(f"{path.as_uri()}?mode={mode}", uri=True, timeout=60)
+
+
+def create(path: Path, journal_mode: str) -> sqlite3.Connection:
+    db = connect(path, "rwc")
+    db.execute(f"pragma journal_mode={journal_mode}")
+    db.execute("pragma wal_autocheckpoint=50")
+    db.execute("pragma cache_size=10")
+    db.execute("create table if not exists notes (id text primary key, body blob)")
+    return db
+
+
+def rows(path: Path) -> set[str] | None:
+    """The rows of a database, which must be sound. None if there is no such file."""
+    try:
+        db = connect(path)
+    except sqlite3.OperationalError:
+        if path.exists():
+            raise
+        return None
+    with closing(db):
+        db.execute("begin")
+        verdict = db.execute("pragma integrity_check").fetchall()
+        if verdict != [("ok",)]:
+            sys.exit(f"{path} is corrupt: {verdict}")
+        is_new = not db.execute("select 1 from sqlite_master").fetchone()
+        return set() if is_new else {row[0] for row in db.execute("select id from notes")}
+
+
+def database(place: Place, journal_mode: str) -> Steps:
+    """Stays open for a while. Some of its transactions are larger than the cache."""
+    path = place.directory(journal_mode) / "library.db"
+    numbers = itertools.count()
+    while True:
+        with closing(create(path, journal_mode)) as db:
+            for number in itertools.islice(numbers, place.rng.randint(1, 100)):
+                with db:
+                    db.execute("update notes set body = null where id = ?", [str(number - 20)])
+                    size = place.rng.choice([100, 100, 5_000, 200_000])
+                    db.execute("insert into notes values (?, ?)", [str(number), place.rng.randbytes(size)])
+                place.record(journal_mode, str(number))
+                yield place.rng.uniform(0, 0.4)
+        yield place.rng.uniform(0, 3)
+
+
+def shared(place: Place) -> Steps:
+    """Writes to a database that another machine writes to as well, and takes in the rows of its conflict copies."""
+    directory = place.apps / SHARED
+    directory.mkdir(parents=True, exist_ok=True)
+    for number in itertools.count():
+        own = f"{place.name} {number}"
+        with closing(create(directory / "library.db", "wal")) as db:
+            copies = {copy: rows(copy) or set() for copy in directory.glob("*.conflict-*.db")}
+            with db:
+                found = {own}.union(*copies.values())
+                db.executemany("insert or ignore into notes values (?, null)", [[row] for row in found])
+            place.record(SHARED, own)
+            for copy in copies:
+                copy.unlink(missing_ok=True)
+            yield place.rng.uniform(0, 2)
+        yield place.rng.uniform(2, 12)
+
+
+def reader(place: Place) -> Steps:
+    """Opens every database, whoever writes to it."""
+    while True:
+        for path in [*place.apps.glob("*/*/library.db"), *place.apps.glob("*/library.db")]:
+            rows(path)
+        yield place.rng.uniform(0, 2)
+
+
+def git(place: Place) -> Steps:
+    """Commits, packs, and switches between two branches that differ in every file."""
+    directory = place.directory("git")
+
+    def commit(numbers: list[int]) -> None:
+        for number in numbers:
+            (directory / f"{number}.c").write_text(place.rng.randbytes(500).hex())
+        run(directory, "git", "add", ".")
+        run(directory, "git", "-c", "user.name=test", "-c", "user.email=test@example.org", "commit", "-qm", "Edit")
+        place.record("git", run(directory, "git", "rev-parse", "HEAD"))
+
+    run(directory, "git", "init", "-qb", "one")
+    run(directory, "git", "config", "gc.auto", "0")
+    commit(list(range(SOURCE_FILES)))
+    run(directory, "git", "switch", "-qc", "two")
+    commit(list(range(SOURCE_FILES)))
+    while True:
+        yield place.rng.uniform(0.5, 6)
+        action = place.rng.choices(["commit", "switch", "gc"], [14, 5, 1])[0]
+        if action == "commit":
+            commit(place.rng.sample(range(SOURCE_FILES), 3))
+        else:
+            run(directory, "git", action, "-q", *(["-"] if action == "switch" else []))
+
+
+def pack(path: Path, version: int) -> None:
+    files = {f"lib/{number}.js": f"exports.id = '{version}.{number}';\n" for number in range(PACKAGE_FILES)}
+    files["package.json"] = json.dumps({"name": "library", "version": f"{version}.0.0"})
+    with tarfile.open(path, "w:gz") as archive:
+        for name, text in files.items():
+            entry = tarfile.TarInfo(f"package/{name}")
+            entry.size = len(text)
+            archive.addfile(entry, io.BytesIO(text.encode()))
+
+
+def npm(place: Place) -> Steps:
+    """Installs two versions of a local package in turns."""
+    directory = place.directory("npm")
+    (directory / "package.json").write_text('{"name": "app", "version": "1.0.0"}')
+    offline = ["--offline", "--no-audit", "--no-fund", "--no-update-notifier", f"--cache={place.records / place.name}"]
+    for version in (1, 2):
+        pack(directory / f"library-{version}.tgz", version)
+    for version in itertools.cycle((1, 2)):
+        run(directory, "npm", "install", "--package-lock-only", f"./library-{version}.tgz", *offline)
+        run(directory, "npm", "ci", *offline)
+        yield place.rng.uniform(5, 45)
+
+
+def recorder(place: Place) -> Steps:
+    """Writes a segment each second, and deletes the oldest one."""
+    directory = place.directory("recorder")
+    for number in itertools.count():
+        with open(directory / f"segment-{number:06}.ts", "wb", buffering=0) as segment:
+            for _ in range(4):
+                segment.write(place.rng.randbytes(20_000))
+                yield 0.25
+        if number >= SEGMENTS_KEPT:
+            (directory / f"segment-{number - SEGMENTS_KEPT:06}.ts").unlink()
+
+
+PROGRAMS: dict[str, Callable[[Place], Steps]] = {
+    "wal": lambda place: database(place, "wal"),
+    "rollback": lambda place: database(place, "delete"),
+    SHARED: shared,
+    "reader": reader,
+    "git": git,
+    "npm": npm,
+    "recorder": recorder,
+}
+
+
+def check(apps: Path, records: Path) -> None:
+    """Every database and repository is sound, and has all that was committed. Prints how much that is."""
+    for record in sorted(path for path in records.iterdir() if path.is_file()):
+        name, program = record.name.split(".")
+        directory = apps / SHARED if program == SHARED else apps / name / program
+        if program == "git":
+            run(directory, "git", "fsck", "--full", "--strict")
+            if changes := run(directory, "git", "status", "--porcelain"):
+                sys.exit(f"{directory} differs from its commit:\n{changes}")
+            found = set(run(directory, "git", "rev-list", "--branches").split())
+        else:
+            found = set().union(*(rows(path) or set() for path in directory.glob("*.db")))
+        committed = set(record.read_text().splitlines())
+        if lost := committed - found:
+            sys.exit(f"{directory} has lost {sorted(lost)}")
+        print(f"{record.name} {len(committed)}")
+
+
+def main() -> None:
+    match sys.argv[1:]:
+        case ["check", folder, records]:
+            check(Path(folder) / "apps", Path(records))
+        case [program, folder, name, records, seed, pace] if program in PROGRAMS:
+            place = Place(Path(folder) / "apps", name, Path(records), random.Random(f"{seed} {name} {program}"))
+            for seconds in PROGRAMS[program](place):
+                if select.select([sys.stdin], [], [], seconds / float(pace))[0]:
+                    return
+        case _:
+            sys.exit(__doc__)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,127 @@
+//! Real programs work in the folder on two machines, while daemons stop, crash and hang, disks fail, and the state is
+//! rolled back. All machines keep opening the databases.
+
+use std::fs;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use kith::folders::is_conflict;
+
+use super::{LAP, Life, NAS, judge, live};
+use crate::machine::{Machine, list, noise, sync, walk};
+
+const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/scripts/folder_programs.py");
+const WRITERS: [&str; 6] = ["wal", "rollback", "shared", "git", "npm", "recorder"];
+const DESK: usize = 0;
+const DOCUMENTS: u64 = 150;
+
+/// A program that runs until this is dropped.
+struct Program(Child, String);
+
+impl Program {
+    fn start(program: &str, machine: &Machine, records: &Path, seed: u64) -> Program {
+        let mut python = Command::new("python3");
+        python.args([SCRIPT, program]).arg(machine.path("")).arg(&machine.label);
+        let child =
+            python.arg(records).args([&seed.to_string(), "1"]).stdin(Stdio::piped()).spawn();
+        Program(child.expect("python3"), format!("{program} on {}", machine.label))
+    }
+
+    fn check(&mut self) {
+        assert_eq!(self.0.try_wait().expect("a child"), None, "{} has ended", self.1);
+    }
+}
+
+impl Drop for Program {
+    fn drop(&mut self) {
+        let status = self.0.wait().expect("it ends with its input");
+        assert!(status.success() || thread::panicking(), "{} has failed", self.1);
+    }
+}
+
+impl Life {
+    /// Lets something happen to a machine that destroys none of its files, or nothing.
+    fn mishap(&mut self, i: usize) {
+        match self.people.rng.below(100) {
+            0..10 => drop(self.people.save_keepsake(&self.machines[i], "kept")),
+            10..30 if self.answers(i) => self.check_calm(i),
+            _ if self.troubles[i].is_some() => {}
+            event @ 30..36 => self.begin_trouble(i, event - 30),
+            36 => self.back_up(i, false),
+            37 => self.roll_back(i, true, false),
+            _ => {}
+        }
+    }
+
+    fn check_calm(&self, i: usize) {
+        let machine = &self.machines[i];
+        let status = machine.status();
+        assert!(
+            list(&status["alerts"]).is_empty(),
+            "a false alert on {}: {status:#}",
+            machine.label
+        );
+    }
+
+    fn write_documents(&self, version: u64) {
+        for number in 0..DOCUMENTS {
+            let content = noise(version * DOCUMENTS + number, 700);
+            self.machines[DESK].write(&format!("documents/{number}.odt"), content);
+        }
+    }
+
+    fn work(&mut self, seed: u64, duration: Duration) {
+        self.write_documents(1);
+        sync(&self.machines.each_ref());
+        let records = self.machines[NAS].at("records");
+        fs::create_dir(&records).expect("made");
+        let writers = [DESK, LAP].into_iter().flat_map(|i| WRITERS.map(|program| (program, i)));
+        let all = writers.chain((0..3).map(|i| ("reader", i)));
+        let start =
+            |(program, i): (_, usize)| Program::start(program, &self.machines[i], &records, seed);
+        let mut programs: Vec<Program> = all.map(start).collect();
+
+        let begun = Instant::now();
+        while begun.elapsed() < duration {
+            thread::sleep(Duration::from_millis(self.people.rng.below(600)));
+            self.end_troubles();
+            let i = self.people.rng.index(3);
+            self.mishap(i);
+            programs.iter_mut().for_each(Program::check);
+        }
+        (0..3).for_each(|i| self.heal(i));
+        (0..3).for_each(|i| self.check_calm(i));
+
+        // Ransomware.
+        self.write_documents(2);
+        for machine in &self.machines {
+            machine.until("the ransomware is reported", |status| {
+                let rewritten = list(&status["alerts"]).iter().map(|alert| &alert["rewritten"]);
+                rewritten.filter_map(|count| count.as_u64()).any(|count| count >= 100)
+            });
+        }
+        drop(programs);
+        judge::judge_files(self);
+        self.check_work(&records);
+    }
+
+    /// Nothing that was committed is lost, and only the database with two writers has conflicts.
+    fn check_work(&self, records: &Path) {
+        let mut conflicts = walk(&self.machines[DESK].path(""));
+        conflicts.retain(|(name, _)| is_conflict(name) && !name.starts_with("apps/shared/"));
+        assert!(conflicts.is_empty(), "one writer has caused conflicts: {conflicts:#?}");
+        for machine in &self.machines {
+            let script = format!("python3 '{SCRIPT}' check \"$PWD/notes\" '{}'", records.display());
+            let counts = machine.sh(&script);
+            assert_eq!(counts.lines().count(), 8, "a program has committed nothing: {counts}");
+            eprintln!("{} has all rows and commits: {}", machine.label, counts.replace('\n', ", "));
+        }
+    }
+}
+
+#[test]
+fn real_programs_lose_nothing_and_raise_no_alert_but_ransomware_does() {
+    live(Life::work);
+}
