@@ -3,6 +3,8 @@
 Run it as scripts/bench.sh folders. Both daemons of a pair are on this machine, in a network of their own.
 
   saved, first, large, rest   over loopback, beside Syncthing
+  beside, scanning   a saved file beside SQLite, git, npm and a recorder, and during a first scan
+  closed, scrub      a database that is closed; a transfer with and without the scrub (needs faketime)
   home    over a slow line with delay, beside rsync -az and Syncthing
   lan     over an unthrottled link, beside rsync -a followed by sync, and Syncthing
   scale   scan time, sync time and memory with very many files
@@ -26,6 +28,7 @@ from pathlib import Path
 SCRIPTS = Path(__file__).resolve().parent.parent
 sys.path += [str(SCRIPTS / "bench_pieces"), str(SCRIPTS / "bench_tunnels")]
 
+import applications  # noqa: E402
 import procs  # noqa: E402
 from procs import children, cpu_s, noise, rss_kib, same, stop, wait  # noqa: E402
 from procs import tree as tree_of  # noqa: E402
@@ -144,7 +147,7 @@ def rest(pair, args):
             "  a start with them, s": time.monotonic() - begun}
 
 
-MEASURES = {"saved": saved, "first": first, "large": large, "rest": rest}
+MEASURES = {"saved": saved, "first": first, "large": large, "rest": rest, **applications.MEASURES}
 SYSTEMS = {"kith": (Kith, None), "syncthing": (Syncthing, None), "syncthing, 1 s": (Syncthing, 1)}
 
 
@@ -155,7 +158,7 @@ def over_loopback(report, args):
         for name in rounds.turns(args, SYSTEMS):
             make, delay = SYSTEMS[name]
             # The watcher's delay matters only for what is saved.
-            if delay and what != "saved":
+            if delay and what not in ("saved", "beside", "scanning", "closed"):
                 continue
             with tempfile.TemporaryDirectory(dir=args.dir, prefix="bench", ignore_cleanup_errors=True) as temp:
                 try:

@@ -17,9 +17,18 @@ class Kith:
         self.home = home
         self.mesh = Mesh(home, ["x", "y"])
 
+    def add(self) -> None:
+        self.ticket = self.mesh.verb("x", "folder", "add", self.home / "a").strip()
+
+    def scanning(self) -> bool:
+        return bool(self.folder("x")["scanning"])
+
+    def linked(self) -> bool:
+        return bool(self.folder("y").get("with"))
+
     def share(self):
         """Makes the folder on the first daemon, and waits until it is scanned and has its files."""
-        self.ticket = self.mesh.verb("x", "folder", "add", self.home / "a").strip()
+        self.add()
         wait("kith to scan", lambda: self.state("x") == "alone" and self.folder("x")["files"] > 0)
 
     def join(self):
@@ -93,8 +102,18 @@ class Syncthing:
             folder["fsWatcherDelayS"] = self.delay
         self.rest(side, "/rest/config/folders", folder)
 
-    def share(self):
+    def add(self) -> None:
         self.put_folder(self.sides[0], self.home / "a")
+
+    def scanning(self) -> bool:
+        return self.status(self.sides[0]).get("state") != "idle"
+
+    def linked(self) -> bool:
+        linked = self.rest(self.sides[0], "/rest/system/connections") or {"connections": {}}
+        return bool(linked["connections"].get(self.sides[1]["device"], {}).get("connected"))
+
+    def share(self):
+        self.add()
         wait("syncthing to scan", lambda: self.idle(self.sides[0]))
 
     def join(self):
@@ -108,9 +127,7 @@ class Syncthing:
         return status.get("state") == "idle" and status.get("needTotalItems") == 0 and status.get("localFiles", 0) > 0
 
     def settled(self):
-        linked = self.rest(self.sides[0], "/rest/system/connections") or {"connections": {}}
-        linked = linked["connections"].get(self.sides[1]["device"], {}).get("connected")
-        return linked and all(self.idle(side) for side in self.sides)
+        return self.linked() and all(self.idle(side) for side in self.sides)
 
     def pids(self):
         return [child.pid for child in self.children]
