@@ -88,11 +88,22 @@ pub(super) struct Review {
     pub has_grown: bool,
 }
 
+/// Rewrites that were too few for a mass change. Their author publishes the first files of one before it notices it, and
+/// the rest only when it has ended.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Prelude {
+    before_ms: u64,
+    /// As [`Burst::authored_ms`].
+    pub authored_ms: u64,
+}
+
 /// Deletions and rewrites by one node that follow each other closely.
 #[derive(Debug)]
 pub(super) struct Burst {
     /// The numbers count all of `lost`.
     change: MassChange,
+    /// When this burst itself began, Unix milliseconds. `change` may begin with a [`Prelude`].
+    begun_ms: u64,
     /// When the last file was lost, by the clock of the node that made the change, Unix milliseconds.
     pub authored_ms: u64,
     /// The most files that the folder has had during the burst.
@@ -133,6 +144,7 @@ impl Burst {
             dismissed: false,
         };
         Burst {
+            begun_ms: change.before_ms,
             change,
             authored_ms: 0,
             files,
@@ -152,6 +164,18 @@ impl Burst {
             reported: false,
             alerted: 0,
         }
+    }
+
+    /// Lets the undo of this burst cover a prelude, too.
+    pub fn after(mut self, prelude: Option<Prelude>) -> Burst {
+        self.change.before_ms = prelude.map_or(self.begun_ms, |prelude| prelude.before_ms);
+        self
+    }
+
+    /// What a burst that was no mass change leaves for the next one.
+    pub fn as_prelude(&self) -> Option<Prelude> {
+        let prelude = Prelude { before_ms: self.begun_ms, authored_ms: self.authored_ms };
+        (self.unexplained().rewritten >= SOME).then_some(prelude)
     }
 
     /// Whether the change of a file from `old` to `new` may lose anything.

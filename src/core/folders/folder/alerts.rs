@@ -66,11 +66,14 @@ impl Folder {
         let by = if has_room { entry.by.clone() } else { Text::default() };
         if let Some(row) = row.as_ref().filter(|_| Burst::is_loss(old, &entry.kind)) {
             let files = self.index.totals().files;
-            let begin = || Burst::new(turn.now, turn.unix_ms, files, &entry.by);
+            let authored_ms = entry.version.latest_beyond(&row.entry.version);
+            let prelude = self.preludes.get(&by).copied();
+            let prelude = prelude
+                .filter(|prelude| prelude.authored_ms.abs_diff(authored_ms) <= SETTLED_WITHIN_MS);
+            let begin = || Burst::new(turn.now, turn.unix_ms, files, &entry.by).after(prelude);
             let burst = bursts.entry(by.clone()).or_insert_with(begin);
             burst.is_among(files);
             if burst.count(path, (old, &entry.kind), turn.now, |path| shares(&self.index, path)) {
-                let authored_ms = entry.version.latest_beyond(&row.entry.version);
                 burst.authored_ms = burst.authored_ms.max(authored_ms);
             }
         }
@@ -95,7 +98,15 @@ impl Folder {
             !burst.is_over(turn.now)
         };
         self.local_burst.take_if(|burst| !goes_on(burst, settling));
-        self.remote_bursts.retain(|_, burst| goes_on(burst, fetching));
+        self.remote_bursts.retain(|by, burst| {
+            let goes_on = goes_on(burst, fetching);
+            if burst.is_mass() {
+                self.preludes.remove(by);
+            } else if !goes_on && self.preludes.len() < MEMBERS_MAX {
+                self.preludes.extend(burst.as_prelude().map(|prelude| (by.clone(), prelude)));
+            }
+            goes_on
+        });
         for (Review { mut change, has_grown }, authored_ms) in reviews {
             change.dismissed |= self.state.alerts.is_dismissed(&change.by, authored_ms);
             if self.state.record(change.clone(), authored_ms, has_grown) {

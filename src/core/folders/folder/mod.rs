@@ -44,7 +44,7 @@ use self::upkeep::Upkeep;
 use self::wants::Wants;
 pub use self::{conflicts::CONFLICT_COPIES_MAX, members::WANTS_MAX, upkeep::TOMBSTONES_MAX};
 use super::LocalNode;
-use super::burst::Burst;
+use super::burst::{Burst, Prelude};
 use super::contact::Contact;
 use super::entry::Entry;
 use super::event::{Answer, Command, Effect, OpenFolder, RowUpdate, Warning};
@@ -183,6 +183,7 @@ pub(super) struct Folder {
     /// Deletions and rewrites on this disk, and those of other members.
     local_burst: Option<Burst>,
     remote_bursts: BTreeMap<Text<LABEL_BYTES_MAX>, Burst>,
+    preludes: BTreeMap<Text<LABEL_BYTES_MAX>, Prelude>,
     /// Whether a member has a file that the present rules ignore.
     declines: bool,
     scrub: Scrub,
@@ -269,6 +270,7 @@ impl Folder {
             settling: Settling::default(),
             local_burst: None,
             remote_bursts: BTreeMap::new(),
+            preludes: BTreeMap::new(),
             declines: false,
             scrub: Scrub::default(),
             damaged_files: DamagedFiles::new(),

@@ -77,7 +77,11 @@ impl Folder {
             {
                 continue;
             }
-            let old = row.map_or(Kind::Deleted, |row| row.entry.kind);
+            // A file that is written again while it settles loses only what it had a moment ago.
+            let is_again = |row: &Row| row.kind().has_content() && new.has_content();
+            let old = row.map_or(Kind::Deleted, |row| {
+                if is_again(&row) { row.kind().clone() } else { row.entry.kind }
+            });
             self.note_local_change(path, &old, new, turn);
         }
     }

@@ -162,7 +162,7 @@ fn a_few_edits_are_no_mass_change_in_a_folder_that_has_grown_since_the_first() {
     play(members(2), |world| {
         world.write(0, "a");
         world.run_for(SECOND);
-        (0..50).for_each(|number| drop(world.write(0, &format!("new/{number}"))));
+        (0..80).for_each(|number| drop(world.write(0, &format!("new/{number}"))));
         for step in 0..14 {
             world.run_for(4 * SECOND);
 
@@ -170,6 +170,43 @@ fn a_few_edits_are_no_mass_change_in_a_folder_that_has_grown_since_the_first() {
         }
         world.wait();
         assert_eq!(alerts(world), [0, 0]);
+    });
+}
+
+fn write_documents(world: &mut World, between: u64) {
+    for number in 0..40 {
+        world.write(0, &format!("documents/{number}"));
+        world.run_for(between);
+    }
+}
+
+#[test]
+fn a_slow_recorder_does_not_keep_ransomware_from_being_reported() {
+    play(members(2), |world| {
+        write_documents(world, 0);
+        world.wait();
+        write_documents(world, 0);
+        for step in 0..40 {
+            world.write(0, &format!("camera/{}.ts", step / 4));
+            world.run_for(SECOND / 2);
+        }
+        assert_eq!(alerts(world), [1, 1]);
+    });
+}
+
+#[test]
+fn a_member_s_undo_covers_the_files_that_came_before_slow_ransomware_was_noticed() {
+    play(members(2), |world| {
+        write_documents(world, 0);
+        (0..20).for_each(|number| drop(world.write(0, &format!("other/{number}"))));
+        world.wait();
+        let files = world.files(0);
+        write_documents(world, 3 * SECOND / 2);
+        world.wait();
+        let select = Select::At(world.row(1).alerts.first().expect("an alert").before_ms);
+        let undo = Command::Restore("".into(), RestoreOptions { select, to: None, dry_run: false });
+        world.ask(1, undo).expect("it runs");
+        world.check_all_have(&files);
     });
 }
 
