@@ -87,7 +87,8 @@ pub fn resolved(keep: Keep, done: &Resolved) -> String {
     let mut text = format!("{how} {}\n", sentence(&done.path));
     for path in &done.discarded {
         let restore = format!("{KITH} folder restore {}", in_shell(path));
-        text += &format!("  to get the discarded file back: {}\n", command(&restore));
+        let side = if *path == done.path { "the earlier file" } else { "the conflict copy" };
+        text += &format!("  to get {side} back: {}\n", command(&restore));
     }
     text
 }
