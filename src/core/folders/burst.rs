@@ -305,6 +305,11 @@ impl Burst {
         if let Some(series) = self.series.get_mut(&series_of(path)).filter(|_| is_new) {
             series.added += 1;
             series.has_grown = true;
+            // After a pause, all of a recorder's deletions come before its new files.
+            if let Some(replaced) = series.counted.pop() {
+                self.recover(replaced);
+                self.postpone_review(now + QUIET);
+            }
         }
     }
 

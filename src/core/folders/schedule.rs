@@ -54,6 +54,8 @@ pub(super) struct Schedule {
     running: BTreeMap<u64, Running>,
     paths: BTreeMap<FolderPath, Notice>,
     paths_at: Option<Time>,
+    /// When the last finished scan of noticed paths began.
+    paths_read_at: Time,
     moving: BTreeMap<FolderPath, Moving>,
     moving_at: Option<Time>,
     large: BTreeMap<FolderPath, Target>,
@@ -76,6 +78,7 @@ impl Schedule {
             running: BTreeMap::new(),
             paths: BTreeMap::new(),
             paths_at: None,
+            paths_read_at: Time(0),
             moving: BTreeMap::new(),
             moving_at: None,
             large: BTreeMap::new(),
@@ -240,7 +243,10 @@ impl Schedule {
         let Running { scope, begun } = self.running.remove(&number)?;
         let took = now.since(begun);
         let targets = match &scope {
-            Scope::Paths(targets) => targets.as_slice(),
+            Scope::Paths(targets) => {
+                self.paths_read_at = begun;
+                targets.as_slice()
+            }
             Scope::Large(target) => {
                 self.hashed.retain(|_, (at, took)| now < *at + *took * REST_FACTOR);
                 self.hashed.insert(target.path.clone(), (now, took));
@@ -291,11 +297,19 @@ impl Schedule {
     }
 
     /// Whether files are being read, or are about to be. Files that are being written do not count.
-    pub fn is_reading(&self) -> bool {
+    fn is_reading(&self) -> bool {
+        self.is_reading_much() || !self.paths.is_empty() || self.are_paths_running()
+    }
+
+    fn is_reading_much(&self) -> bool {
         self.full_needed
-            || !self.paths.is_empty()
             || !self.large.is_empty()
-            || self.count(|scope| !matches!(scope, Scope::Mapped | Scope::Scrub(_))) > 0
+            || self.count(|scope| matches!(scope, Scope::Full { .. } | Scope::Large(_))) > 0
+    }
+
+    /// Whether the changes up to a time have been read. Busy programs cause further ones all the time.
+    pub fn has_read(&self, until: Time) -> bool {
+        !self.is_reading() || !self.is_reading_much() && self.paths_read_at >= until
     }
 
     /// Whether a full scan is due or under way, or has left large files that were never hashed.
@@ -354,6 +368,17 @@ mod tests {
         schedule.noticed("note".into(), Notice::default(), Time(5));
         assert_eq!(schedule.begin(2, Time(5)), Some(Scope::Paths(vec![target("note")])));
         assert!(schedule.is_unread("film") && schedule.is_surveying());
+    }
+
+    #[test]
+    fn earlier_changes_count_as_read_although_a_program_keeps_writing() {
+        let mut schedule = after_first_scan(ScanReport::default());
+        schedule.noticed("db".into(), Notice::default(), Time(5));
+        schedule.begin(1, Time(5));
+        schedule.noticed("db".into(), Notice::default(), Time(6));
+        assert!(!schedule.has_read(Time(5)));
+        schedule.end(1, ScanReport::default(), Time(7));
+        assert!(schedule.has_read(Time(5)) && !schedule.has_read(Time(6)));
     }
 
     #[test]

@@ -329,14 +329,24 @@ impl Folder {
             || self.is_damaged(path)
     }
 
+    /// Whether an edit at this path is about to be published. A member's change is compared with it only afterwards.
+    pub(super) fn is_settling_edit(&self, path: &str) -> bool {
+        self.index.strays().contains(path)
+            && (self.settling.is_pending() || self.settling.ripe.contains(path))
+            && !self.is_held(path)
+            && self.index.get(path).is_some_and(|row| row.kind().has_content())
+    }
+
     /// Has the changes that have settled scanned once more.
     pub(super) fn settle_local_changes(&mut self, turn: &mut Turn) {
         if self.index.strays().is_empty() && std::mem::take(&mut self.state.awaiting_confirmation) {
             self.state_changed(turn.now);
         }
-        let due = match self.settling.times().map(|at| at <= turn.now).collect::<Vec<bool>>()[..] {
+        let due = match Vec::from_iter(self.settling.times())[..] {
             // Further deletions, or the new names of moved files, may be among the files that are being read.
-            [quiet, overdue] => overdue || quiet && !self.schedule.is_reading(),
+            [quiet, latest] => {
+                latest <= turn.now || quiet <= turn.now && self.schedule.has_read(quiet)
+            }
             _ => false,
         };
         if !due {

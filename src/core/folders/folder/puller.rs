@@ -19,6 +19,8 @@ use crate::pieces::names::check_path;
 /// After this many attempts, which take about five minutes, a change that is still blocked must be offered again.
 const ATTEMPTS_MAX: u8 = 40;
 
+const EDIT_PENDING: &str = "its local change is about to be published";
+
 impl Folder {
     /// How a member's entry compares with the index.
     fn judge(&self, path: &str, entry: &Entry) -> Verdict {
@@ -248,6 +250,9 @@ impl Folder {
             if remote && self.is_being_superseded(path, &want.entry) {
                 return self.wants.wait(path, "its local deletion is pending", true, turn.now);
             }
+            if remote && self.is_settling_edit(path) {
+                return self.wants.wait(path, EDIT_PENDING, true, turn.now);
+            }
             if kind.is_live()
                 && let Some(file) = self.index.file_above(path)
             {
@@ -337,6 +342,9 @@ impl Folder {
         let Some(want) = self.wants.get(path).filter(|_| !self.is_obsolete(path)) else {
             return self.drop_want(path, turn);
         };
+        if want.origin == Origin::Remote && self.is_settling_edit(path) {
+            return self.fail(path, EDIT_PENDING, true, turn);
+        }
         let old = self.index.get(path);
         let old = old.as_ref();
         let export = self.export_of(path);

@@ -211,6 +211,40 @@ fn a_member_s_undo_covers_the_files_that_came_before_slow_ransomware_was_noticed
 }
 
 #[test]
+fn a_member_that_was_off_takes_a_recorder_s_new_files_without_an_alert() {
+    play(members(2), |world| {
+        (0..20).for_each(|number| drop(world.write(0, &format!("camera/{number}.ts"))));
+        world.wait();
+        world.crash(1, 0);
+        for number in 20..45 {
+            world.write(0, &format!("camera/{number}.ts"));
+            world.delete(0, &format!("camera/{}.ts", number - 20));
+            world.run_for(SECOND);
+        }
+        world.boot(1);
+        world.wait();
+        assert_eq!((alerts(world), world.files(1)), (vec![0, 0], world.files(0)));
+    });
+}
+
+#[test]
+fn an_earlier_edit_does_not_win_against_one_that_is_still_settling() {
+    play(members(2), |world| {
+        write_documents(world, 0);
+        world.wait();
+        world.link(0, 1, false);
+        world.write(1, "documents/39");
+        world.run_for(10 * SECOND);
+        write_documents(world, 0);
+        let edit = world.files(0)["documents/39"].clone();
+        world.run_for(SECOND);
+        world.link(0, 1, true);
+        world.wait();
+        assert!(world.all().all(|i| world.files(i)["documents/39"] == edit));
+    });
+}
+
+#[test]
 fn a_dismissal_on_any_member_ends_the_alert_on_all_but_not_the_next_one() {
     play(Setup { skewed: true, ..members(3) }, |world| {
         for dismisser in [0, 1] {
