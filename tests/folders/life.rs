@@ -72,7 +72,7 @@ impl Life {
         let script =
             machines[LAP].windows.is_some().then(|| windows::save_script(&machines, &mut people));
         let mut life = Life { volume, machines, troubles: [None; 3], people, script };
-        (0..3).for_each(|i| life.back_up(i, i != NAS));
+        (0..3).for_each(|i| life.back_up(i));
         life
     }
 
@@ -115,7 +115,7 @@ impl Life {
             }
             _ if self.troubles[i].is_some() => {}
             24..30 => self.begin_trouble(i, event - 24),
-            30..32 => self.back_up(i, i != NAS),
+            30..32 => self.back_up(i),
             32 => self.roll_back(i, true, false),
             33..37 if i == NAS => self.unmount(),
             33 => self.roll_back(i, true, true),
@@ -191,13 +191,13 @@ impl Life {
         }
     }
 
-    /// Takes a snapshot of the state, and perhaps of the folder.
-    fn back_up(&mut self, i: usize, folder: bool) {
+    /// Takes a snapshot of the state and the folder.
+    fn back_up(&mut self, i: usize) {
         self.say(i, "is backed up");
         let machine = &mut self.machines[i];
         machine.stop();
         machine.sh("rm -rf backup; mkdir backup; cp -a state backup");
-        if folder {
+        if i != NAS {
             machine.sh("cp -a notes backup");
         }
         machine.start();

@@ -1,5 +1,5 @@
-//! Real programs work in the folder on two machines, while daemons stop, crash and hang, disks fail, and the state is
-//! rolled back. All machines keep opening the databases.
+//! Real programs work in the folder on two machines, while daemons stop, crash and hang, and disks fail. All machines
+//! keep opening the databases.
 
 use std::fs;
 use std::path::Path;
@@ -49,8 +49,7 @@ impl Life {
             10..30 if self.answers(i) => self.check_calm(i),
             _ if self.troubles[i].is_some() => {}
             event @ 30..36 => self.begin_trouble(i, event - 30),
-            36 => self.back_up(i, false),
-            37 => self.roll_back(i, true, false),
+
             _ => {}
         }
     }
