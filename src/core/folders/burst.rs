@@ -266,6 +266,11 @@ impl Burst {
         true
     }
 
+    /// Judges recorders only by what they do from now on.
+    pub fn forget_series(&mut self) {
+        self.series.clear();
+    }
+
     /// Whether a recorder deletes old files like this one.
     pub fn is_rotated(&self, path: &str) -> bool {
         self.series.get(&series_of(path)).is_some_and(Series::is_rotated)

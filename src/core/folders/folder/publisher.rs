@@ -108,6 +108,8 @@ impl Folder {
             self.note_local_change(&path, &row.entry.kind, row.kind(), turn);
             self.settling.extend(turn.now);
         }
+        // The files that took the place of these were not counted. A recorder would seem to delete more than it adds.
+        self.local_burst.iter_mut().for_each(Burst::forget_series);
     }
 
     /// The disk reports what is at a path.

@@ -245,6 +245,23 @@ fn an_earlier_edit_does_not_win_against_one_that_is_still_settling() {
 }
 
 #[test]
+fn a_recorder_does_not_hold_up_the_deletions_that_a_restart_has_interrupted() {
+    play(members(2), |world| {
+        (0..40).for_each(|number| drop(world.write(0, &format!("camera/{number}.ts"))));
+        world.wait();
+        (0..35).for_each(|number| world.delete(0, &format!("camera/{number}.ts")));
+        world.run_for(2 * SECOND);
+        world.restart(0);
+        for number in 40..60 {
+            world.write(0, &format!("camera/{number}.ts"));
+            world.delete(0, &format!("camera/{}.ts", number - 5));
+            world.run_for(SECOND);
+        }
+        assert!(!world.files(1).contains_key("camera/0.ts"));
+    });
+}
+
+#[test]
 fn a_dismissal_on_any_member_ends_the_alert_on_all_but_not_the_next_one() {
     play(Setup { skewed: true, ..members(3) }, |world| {
         for dismisser in [0, 1] {
