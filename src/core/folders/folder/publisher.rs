@@ -32,6 +32,8 @@ pub(super) struct Settling {
     ripe: BTreeSet<FolderPath>,
     /// The deleted files by their fingerprint, to recognise moves.
     departed: BTreeMap<u64, Vec<FolderPath>>,
+    /// The files that a recorder has deleted since it began its last one.
+    rotated: Vec<FolderPath>,
     /// Whether the log says that changes are held.
     warned: bool,
 }
@@ -155,6 +157,9 @@ impl Folder {
             None => self.decide_new(meant, parked, turn),
             Some(row) => self.decide(&path, row, meant, turn),
         };
+        if row.is_none() && seen.kind.has_content() {
+            self.ripen_rotated(&path, turn);
+        }
         let entry = row.map_or_else(Entry::unknown, |row| row.entry);
         let arrived = meant.kind.has_content().then(|| meant.kind.fingerprint());
         let damaged = damaged.map(|(_, damage)| (seen.clone(), damage));
@@ -271,6 +276,9 @@ impl Folder {
             }
             // Neither a recorder nor a file that is saved again and again must keep other changes from settling.
             let is_rotated = self.local_burst.as_ref().is_some_and(|burst| burst.is_rotated(path));
+            if deleted && is_rotated {
+                self.settling.rotated.push(path.clone());
+            }
             if deleted && !is_rotated
                 || is_step_back(&row.entry, &row.seen()) && first
                 || !self.settling.is_pending()
@@ -279,6 +287,19 @@ impl Folder {
             }
         }
         self.put(path, row, turn);
+    }
+
+    /// A new file has appeared. If a recorder has made it, its directory is not being removed, so the recorder's deletions
+    /// need not wait for others to end.
+    fn ripen_rotated(&mut self, new: &str, turn: &Turn) {
+        if !self.local_burst.as_ref().is_some_and(|burst| burst.is_rotated(new)) {
+            return;
+        }
+        let is_beside = |old: &mut FolderPath| above(old).next() == above(new).next();
+        for old in self.settling.rotated.extract_if(.., is_beside) {
+            self.schedule.look(old.clone(), turn.now);
+            self.settling.ripe.insert(old);
+        }
     }
 
     /// Content has appeared at `to`. If a file with that content has just gone, it was moved, and that is evidence

@@ -262,6 +262,23 @@ fn a_recorder_does_not_hold_up_the_deletions_that_a_restart_has_interrupted() {
 }
 
 #[test]
+fn a_recorder_s_deletions_do_not_wait_for_a_long_mass_change() {
+    play(members(2), |world| {
+        write_documents(world, 0);
+        world.wait();
+        for second in 3..30 {
+            world.delete(0, &format!("documents/{second}"));
+            world.write(0, &format!("camera/{second}.ts"));
+            world.run_for(SECOND / 2);
+            world.delete(0, &format!("camera/{}.ts", second - 3));
+            world.run_for(SECOND / 2);
+        }
+        let files = world.files(1);
+        assert!(files.contains_key("documents/25") && !files.contains_key("camera/20.ts"));
+    });
+}
+
+#[test]
 fn a_dismissal_on_any_member_ends_the_alert_on_all_but_not_the_next_one() {
     play(Setup { skewed: true, ..members(3) }, |world| {
         for dismisser in [0, 1] {
