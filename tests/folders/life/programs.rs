@@ -41,6 +41,13 @@ impl Drop for Program {
     }
 }
 
+fn await_alert(machine: &Machine) {
+    machine.until("the ransomware is reported", |status| {
+        let rewritten = list(&status["alerts"]).iter().map(|alert| &alert["rewritten"]);
+        rewritten.filter_map(|count| count.as_u64()).any(|count| count >= 100)
+    });
+}
+
 impl Life {
     /// Lets something happen to a machine that destroys none of its files, or nothing.
     fn mishap(&mut self, i: usize) {
@@ -93,16 +100,12 @@ impl Life {
         (0..3).for_each(|i| self.heal(i));
         (0..3).for_each(|i| self.check_calm(i));
 
-        // Ransomware.
+        // Ransomware. The other machines get a mass change only once it has paused, which the programs may delay.
         self.write_documents(2);
-        for machine in &self.machines {
-            machine.until("the ransomware is reported", |status| {
-                let rewritten = list(&status["alerts"]).iter().map(|alert| &alert["rewritten"]);
-                rewritten.filter_map(|count| count.as_u64()).any(|count| count >= 100)
-            });
-        }
+        await_alert(&self.machines[DESK]);
         drop(programs);
         judge::judge_files(self);
+        self.machines.iter().for_each(await_alert);
         self.check_work(&records);
     }
 
