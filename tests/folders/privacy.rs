@@ -137,6 +137,28 @@ fn a_member_that_deletes_the_rules_gets_no_file_that_they_ignored_here() {
 }
 
 #[test]
+fn replaced_rules_follow_a_renamed_directory_on_a_disk_without_creation_times() {
+    let [mut desk, mut guest] = stopped(["desk", "guest"]);
+    let Some(_disk) = Disk::stick(&desk.at("notes")) else { return };
+    // The unreadable rules keep every scan from being complete, so nothing is withheld before the rename.
+    for (path, text) in [("d/.kithignore", "key"), ("d/e/key", "1"), ("bad/.kithignore", "k\0")] {
+        desk.write(path, text);
+    }
+    desk.write("d/a", "public");
+    desk.start();
+    guest.start();
+    share(&[&desk, &guest]);
+    guest.sh("rm notes/d/.kithignore");
+    sync(&[&guest, &desk]);
+    desk.stop();
+    desk.sh("cd notes; mv d x; echo edited >x/a; rm -r bad");
+    desk.start();
+    desk.until("it is withheld", |status| mentions(&status["withheld"], "x/e/key"));
+    sync(&[&desk, &guest]);
+    assert_eq!(names(&guest.files()), ["x/a"]);
+}
+
+#[test]
 fn rules_that_go_missing_here_publish_no_file_that_they_ignored() {
     for while_stopped in [false, true] {
         let [mut desk, guest] = running(["desk", "guest"]);

@@ -5,12 +5,12 @@ use std::io;
 use std::sync::Arc;
 
 use super::super::site::{Site, descend, locked};
-use super::{Guard, Privacy};
-use crate::folders::filter::{Mark, RuleFiles};
+use super::Guard;
+use crate::folders::filter::Mark;
 use crate::folders::index::{above, fnv1a};
 use crate::folders::scan::Conditions;
 use crate::os::{Meta, unless_gone};
-use crate::pieces::names::real;
+use crate::pieces::names::{portable, real};
 use crate::store::pieces::place::split;
 
 /// Maximum number of withheld paths.
@@ -24,7 +24,7 @@ fn within<'a>(paths: &'a BTreeSet<String>, path: &str) -> impl Iterator<Item = &
 
 impl Guard {
     fn mark_of(&self, path: &str, meta: &Meta) -> Mark {
-        match meta.created_ns.filter(|_| self.keeps_inodes) {
+        match meta.created_ns.filter(|_| self.keeps_identity) {
             Some(created_ns) => Mark::Identity(meta.inode, created_ns),
             None => {
                 let numbers = [meta.bytes, meta.modified_ns().cast_unsigned()];
@@ -32,6 +32,11 @@ impl Guard {
                 Mark::Likeness(fnv1a(split(path).1.bytes().chain(numbers)))
             }
         }
+    }
+
+    /// Whether replaced rules apply in a directory that must be recognised by its entries. Its own mark has its name.
+    fn needs_witnesses(&self, directory: &str) -> bool {
+        !self.keeps_identity && self.privacy.files.has_outgoing(directory)
     }
 }
 
@@ -43,16 +48,18 @@ impl Site {
     }
 
     /// Whether a withheld or excluded path is at or below a path, or replaced rules apply there.
-    fn needs_mark(&self, withheld: &BTreeSet<String>, files: &RuleFiles, path: &str) -> bool {
-        within(withheld, path).next().is_some()
+    fn needs_mark(&self, guard: &Guard, path: &str) -> bool {
+        within(&guard.saved.withheld, path).next().is_some()
             || within(&locked(&self.options).excluded, path).next().is_some()
-            || files.has_outgoing(path)
+            || guard.privacy.files.has_outgoing(path)
+            || guard.needs_witnesses(split(path).0)
     }
 
     /// Forgets the marks that are not needed any more.
     pub(super) fn prune_marks(&self, guard: &mut Guard) {
-        let Privacy { files, marks, .. } = &mut guard.privacy;
-        marks.retain(|path| self.needs_mark(&guard.saved.withheld, files, path));
+        let mut marks = std::mem::take(&mut guard.privacy.marks);
+        marks.retain(|path| self.needs_mark(guard, path));
+        guard.privacy.marks = marks;
     }
 
     /// Whether renames must be followed.
@@ -66,6 +73,21 @@ impl Site {
         if guard.privacy.files.has_outgoing(directory) {
             self.mark(guard, directory);
         }
+        if guard.needs_witnesses(directory)
+            && let Err(error) = self.mark_entries(guard, directory)
+        {
+            log::debug!("the next scan marks the entries of {directory}: {error}");
+        }
+    }
+
+    fn mark_entries(&self, guard: &mut Guard, directory: &str) -> io::Result<()> {
+        let dir = descend(self.open_root()?, directory, None)?;
+        for name in dir.list()? {
+            if let (Ok(shared), Some(meta)) = (portable(&name), unless_gone(dir.stat(&name))?) {
+                self.follow(guard, &format!("{directory}/{shared}"), &meta);
+            }
+        }
+        Ok(())
     }
 
     /// Notes how to recognise a path that was just withheld or excluded, and the directories above it.
@@ -95,11 +117,15 @@ impl Site {
                 guard.privacy.marks.remove(mark);
                 guard.privacy_changed();
                 guard.privacy.files.follow_rename(&old, path);
+                let (from, to) = (split(&old).0, split(path).0);
+                if guard.needs_witnesses(from) && !to.is_empty() {
+                    guard.privacy.files.follow_rename(from, to);
+                }
                 self.withhold_moved(guard, &old, path);
             }
             None => {}
         }
-        if self.needs_mark(&guard.saved.withheld, &guard.privacy.files, path) {
+        if self.needs_mark(guard, path) {
             guard.privacy.marks.insert(path, mark);
             // Marks are not part of the filter, which takes long to make.
             guard.privacy_dirty = true;
