@@ -148,6 +148,9 @@ fn an_offline_member_is_listed_with_its_backlog_and_last_contact_across_restarts
     lap.start();
     desk.wait_for(&[&lap]);
     assert_eq!(row_of(&desk.status(), &lap)["backlog"], 0);
+
+    desk.folder(&["pause", "notes"]);
+    assert_eq!(metric(&desk, "folder_member_backlog"), 1.0);
 }
 
 #[test]

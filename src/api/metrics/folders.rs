@@ -44,22 +44,23 @@ pub(super) fn add_to(sheet: &mut MetricSheet, seen: &Scrape) {
     for (about, value) in GAUGES {
         sheet.gauges_of(about, folders.iter().map(|folder| (labels(folder), value(folder) as f64)));
     }
-    let members: Vec<(Labels, &MemberProgress)> = (folders.iter())
-        .flat_map(|folder| {
-            folder.members.iter().map(|member| (member_labels(folder, member), member))
-        })
+    let members: Vec<(&Folder, &MemberProgress)> = (folders.iter())
+        .flat_map(|folder| folder.members.iter().map(move |member| (folder, member)))
         .take(MEMBERS_MAX)
         .collect();
     sheet.gauges_of(
         plain("folder_member_backlog", "Changes that a member lacks; absent if unknown"),
-        members
-            .iter()
-            .filter_map(|(labels, member)| Some((labels.clone(), member.backlog? as f64))),
+        members.iter().filter_map(|(folder, member)| {
+            // A folder that does not run cannot count its changes. Its series must stay, and not claim a complete copy.
+            let is_halted = folder.paused || folder.stopped.is_some();
+            let backlog = member.backlog.or(is_halted.then_some(1))?;
+            Some((member_labels(folder, member), backlog as f64))
+        }),
     );
     sheet.gauges_of(
         seconds("folder_member_last_contact", "When a member was last connected, Unix time"),
-        members.iter().filter_map(|(labels, member)| {
-            Some((labels.clone(), member.last_contact_ms? as f64 / 1000.0))
+        members.iter().filter_map(|(folder, member)| {
+            Some((member_labels(folder, member), member.last_contact_ms? as f64 / 1000.0))
         }),
     );
 }
