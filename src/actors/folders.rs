@@ -7,6 +7,7 @@ mod requests;
 mod scans;
 mod sharing;
 mod staging;
+mod write_ahead;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,6 +20,7 @@ use self::commands::{Caller, Reply};
 use self::disk::Batch;
 use self::events::Events;
 use self::staging::{Answer, NewContent};
+use self::write_ahead::WriteAhead;
 use super::blocks::{Blocks, Key, MovesBlocks};
 use super::core_actor::{CoreActor, Driver};
 use super::cores::Cores;
@@ -82,6 +84,9 @@ pub struct FoldersDriver {
     batches: BTreeMap<FolderId, Batch>,
     /// The folders for which a batch is being written.
     writing: BTreeSet<FolderId>,
+    /// The number of the last row of any folder.
+    last_row: u64,
+    unsaved: BTreeMap<FolderId, WriteAhead>,
     /// Whether a timer will write rows again after the disk was full.
     saving_again: bool,
     /// When something in a folder changed last, in Unix milliseconds.
@@ -110,6 +115,8 @@ impl FoldersDriver {
             limited: limits.any(),
             batches: BTreeMap::new(),
             writing: BTreeSet::new(),
+            last_row: 0,
+            unsaved: BTreeMap::new(),
             saving_again: false,
             changed_ms: BTreeMap::new(),
             unreadable: BTreeMap::new(),
@@ -231,9 +238,7 @@ impl Driver for FoldersDriver {
 
     fn perform(actor: &mut Folders, effect: Effect, ctx: &mut Context<Folders>) {
         match effect {
-            Effect::Send { peer, frame } => {
-                actor.tell_peer(&peer, "folders", &Frame::Folders(frame))
-            }
+            Effect::Send { peer, frame } => actor.send(peer, frame, ctx),
             Effect::Ask { peer, request, frame, bytes } => {
                 actor.request((peer, request), frame, bytes, ctx)
             }
@@ -270,7 +275,11 @@ impl Driver for FoldersDriver {
             Effect::Review { folder, removed } => actor.review(folder, removed, ctx),
             Effect::Tidy { folder, tidy } => actor.tidy(folder, tidy, ctx),
             Effect::Save { folder, path, update, at_ms } => {
-                actor.enqueue(folder, ctx, |batch| batch.rows.push((path, update, at_ms)))
+                let number = actor.expect_row(folder);
+                actor.enqueue(folder, ctx, |batch| {
+                    batch.rows.push((path, update, at_ms));
+                    batch.last_row = number;
+                })
             }
             Effect::SaveState { folder, state } => {
                 actor.enqueue(folder, ctx, |batch| batch.state = Some(state))

@@ -212,3 +212,26 @@ fn a_rename_that_only_changes_case_reaches_offline_members_on_any_disk() {
     lap.start();
     assert_eq!(converge(&[&desk, &nas, &lap]), files);
 }
+
+#[test]
+fn a_writer_that_crashes_before_its_index_is_saved_causes_no_conflict() {
+    let [mut desk, nas] = running(["desk", "nas"]);
+    let Some(disk) = Disk::ext4(&desk.at("notes")) else { return };
+    desk.write("draft", "1");
+    share(&[&desk, &nas]);
+    desk.node().signal("STOP");
+    desk.write("draft", "22");
+    // Saving the index begins with a write to the folder's disk.
+    let frozen = disk.freeze();
+    desk.node().signal("CONT");
+    desk.until("the edit is found", |status| status["bytes"] == 2);
+    // A member has time to fetch whatever it is told of.
+    assert_ne!(desk.try_wait_for(&[&nas], 2).code, None);
+    desk.node().signal("KILL");
+    drop(frozen);
+    desk.crash();
+    desk.write("draft", "333");
+    desk.start();
+    let files = converge(&[&desk, &nas]);
+    assert_eq!((names(&files), &*files["draft"]), (vec!["draft"], "333"));
+}

@@ -116,6 +116,12 @@ impl Disk {
         run("umount", &["--lazy", text(&self.path)]).expect("it is mounted");
     }
 
+    /// Lets every write to the disk hang until the result is dropped.
+    pub fn freeze(&self) -> Frozen<'_> {
+        run("fsfreeze", &["--freeze", text(&self.path)]).expect("frozen");
+        Frozen(self)
+    }
+
     pub fn remount(&self, options: &str) {
         run("mount", &["-o", &format!("remount,{options}"), text(&self.path)]).expect("remounted");
     }
@@ -123,6 +129,15 @@ impl Disk {
     pub fn free_bytes(&self) -> u64 {
         let stats = rustix::fs::statvfs(&self.path).expect("it is mounted");
         stats.f_bavail * stats.f_frsize
+    }
+}
+
+pub struct Frozen<'a>(&'a Disk);
+
+impl Drop for Frozen<'_> {
+    fn drop(&mut self) {
+        let thawed = run("fsfreeze", &["--unfreeze", text(&self.0.path)]);
+        assert!(thawed.is_ok() || std::thread::panicking(), "{thawed:?}");
     }
 }
 

@@ -22,6 +22,8 @@ const SAVE_AGAIN_AFTER: Duration = Duration::from_secs(10);
 #[derive(Debug, Default)]
 pub(super) struct Batch {
     pub rows: Vec<(FolderPath, RowUpdate, u64)>,
+    /// The number of the last of them.
+    pub last_row: u64,
     pub state: Option<Box<FolderState>>,
     pub changes: Vec<Apply>,
     pub prune: Vec<FolderPath>,
@@ -33,19 +35,8 @@ pub(super) struct Batch {
 }
 
 impl Batch {
-    /// Saves the rows and the state.
-    pub fn save(&mut self, store: &FolderStore, folder: FolderId) {
-        let known = store.save_error().is_some();
-        if let Err(error) =
-            store.save(&folder, std::mem::take(&mut self.rows), self.state.take().as_deref())
-            && !known
-        {
-            log::error!("cannot save a folder's index; will retry: {error}");
-        }
-    }
-
-    fn write(mut self, store: &FolderStore, folder: FolderId) -> Vec<Event> {
-        self.save(store, folder);
+    /// Does what follows the rows and the state.
+    fn write(self, store: &FolderStore, folder: FolderId) -> Vec<Event> {
         let mut events =
             if self.changes.is_empty() { Vec::new() } else { store.apply(&folder, self.changes) };
         if !self.prune.is_empty() {
@@ -75,6 +66,24 @@ impl Folders {
         }
     }
 
+    /// Saves the rows and the state of a batch, ahead of later calls in the folder's lane.
+    pub(super) fn save(&mut self, folder: FolderId, batch: &mut Batch, ctx: &mut Context<Self>) {
+        let (rows, state) = (std::mem::take(&mut batch.rows), batch.state.take());
+        let last_row = (!rows.is_empty()).then_some(batch.last_row);
+        let call = move |store: &FolderStore| {
+            let known = store.save_error().is_some();
+            if let Err(error) = store.save(&folder, rows, state.as_deref())
+                && !known
+            {
+                log::error!("cannot save a folder's index; will retry: {error}");
+            }
+        };
+        self.ports.writer.lane(folder.0).run(ctx, call, move |actor, (), ctx| {
+            // A node whose disk is full must still be able to send its files.
+            last_row.into_iter().for_each(|row| actor.release_frames(folder, row, ctx));
+        });
+    }
+
     /// Writes the waiting batch of a folder. What comes meanwhile is written afterwards.
     fn write(&mut self, folder: FolderId, ctx: &mut Context<Self>) {
         let Some(mut batch) = self.batches.remove(&folder) else {
@@ -84,6 +93,7 @@ impl Folders {
         if !batch.rows.is_empty() || !batch.changes.is_empty() {
             self.changed_ms.insert(folder, unix_ms());
         }
+        self.save(folder, &mut batch, ctx);
         let pages = std::mem::take(&mut batch.pages);
         let call = move |store: &FolderStore| batch.write(store, folder);
         self.ports.writer.lane(folder.0).run(ctx, call, move |actor, events, ctx| {

@@ -122,10 +122,8 @@ impl Handler<LeaveFolder> for Folders {
             let id = folder.key.id();
             actor.handle_event(Event::Close(id), ctx);
             let mut batch = actor.batches.remove(&id).unwrap_or_default();
-            let call = move |store: &FolderStore| {
-                batch.save(store, id);
-                store.remove(&id)
-            };
+            actor.save(id, &mut batch, ctx);
+            let call = move |store: &FolderStore| store.remove(&id);
             actor.ports.writer.lane(id.0).run(ctx, call, move |actor, removed, ctx| {
                 if removed.is_err() {
                     actor.open(id, ctx);

@@ -79,10 +79,8 @@ impl Folders {
         self.opening.entry(folder).or_default();
         let pages = std::mem::take(&mut batch.pages);
         self.enqueue(folder, ctx, |batch| batch.pages = pages);
-        let call = move |store: &FolderStore| {
-            batch.save(store, folder);
-            store.recall(&folder)
-        };
+        self.save(folder, &mut batch, ctx);
+        let call = move |store: &FolderStore| store.recall(&folder);
         self.ports.writer.lane(folder.0).run(ctx, call, move |actor, opened, ctx| {
             let exists = actor.store.folders().iter().any(|known| known.key.id() == folder);
             match opened {

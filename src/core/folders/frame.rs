@@ -222,7 +222,7 @@ pub enum FolderFrame {
 
 impl FolderFrame {
     /// The folder to whose conversation the frame belongs, if it names one.
-    pub(super) fn conversation(&self) -> Option<FolderId> {
+    pub fn conversation(&self) -> Option<FolderId> {
         match self {
             FolderFrame::Join { folder, .. }
             | FolderFrame::Leave { folder }
