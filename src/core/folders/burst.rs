@@ -118,8 +118,6 @@ pub(super) struct Burst {
     places: BTreeMap<Area, usize>,
     /// The directory of the last change, and its place in `areas`.
     last_directory: Option<(String, usize)>,
-    /// Number of rewritten files in `lost` that are not generated.
-    authored_rewrites: u64,
     git_signs: BTreeMap<String, GitSign>,
     series: BTreeMap<u64, Series>,
     begun: Time,
@@ -154,7 +152,6 @@ impl Burst {
             areas: Vec::new(),
             places: BTreeMap::new(),
             last_directory: None,
-            authored_rewrites: 0,
             git_signs: BTreeMap::new(),
             series: BTreeMap::new(),
             begun: now,
@@ -277,13 +274,10 @@ impl Burst {
     }
 
     fn tally(&mut self, Loss { area, deleted }: Loss, change: fn(u64, u64) -> u64) {
-        let (area, tally) = &mut self.areas[area];
+        let (_, tally) = &mut self.areas[area];
         let all = if deleted { &mut self.change.deleted } else { &mut self.change.rewritten };
         for count in [tally.of(deleted), all] {
             *count = change(*count, 1);
-        }
-        if !deleted && *area != Area::Generated {
-            self.authored_rewrites = change(self.authored_rewrites, 1);
         }
     }
 
@@ -342,15 +336,20 @@ impl Burst {
         self.are_many(self.change.deleted + self.change.rewritten)
     }
 
-    /// Whether the rewrites alone are a mass change, apart from those of builds.
+    /// Whether the rewrites that no tool explains are a mass change by themselves.
     pub fn is_mass_rewrite(&self) -> bool {
-        self.are_many(self.authored_rewrites)
+        self.are_many(self.change.rewritten)
+            && self.unexplained_so_far().any(|sum| self.are_many(sum.rewritten))
     }
 
     /// The losses that no tool explains.
     fn unexplained(&self) -> Tally {
-        let mut sum = Tally::default();
-        for (area, tally) in &self.areas {
+        self.unexplained_so_far().last().unwrap_or_default()
+    }
+
+    /// Their running total, area by area.
+    fn unexplained_so_far(&self) -> impl Iterator<Item = Tally> {
+        self.areas.iter().scan(Tally::default(), |sum, (area, tally)| {
             let is_explained = match area {
                 Area::Personal => false,
                 Area::Generated => true,
@@ -361,8 +360,8 @@ impl Burst {
                 sum.deleted += tally.deleted;
                 sum.rewritten += tally.rewritten;
             }
-        }
-        sum
+            Some(*sum)
+        })
     }
 
     /// Whether this is a mass change that no tool explains.

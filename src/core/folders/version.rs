@@ -131,6 +131,11 @@ impl Version {
         new.map(|(_, time)| *time).max().unwrap_or(0)
     }
 
+    /// The time of the last change, by its author's clock.
+    pub fn latest(&self) -> u64 {
+        self.latest_beyond(&Version::default())
+    }
+
     /// Number of authors.
     pub fn authors(&self) -> usize {
         self.0.len()

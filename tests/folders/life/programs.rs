@@ -56,7 +56,6 @@ impl Life {
             10..30 if self.answers(i) => self.check_calm(i),
             _ if self.troubles[i].is_some() => {}
             event @ 30..36 => self.begin_trouble(i, event - 30),
-
             _ => {}
         }
     }
@@ -100,12 +99,11 @@ impl Life {
         (0..3).for_each(|i| self.heal(i));
         (0..3).for_each(|i| self.check_calm(i));
 
-        // Ransomware. The other machines get a mass change only once it has paused, which the programs may delay.
+        // Ransomware.
         self.write_documents(2);
-        await_alert(&self.machines[DESK]);
+        self.machines.iter().for_each(await_alert);
         drop(programs);
         judge::judge_files(self);
-        self.machines.iter().for_each(await_alert);
         self.check_work(&records);
     }
 

@@ -27,6 +27,8 @@ const SETTLE_MASS: (Duration, Duration) = (Duration::from_secs(3), Duration::fro
 pub(super) struct Settling {
     /// When the first and the last of them were found.
     span: Option<(Time, Time)>,
+    /// When the first was found, Unix milliseconds.
+    begun_ms: u64,
     mass: bool,
     /// Changes that have settled, and are published when a scan confirms them.
     ripe: BTreeSet<FolderPath>,
@@ -39,8 +41,20 @@ pub(super) struct Settling {
 }
 
 impl Settling {
-    fn extend(&mut self, now: Time) {
-        self.span.get_or_insert((now, now)).1 = now;
+    fn begin(&mut self, turn: &Turn) {
+        if self.span.is_none() {
+            (self.span, self.begun_ms) = (Some((turn.now, turn.now)), turn.unix_ms);
+        }
+    }
+
+    /// Waits for further changes after one that replaces `old`. Removing or overwriting a folder takes long because of the
+    /// files that it had before. So those that a busy program has written since do not count.
+    fn extend(&mut self, old: &Entry, turn: &Turn) {
+        match &mut self.span {
+            None => self.begin(turn),
+            Some(_) if (self.begun_ms..=turn.unix_ms).contains(&old.version.latest()) => {}
+            Some((_, last)) => *last = turn.now,
+        }
     }
 
     /// When the changes have settled, and when they are published at the latest.
@@ -81,19 +95,20 @@ impl Folder {
             }
             // A file that is written again while it settles loses only what it had a moment ago.
             let is_again = |row: &Row| row.kind().has_content() && new.has_content();
-            let old = row.map_or(Kind::Deleted, |row| {
-                if is_again(&row) { row.kind().clone() } else { row.entry.kind }
+            let old = row.map_or_else(Entry::unknown, |row| match is_again(&row) {
+                true => Entry { kind: row.kind().clone(), ..row.entry },
+                false => row.entry,
             });
             self.note_local_change(path, &old, new, turn);
         }
     }
 
-    fn note_local_change(&mut self, path: &str, old: &Kind, new: &Kind, turn: &Turn) {
-        if self.count_local_change(path, old, new, turn)
+    fn note_local_change(&mut self, path: &str, old: &Entry, new: &Kind, turn: &Turn) {
+        if self.count_local_change(path, &old.kind, new, turn)
             && (!new.has_content() || self.is_mass_rewrite())
         {
             self.settling.mass = true;
-            self.settling.extend(turn.now);
+            self.settling.extend(old, turn);
         }
     }
 
@@ -107,8 +122,8 @@ impl Folder {
             let Some(row) = self.index.get(&path).filter(|_| !self.is_damaged(&path)) else {
                 continue;
             };
-            self.note_local_change(&path, &row.entry.kind, row.kind(), turn);
-            self.settling.extend(turn.now);
+            self.note_local_change(&path, &row.entry, row.kind(), turn);
+            self.settling.extend(&row.entry, turn);
         }
         // The files that took the place of these were not counted. A recorder would seem to delete more than it adds.
         self.local_burst.iter_mut().for_each(Burst::forget_series);
@@ -279,11 +294,9 @@ impl Folder {
             if deleted && is_rotated {
                 self.settling.rotated.push(path.clone());
             }
-            if deleted && !is_rotated
-                || is_step_back(&row.entry, &row.seen()) && first
-                || !self.settling.is_pending()
-            {
-                self.settling.extend(turn.now);
+            self.settling.begin(turn);
+            if deleted && !is_rotated || is_step_back(&row.entry, &row.seen()) && first {
+                self.settling.extend(&row.entry, turn);
             }
         }
         self.put(path, row, turn);
@@ -401,8 +414,8 @@ impl Folder {
 
     /// A path has lost the change that was coming for it. If it has a local change, that must settle again.
     pub(super) fn settle_again(&mut self, path: &str, turn: &Turn) {
-        if !self.receive_only && self.index.strays().contains(path) && !self.settling.is_pending() {
-            self.settling.extend(turn.now);
+        if !self.receive_only && self.index.strays().contains(path) {
+            self.settling.begin(turn);
         }
     }
 

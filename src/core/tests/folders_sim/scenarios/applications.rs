@@ -165,7 +165,6 @@ fn a_few_edits_are_no_mass_change_in_a_folder_that_has_grown_since_the_first() {
         (0..80).for_each(|number| drop(world.write(0, &format!("new/{number}"))));
         for step in 0..14 {
             world.run_for(4 * SECOND);
-
             world.write(0, &if step == 0 { "b.txt".into() } else { format!("new/{step}") });
         }
         world.wait();
@@ -191,6 +190,23 @@ fn a_slow_recorder_does_not_keep_ransomware_from_being_reported() {
             world.run_for(SECOND / 2);
         }
         assert_eq!(alerts(world), [1, 1]);
+    });
+}
+
+#[test]
+fn a_program_s_temporary_files_delay_no_mass_change() {
+    play(members(2), |world| {
+        write_documents(world, 0);
+        world.wait();
+        write_documents(world, 0);
+        world.delete(0, "a");
+        for job in 'g'..='z' {
+            world.write(0, &format!("spool/{job}"));
+            world.run_for(SECOND);
+            world.delete(0, &format!("spool/{job}"));
+        }
+        let (here, there) = (world.files(0), world.files(1));
+        assert!(there.get("documents/39") == here.get("documents/39") && !there.contains_key("a"));
     });
 }
 
