@@ -1,7 +1,7 @@
 //! Detects mass changes: many files that are deleted or rewritten without a pause.
 //!
-//! Content that has only moved does not count, nor do the oldest files of a recorder. The history protects the state
-//! before every mass change, but people are alerted only if no tool explains it.
+//! Content that has only moved does not count, nor do temporary files and the oldest files of a recorder. The history
+//! protects the state before every mass change, but people are alerted only if no tool explains it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -193,12 +193,12 @@ impl Burst {
         let area = self.place_of(path, exists);
         self.note_git_sign(path, Loss { area, deleted }, now);
         let placed = (old.fingerprint(), fnv1a(path.bytes()));
-        // Programs write a file in several steps.
-        let is_unfinished = self.early.remove(&placed).is_some_and(|at| now.since(at) < GAP);
+        // Programs write a file in several steps, and make temporary ones.
+        let is_young = self.early.remove(&placed).is_some_and(|at| now.since(at) < GAP);
         let elsewhere = self.early.range(with_content(placed.0)).next().map(|(file, _)| *file);
-        if is_unfinished && !deleted
+        if is_young && !deleted
             || elsewhere.is_some_and(|file| self.early.remove(&file).is_some())
-            || deleted && self.rotates(path, placed)
+            || deleted && (self.rotates(path, placed) || is_young)
             || !self.counted.insert(placed.1 ^ u64::from(deleted))
         {
             return false;

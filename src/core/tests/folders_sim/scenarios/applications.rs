@@ -193,18 +193,32 @@ fn a_slow_recorder_does_not_keep_ransomware_from_being_reported() {
     });
 }
 
+fn make_temporary_files(world: &mut World) {
+    for job in 'g'..='z' {
+        world.write(0, &format!("spool/{job}"));
+        world.run_for(SECOND);
+        world.delete(0, &format!("spool/{job}"));
+    }
+}
+
 #[test]
-fn a_program_s_temporary_files_delay_no_mass_change() {
+fn temporary_files_raise_no_alert() {
+    play(members(2), |world| {
+        make_temporary_files(world);
+        world.wait();
+        assert_eq!(alerts(world), [0, 0]);
+    });
+}
+
+#[test]
+fn temporary_files_delay_neither_a_mass_change_nor_its_alert() {
     play(members(2), |world| {
         write_documents(world, 0);
         world.wait();
         write_documents(world, 0);
         world.delete(0, "a");
-        for job in 'g'..='z' {
-            world.write(0, &format!("spool/{job}"));
-            world.run_for(SECOND);
-            world.delete(0, &format!("spool/{job}"));
-        }
+        make_temporary_files(world);
+        assert_eq!(alerts(world), [1, 1]);
         let (here, there) = (world.files(0), world.files(1));
         assert!(there.get("documents/39") == here.get("documents/39") && !there.contains_key("a"));
     });
