@@ -94,6 +94,10 @@ impl Folders {
             self.changed_ms.insert(folder, unix_ms());
         }
         self.save(folder, &mut batch, ctx);
+        if !batch.changes.iter().all(|change| change.urgent) {
+            let urgent = batch.changes.extract_if(.., |change| change.urgent).collect();
+            self.apply_ahead(folder, urgent, ctx);
+        }
         let pages = std::mem::take(&mut batch.pages);
         let call = move |store: &FolderStore| batch.write(store, folder);
         self.ports.writer.lane(folder.0).run(ctx, call, move |actor, events, ctx| {
@@ -106,6 +110,17 @@ impl Folders {
             {
                 ctx.run_later(SAVE_AGAIN_AFTER, Folders::save_again);
             }
+        });
+    }
+
+    /// Makes a few changes with syncs of their own, so that they do not wait for the rest of their batch.
+    fn apply_ahead(&mut self, folder: FolderId, changes: Vec<Apply>, ctx: &mut Context<Self>) {
+        if changes.is_empty() {
+            return;
+        }
+        let call = move |store: &FolderStore| store.apply(&folder, changes);
+        self.ports.writer.lane(folder.0).run(ctx, call, |actor, events, ctx| {
+            events.into_iter().for_each(|event| actor.handle_event(event, ctx));
         });
     }
 

@@ -665,4 +665,7 @@ pub struct Apply {
     /// disk renames that file, or makes only the deletion. The journal does not need this, because a rename is atomic.
     #[serde(skip)]
     pub moved_from: Option<FolderPath>,
+    /// Whether this is a single edit, which may go ahead of the changes that wait for the disk.
+    #[serde(skip)]
+    pub urgent: bool,
 }

@@ -198,6 +198,7 @@ impl Bench {
             at_ms: crate::store::unix_ms(),
             export: None,
             moved_from: None,
+            urgent: false,
         }
     }
 

@@ -368,6 +368,8 @@ impl Folder {
         }
         let (keep, fate) = self.fate_of_old(path, &row, turn);
         let old = old.map_or(Kind::Deleted, |old| old.kind().clone());
+        // The halves of a move must stay together.
+        let urgent = want.fresh && row.kind().has_content() && moved_from.is_none();
         let change = Box::new(Apply {
             folder: self.id,
             path: path.clone(),
@@ -379,6 +381,7 @@ impl Folder {
             at_ms: turn.unix_ms,
             export,
             moved_from,
+            urgent,
         });
         self.wants.set_stage(path, Stage::Applying { change: change.clone(), look: false });
         turn.out.push(Effect::Apply(change));

@@ -153,6 +153,7 @@ impl Applier<'_> {
                 at_ms: self.at_ms,
                 export: None,
                 moved_from: None,
+                urgent: false,
             };
             planned.push(Planned { number: old.number, change });
         }
