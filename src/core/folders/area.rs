@@ -38,6 +38,8 @@ const MANIFESTS: [&str; 12] = [
 /// The endings of files that compilers write beside their sources.
 const COMPILED: [&str; 3] = [".o", ".pyc", ".class"];
 const GIT: &str = ".git";
+/// The files in it that git writes when it has moved to another commit.
+pub(super) const GIT_HEADS: [&str; 2] = ["HEAD", "logs/HEAD"];
 
 /// Who manages the files in a directory. A repository is named by the path of its `.git`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -96,7 +98,7 @@ pub(super) fn git_sign(git: &str, path: &str, deleted: bool) -> Option<GitSign> 
     let name = path.strip_prefix(git)?.strip_prefix('/')?;
     let is_object = name.strip_prefix("objects/").is_some_and(|rest| rest.find('/') == Some(2));
     match (name, deleted) {
-        ("HEAD" | "logs/HEAD", false) => Some(GitSign::Moved),
+        (_, false) if GIT_HEADS.contains(&name) => Some(GitSign::Moved),
         ("HEAD", true) | ("description", _) => Some(GitSign::Harmed),
         (_, false) if is_object => Some(GitSign::Harmed),
         _ => None,

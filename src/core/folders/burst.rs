@@ -119,6 +119,8 @@ pub(super) struct Burst {
     /// The directory of the last change, and its place in `areas`.
     last_directory: Option<(String, usize)>,
     git_signs: BTreeMap<String, GitSign>,
+    /// For each repository, the hashes of the first few paths that were rewritten since it has moved.
+    ahead_of_git: BTreeMap<String, BTreeSet<u64>>,
     series: BTreeMap<u64, Series>,
     begun: Time,
     last_loss: Time,
@@ -153,6 +155,7 @@ impl Burst {
             places: BTreeMap::new(),
             last_directory: None,
             git_signs: BTreeMap::new(),
+            ahead_of_git: BTreeMap::new(),
             series: BTreeMap::new(),
             begun: now,
             last_loss: now,
@@ -215,6 +218,44 @@ impl Burst {
         true
     }
 
+    /// Takes the sign of a move that came before this burst, or is not counted. A restart or a lost link can separate it
+    /// from the files. `has_moved` tells whether a repository has moved since the file at `path` was changed.
+    pub fn recall_git_move(
+        &mut self,
+        path: &str,
+        exists: impl Fn(&str) -> bool,
+        has_moved: impl FnOnce(&str) -> bool,
+    ) {
+        let place = self.place_of(path, exists);
+        if let Area::WorkTree(git) = &self.areas[place].0
+            && !self.git_signs.contains_key(git)
+            && has_moved(git)
+        {
+            self.git_signs.insert(git.clone(), GitSign::Moved);
+        }
+    }
+
+    /// Whether a rewrite may be part of a checkout that is under way. If members got those files without git's own, they
+    /// would raise an alert. The arguments are as in [`Burst::recall_git_move`].
+    pub fn awaits_git(
+        &mut self,
+        path: &str,
+        exists: impl Fn(&str) -> bool,
+        has_moved: impl FnOnce(&str) -> bool,
+    ) -> bool {
+        let place = self.place_of(path, exists);
+        let Area::WorkTree(git) = &self.areas[place].0 else { return false };
+        if has_moved(git) {
+            return false;
+        }
+        let (first, path) =
+            (self.ahead_of_git.entry(git.clone()).or_default(), fnv1a(path.bytes()));
+        if first.len() + 1 < SOME as usize {
+            first.insert(path);
+        }
+        !first.contains(&path)
+    }
+
     fn place_of(&mut self, path: &str, exists: impl Fn(&str) -> bool) -> usize {
         if is_compiled(path) {
             return self.place_for(Area::Generated);
@@ -240,6 +281,7 @@ impl Burst {
     fn note_git_sign(&mut self, path: &str, Loss { area, deleted }: Loss, now: Time) {
         let Area::Git(git) = &self.areas[area].0 else { return };
         let Some(sign) = git_sign(git, path, deleted) else { return };
+        self.ahead_of_git.remove(git);
         let known = self.git_signs.entry(git.clone()).or_insert(sign);
         if sign == GitSign::Harmed {
             *known = sign;

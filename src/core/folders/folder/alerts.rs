@@ -1,12 +1,14 @@
 //! Follows the bursts of changes, raises alerts for mass changes, and ends them on all members.
 
+use super::wants::Wants;
 use super::{Folder, Turn};
+use crate::folders::area::GIT_HEADS;
 use crate::folders::burst::{Burst, Review};
 use crate::folders::contact::Urgency;
 use crate::folders::entry::{Entry, Kind};
 use crate::folders::event::{Effect, Warning};
 use crate::folders::frame::{FolderFrame, MEMBERS_MAX};
-use crate::folders::index::{Index, Row};
+use crate::folders::index::{Index, Row, Seen};
 use crate::folders::state::Dismissal;
 use crate::folders::status::MassChange;
 use crate::mesh::NodeId;
@@ -22,6 +24,18 @@ fn shares(index: &Index, path: &str) -> bool {
     index.get(path).is_some_and(|row| row.entry.kind.has_content())
 }
 
+/// Whether a repository has moved to another commit since a file in its work tree got a new date. `dates`: the file's old
+/// and new one. Git never keeps or lowers a date.
+fn has_moved(index: &Index, wants: &Wants, git: &str, (old_ns, new_ns): (i64, i64)) -> bool {
+    let is_later = |name: &&str| {
+        let path = format!("{git}/{name}");
+        let here = index.get(&path).map(|row| row.seen());
+        let coming = wants.get(&path).map(|want| Seen::of(&want.entry));
+        here.iter().chain(&coming).any(|head| head.kind.has_content() && head.modified_ns >= new_ns)
+    };
+    old_ns < new_ns && GIT_HEADS.iter().any(is_later)
+}
+
 impl Folder {
     pub(super) fn bursts(&self) -> impl Iterator<Item = &Burst> {
         self.local_burst.iter().chain(self.remote_bursts.values())
@@ -31,10 +45,11 @@ impl Folder {
     pub(super) fn count_local_change(
         &mut self,
         path: &str,
-        old: &Kind,
-        new: &Kind,
+        old: &Entry,
+        new: &Seen,
         turn: &Turn,
     ) -> bool {
+        let (dates, old, new) = ((old.modified_ns, new.modified_ns), &old.kind, &new.kind);
         if self.receive_only || self.is_doubted(path) {
             return false;
         }
@@ -44,7 +59,10 @@ impl Folder {
             let begin = || Burst::new(turn.now, turn.unix_ms, files, turn.label);
             let burst = self.local_burst.get_or_insert_with(begin);
             burst.is_among(files);
-            if burst.count(path, (old, new), turn.now, |path| shares(&self.index, path)) {
+            let exists = |path: &str| shares(&self.index, path);
+            if burst.count(path, (old, new), turn.now, exists) {
+                let has_moved = |git: &str| has_moved(&self.index, &self.wants, git, dates);
+                burst.recall_git_move(path, exists, has_moved);
                 burst.authored_ms = turn.unix_ms;
                 is_mass = burst.is_mass();
             }
@@ -53,6 +71,16 @@ impl Folder {
             burst.arrived(path, new, !old.has_content(), turn.now);
         }
         is_mass
+    }
+
+    /// Whether a rewrite on this disk should settle, because git may be about to explain it.
+    pub(super) fn awaits_git(&mut self, path: &str, old: &Entry, new: &Seen) -> bool {
+        let dates = (old.modified_ns, new.modified_ns);
+        let has_moved = |git: &str| has_moved(&self.index, &self.wants, git, dates);
+        let burst = self.local_burst.as_mut().filter(|_| Burst::is_loss(&old.kind, &new.kind));
+        burst.is_some_and(|burst| {
+            burst.awaits_git(path, |path| shares(&self.index, path), has_moved)
+        })
     }
 
     /// Counts a member's change.
@@ -73,7 +101,11 @@ impl Folder {
             let begin = || Burst::new(turn.now, turn.unix_ms, files, &entry.by).after(prelude);
             let burst = bursts.entry(by.clone()).or_insert_with(begin);
             burst.is_among(files);
-            if burst.count(path, (old, &entry.kind), turn.now, |path| shares(&self.index, path)) {
+            let exists = |path: &str| shares(&self.index, path) || self.wants.get(path).is_some();
+            if burst.count(path, (old, &entry.kind), turn.now, exists) {
+                let dates = (row.entry.modified_ns, entry.modified_ns);
+                let has_moved = |git: &str| has_moved(&self.index, &self.wants, git, dates);
+                burst.recall_git_move(path, exists, has_moved);
                 burst.authored_ms = burst.authored_ms.max(authored_ms);
             }
         }

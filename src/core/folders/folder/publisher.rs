@@ -1,8 +1,8 @@
 //! Decides which local changes are published, and when.
 //!
 //! A change that is not published yet is the [`Row::stray`] of its row. Every deletion, older version, and rewrite in a
-//! mass change first settles there for a moment, and is published only if a second scan still finds it. A change stays held
-//! there while its directory is in doubt, or while a mass change waits for confirmation.
+//! mass change or checkout first settles there for a moment, and is published only if a second scan still finds it. A change
+//! stays held there while its directory is in doubt, or while a mass change waits for confirmation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -85,16 +85,17 @@ impl Folder {
     /// Counts the deletions and rewrites in a batch before any of them is decided, so that none of a mass change is
     /// published early.
     pub(super) fn count_local_changes(&mut self, found: &[Found], turn: &mut Turn) {
+        let deleted = Seen::deleted(turn.unix_ms);
         for Found { path, known, now, .. } in found.iter().filter(|found| found.damage.is_none()) {
-            let new = now.as_ref().map_or(&Kind::Deleted, |(seen, _)| &seen.kind);
+            let new = now.as_ref().map_or(&deleted, |(seen, _)| seen);
             let row = self.index.get(path).filter(|row| row.stamp == *known);
-            if row.as_ref().is_some_and(|row| row.kind().is_like(new))
+            if row.as_ref().is_some_and(|row| row.kind().is_like(&new.kind))
                 || self.wants.is_applying(path)
             {
                 continue;
             }
             // A file that is written again while it settles loses only what it had a moment ago.
-            let is_again = |row: &Row| row.kind().has_content() && new.has_content();
+            let is_again = |row: &Row| row.kind().has_content() && new.kind.has_content();
             let old = row.map_or_else(Entry::unknown, |row| match is_again(&row) {
                 true => Entry { kind: row.kind().clone(), ..row.entry },
                 false => row.entry,
@@ -103,9 +104,9 @@ impl Folder {
         }
     }
 
-    fn note_local_change(&mut self, path: &str, old: &Entry, new: &Kind, turn: &Turn) {
-        if self.count_local_change(path, &old.kind, new, turn)
-            && (!new.has_content() || self.is_mass_rewrite())
+    fn note_local_change(&mut self, path: &str, old: &Entry, new: &Seen, turn: &Turn) {
+        if self.count_local_change(path, old, new, turn)
+            && (!new.kind.has_content() || self.is_mass_rewrite())
         {
             self.settling.mass = true;
             self.settling.extend(old, turn);
@@ -122,7 +123,7 @@ impl Folder {
             let Some(row) = self.index.get(&path).filter(|_| !self.is_damaged(&path)) else {
                 continue;
             };
-            self.note_local_change(&path, &row.entry, row.kind(), turn);
+            self.note_local_change(&path, &row.entry, &row.seen(), turn);
             self.settling.extend(&row.entry, turn);
         }
         // The files that took the place of these were not counted. A recorder would seem to delete more than it adds.
@@ -233,7 +234,7 @@ impl Folder {
     }
 
     /// Decides about a path that differs from its row.
-    fn decide(&self, path: &str, row: &Row, seen: &Seen, turn: &Turn) -> Decision {
+    fn decide(&mut self, path: &str, row: &Row, seen: &Seen, turn: &Turn) -> Decision {
         let old = &row.entry;
         let doubted = self.is_doubted(path);
         // A copy may have lost its dates.
@@ -261,7 +262,10 @@ impl Folder {
             };
         }
         let rewritten = old.kind.has_content() && !old.kind.is_like(&seen.kind);
-        if rewritten && self.settling.mass && self.is_mass_rewrite() || is_step_back(old, seen) {
+        if rewritten && self.settling.mass && self.is_mass_rewrite()
+            || is_step_back(old, seen)
+            || self.awaits_git(path, old, seen)
+        {
             return Decision::Withhold;
         }
         // A file that was only touched keeps its version, so every edit replaces it. Of equal versions the later date wins.

@@ -193,6 +193,49 @@ fn a_slow_recorder_does_not_keep_ransomware_from_being_reported() {
     });
 }
 
+#[test]
+fn a_checkout_raises_no_alert_if_restarts_separate_its_files_from_git_s_own() {
+    play(members(2), |world| {
+        world.write(0, ".git/HEAD");
+        write_documents(world, 0);
+        world.wait();
+        write_documents(world, 0);
+        world.run_for(SECOND / 10);
+        world.write(0, ".git/HEAD");
+        world.run_for(SECOND);
+        world.all().for_each(|i| world.restart(i));
+        world.wait();
+        assert_eq!(alerts(world), [0, 0]);
+
+        world.run_for(20 * SECOND);
+        write_documents(world, 0);
+        world.wait();
+        assert_eq!(alerts(world), [1, 1], "git has not moved since");
+    });
+}
+
+#[test]
+fn a_checkout_raises_no_alert_if_its_machine_goes_off_before_git_has_finished() {
+    play(members(2), |world| {
+        world.write(0, ".git/HEAD");
+        write_documents(world, 0);
+        world.wait();
+        world.write(0, ".git/HEAD");
+        world.run_for(SECOND);
+        world.restart(1);
+        world.run_for(4 * SECOND);
+        write_documents(world, 0);
+        world.run_for(SECOND / 2);
+        world.crash(0, 0);
+        world.write(0, ".git/HEAD");
+        world.run_for(30 * SECOND);
+        assert!(world.row(1).alerts.is_empty());
+        world.boot(0);
+        world.wait();
+        assert_eq!((alerts(world), world.files(1)), (vec![0, 0], world.files(0)));
+    });
+}
+
 fn make_temporary_files(world: &mut World) {
     for job in 'g'..='z' {
         world.write(0, &format!("spool/{job}"));
