@@ -170,13 +170,11 @@ impl<'a> Applier<'a> {
             let applied = synced.map_err(Failure::Disk).and_then(|()| self.apply_or_copy(planned));
             results.push(applied.map_err(Obstacle::from));
         }
-        // The index may name a file only after its directory is synced. Otherwise a loss of power could remove the file,
-        // and the next scan would report it as deleted.
+        // The index should name a file only after its directory is synced. Otherwise a loss of power could remove the
+        // file, and the next scan would report it as deleted. If the sync fails, the changes count all the same: a scan
+        // would index the files anyway, but as edits of this node.
         if let Err(error) = self.sync_directories() {
             log::error!("cannot sync {}: {error}", self.site.root.display());
-            // The scans that follow find the files as they are now, and the history finds what was put into it.
-            self.site.history.reconcile_soon();
-            return results.into_iter().map(|result| result.and(Err(Obstacle::Changed))).collect();
         }
         let applied =
             planned.iter().zip(&results).filter(|(planned, _)| planned.change.export.is_none());
