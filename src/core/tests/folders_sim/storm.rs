@@ -109,7 +109,11 @@ impl World {
         self.run_for(REPAIRS);
         // A change that stays blocked is offered again now and then, and shows as a trouble only seconds later.
         let is_busy = |status: FolderRow| status.scanning || status.wanted > status.troubles.len();
-        if self.all().filter_map(|i| self.status(i)).any(is_busy) {
+        let statuses = || self.all().filter_map(|i| self.status(i));
+        // If a link closes before a member has finished, it may be asked again only after a minute.
+        let is_unconfirmed = statuses().all(|status| status.troubles.is_empty())
+            && statuses().flat_map(|status| status.members).any(|member| member.backlog > Some(0));
+        if statuses().any(is_busy) || is_unconfirmed {
             self.run_for(REPAIRS);
         }
         self.check_settled();
