@@ -199,11 +199,12 @@ impl Burst {
         // Programs write a file in several steps, and make temporary ones.
         let is_young = self.early.remove(&placed).is_some_and(|at| now.since(at) < GAP);
         let elsewhere = self.early.range(with_content(placed.0)).next().map(|(file, _)| *file);
-        if is_young && !deleted
-            || elsewhere.is_some_and(|file| self.early.remove(&file).is_some())
-            || deleted && (self.rotates(path, placed) || is_young)
-            || !self.counted.insert(placed.1 ^ u64::from(deleted))
+        if is_young && !deleted || elsewhere.is_some_and(|file| self.early.remove(&file).is_some())
         {
+            return false;
+        }
+        let is_routine = deleted && (self.rotates(path, placed) || is_young);
+        if is_routine || !self.counted.insert(placed.1 ^ u64::from(deleted)) {
             return false;
         }
         let loss = Loss { area, deleted };

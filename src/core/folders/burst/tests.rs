@@ -55,6 +55,12 @@ fn a_move_may_show_its_new_path_first_but_a_new_file_is_not_its_own_copy() {
         changes.add(&format!("brief/{number}/file"), number);
         changes.delete(&format!("brief/{number}/file"), number);
     }
+    assert!(!changes.0.is_mass(), "they were temporary");
+    for number in 0..200 {
+        let path = format!("kept/{number}/file");
+        changes.add(&path, number);
+        changes.0.count(&path, (&file(number), &Kind::Deleted), Time(0) + GAP, |_| false);
+    }
     assert_eq!(changes.alert(), Some((200, 0)));
 }
 
