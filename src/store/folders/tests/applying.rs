@@ -76,8 +76,8 @@ fn a_partial_file_serves_after_a_restart_and_for_a_newer_version() {
 }
 
 /// Fails each operation of a change in turn: once, twice in a row, and permanently as in a crash. `check` gets the folder
-/// after its recovery, and whether that was by a restart.
-fn with_each_failure(change: impl Fn(&Bench) -> Apply, check: impl Fn(&Bench, bool)) {
+/// after its recovery.
+fn with_each_failure(change: impl Fn(&Bench) -> Apply, check: impl Fn(&Bench)) {
     for failures in [1, 2, i64::MAX] {
         for succeeding in 0.. {
             let bench = Bench::new();
@@ -92,7 +92,7 @@ fn with_each_failure(change: impl Fn(&Bench) -> Apply, check: impl Fn(&Bench, bo
             let crashed = failures == i64::MAX;
             let bench = if crashed { bench.restart() } else { bench };
             bench.tidy();
-            check(&bench, crashed);
+            check(&bench);
             assert_eq!(bench.texts(".kith/new"), [""; 0]);
             if !failed {
                 assert!(result.is_ok() && succeeding > 20);
@@ -108,7 +108,7 @@ fn a_replacement_that_fails_at_any_step_loses_nothing() {
         bench.fetch("d/x", b"new");
         bench.change("d/x", file(b"new"))
     };
-    with_each_failure(change, |bench, crashed| {
+    with_each_failure(change, |bench| {
         let replaced = bench.read("d/x").unwrap() == "new";
         assert_eq!(bench.texts(""), [if replaced { "new" } else { "old" }]);
         assert_eq!(bench.texts(".kith/trash"), Vec::from_iter(replaced.then_some("old")));
@@ -117,12 +117,13 @@ fn a_replacement_that_fails_at_any_step_loses_nothing() {
             u64::from(replaced),
             "the old file is in the history under its name"
         );
-        if crashed {
-            assert_eq!(bench.scan(), [], "a crash is no change made here");
-        }
+        // If the new file's stamp could not be read, a scan finds that file again.
         let row = bench.store.site(&bench.id).unwrap().tables().row(&bench.id, "d/x").unwrap();
-        let text = if replaced { b"new" } else { b"old" };
-        assert!(row.unwrap().kind().is_like(&file(text)), "a failure is no change made here");
+        for found in bench.scan() {
+            assert_eq!(&*found.path, "d/x");
+            let seen = found.now.map(|(seen, _)| seen);
+            assert_eq!(seen, row.as_ref().map(Row::seen), "a failure is no change made here");
+        }
     });
 }
 
@@ -135,7 +136,7 @@ fn a_conflict_that_fails_at_any_step_keeps_the_loser_in_the_folder() {
             ..bench.change("d/x", file(b"new"))
         }
     };
-    with_each_failure(change, |bench, _| {
+    with_each_failure(change, |bench| {
         assert!(
             bench.texts("") == ["old"] || bench.texts("") == ["new", "old"],
             "{:?}",
@@ -146,9 +147,8 @@ fn a_conflict_that_fails_at_any_step_keeps_the_loser_in_the_folder() {
 
 #[test]
 fn a_deletion_or_move_that_fails_at_any_step_loses_nothing() {
-    let has_one_copy = |bench: &Bench, _| {
-        assert_eq!([bench.texts(""), bench.texts(".kith/trash")].concat(), ["old"])
-    };
+    let has_one_copy =
+        |bench: &Bench| assert_eq!([bench.texts(""), bench.texts(".kith/trash")].concat(), ["old"]);
     with_each_failure(|bench| bench.change("d/x", Kind::Deleted), has_one_copy);
     let move_it = |bench: &Bench| {
         bench.apply(bench.change("d/x", Kind::Deleted)).unwrap();
