@@ -61,7 +61,8 @@ fn a_move_may_show_its_new_path_first_but_a_new_file_is_not_its_own_copy() {
         changes.add(&path, number);
         changes.0.count(&path, (&file(number), &Kind::Deleted), Time(0) + GAP, |_| false);
     }
-    assert_eq!(changes.alert(), Some((200, 0)));
+    assert!(changes.0.is_alarming());
+    assert_eq!(changes.0.change().deleted, 200);
 }
 
 #[test]
