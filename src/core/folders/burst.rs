@@ -219,8 +219,8 @@ impl Burst {
         true
     }
 
-    /// Takes the sign of a move that came before this burst, or is not counted. A restart or a lost link can separate it
-    /// from the files. `has_moved` tells whether a repository has moved since the file at `path` was changed.
+    /// Lets git explain the work tree of `path` if this burst has no sign of its own, as after a restart or a lost link.
+    /// `has_moved` tells whether a repository's last move is later than the change at `path`.
     pub fn recall_git_move(
         &mut self,
         path: &str,

@@ -47,7 +47,8 @@ impl Site {
         unless_gone(descend(self.open_root()?, above, None).and_then(|dir| dir.stat(&real(name))))
     }
 
-    /// Whether a withheld or excluded path is at or below a path, or replaced rules apply there.
+    /// Whether a withheld or excluded path is at or below a path, replaced rules apply there, or it identifies a directory
+    /// in which they do.
     fn needs_mark(&self, guard: &Guard, path: &str) -> bool {
         within(&guard.saved.withheld, path).next().is_some()
             || within(&locked(&self.options).excluded, path).next().is_some()
