@@ -5,7 +5,7 @@ use std::os::unix::fs::MetadataExt;
 
 use crate::common::skipped;
 use crate::machine::{
-    Machine, converge, files_in, mentions, names, running, share, sharing, stopped, sync,
+    Machine, converge, files_in, list, mentions, names, running, share, sharing, stopped, sync,
 };
 use crate::mounts::Disk;
 
@@ -156,6 +156,41 @@ fn replaced_rules_follow_a_renamed_directory_on_a_disk_without_creation_times() 
     desk.until("it is withheld", |status| mentions(&status["withheld"], "x/e/key"));
     sync(&[&desk, &guest]);
     assert_eq!(names(&guest.files()), ["x/a"]);
+}
+
+#[test]
+fn a_private_path_that_is_itself_renamed_stays_private_on_a_disk_without_creation_times() {
+    let [mut desk, mut guest] = stopped(["desk", "guest"]);
+    let Some(_disk) = Disk::stick(&desk.at("notes")) else { return };
+    let private = ["key", "a/env", "b/env", "diary", "taxes", "draft"];
+    let files =
+        ["key", "a/env", "b/env", "diary/1", "diary/2", "taxes/form", "blank/form", "draft"];
+    files.into_iter().for_each(|path| desk.write(path, "secret"));
+    desk.write("readme", "public");
+    desk.write(".kithignore", private.map(|path| format!("/{path}\n")).concat());
+    // All files have one size and one date, and all but one have the same content.
+    desk.sh("find notes -type f -exec touch -d 2020-01-01 {} +");
+    desk.start();
+    guest.start();
+    share(&[&desk, &guest]);
+    guest.sh("rm notes/.kithignore");
+    sync(&[&guest, &desk]);
+    desk.until("all are withheld", |status| list(&status["withheld"]).len() == private.len());
+
+    desk.stop();
+    desk.sh("cd notes; mv key key2; mv readme about; mv b/env b/env2; rm -r taxes");
+    desk.sh("cd notes; mv diary journal; echo new | tee journal/0 journal/2");
+    desk.sh("cd notes; mv draft draft.bak; echo new >draft");
+    desk.start();
+    sync(&[&desk, &guest]);
+    assert_eq!(names(&guest.files()), ["about", "blank/form"]);
+
+    desk.write("blank/form", "edited");
+    desk.folder(&["include", "notes/journal"]);
+    sync(&[&desk, &guest]);
+    let all = ["about", "blank/form", "journal/0", "journal/1", "journal/2"];
+    assert_eq!(names(&guest.files()), all);
+    assert_eq!(guest.read("blank/form").as_deref(), Some("edited"));
 }
 
 #[test]

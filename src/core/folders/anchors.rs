@@ -17,6 +17,11 @@ pub struct Identity {
 }
 
 impl Identity {
+    /// Whether no other directory can have it. An inode number alone may be reused.
+    fn is_unique(&self) -> bool {
+        self.inode.is_some() && self.created_ns.is_some()
+    }
+
     fn differs_from(&self, other: &Identity) -> bool {
         let inode = self.inode.zip(other.inode).is_some_and(|(ours, theirs)| ours != theirs);
         inode || self.created_ns.zip(other.created_ns).is_some_and(|(ours, theirs)| ours != theirs)
@@ -46,9 +51,15 @@ impl Anchors {
         behind || before != self.root
     }
 
-    /// Whether a directory is certainly the indexed root. An inode number alone may have been reused.
+    /// Whether a directory is certainly the indexed root.
     pub fn is_root(&self, identity: Identity) -> bool {
-        identity.inode.is_some() && identity.created_ns.is_some() && self.root == Some(identity)
+        identity.is_unique() && self.root == Some(identity)
+    }
+
+    /// Whether the file system that a path belongs to has stable inode numbers and creation times.
+    pub fn keeps_identity(&self, path: &str) -> bool {
+        let mount = self.mounts.iter().rfind(|(mount, _)| is_within(path, mount));
+        mount.map(|(_, identity)| identity).or(self.root.as_ref()).is_some_and(Identity::is_unique)
     }
 
     /// Compares a directory with what was mounted there. `mount`: its identity if it is a mount point now. Returns

@@ -2,6 +2,7 @@
 //! is left out.
 
 mod kept;
+mod marking;
 mod own;
 mod record;
 mod rules;
@@ -90,8 +91,6 @@ pub(super) struct Guard {
     filter_changed: bool,
     /// Whether the root's rules were read. There are no conditions before that.
     inspected: bool,
-    /// Whether the root's file system has stable inode numbers and creation times.
-    keeps_identity: bool,
     generation: u64,
     loss: Option<own::Loss>,
     private: BTreeSet<String>,
@@ -223,7 +222,6 @@ impl Site {
     /// Returns the generation on the disk.
     fn observe_root(&self, guard: &mut Guard, root: &Dir) -> io::Result<u64> {
         let identity = identity(&root.meta()?, root.file_system()?);
-        guard.keeps_identity = identity.inode.is_some() && identity.created_ns.is_some();
         if !guard.compared {
             self.compare_record(guard, root)?;
             guard.compared = true;
@@ -417,6 +415,7 @@ impl Site {
         let guard = &mut *locked(&self.guard);
         self.change_privacy(guard, |guard| {
             guard.saved.withheld.retain(|other| !is_within(other, path));
+            self.release_marks(guard);
         })?;
         Ok(guard.conditions())
     }

@@ -1,16 +1,15 @@
 //! Keeps withheld and excluded files private when they, or directories above them, are renamed.
 
 use std::collections::BTreeSet;
-use std::io;
 use std::sync::Arc;
 
-use super::super::site::{Site, descend, locked};
+use super::super::site::{Site, locked};
 use super::Guard;
+use super::marking::entry_mark;
 use crate::folders::filter::Mark;
-use crate::folders::index::{above, fnv1a};
+use crate::folders::index::above;
 use crate::folders::scan::Conditions;
-use crate::os::{Meta, unless_gone};
-use crate::pieces::names::{portable, real};
+use crate::os::Meta;
 use crate::store::pieces::place::split;
 
 /// Maximum number of withheld paths.
@@ -22,38 +21,12 @@ fn within<'a>(paths: &'a BTreeSet<String>, path: &str) -> impl Iterator<Item = &
     paths.get(path).into_iter().chain(paths.range(format!("{path}/")..format!("{path}0")))
 }
 
-impl Guard {
-    fn mark_of(&self, path: &str, meta: &Meta) -> Mark {
-        match meta.created_ns.filter(|_| self.keeps_identity) {
-            Some(created_ns) => Mark::Identity(meta.inode, created_ns),
-            None => {
-                let numbers = [meta.bytes, meta.modified_ns().cast_unsigned()];
-                let numbers = numbers.into_iter().flat_map(u64::to_be_bytes);
-                Mark::Likeness(fnv1a(split(path).1.bytes().chain(numbers)))
-            }
-        }
-    }
-
-    /// Whether replaced rules apply in a directory that must be recognised by its entries. Its own mark has its name.
-    fn needs_witnesses(&self, directory: &str) -> bool {
-        !self.keeps_identity && self.privacy.files.has_outgoing(directory)
-    }
-}
-
 impl Site {
-    /// What is at a path, if anything.
-    pub fn stat(&self, path: &str) -> io::Result<Option<Meta>> {
-        let (above, name) = split(path);
-        unless_gone(descend(self.open_root()?, above, None).and_then(|dir| dir.stat(&real(name))))
-    }
-
-    /// Whether a withheld or excluded path is at or below a path, replaced rules apply there, or it identifies a directory
-    /// in which they do.
-    fn needs_mark(&self, guard: &Guard, path: &str) -> bool {
+    /// Whether a withheld or excluded path is at or below a path, or replaced rules apply there.
+    pub(super) fn needs_mark(&self, guard: &Guard, path: &str) -> bool {
         within(&guard.saved.withheld, path).next().is_some()
             || within(&locked(&self.options).excluded, path).next().is_some()
             || guard.privacy.files.has_outgoing(path)
-            || guard.needs_witnesses(split(path).0)
     }
 
     /// Forgets the marks that are not needed any more.
@@ -61,6 +34,17 @@ impl Site {
         let mut marks = std::mem::take(&mut guard.privacy.marks);
         marks.retain(|path| self.needs_mark(guard, path));
         guard.privacy.marks = marks;
+    }
+
+    /// Follows the inclusion of paths. The marks at their old names would withhold them again.
+    pub(super) fn release_marks(&self, guard: &mut Guard) {
+        let sharers = guard.privacy.marks.sharing_with(|path| !self.needs_mark(guard, path));
+        guard.privacy.marks.retain(|path| !sharers.contains(path));
+        for path in sharers {
+            if self.needs_mark(guard, &path) {
+                self.mark(guard, &path);
+            }
+        }
     }
 
     /// Whether renames must be followed.
@@ -74,26 +58,15 @@ impl Site {
         if guard.privacy.files.has_outgoing(directory) {
             self.mark(guard, directory);
         }
-        if guard.needs_witnesses(directory)
-            && let Err(error) = self.mark_entries(guard, directory)
-        {
-            log::debug!("the next scan marks the entries of {directory}: {error}");
-        }
-    }
-
-    fn mark_entries(&self, guard: &mut Guard, directory: &str) -> io::Result<()> {
-        let dir = descend(self.open_root()?, directory, None)?;
-        for name in dir.list()? {
-            if let (Ok(shared), Some(meta)) = (portable(&name), unless_gone(dir.stat(&name))?) {
-                self.follow(guard, &format!("{directory}/{shared}"), &meta);
-            }
-        }
-        Ok(())
     }
 
     /// Notes how to recognise a path that was just withheld or excluded, and the directories above it.
     pub(super) fn mark(&self, guard: &mut Guard, path: &str) {
-        for path in above(path).rev().chain([path]) {
+        // Many paths may be marked in one directory, and listing it for each would be slow.
+        let is_listed = |above: &str| guard.privacy.marks.of(above).iter().any(Mark::is_entry);
+        for path in
+            Vec::from_iter(above(path).rev().filter(|above| !is_listed(above)).chain([path]))
+        {
             match self.stat(path) {
                 Ok(Some(meta)) => self.follow(guard, path, &meta),
                 Ok(None) => return,
@@ -105,39 +78,49 @@ impl Site {
     /// Withholds what has come to a path from a withheld or excluded one.
     pub fn observe_entry(&self, path: &str, meta: &Meta) -> Arc<Conditions> {
         let guard = &mut *locked(&self.guard);
+        let (directory, name) = split(path);
+        if !directory.is_empty() && !guard.saved.anchors.keeps_identity(directory) {
+            self.recognise(guard, (directory, name), entry_mark(name, meta));
+        }
         self.follow(guard, path, meta);
         self.update_conditions(guard);
         guard.conditions()
     }
 
+    /// Recognises a path by its own mark, and notes its marks if it needs any.
     pub(super) fn follow(&self, guard: &mut Guard, path: &str, meta: &Meta) {
-        let mark = guard.mark_of(path, meta);
-        match guard.privacy.marks.path_of(mark).map(str::to_owned) {
-            Some(old) if old == path || self.has_stayed(guard, &old, mark) => return,
-            Some(old) => {
-                guard.privacy.marks.remove(mark);
-                guard.privacy_changed();
-                guard.privacy.files.follow_rename(&old, path);
-                let (from, to) = (split(&old).0, split(path).0);
-                if guard.needs_witnesses(from) && !to.is_empty() {
-                    guard.privacy.files.follow_rename(from, to);
-                }
-                self.withhold_moved(guard, &old, path);
-            }
-            None => {}
+        let mut own = None;
+        if let Some(outer) = guard.outer_mark(path, meta)
+            && (guard.privacy.marks.matching(outer).next().is_some()
+                || self.needs_mark(guard, path))
+        {
+            self.recognise(guard, (path, ""), *own.insert(self.with_content(path, outer)));
         }
-        if self.needs_mark(guard, path) {
-            guard.privacy.marks.insert(path, mark);
-            // Marks are not part of the filter, which takes long to make.
-            guard.privacy_dirty = true;
+        if (own.is_some() || meta.is_dir()) && self.needs_mark(guard, path) {
+            let marks = own.map_or_else(|| self.entry_marks(path), |mark| Ok(vec![mark]));
+            let marks =
+                marks.inspect_err(|error| log::debug!("the next scan marks {path}: {error}"));
+            for mark in marks.unwrap_or_default() {
+                // Marks are not part of the filter, which takes long to make.
+                guard.privacy_dirty |= guard.privacy.marks.insert(path, mark);
+            }
         }
     }
 
-    /// Whether a mark is still at its path. Another file with that mark is then a hard link, or only looks alike.
-    fn has_stayed(&self, guard: &Guard, path: &str, mark: Mark) -> bool {
-        self.stat(path).ok().flatten().is_some_and(|meta| {
-            matches!(mark, Mark::Likeness(_)) || guard.mark_of(path, &meta) == mark
-        })
+    /// Lets privacy follow a mark that has come to a path. The arguments are as in [`Site::origin`].
+    fn recognise(&self, guard: &mut Guard, (path, entry): (&str, &str), mark: Mark) {
+        let Some((known, old)) = self.origin(guard, (path, entry), mark) else { return };
+        // Other marks stay at the old path, because this may be only a copy, and the file itself may be seen later.
+        if matches!(known, Mark::Identity(..)) {
+            guard.privacy.marks.remove(&old, known);
+        }
+        guard.privacy_changed();
+        guard.privacy.files.follow_rename(&old, path);
+        self.withhold_moved(guard, &old, path);
+        if known.is_entry() {
+            guard.privacy.marks.insert(path, known);
+            self.mark(guard, path);
+        }
     }
 
     fn withhold_moved(&self, guard: &mut Guard, from: &str, to: &str) {

@@ -159,7 +159,8 @@ fn health_alerts_and_privacy_keep_their_encodings() {
     // One mass change of the node `d`, and one dismissal.
     let alerts = hex("01 01 01 64 02 01 04 03 01 64");
     assert_eq!(encode(&decode::<Alerts>(&alerts).unwrap()), alerts);
-    // The rule file `r` with a replaced version, and two marks of the path `k`.
-    let privacy = hex("09 01 00 01 01 72 01 78 01 01 79 00 00 01 01 01 6b 02 00 01 02 01 03");
+    // The rule file `r` with a replaced version, and three marks of the path `k`.
+    let privacy =
+        hex("09 01 00 01 01 72 01 78 01 01 79 00 00 01 01 01 6b 03 00 01 02 01 03 02 04 01 05");
     assert_eq!(encode(&decode::<guard::Privacy>(&privacy).unwrap()), privacy);
 }
