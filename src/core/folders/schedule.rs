@@ -56,6 +56,8 @@ pub(super) struct Schedule {
     paths_at: Option<Time>,
     /// When the last finished scan of noticed paths began.
     paths_read_at: Time,
+    /// The same for full scans.
+    all_read_at: Time,
     moving: BTreeMap<FolderPath, Moving>,
     moving_at: Option<Time>,
     large: BTreeMap<FolderPath, Target>,
@@ -79,6 +81,7 @@ impl Schedule {
             paths: BTreeMap::new(),
             paths_at: None,
             paths_read_at: Time(0),
+            all_read_at: Time(0),
             moving: BTreeMap::new(),
             moving_at: None,
             large: BTreeMap::new(),
@@ -253,7 +256,7 @@ impl Schedule {
                 std::slice::from_ref(target)
             }
             Scope::Full { .. } => {
-                self.full_took = took;
+                (self.all_read_at, self.full_took) = (begun, took);
                 self.polling = None;
                 &[]
             }
@@ -296,32 +299,38 @@ impl Schedule {
         self.is_unread(path) || self.moving.contains_key(path)
     }
 
-    /// Whether files are being read, or are about to be. Files that are being written do not count.
-    fn is_reading(&self) -> bool {
-        self.is_reading_much() || !self.paths.is_empty() || self.are_paths_running()
+    fn is_reading_paths(&self) -> bool {
+        !self.paths.is_empty() || self.are_paths_running()
     }
 
-    fn is_reading_much(&self) -> bool {
-        self.full_needed
-            || !self.large.is_empty()
-            || self.count(|scope| matches!(scope, Scope::Full { .. } | Scope::Large(_))) > 0
+    fn is_reading_all(&self) -> bool {
+        self.full_needed || self.count(|scope| matches!(scope, Scope::Full { .. })) > 0
+    }
+
+    /// Large files that only rest between two readings do not count.
+    fn is_reading_large(&self) -> bool {
+        self.large.keys().any(|path| !self.hashed.contains_key(path))
+            || self.count(|scope| matches!(scope, Scope::Large(_))) > 0
     }
 
     /// Whether the changes up to a time have been read. Busy programs cause further ones all the time.
     pub fn has_read(&self, until: Time) -> bool {
-        !self.is_reading() || !self.is_reading_much() && self.paths_read_at >= until
+        (!self.is_reading_paths() || self.paths_read_at >= until)
+            && (!self.is_reading_all() || self.all_read_at >= until)
+            && !self.is_reading_large()
     }
 
     /// Whether a full scan is due or under way, or has left large files that were never hashed.
     pub fn is_surveying(&self) -> bool {
-        self.full_needed
-            || self.large.keys().any(|path| !self.hashed.contains_key(path))
-            || self.count(|scope| matches!(scope, Scope::Full { .. } | Scope::Large(_))) > 0
+        self.is_reading_all() || self.is_reading_large()
     }
 
     /// Whether local changes may exist that no scan has reported yet.
     pub fn is_behind(&self) -> bool {
-        self.is_reading() || !self.moving.is_empty()
+        self.is_surveying()
+            || self.is_reading_paths()
+            || !self.large.is_empty()
+            || !self.moving.is_empty()
     }
 
     /// Files that have been changing for too long to be published.
@@ -379,6 +388,20 @@ mod tests {
         assert!(!schedule.has_read(Time(5)));
         schedule.end(1, ScanReport::default(), Time(7));
         assert!(schedule.has_read(Time(5)) && !schedule.has_read(Time(6)));
+    }
+
+    #[test]
+    fn so_they_do_although_it_needs_full_scans_or_writes_a_large_file() {
+        let busy =
+            || ScanReport { large: vec![target("db")], rescan: true, ..ScanReport::default() };
+        let mut schedule = after_first_scan(busy());
+        assert_eq!(schedule.begin(1, Time(0)), Some(Scope::Large(target("db"))));
+        let later = Time(0) + SCAN_AFTER;
+        schedule.end(1, ScanReport::default(), later);
+        assert!(!schedule.has_read(later));
+        assert_eq!(schedule.begin(2, later), Some(Scope::Full { verify: false }));
+        schedule.end(2, busy(), later);
+        assert!(schedule.has_read(later) && !schedule.has_read(later + SCAN_AFTER));
     }
 
     #[test]

@@ -41,11 +41,17 @@ impl Drop for Program {
     }
 }
 
+/// The machines may first have to catch up with all that the programs have written.
 fn await_alert(machine: &Machine) {
-    machine.until("the ransomware is reported", |status| {
-        let rewritten = list(&status["alerts"]).iter().map(|alert| &alert["rewritten"]);
-        rewritten.filter_map(|count| count.as_u64()).any(|count| count >= 100)
-    });
+    let begun = Instant::now();
+    loop {
+        let status = machine.status();
+        if list(&status["alerts"]).iter().any(|alert| alert["rewritten"].as_u64() >= Some(100)) {
+            return;
+        }
+        assert!(begun.elapsed() < judge::REST, "{} has no alert: {status:#}", machine.label);
+        thread::sleep(Duration::from_millis(500));
+    }
 }
 
 impl Life {

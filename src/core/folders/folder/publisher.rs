@@ -12,7 +12,7 @@ use super::{Folder, Turn};
 use crate::folders::burst::Burst;
 use crate::folders::entry::{Entry, Kind};
 use crate::folders::event::{RowUpdate, Warning};
-use crate::folders::index::{FolderPath, Row, Seen, Stamp, above};
+use crate::folders::index::{FolderPath, Row, Seen, Stamp, above, fnv1a};
 use crate::folders::scan::Found;
 use crate::folders::status::{Hold, HoldReason, PATHS_SHOWN};
 use crate::mesh::Time;
@@ -30,6 +30,8 @@ pub(super) struct Settling {
     /// When the first was found, Unix milliseconds.
     begun_ms: u64,
     mass: bool,
+    /// Hashes of the changes that have prolonged the wait.
+    awaited: BTreeSet<u64>,
     /// Changes that have settled, and are published when a scan confirms them.
     ripe: BTreeSet<FolderPath>,
     /// The deleted files by their fingerprint, to recognise moves.
@@ -47,13 +49,15 @@ impl Settling {
         }
     }
 
-    /// Waits for further changes after one that replaces `old`. Removing or overwriting a folder takes long because of the
-    /// files that it had before. So those that a busy program has written since do not count.
-    fn extend(&mut self, old: &Entry, turn: &Turn) {
+    /// Waits for further changes after one from `old` to `new`. Removing or overwriting a folder takes long because of the
+    /// files that it had before. So each of them counts once, and those that a busy program has written since do not.
+    fn extend(&mut self, path: &str, (old, new): (&Entry, &Kind), turn: &Turn) {
+        let is_first = self.awaited.insert(fnv1a(path.bytes()) ^ u64::from(new.is_live()));
+        let is_young = (self.begun_ms..=turn.unix_ms).contains(&old.version.latest());
         match &mut self.span {
             None => self.begin(turn),
-            Some(_) if (self.begun_ms..=turn.unix_ms).contains(&old.version.latest()) => {}
-            Some((_, last)) => *last = turn.now,
+            Some((_, last)) if is_first && !is_young => *last = turn.now,
+            Some(_) => {}
         }
     }
 
@@ -109,7 +113,7 @@ impl Folder {
             && (!new.kind.has_content() || self.is_mass_rewrite())
         {
             self.settling.mass = true;
-            self.settling.extend(old, turn);
+            self.settling.extend(path, (old, &new.kind), turn);
         }
     }
 
@@ -124,7 +128,7 @@ impl Folder {
                 continue;
             };
             self.note_local_change(&path, &row.entry, &row.seen(), turn);
-            self.settling.extend(&row.entry, turn);
+            self.settling.extend(&path, (&row.entry, row.kind()), turn);
         }
         // The files that took the place of these were not counted. A recorder would seem to delete more than it adds.
         self.local_burst.iter_mut().for_each(Burst::forget_series);
@@ -300,7 +304,7 @@ impl Folder {
             }
             self.settling.begin(turn);
             if deleted && !is_rotated || is_step_back(&row.entry, &row.seen()) && first {
-                self.settling.extend(&row.entry, turn);
+                self.settling.extend(path, (&row.entry, row.kind()), turn);
             }
         }
         self.put(path, row, turn);

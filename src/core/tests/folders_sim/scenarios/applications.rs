@@ -268,6 +268,23 @@ fn temporary_files_delay_neither_a_mass_change_nor_its_alert() {
 }
 
 #[test]
+fn a_build_that_keeps_replacing_an_old_file_delays_no_mass_change() {
+    play(members(2), |world| {
+        write_documents(world, 0);
+        world.write(0, "output");
+        world.wait();
+        write_documents(world, 0);
+        for _ in 0..10 {
+            world.delete(0, "output");
+            world.run_for(SECOND);
+            world.write(0, "output");
+            world.run_for(SECOND);
+        }
+        assert_eq!(world.files(1).get("documents/39"), world.files(0).get("documents/39"));
+    });
+}
+
+#[test]
 fn a_member_s_undo_covers_the_files_that_came_before_slow_ransomware_was_noticed() {
     play(members(2), |world| {
         write_documents(world, 0);
