@@ -24,16 +24,15 @@ fn shares(index: &Index, path: &str) -> bool {
     index.get(path).is_some_and(|row| row.entry.kind.has_content())
 }
 
-/// Whether a repository has moved to another commit since a file in its work tree got a new date. `dates`: the file's old
-/// and new one. Git never keeps or lowers a date.
-fn has_moved(index: &Index, wants: &Wants, git: &str, (old_ns, new_ns): (i64, i64)) -> bool {
-    let is_later = |name: &&str| {
-        let path = format!("{git}/{name}");
+/// Tells whether a repository has moved to another commit since a file in its work tree got a new date. Git never keeps or
+/// lowers a date.
+fn has_moved(index: &Index, wants: &Wants, (old_ns, new_ns): (i64, i64)) -> impl Fn(&str) -> bool {
+    let is_later = move |path: String| {
         let here = index.get(&path).map(|row| row.seen());
         let coming = wants.get(&path).map(|want| Seen::of(&want.entry));
         here.iter().chain(&coming).any(|head| head.kind.has_content() && head.modified_ns >= new_ns)
     };
-    old_ns < new_ns && GIT_HEADS.iter().any(is_later)
+    move |git| old_ns < new_ns && GIT_HEADS.iter().any(|name| is_later(format!("{git}/{name}")))
 }
 
 impl Folder {
@@ -61,8 +60,7 @@ impl Folder {
             burst.is_among(files);
             let exists = |path: &str| shares(&self.index, path);
             if burst.count(path, (old, new), turn.now, exists) {
-                let has_moved = |git: &str| has_moved(&self.index, &self.wants, git, dates);
-                burst.recall_git_move(path, exists, has_moved);
+                burst.recall_git_move(path, exists, has_moved(&self.index, &self.wants, dates));
                 burst.authored_ms = turn.unix_ms;
                 is_mass = burst.is_mass();
             }
@@ -75,8 +73,7 @@ impl Folder {
 
     /// Whether a rewrite on this disk should settle, because git may be about to explain it.
     pub(super) fn awaits_git(&mut self, path: &str, old: &Entry, new: &Seen) -> bool {
-        let dates = (old.modified_ns, new.modified_ns);
-        let has_moved = |git: &str| has_moved(&self.index, &self.wants, git, dates);
+        let has_moved = has_moved(&self.index, &self.wants, (old.modified_ns, new.modified_ns));
         let burst = self.local_burst.as_mut().filter(|_| Burst::is_loss(&old.kind, &new.kind));
         burst.is_some_and(|burst| {
             burst.awaits_git(path, |path| shares(&self.index, path), has_moved)
@@ -104,8 +101,7 @@ impl Folder {
             let exists = |path: &str| shares(&self.index, path) || self.wants.get(path).is_some();
             if burst.count(path, (old, &entry.kind), turn.now, exists) {
                 let dates = (row.entry.modified_ns, entry.modified_ns);
-                let has_moved = |git: &str| has_moved(&self.index, &self.wants, git, dates);
-                burst.recall_git_move(path, exists, has_moved);
+                burst.recall_git_move(path, exists, has_moved(&self.index, &self.wants, dates));
                 burst.authored_ms = burst.authored_ms.max(authored_ms);
             }
         }
