@@ -143,7 +143,7 @@ fn any_level(path: &str, directory: bool, ignores: impl Fn(&str, bool) -> bool) 
 
 /// The directory and the name of a path.
 fn split(path: &str) -> (&str, &str) {
-    path.rsplit_once('/').unwrap_or(("", path))
+    above(path).next().map_or(("", path), |above| (above, &path[above.len() + 1..]))
 }
 
 /// Whether a path is a [`RULES_FILE`] or a [`GIT_RULES_FILE`], at any depth. These travel before the files that they cover.
@@ -262,7 +262,7 @@ impl Filter {
 
     /// Whether a path belongs to kith itself.
     pub fn is_private(&self, path: &str) -> bool {
-        path.split('/').any(is_reserved)
+        (path.starts_with('.') || path.contains("/.")) && path.split('/').any(is_reserved)
             || !self.private.is_empty() && is_covered(&path.to_ascii_lowercase(), &self.private)
     }
 }

@@ -8,6 +8,8 @@ use std::ops::Range;
 
 /// A block with more bytes than this is split.
 const BLOCK_BYTES: usize = 4_096;
+/// So is one in which an insertion has passed more items than this, because a search reads them one by one.
+const BLOCK_ITEMS: usize = 40;
 /// A block grows by at least this many bytes.
 const GROWTH_BYTES: usize = 256;
 
@@ -78,6 +80,17 @@ struct Items<'a> {
 }
 
 impl<'a> Items<'a> {
+    /// The lengths of the next item's parts. Nearly always, each takes one byte.
+    fn lengths(&mut self) -> [usize; 3] {
+        match self.block[self.at..] {
+            [a, b, c, ..] if a | b | c < 0x80 => {
+                self.at += 3;
+                [a, b, c].map(usize::from)
+            }
+            _ => [self.length(), self.length(), self.length()],
+        }
+    }
+
     fn length(&mut self) -> usize {
         let (mut length, mut shift) = (0, 0);
         loop {
@@ -100,25 +113,39 @@ impl<'a> Items<'a> {
 impl<'a> Iterator for Items<'a> {
     type Item = Item<'a>;
 
+    #[inline]
     fn next(&mut self) -> Option<Item<'a>> {
         if self.at == self.block.len() {
             return None;
         }
-        let (head, tail, value) = (self.length(), self.length(), self.length());
+        let [head, tail, value] = self.lengths();
         Some(Item { head: &self.key[..head], tail: self.bytes(tail), value: self.bytes(value) })
     }
 }
 
-/// Where the item of a path is in a block, and its value. Without such an item, the empty range at which it belongs.
-fn find<'a>(key: &'a [u8], block: &'a [u8], path: &str) -> (Range<usize>, Option<&'a [u8]>) {
+/// The place of a path in a block.
+struct Place<'a> {
+    /// The bytes of its item. Without one, the empty range at which it belongs.
+    range: Range<usize>,
+    value: Option<&'a [u8]>,
+    /// Number of items before it.
+    passed: usize,
+}
+
+fn find<'a>(key: &'a [u8], block: &'a [u8], path: &str) -> Place<'a> {
     let sought = Item::new(key, path.as_bytes(), &[]);
     let mut items = Items { key, block, at: 0 };
+    let mut passed = 0;
     loop {
         let start = items.at;
         match items.next().map(|item| (item.compare(&sought), item.value)) {
-            Some((Ordering::Less, _)) => {}
-            Some((Ordering::Equal, value)) => return (start..items.at, Some(value)),
-            Some((Ordering::Greater, _)) | None => return (start..start, None),
+            Some((Ordering::Less, _)) => passed += 1,
+            Some((Ordering::Equal, value)) => {
+                return Place { range: start..items.at, value: Some(value), passed };
+            }
+            Some((Ordering::Greater, _)) | None => {
+                return Place { range: start..start, value: None, passed };
+            }
         }
     }
 }
@@ -163,7 +190,7 @@ impl PackedMap {
     /// The value of a path.
     pub fn get(&self, path: &str) -> Option<&[u8]> {
         let (key, block) = self.blocks.range::<[u8], _>(up_to(path)).next_back()?;
-        find(key, block, path).1
+        find(key, block, path).value
     }
 
     /// Sets the value of a path. Returns the old value.
@@ -172,7 +199,7 @@ impl PackedMap {
             self.blocks.insert(Box::default(), Vec::new());
             return self.insert(path, value);
         };
-        let (range, old) = find(key, block, path);
+        let Place { range, value: old, passed } = find(key, block, path);
         let old = old.map(<[u8]>::to_vec);
         let mut bytes = Vec::with_capacity(path.len() + value.len() + 8);
         Item::new(key, path.as_bytes(), value).write(&mut bytes);
@@ -181,7 +208,7 @@ impl PackedMap {
             block.reserve_exact(more.max(GROWTH_BYTES));
         }
         block.splice(range, bytes);
-        if block.len() > BLOCK_BYTES
+        if (block.len() > BLOCK_BYTES || passed > BLOCK_ITEMS)
             && let Some((key, block)) = split(key, block)
         {
             self.blocks.insert(key, block);
@@ -193,7 +220,7 @@ impl PackedMap {
     /// Removes a path. Returns its value.
     pub fn remove(&mut self, path: &str) -> Option<Vec<u8>> {
         let (key, block) = self.blocks.range_mut::<[u8], _>(up_to(path)).next_back()?;
-        let (range, old) = find(key, block, path);
+        let Place { range, value: old, .. } = find(key, block, path);
         let old = old?.to_vec();
         block.drain(range);
         self.len -= 1;
@@ -216,8 +243,11 @@ impl PackedMap {
     /// The items whose paths are not less than `first`, in order.
     pub fn iter_from<'a>(&'a self, first: &str) -> impl Iterator<Item = Item<'a>> + use<'a> {
         let around = self.blocks.range::<[u8], _>(up_to(first)).next_back();
-        let around =
-            around.map(|(key, block)| Items { key, block, at: find(key, block, first).0.start });
+        let around = around.map(|(key, block)| Items {
+            key,
+            block,
+            at: find(key, block, first).range.start,
+        });
         let later = self.blocks.range::<[u8], _>((Excluded(first.as_bytes()), Unbounded));
         around.into_iter().chain(later.map(|(key, block)| Items { key, block, at: 0 })).flatten()
     }

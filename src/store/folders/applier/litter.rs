@@ -10,11 +10,11 @@ use crate::os::Dir;
 /// Synology keeps thumbnails in `@eaDir/FILE/`.
 const DEPTH_MAX: usize = 2;
 
-/// Empties a directory if it has nothing but ignored caches.
-pub(super) fn sweep(root: &Root, path: &str) -> io::Result<()> {
+/// Empties a directory if it has nothing but ignored caches. Returns whether it did.
+pub(super) fn sweep(root: &Root, path: &str) -> io::Result<bool> {
     let filter = &root.conditions.filter;
     if !filter.ignoring.litter {
-        return Ok(());
+        return Ok(false);
     }
     let place = root.place(path)?;
     let names = place.dir.list()?;
@@ -26,12 +26,11 @@ pub(super) fn sweep(root: &Root, path: &str) -> io::Result<()> {
                 && !filter.excluded.iter().any(|kept| is_within(kept, &path))
         })
     };
-    if names.iter().all(is_disposable) {
-        names.iter().try_for_each(|name| remove(&place.dir, name, DEPTH_MAX))?;
+    if !names.iter().all(is_disposable) {
+        return Ok(false);
     }
-    drop(place);
-    root.forget_places();
-    Ok(())
+    names.iter().try_for_each(|name| remove(&place.dir, name, DEPTH_MAX))?;
+    Ok(true)
 }
 
 fn remove(above: &Dir, name: &[u8], depth: usize) -> io::Result<()> {

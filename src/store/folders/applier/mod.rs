@@ -279,8 +279,9 @@ impl<'a> Applier<'a> {
         for path in directories.iter().filter(|path| !root.conditions.filter.ignores(path, true)) {
             let (above, name) = split(path);
             let remove = || root.place(above)?.dir.remove_dir(&real(name));
-            let sweep = || litter::sweep(&root, path).and_then(|()| remove());
-            match remove().and_then(|removed| if removed { Ok(true) } else { sweep() }) {
+            match remove()
+                .and_then(|removed| Ok(removed || litter::sweep(&root, path)? && remove()?))
+            {
                 Err(error) if !is_gone(&error) => {
                     log::warn!(
                         "cannot remove the empty directory {}: {error}",

@@ -56,7 +56,10 @@ impl Scanner<'_> {
         observed: &mut Observed,
         failed: fn(&mut Self, &str, &io::Error),
     ) -> bool {
-        for directory in std::iter::once("").chain(above(path).rev()) {
+        // A directory is observed only after all above it.
+        let is_new = observed.get(split(path).0) != Some(&true);
+        let way = is_new.then(|| std::iter::once("").chain(above(path).rev()));
+        for directory in way.into_iter().flatten() {
             if !observed.contains_key(directory) {
                 let result = self.observe_directory(directory);
                 let known = result.inspect_err(|error| failed(self, directory, error)).is_ok();
