@@ -194,6 +194,27 @@ fn a_private_path_that_is_itself_renamed_stays_private_on_a_disk_without_creatio
 }
 
 #[test]
+fn a_rename_that_only_changes_the_case_publishes_nothing_on_a_disk_that_ignores_it() {
+    let [mut desk, mut guest] = stopped(["desk", "guest"]);
+    let Some(_disk) = Disk::stick(&desk.at("notes")) else { return };
+    desk.start();
+    guest.start();
+    share(&[&desk, &guest]);
+    for path in ["tax", "private", "parent/key"] {
+        desk.folder(&["exclude", &format!("notes/{path}")]);
+    }
+    for path in ["tax", "private/diary", "parent/key", "parent/readme"] {
+        desk.write(path, path);
+    }
+    sync(&[&desk, &guest]);
+    desk.stop();
+    desk.sh("cd notes; for name in Tax Private Parent; do mv $name t; mv t $name; done");
+    desk.start();
+    sync(&[&desk, &guest]);
+    assert_eq!(names(&guest.files()), ["Parent/readme"]);
+}
+
+#[test]
 fn rules_that_go_missing_here_publish_no_file_that_they_ignored() {
     for while_stopped in [false, true] {
         let [mut desk, guest] = running(["desk", "guest"]);

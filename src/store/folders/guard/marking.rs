@@ -7,7 +7,7 @@ use super::super::site::{Site, descend};
 use super::super::stamp::stamp;
 use super::Guard;
 use crate::folders::filter::Mark;
-use crate::folders::index::fnv1a;
+use crate::folders::index::{above, fnv1a};
 use crate::os::{Meta, unless_gone};
 use crate::pieces::names::{portable, real};
 use crate::store::pieces::place::split;
@@ -95,7 +95,20 @@ impl Site {
                 .and_then(|meta| guard.outer_mark(path, &meta))
                 .map(|outer| self.with_content(path, outer)),
         };
-        now == Some(mark)
+        now == Some(mark) && self.is_spelled_so(path).unwrap_or(false)
+    }
+
+    /// Whether all names of a path are listed in this spelling. On a disk that ignores case, a file still answers to its
+    /// old name after a rename that only changes the case.
+    fn is_spelled_so(&self, path: &str) -> io::Result<bool> {
+        for path in above(path).chain([path]) {
+            let (above, name) = split(path);
+            let names = descend(self.open_root()?, above, None)?.list()?;
+            if !names.contains(&real(name).into_owned()) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Whether a file at or below a path is as the index knows it. The path has then not come from elsewhere.
