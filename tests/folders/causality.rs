@@ -214,6 +214,33 @@ fn a_rename_that_only_changes_case_reaches_offline_members_on_any_disk() {
 }
 
 #[test]
+fn files_of_one_size_and_date_keep_their_contents_when_they_are_renamed_on_a_replugged_stick() {
+    let [mut lap, desk] = running(["lap", "desk"]);
+    let Some(stick) = Disk::stick(&lap.at("notes")) else { return };
+    for number in 1..=6 {
+        lap.write(&format!("scans/{number}"), format!("page {number}"));
+    }
+    lap.sh("touch -d 2020-01-01 notes/scans/*");
+    share(&[&lap, &desk]);
+    // The stick numbers its inodes in the order in which the files are first seen.
+    for renames in [
+        "true",
+        "rm 1; for n in 2 3 4 5 6; do mv $n $((n - 1)); done",
+        "echo cover >0; mv ../scans ../b",
+    ] {
+        lap.stop();
+        stick.unplug();
+        stick.plug_in();
+        lap.sh(&format!("cd notes/scans; {renames}"));
+        let files = lap.files();
+        stick.unplug();
+        stick.plug_in();
+        lap.start();
+        assert_eq!(converge(&[&lap, &desk]), files, "after {renames}");
+    }
+}
+
+#[test]
 fn a_writer_that_crashes_before_its_index_is_saved_causes_no_conflict() {
     let [mut desk, nas] = running(["desk", "nas"]);
     let Some(disk) = Disk::ext4(&desk.at("notes")) else { return };

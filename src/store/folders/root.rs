@@ -27,6 +27,8 @@ pub(super) struct Abilities {
     pub case: bool,
     /// Whether all changes on it cause notifications.
     pub notifies: bool,
+    /// Whether a file keeps its inode number when the disk is mounted again. Only then does a stamp identify a file.
+    pub inodes: bool,
 }
 
 impl Abilities {
@@ -38,6 +40,7 @@ impl Abilities {
             dates: native,
             case: native && !CAPABILITIES.aliases,
             notifies: file_system != FileSystem::Remote,
+            inodes: native,
         }
     }
 

@@ -261,7 +261,10 @@ impl Inspector<'_> {
             return Ok(Step::Done(self.skip(&target.path, "it is larger than 1 TiB")));
         }
         if let Some(content) = self.moved.get(&stamp(meta)).filter(|content| {
-            content.bytes == meta.bytes && !target.notice.verify && state.log.is_none()
+            state.place.abilities.inodes
+                && content.bytes == meta.bytes
+                && !target.notice.verify
+                && state.log.is_none()
         }) {
             let kind = file_kind(&state, *content);
             return self.found(state, kind).map(Step::Done);

@@ -3,6 +3,7 @@
 
 mod inspect;
 mod lists;
+mod lookalikes;
 mod privacy;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,6 +12,7 @@ use std::sync::{Arc, OnceLock};
 
 use self::inspect::{Inspector, Outcome};
 use self::lists::{Stamps, Targets};
+use self::lookalikes::Missed;
 use self::privacy::Observed;
 use super::guard::{Covered, Replaced};
 use super::root::{Place, Root, is_barred};
@@ -379,10 +381,11 @@ impl<'a> Scanner<'a> {
             missing.insert(&path, self.changed.remove(&path).unwrap_or_default());
         }
         let mut moved = BTreeMap::new();
+        let mut missed = Missed::default();
         let removal = OnceLock::new();
         while !(missing.is_empty() && self.changed.is_empty()) {
-            let targets =
-                &if missing.is_empty() { self.changed.take(BATCH) } else { missing.take(BATCH) };
+            let are_missing = !missing.is_empty();
+            let targets = &if are_missing { missing.take(BATCH) } else { self.changed.take(BATCH) };
             self.root.forget_places();
             let outcomes = Inspector {
                 root: &self.root,
@@ -403,6 +406,12 @@ impl<'a> Scanner<'a> {
                     Ok(Outcome::Missing { found: one, was }) => {
                         let content = was.as_ref().and_then(|was| was.kind.content());
                         moved.extend(one.known.zip(content).filter(|_| !self.changed.is_empty()));
+                        // A disk that was mounted again is scanned in full.
+                        if let Some(was) = was.as_ref().filter(|_| full && are_missing)
+                            && !locked(&self.site().guard).saved.anchors.keeps_identity(&one.path)
+                        {
+                            missed.add(&one.path, was);
+                        }
                         if let Some(was) = was.filter(|_| !self.root.top.abilities.modes) {
                             locked(&self.site().vanished).add(&was);
                         }
@@ -413,6 +422,9 @@ impl<'a> Scanner<'a> {
                     Ok(Outcome::Unreported) => {}
                     Err(error) => self.leave_alone(&target.path, &error),
                 }
+            }
+            if missing.is_empty() {
+                self.add_lookalikes(std::mem::take(&mut missed)).map_err(index_stop)?;
             }
             self.send(found)?;
         }
