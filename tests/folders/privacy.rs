@@ -161,7 +161,7 @@ fn replaced_rules_follow_a_renamed_directory_on_a_disk_without_creation_times() 
 #[test]
 fn a_private_path_that_is_itself_renamed_stays_private_on_a_disk_without_creation_times() {
     let [mut desk, mut guest] = stopped(["desk", "guest"]);
-    let Some(_disk) = Disk::stick(&desk.at("notes")) else { return };
+    let Some(disk) = Disk::stick(&desk.at("notes")) else { return };
     let private = ["key", "a/env", "b/env", "diary", "taxes", "draft"];
     let files =
         ["key", "a/env", "b/env", "diary/1", "diary/2", "taxes/form", "blank/form", "draft"];
@@ -181,6 +181,8 @@ fn a_private_path_that_is_itself_renamed_stays_private_on_a_disk_without_creatio
     desk.sh("cd notes; mv key key2; mv readme about; mv b/env b/env2; rm -r taxes");
     desk.sh("cd notes; mv diary journal; echo new | tee journal/0 journal/2");
     desk.sh("cd notes; mv draft draft.bak; echo new >draft");
+    disk.unplug();
+    disk.plug_in();
     desk.start();
     sync(&[&desk, &guest]);
     assert_eq!(names(&guest.files()), ["about", "blank/form"]);

@@ -3,11 +3,13 @@
 use std::io;
 use std::ops::ControlFlow;
 
+use super::super::hash;
 use super::super::site::{Site, descend};
-use super::super::stamp::stamp;
+use super::super::sources::open_live;
+use super::super::stamp::{stamp, unrounded};
 use super::Guard;
 use crate::folders::filter::Mark;
-use crate::folders::index::{above, fnv1a};
+use crate::folders::index::{Row, above, fnv1a};
 use crate::os::{Meta, unless_gone};
 use crate::pieces::names::{portable, real};
 use crate::store::pieces::place::split;
@@ -46,9 +48,7 @@ impl Site {
     /// Completes an outer mark. That of a link or an unreadable file stays as it is, and so matches more.
     pub(super) fn with_content(&self, path: &str, outer: Mark) -> Mark {
         let Mark::Content(hash, _) = outer else { return outer };
-        let (above, name) = split(path);
-        let dir = self.open_root().and_then(|root| descend(root, above, None));
-        let sample = dir.and_then(|dir| dir.open_file(&real(name))?.read_at_most(SAMPLE_BYTES));
+        let sample = open_live(self, path).and_then(|file| file.read_at_most(SAMPLE_BYTES));
         Mark::Content(hash, sample.ok().map(|bytes| fnv1a(bytes.into_iter())))
     }
 
@@ -114,12 +114,22 @@ impl Site {
     /// Whether a file at or below a path is as the index knows it. The path has then not come from elsewhere.
     fn has_synced_file(&self, path: &str) -> bool {
         let mut is_found = false;
-        let visited = self.tables().visit_rows_after(&self.id, path, "", |path, row, _| {
-            let is_known = |meta: Meta| Some(stamp(&meta)) == row.stamp;
-            is_found =
-                row.kind().has_content() && self.stat(path).ok().flatten().is_some_and(is_known);
+        let visited = self.tables().visit_rows_after(&self.id, path, "", |file, row, _| {
+            is_found = self.is_as_indexed(file, &row, file == path).unwrap_or(false);
             if is_found { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         });
         visited.is_ok() && is_found
+    }
+
+    /// Stamps change when such a disk is mounted again. `reads`: whether size and date are then not enough.
+    fn is_as_indexed(&self, path: &str, row: &Row, reads: bool) -> io::Result<bool> {
+        let Some((content, meta)) = row.kind().content().zip(self.stat(path)?) else {
+            return Ok(false);
+        };
+        let is_alike =
+            meta.bytes == content.bytes && unrounded(&meta).contains(&row.seen().modified_ns);
+        Ok(row.stamp == Some(stamp(&meta))
+            || is_alike
+                && (!reads || hash::content(&open_live(self, path)?, meta.bytes)?.0 == content))
     }
 }
