@@ -226,6 +226,7 @@ impl Driver for FoldersDriver {
     }
 
     fn observe(actor: &mut Folders, event: &Event, ctx: &mut Context<Folders>) {
+        actor.close_commits();
         actor.observe(event, ctx);
     }
 
@@ -275,14 +276,14 @@ impl Driver for FoldersDriver {
             Effect::Review { folder, removed } => actor.review(folder, removed, ctx),
             Effect::Tidy { folder, tidy } => actor.tidy(folder, tidy, ctx),
             Effect::Save { folder, path, update, at_ms } => {
-                let number = actor.expect_row(folder);
+                let number = actor.expect_row(folder, &path);
                 actor.enqueue(folder, ctx, |batch| {
-                    batch.rows.push((path, update, at_ms));
-                    batch.last_row = number;
+                    batch.open.rows.push((path, update, at_ms));
+                    batch.open.last_row = Some(number);
                 })
             }
             Effect::SaveState { folder, state } => {
-                actor.enqueue(folder, ctx, |batch| batch.state = Some(state))
+                actor.enqueue(folder, ctx, |batch| batch.open.state = Some(state))
             }
             Effect::Apply(change) => {
                 actor.expect_change(&change);

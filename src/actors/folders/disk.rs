@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, fut};
 
-use super::Folders;
 use super::scans::Checkpoint;
+use super::write_ahead::WriteAhead;
+use super::{Folders, FoldersDriver};
 use crate::folders::FolderId;
 use crate::folders::event::{Apply, Event, Reader, RowUpdate, Tidy};
 use crate::folders::history::Cursor;
@@ -17,14 +18,23 @@ use crate::store::unix_ms;
 
 /// Wait before rows are written again after the disk was full.
 const SAVE_AGAIN_AFTER: Duration = Duration::from_secs(10);
+/// While frames wait for rows, a transaction ends after this many, so that members can begin with the first ones.
+const COMMIT_ROWS: usize = 1_024;
+
+/// What is saved in one transaction: all rows of some events, and the state after them.
+#[derive(Debug, Default)]
+pub(super) struct Commit {
+    pub rows: Vec<(FolderPath, RowUpdate, u64)>,
+    /// The number of the last of them.
+    pub last_row: Option<u64>,
+    pub state: Option<Box<FolderState>>,
+}
 
 /// What is written for one folder at once, in the order of the fields.
 #[derive(Debug, Default)]
 pub(super) struct Batch {
-    pub rows: Vec<(FolderPath, RowUpdate, u64)>,
-    /// The number of the last of them.
-    pub last_row: u64,
-    pub state: Option<Box<FolderState>>,
+    closed: Vec<Commit>,
+    pub open: Commit,
     pub changes: Vec<Apply>,
     pub prune: Vec<FolderPath>,
     pub trust: Option<u64>,
@@ -66,10 +76,27 @@ impl Folders {
         }
     }
 
+    /// Ends the large transactions that frames wait for. It must be called between events.
+    pub(super) fn close_commits(&mut self) {
+        let FoldersDriver { batches, unsaved, .. } = &mut **self;
+        for (folder, batch) in batches {
+            if batch.open.rows.len() >= COMMIT_ROWS
+                && unsaved.get(folder).is_some_and(WriteAhead::has_frames)
+            {
+                batch.closed.push(std::mem::take(&mut batch.open));
+            }
+        }
+    }
+
     /// Saves the rows and the state of a batch, ahead of later calls in the folder's lane.
     pub(super) fn save(&mut self, folder: FolderId, batch: &mut Batch, ctx: &mut Context<Self>) {
-        let (rows, state) = (std::mem::take(&mut batch.rows), batch.state.take());
-        let last_row = (!rows.is_empty()).then_some(batch.last_row);
+        for commit in batch.closed.drain(..).chain([std::mem::take(&mut batch.open)]) {
+            self.commit(folder, commit, ctx);
+        }
+    }
+
+    fn commit(&mut self, folder: FolderId, commit: Commit, ctx: &mut Context<Self>) {
+        let Commit { rows, last_row, state } = commit;
         let call = move |store: &FolderStore| {
             let known = store.save_error().is_some();
             if let Err(error) = store.save(&folder, rows, state.as_deref())
@@ -90,7 +117,7 @@ impl Folders {
             self.writing.remove(&folder);
             return;
         };
-        if !batch.rows.is_empty() || !batch.changes.is_empty() {
+        if !batch.closed.is_empty() || !batch.open.rows.is_empty() || !batch.changes.is_empty() {
             self.changed_ms.insert(folder, unix_ms());
         }
         self.save(folder, &mut batch, ctx);
