@@ -214,6 +214,30 @@ fn a_rename_that_only_changes_the_case_publishes_nothing_on_a_disk_that_ignores_
     desk.start();
     sync(&[&desk, &guest]);
     assert_eq!(names(&guest.files()), ["Parent/readme"]);
+
+    for path in ["Tax", "Private", "Parent/key"] {
+        desk.folder(&["include", &format!("notes/{path}")]);
+    }
+    assert_eq!(converge(&[&desk, &guest]).len(), 4);
+}
+
+#[test]
+fn public_copies_of_private_files_stay_synced_when_their_parent_is_renamed_on_a_stick() {
+    let [desk, guest] = running(["desk", "guest"]);
+    let Some(_disk) = Disk::stick(&desk.at("notes")) else { return };
+    share(&[&desk, &guest]);
+    for path in ["work/key", "work/private"] {
+        desk.folder(&["exclude", &format!("notes/{path}")]);
+    }
+    desk.write("work/key", "template");
+    desk.write("work/private/licence", "text");
+    desk.sh("cd notes/work; cp -p key sample; cp -pr private public; echo secret >private/diary");
+    sync(&[&desk, &guest]);
+    for (from, to) in [("work", "old"), ("old", "older")] {
+        desk.sh(&format!("cd notes; mv {from} {to}"));
+        sync(&[&desk, &guest]);
+        assert_eq!(names(&guest.files()), [format!("{to}/public/licence"), format!("{to}/sample")]);
+    }
 }
 
 #[test]

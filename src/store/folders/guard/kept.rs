@@ -41,7 +41,7 @@ impl Site {
         let sharers = guard.privacy.marks.sharing_with(|path| !self.needs_mark(guard, path));
         guard.privacy.marks.retain(|path| !sharers.contains(path));
         for path in sharers {
-            if self.needs_mark(guard, &path) {
+            if self.needs_mark(guard, &path) && self.is_spelled_so(&path).unwrap_or(true) {
                 self.mark(guard, &path);
             }
         }
@@ -145,6 +145,10 @@ impl Site {
             }
             if old != from {
                 self.mark(guard, &new);
+                // The file has kept its name, so any other with its marks is a copy.
+                for mark in guard.privacy.marks.of(&new).to_vec() {
+                    guard.privacy.marks.remove(&old, mark);
+                }
             }
         }
     }

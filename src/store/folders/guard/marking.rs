@@ -100,7 +100,7 @@ impl Site {
 
     /// Whether all names of a path are listed in this spelling. On a disk that ignores case, a file still answers to its
     /// old name after a rename that only changes the case.
-    fn is_spelled_so(&self, path: &str) -> io::Result<bool> {
+    pub(super) fn is_spelled_so(&self, path: &str) -> io::Result<bool> {
         for path in above(path).chain([path]) {
             let (above, name) = split(path);
             let names = descend(self.open_root()?, above, None)?.list()?;
