@@ -140,6 +140,28 @@ fn state_from_before_an_exclusion_does_not_publish_the_deletion_of_the_excluded_
 }
 
 #[test]
+fn state_from_before_an_ignore_rule_does_not_publish_the_deletion_of_the_ignored_files() {
+    let (mut desk, mut nas, files) = with_files();
+    desk.stop();
+    nas.stop();
+    nas.sh("cp -a state backup");
+    nas.start();
+    nas.write(".kithignore", "photos/\n");
+    nas.folder(&["rescan", "notes"]);
+    nas.stop();
+    nas.sh("rm -r notes/photos notes/.kithignore");
+    nas.start();
+    nas.folder(&["rescan", "notes"]);
+    nas.stop();
+    nas.sh("rm -r state; mv backup state");
+    nas.start();
+    desk.start();
+    nas.until_held("restored");
+    sleep(SETTLED);
+    assert_eq!(desk.files(), files);
+}
+
+#[test]
 fn state_that_is_restored_without_the_files_deletes_nothing() {
     let (desk, mut nas, files) = with_files();
     nas.stop();

@@ -387,10 +387,8 @@ impl FolderStore {
             return Err(AddError::TooManyExcluded);
         }
         let site = self.existing(id)?;
-        // The user may be excluding the path because the disk is full.
-        if let Err(error) = site.count_exclusion() {
-            log::warn!("cannot record the exclusion in {}: {error}", site.root.display());
-        }
+        // A paused folder takes the path out of its index only later.
+        site.count_exclusion();
         self.set_options(id, |options| options.excluded.extend([path.to_owned()]))?;
         Ok(site.follow_exclusion(path)?)
     }

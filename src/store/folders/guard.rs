@@ -31,8 +31,8 @@ use crate::store::{boot_ms, paths, unix_ms};
 pub(super) const MARKER: &[u8] = b"folder";
 /// The file in [`OWN_DIRECTORY`] with a number that grows with each change. In a restored backup it is too low.
 const GENERATION: &[u8] = b"generation";
-/// The file in [`OWN_DIRECTORY`] with a number that grows with each exclusion. If the saved one is lower, the state was
-/// rolled back and has lost an exclusion, whose files the user may have deleted.
+/// The file in [`OWN_DIRECTORY`] with a number that grows whenever paths are excluded or become ignored. If the saved
+/// one is lower, the state was rolled back, and lists files that the user may have deleted only for this machine.
 const EXCLUSIONS: &[u8] = b"exclusions";
 
 /// The part of a [`Guard`] that is saved.
@@ -257,15 +257,20 @@ impl Site {
         Ok(generation)
     }
 
-    /// Notes in the folder itself that a path is about to be excluded. A missing root has no files to delete.
-    pub fn count_exclusion(&self) -> io::Result<()> {
+    /// Notes in the folder itself that paths stop being synced. A missing root has no files to delete.
+    pub fn count_exclusion(&self) {
         let mut guard = locked(&self.guard);
-        let Ok(root) = self.open_marked() else { return Ok(()) };
-        self.observe_root(&mut guard, &root)?;
-        guard.saved.exclusions = guard.saved.exclusions.saturating_add(1);
-        guard.dirty = true;
-        self.publish(&mut guard);
-        write_number(&root, EXCLUSIONS, guard.saved.exclusions)
+        let Ok(root) = self.open_marked() else { return };
+        let counted = self.observe_root(&mut guard, &root).and_then(|_| {
+            guard.saved.exclusions = guard.saved.exclusions.saturating_add(1);
+            guard.dirty = true;
+            self.publish(&mut guard);
+            write_number(&root, EXCLUSIONS, guard.saved.exclusions)
+        });
+        // The user may be leaving the paths out because the disk is full.
+        if let Err(error) = counted {
+            log::warn!("cannot record the exclusion in {}: {error}", self.root.display());
+        }
     }
 
     /// Saves what has changed, and makes new conditions if they differ.

@@ -16,6 +16,7 @@ use super::skipped::Skipped;
 use super::snapshots::SnapshotState;
 use super::tables::{Change, Folder, Item, Tables};
 use super::vanished::Vanished;
+use crate::folders::event::RowUpdate;
 use crate::folders::filter::Ignoring;
 use crate::folders::state::FolderState;
 use crate::folders::{FolderId, OWN_DIRECTORY};
@@ -211,6 +212,12 @@ impl Site {
             }
         }
         History(self).recording(&changes);
-        self.tables().save(&self.id, changes, items)
+        let parks = changes.iter().any(|change| matches!(change.update, RowUpdate::Park));
+        let saved = self.tables().save(&self.id, changes, items);
+        // Counted afterwards, so that no state has the new number and the old rows.
+        if parks {
+            self.count_exclusion();
+        }
+        saved
     }
 }

@@ -172,10 +172,7 @@ impl World {
         let store = &mut self.machines[i].store;
         store.sync();
         store.db.excluded.insert(path.to_owned());
-        if !store.tree.missing {
-            store.tree.exclusions = store.tree.exclusions.max(store.db.exclusions) + 1;
-            store.db.exclusions = store.tree.exclusions;
-        }
+        store.count_exclusion();
         self.notice_root(i);
     }
 

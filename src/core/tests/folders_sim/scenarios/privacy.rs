@@ -25,6 +25,24 @@ fn deleting_an_ignored_or_excluded_directory_deletes_nothing_elsewhere() {
 }
 
 #[test]
+fn an_index_from_before_a_rule_deletes_nothing_that_was_removed_while_it_was_ignored() {
+    play(members(2), |world| {
+        let files = world.files(0);
+        world.back_up(1);
+        world.crash(0, 0);
+        world.write_rules(1, "d/\n");
+        world.wait();
+        world.delete(1, "d");
+        world.delete(1, RULES_FILE);
+        world.wait();
+        world.suffer(1, Accident::RollBackIndex);
+        world.boot(0);
+        world.wait();
+        assert_eq!(world.files(0), files);
+    });
+}
+
+#[test]
 fn rules_that_another_member_removes_publish_nothing_here() {
     play(members(2), |world| {
         world.write_rules(0, "*.key\n");

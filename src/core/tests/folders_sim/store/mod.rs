@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use kith_core::folders::entry::{Content, Entry, Kind};
+use kith_core::folders::event::RowUpdate;
 use kith_core::folders::filter::Filter;
 use kith_core::folders::index::{FolderPath, Index, Seen, Stamp};
 use kith_core::folders::layout::Part;
@@ -56,8 +57,18 @@ impl Store {
 
     /// Makes all writes durable.
     pub fn sync(&mut self) {
-        if self.unsynced.take().is_some() {
-            self.advance_generation();
+        let Some((_, writes)) = self.unsynced.take() else { return };
+        self.advance_generation();
+        if writes.iter().any(|write| matches!(write, Write::Row(_, RowUpdate::Park, _))) {
+            self.count_exclusion();
+        }
+    }
+
+    /// Notes in the folder itself that paths stop being synced.
+    pub fn count_exclusion(&mut self) {
+        if !self.tree.missing {
+            self.tree.exclusions = self.tree.exclusions.max(self.db.exclusions) + 1;
+            self.db.exclusions = self.tree.exclusions;
         }
     }
 
