@@ -58,6 +58,8 @@ fn an_unfinished_copy_of_the_root_holds_its_deletions_until_the_files_are_fetche
 #[test]
 fn a_hold_ends_by_itself_when_the_copy_is_complete() {
     let (desk, mut nas, files) = with_files();
+    let dates = |machine: &Machine| machine.sh("stat -c %y notes/letters/* notes/photos/*/*");
+    let before = dates(&desk);
     nas.stop();
     nas.sh("mv notes old; mkdir notes; cp -a old/.kith notes");
     nas.start();
@@ -65,6 +67,7 @@ fn a_hold_ends_by_itself_when_the_copy_is_complete() {
     nas.sh("cp -r old/letters old/photos notes");
     nas.until_state("up_to_date");
     assert_eq!(converge(&[&desk, &nas]), files);
+    assert_eq!([dates(&desk), dates(&nas)], [before.as_str(); 2]);
 }
 
 #[test]

@@ -271,7 +271,7 @@ fn hold_reason(hold: &FolderHold) -> String {
     let place = if hold.path.is_empty() { "the folder" } else { &hold.path };
     match hold.reason {
         HoldCause::Replaced => format!("{place} was replaced by a copy or another disk"),
-        HoldCause::Restored => format!("{place} was restored from a backup or snapshot"),
+        HoldCause::Restored => format!("{place} or kith's state was restored from a backup"),
         HoldCause::Unmounted => format!("the file system at {place} is not mounted"),
         HoldCause::MassChange => format!("a mass change in {place} needs confirmation"),
         HoldCause::Damaged => format!("{place} is damaged"),

@@ -340,7 +340,7 @@ mod tests {
         insta::assert_snapshot!(text, @r#"
         NAME   PATH        STATE  FILES  SIZE     WITH
         notes  /srv/notes  held   1204   310 MiB        1 conflict copy
-          ! notes: 2 local changes held, because the folder was restored from a backup or snapshot
+          ! notes: 2 local changes held, because the folder or kith's state was restored from a backup
               to fetch the files back: kith folder revert /srv/notes
               to apply the changes on all members: kith folder confirm /srv/notes
           - notes: bob (offline) lacks up to 4 changes

@@ -78,7 +78,7 @@ impl Settling {
 
 /// What becomes of a local change.
 enum Decision {
-    /// The disk has what the entry says.
+    /// The disk has what the entry says, except perhaps for the date.
     Agrees,
     Publish(Entry),
     /// It is not published for now.
@@ -184,7 +184,13 @@ impl Folder {
         let arrived = meant.kind.has_content().then(|| meant.kind.fingerprint());
         let damaged = damaged.map(|(_, damage)| (seen.clone(), damage));
         match decision {
-            Decision::Agrees => self.put(&path, Row::new(entry, stamp), turn),
+            Decision::Agrees => {
+                let is_misdated = seen.kind.content().is_some() && !seen.is_as(&entry);
+                self.put(&path, Row::new(entry.clone(), stamp), turn);
+                if is_misdated && damaged.is_none() && self.wants.get(&path).is_none() {
+                    self.wants.insert(path.clone(), entry, Vec::new(), Origin::Date);
+                }
+            }
             Decision::Publish(entry) => self.put(&path, Row::new(entry, stamp), turn),
             Decision::Withhold => {
                 self.withhold(&path, Row { entry, stamp, stray: Some(Box::new(seen)) }, turn)

@@ -181,6 +181,8 @@ impl Folder {
             }
             // The changes that the file blocks move it when they are tried again.
             Origin::Aside => self.drop_want(path, turn),
+            // Not every disk lets dates be set, and the content is right.
+            Origin::Date => self.drop_want(path, turn),
             _ => {
                 self.end_attempt(path, turn);
                 self.wants.wait(path, why, passing, turn.now);
@@ -314,6 +316,10 @@ impl Folder {
                 .index
                 .get(path)
                 .is_none_or(|row| row.stray.is_none() || row.entry != want.entry),
+            Origin::Date => self
+                .index
+                .get(path)
+                .is_none_or(|row| row.stray.is_some() || row.entry != want.entry),
             Origin::Aside | Origin::Restore(_) => false,
         })
     }
@@ -359,6 +365,7 @@ impl Folder {
         };
         let known = old.and_then(|old| old.stamp);
         if export.is_none()
+            && want.origin != Origin::Date
             && old.map_or(!row.kind().is_live(), |old| old.seen().is_as(&want.entry))
         {
             self.end_attempt(path, turn);
@@ -515,7 +522,7 @@ impl Folder {
             Origin::Revert | Origin::Restore(_) if new.kind().is_live() => {
                 return (None, Fate::Discarded);
             }
-            Origin::Revert | Origin::Restore(_) => false,
+            Origin::Revert | Origin::Restore(_) | Origin::Date => false,
             Origin::Remote if self.is_damaged(path) => false,
             Origin::Aside => true,
             Origin::Remote if old.stray.is_some() => true,

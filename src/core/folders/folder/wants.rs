@@ -43,6 +43,8 @@ pub(super) enum Origin {
     Aside,
     /// It is the members' state, and replaces a local change.
     Revert,
+    /// The file is in this state, except for its date, which a copy or a backup has changed.
+    Date,
     /// The restore with this number brings it back. The entry has no version yet.
     Restore(u64),
 }

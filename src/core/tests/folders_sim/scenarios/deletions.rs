@@ -6,7 +6,7 @@ use kith_core::folders::status::{HoldReason, Stop};
 use super::{members, play};
 use crate::accidents::Accident;
 use crate::people::BULK;
-use crate::world::{Setup, World};
+use crate::world::{SECOND, Setup, World};
 
 fn reasons(world: &World, i: usize) -> Vec<HoldReason> {
     world.row(i).holds.iter().map(|hold| hold.reason).collect()
@@ -44,6 +44,28 @@ fn a_backup_that_is_restored_in_place_is_held_until_it_is_reverted() {
 #[test]
 fn a_backup_that_replaces_the_root_is_held_until_it_is_reverted() {
     backup_is_held_and_reverted(Accident::RestoreAsCopy);
+}
+
+#[test]
+fn files_that_a_backup_brings_back_with_other_dates_get_the_members_dates() {
+    play(members(2), |world| {
+        world.back_up(1);
+        for (path, shift_ns) in [("a", 5_000_000_000), ("b.txt", -5_000_000_000)] {
+            let tree = &mut world.machines[0].store.tree;
+            let mut seen = tree.nodes[path].seen.clone();
+            seen.modified_ns += shift_ns;
+            tree.put(path, seen);
+            world.notice(0, path, SECOND);
+        }
+        world.wait();
+        let dates = |world: &World, i: usize| {
+            ["a", "b.txt"].map(|path| world.machines[i].store.tree.nodes[path].seen.modified_ns)
+        };
+        let (files, before) = (world.files(0), dates(world, 0));
+        world.suffer(1, Accident::RestoreAsCopy);
+        assert_eq!([dates(world, 0), dates(world, 1)], [before; 2]);
+        world.check_all_have(&files);
+    });
 }
 
 #[test]
