@@ -442,7 +442,7 @@ impl Peers {
             matches!(bye, CloseReason::Surplus | CloseReason::Duplicate | CloseReason::Leaving);
         peer.problem = (!harmless).then(|| text.to_owned());
         let before = peer.turned_away.replace(bye);
-        if bye.is_decision() || bye == CloseReason::Disconnected {
+        if bye.is_on_purpose() {
             out.push(Effect::LinkDenied { peer: id, why: text.to_owned() });
         }
         if bye.is_decision() && before != Some(bye) {
@@ -496,15 +496,29 @@ impl Peers {
             "no other node can reach it either"
         };
         self.known.note(now, id, format!("no response for {:.1} s; {whose}", silent.as_secs_f64()));
-        let Some(peer) = self.known.get_mut(&id) else { return };
-        let Some(up) = peer.take_link() else {
+        let Some(peer) = self.known.get(&id) else { return };
+        if peer.up().is_none() {
             return self.carried_silent(now, id, out);
-        };
-        peer.since = now;
+        }
         self.conns.counts.add(if vouched { "verdicts_vouched" } else { "verdicts_silent" });
-        self.conns.close(up.conn, CloseReason::Silent, out);
+        let reason = if vouched { LinkDownReason::Lost } else { LinkDownReason::Silent };
+        self.close_dead_link(now, id, reason, out);
+    }
+
+    /// Closes a direct link on which nothing arrives any more, and plans the next dial.
+    pub(super) fn close_dead_link(
+        &mut self,
+        now: Time,
+        id: NodeId,
+        reason: LinkDownReason,
+        out: &mut Vec<Effect>,
+    ) {
+        let Some(peer) = self.known.get_mut(&id) else { return };
+        let Some(link) = peer.take_link() else { return };
+        peer.since = now;
+        self.conns.close(link.conn, CloseReason::Silent, out);
         self.retry_later(now, id, self.policy.peers.delay);
-        self.down(id, if vouched { LinkDownReason::Lost } else { LinkDownReason::Silent }, out);
+        self.down(id, reason, out);
     }
 
     /// Closes the link to a peer, if there is one, and cancels the next dial to it.
@@ -515,7 +529,7 @@ impl Peers {
         bye: CloseReason,
         out: &mut Vec<Effect>,
     ) {
-        if (bye.is_decision() || bye == CloseReason::Disconnected) && self.carries_streams(&id) {
+        if bye.is_on_purpose() && self.carries_streams(&id) {
             let why = match self.access.check(&id) {
                 Ok(()) | Err(trust::DenialReason::Banned) => {
                     "one of the two nodes has banned or disconnected the other".into()

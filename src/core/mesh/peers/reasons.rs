@@ -22,6 +22,11 @@ impl From<DenialReason> for CloseReason {
 }
 
 impl CloseReason {
+    /// Whether a person has chosen to end the link.
+    pub(super) fn is_on_purpose(self) -> bool {
+        self.is_decision() || self == CloseReason::Disconnected
+    }
+
     /// Whether a person has to change something before there can be a link.
     pub(super) fn is_decision(self) -> bool {
         matches!(
@@ -38,7 +43,7 @@ impl ConnectionEnd {
     /// Whether the other end refuses the link for a lasting reason. Dialling again soon would change nothing.
     pub(super) fn is_on_purpose(&self) -> bool {
         match self {
-            ConnectionEnd::Said(bye, _) => bye.is_decision() || *bye == CloseReason::Disconnected,
+            ConnectionEnd::Said(bye, _) => bye.is_on_purpose(),
             _ => *self == ConnectionEnd::WrongNetwork,
         }
     }

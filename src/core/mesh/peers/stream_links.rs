@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use super::known_peers::{KnownPeer, LinkState};
-use super::{CloseReason, Effect, LinkDownReason, Peers};
+use super::{Effect, LinkDownReason, Peers};
 use crate::mesh::{ConnId, NodeId, Time, trust};
 
 /// How many lost neighbors are redialled for interrupted tunnels. The most recently lost ones are chosen.
@@ -74,13 +74,8 @@ impl Peers {
             ip.is_some_and(|ip| !ip.is_loopback() && !addrs.contains(&ip))
         };
         for id in self.known.ids(is_stranded) {
-            let Some(peer) = self.known.get_mut(&id) else { continue };
-            let Some(link) = peer.take_link() else { continue };
-            peer.since = now;
             self.known.note(now, id, "connection closed: this machine's address changed");
-            self.conns.close(link.conn, CloseReason::Silent, out);
-            self.retry_later(now, id, self.policy.peers.delay);
-            self.down(id, LinkDownReason::Closed, out);
+            self.close_dead_link(now, id, LinkDownReason::Closed, out);
         }
     }
 
@@ -108,7 +103,7 @@ impl Peers {
         let ids: Vec<NodeId> = lost.iter().map(|(id, _)| **id).collect();
         let mut targets = Vec::new();
         for (id, peer) in lost {
-            let addrs: Vec<_> = peer.addrs.to_dial().into_iter().collect();
+            let addrs = peer.addrs.to_dial();
             // The best address is dialled in each round, and the others take turns.
             let Some((best, others)) = addrs.split_first() else { continue };
             let other = self.stream_links.rounds.checked_rem(others.len()).map(|at| others[at]);
