@@ -270,11 +270,6 @@ impl Lanes {
         if packet.is_empty() { first } else { packet.freeze() }
     }
 
-    /// Queues an uncompressed chunk of a shared file.
-    pub fn send_block(&self, give: BlockHeader, bytes: Bytes) -> Result<(), SendError> {
-        self.send_chunk(Flow::Files, give, Payload { bytes, decompressed: None })
-    }
-
     /// Queues a part of the answer to a request in the bulk lane. The part starts at `header.offset` of the requested
     /// range.
     pub fn send_chunk(
@@ -446,6 +441,10 @@ mod tests {
     use crate::wire::bounded::List;
     use crate::wire::{BLOCK_BYTES_MIN, FILLING_BYTES};
 
+    fn plain(bytes: Bytes) -> Payload {
+        Payload { bytes, decompressed: None }
+    }
+
     fn lanes(normal: usize) -> Lanes {
         Lanes::new(LaneLimits { normal, bulk: 1 << 20 }, Arc::default(), true)
     }
@@ -535,11 +534,19 @@ mod tests {
         let records = |n| Frame::Gossip(Gossip::Records(List::first_of((0..n).map(|_| one()))));
         assert_eq!((records(2).lane(), records(3).lane()), (Lane::Normal, Lane::Bulk));
         lanes
-            .send_block(BlockHeader { request: 3, offset: 0 }, Bytes::from(vec![1; 1 << 20]))
+            .send_chunk(
+                Flow::Files,
+                BlockHeader { request: 3, offset: 0 },
+                plain(Bytes::from(vec![1; 1 << 20])),
+            )
             .expect("room");
         assert_eq!(lanes.send(&records(3)), Ok(()));
         assert_eq!(
-            lanes.send_block(BlockHeader { request: 4, offset: 0 }, Bytes::from(vec![1; 9])),
+            lanes.send_chunk(
+                Flow::Files,
+                BlockHeader { request: 4, offset: 0 },
+                plain(Bytes::from(vec![1; 9]))
+            ),
             Err(SendError::Full)
         );
         let evened = Frame::Gossip(Gossip::Evened(BucketSet::default()));
@@ -562,7 +569,9 @@ mod tests {
     fn a_heartbeat_overtakes_every_block_that_waits() {
         let lanes = lanes(1 << 18);
         let bytes = Bytes::from(vec![1; 3 * FILLING_BYTES]);
-        lanes.send_block(BlockHeader { request: 3, offset: 100 }, bytes).expect("room");
+        lanes
+            .send_chunk(Flow::Files, BlockHeader { request: 3, offset: 100 }, plain(bytes))
+            .expect("room");
         let block = |lanes: &Lanes| match lanes.pop() {
             Some(Some(Item::Chunk(c))) => (c.header.offset, c.bytes.len(), c.total),
             other => panic!("{other:?}"),
@@ -580,7 +589,9 @@ mod tests {
         let lanes = lanes(1 << 18);
         for over in [1, BLOCK_BYTES_MIN - 1, BLOCK_BYTES_MIN, FILLING_BYTES - 1, FILLING_BYTES] {
             let bytes = Bytes::from(vec![1; FILLING_BYTES + over]);
-            lanes.send_block(BlockHeader { request: 3, offset: 0 }, bytes).expect("room");
+            lanes
+                .send_chunk(Flow::Files, BlockHeader { request: 3, offset: 0 }, plain(bytes))
+                .expect("room");
             let mut at = 0;
             while let Some(Some(Item::Chunk(block))) = lanes.pop() {
                 assert_eq!(block.header.offset as usize, at);
@@ -602,7 +613,9 @@ mod tests {
         let written = AsyncWriteExt::write(&mut upload, &[0; FILLING_BYTES]).await.expect("open");
         assert_eq!(written, Quantum::MIN.frame_bytes());
         let chunk = Bytes::from(vec![1; FILLING_BYTES]);
-        lanes.send_block(BlockHeader { request: 3, offset: 0 }, chunk).expect("room");
+        lanes
+            .send_chunk(Flow::Files, BlockHeader { request: 3, offset: 0 }, plain(chunk))
+            .expect("room");
         lanes.send(&gossip()).expect("room");
         shell.write_all(b"x").await.expect("open");
         lanes.send(&ASK).expect("room");
@@ -617,7 +630,9 @@ mod tests {
         lanes.set_quantum(Quantum::MIN);
         let mut shell = lanes.streams().open(StreamTarget::Port(2)).expect("room");
         let chunk = Bytes::from(vec![1; FILLING_BYTES]);
-        lanes.send_block(BlockHeader { request: 3, offset: 0 }, chunk).expect("room");
+        lanes
+            .send_chunk(Flow::Files, BlockHeader { request: 3, offset: 0 }, plain(chunk))
+            .expect("room");
         lanes.send(&gossip()).expect("room");
         // About 70 keystrokes go ahead of each of the 15 blocks.
         for _ in 0..1500 {
@@ -632,14 +647,16 @@ mod tests {
         let lanes = lanes(1 << 18);
         for request in [1, 2, 1] {
             let bytes = Bytes::from(vec![0; 100_000]);
-            lanes.send_block(BlockHeader { request, offset: 0 }, bytes).expect("room");
+            lanes
+                .send_chunk(Flow::Files, BlockHeader { request, offset: 0 }, plain(bytes))
+                .expect("room");
         }
         assert!(matches!(lanes.pop(), Some(Some(Item::Chunk(_)))));
         lanes.cancel(1);
         assert_eq!(lanes.queues().bytes, [0, 0, 100_000, 0, 0]);
         let large = Bytes::from(vec![0; 1 << 20]);
         assert_eq!(
-            lanes.send_block(BlockHeader { request: 9, offset: 0 }, large),
+            lanes.send_chunk(Flow::Files, BlockHeader { request: 9, offset: 0 }, plain(large)),
             Err(SendError::Full)
         );
     }
