@@ -1,7 +1,5 @@
 //! Errors at the command line: each mistake gives one clear message and the right exit code, and never a panic.
 
-mod common;
-
 use std::fs;
 use std::io::Read;
 use std::net::TcpListener;
@@ -9,7 +7,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use common::{Done, node, program, run, skipped, wait_until};
+use crate::common::{Done, node, program, run, skipped, wait_until};
 use tempfile::TempDir;
 
 fn home() -> TempDir {

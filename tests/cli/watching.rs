@@ -1,14 +1,12 @@
 //! Continuous output: `--watch`, and `node top` on a terminal.
 
-mod common;
-
 use std::io::{Read, Write};
 use std::os::unix::process::ExitStatusExt;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
-use common::{Done, LONG, Node, node, program, run, wait_or_say, wait_until};
+use crate::common::{Done, LONG, Node, node, program, run, wait_or_say, wait_until};
 use serde_json::Value;
 
 /// What a child process has printed so far.

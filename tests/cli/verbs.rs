@@ -1,11 +1,9 @@
 //! The output of verbs for programs, and the errors of `node check` for twenty invalid configurations.
 
-mod common;
-
 use std::fs;
 use std::path::Path;
 
-use common::{Done, Node, node, program, run, wait_until};
+use crate::common::{Done, Node, node, program, run, wait_until};
 use serde_json::Value;
 
 /// The field names of a verb's answer in order.
