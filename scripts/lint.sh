@@ -27,14 +27,14 @@ lint_python() {
     local -A sources=()
     mapfile -t checked < <(files py)
     use_python_packages lint ruff==0.14.0 mypy==1.18.2
-    ruff check --quiet --no-cache "${checked[@]}"
+    ruff check --config scripts/ruff.toml --quiet --no-cache "${checked[@]}"
     # One run for each directory, because several programs have modules of the same name. Tests need no annotations.
     for file in "${checked[@]}"; do
         [[ /$file =~ /(tests?/|test_[^/]*$) ]] || sources[$(dirname "$file")]+=$file$'\n'
     done
     for program in "${!sources[@]}"; do
         mapfile -t checked <<<"${sources[$program]%$'\n'}"
-        mypy --no-error-summary --cache-dir "$TOOLS/lint/cache" "${checked[@]}"
+        mypy --config-file scripts/mypy.ini --no-error-summary --cache-dir "$TOOLS/lint/cache" "${checked[@]}"
     done
 }
 

@@ -53,10 +53,9 @@ need_wine() {
     need_windows_tools
 }
 
-# Warnings are errors, so that the build is also the type check. Small test files need no optimised code.
+# Warnings are errors, so that the build is also the type check.
 cargo_for_windows() { # COMMAND ARGUMENT...
     cargo "$1" --quiet --locked --target "$WINDOWS" \
-        --config profile.dev.package.kith-core.opt-level=0 --config profile.dev.package.zstd-sys.opt-level=0 \
         --config "target.$WINDOWS.rustflags=['-Dwarnings']" \
         --config "target.$WINDOWS.runner=['python3', '''$LAB''', '--timeout=300', 'wine']" "${@:2}"
 }

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
-# Runs all checks of CI in the same order: installs missing tools, checks, tests, and starts the five nodes.
-# With arguments, runs only the steps of those names, such as: scripts/test.sh macOS 'Windows build'
+# Installs missing tools, runs the checks and tests for Linux, and starts the five nodes.
+#   --quick        only the format check, clippy, the unit tests and a core set of daemon tests
+#   --platforms    only the steps for macOS and Windows, which need cross compilers and Wine
+#   STEP...        only the steps of these names, such as: scripts/test.sh macOS 'Windows build'
+# With KITH_PREBUILD_PLATFORMS=1, a complete run also builds for --platforms while its tests wait.
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -16,7 +19,8 @@ NEEDS=(cc:gcc openssl:openssl ip:iproute2 nft:nftables iptables:iptables curl:cu
     systemd-analyze:systemd) # not systemd-sysv: nothing is started or replaced
 # Without these, some tests or steps are skipped.
 OPTIONAL_NEEDS=(busybox:busybox dpkg-deb:dpkg zip:zip)
-[[ $(uname -m) != x86_64 ]] || OPTIONAL_NEEDS+=("${MINGW_NEEDS[@]}" wine:wine /usr/lib/wine/wine64:wine64)
+PLATFORM_NEEDS=("${MINGW_NEEDS[@]}" wine:wine /usr/lib/wine/wine64:wine64)
+PLATFORM_STEPS=('macOS' 'Windows build' 'Wine unit tests' 'Wine smoke test')
 
 has_browser() {
     local name
@@ -35,6 +39,7 @@ has_yaml() {
 install_needs() {
     local missing lack version how='' as_root='' needs=("${NEEDS[@]}")
     can_install_packages && as_root=1 && needs+=("${OPTIONAL_NEEDS[@]}")
+    [[ -z $as_root || -z $for_platforms || $(uname -m) != x86_64 ]] || needs+=("${PLATFORM_NEEDS[@]}")
     mapfile -t missing < <(missing_packages "${needs[@]}")
     # Chromium needs a font to draw text.
     has_browser || missing+=(chromium fonts-dejavu-core)
@@ -57,7 +62,12 @@ install_needs() {
         apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
 }
 
-selected=("$@") results=() left_out=''
+case ${1:-} in
+--quick) selected=('cargo fmt' 'cargo clippy' 'quick tests' "${@:2}") ;;
+--platforms) selected=("${PLATFORM_STEPS[@]}" "${@:2}") ;;
+*) selected=("$@") ;;
+esac
+for_platforms=${KITH_PREBUILD_PLATFORMS:-} results=() left_out=''
 summary() {
     say ''
     say 'step                    seconds  result'
@@ -118,6 +128,10 @@ tests() {
     fi
 }
 
+quick_tests() {
+    cargo test --quiet --locked --lib && cargo test --quiet --locked --test tidy --test cli --test mail
+}
+
 # In a function that is a step, only the last command's status counts, so all are chained with &&.
 page() (
     cd "$ROOT/web" && page_packages &&
@@ -146,6 +160,7 @@ skip_reason=$(mktemp)
 trap 'rm -f "$skip_reason"; stop_cross_builds' EXIT
 for name in "${selected[@]}"; do
     grep -qF "step '$name' " "$ROOT/scripts/test.sh" || die "there is no step '$name'"
+    [[ $name != @(macOS|Win*) ]] || for_platforms=1
 done
 ((${#selected[@]} == 0)) || selected+=('what tests need' 'rustup fmt' 'rustup clippy')
 
@@ -161,15 +176,18 @@ step 'cargo deny' dependencies
 step 'cargo fmt' cargo fmt --check
 step 'cargo clippy' cargo clippy --quiet --locked --all-targets -- -D warnings
 step 'cargo doc' env RUSTDOCFLAGS='-D warnings' cargo doc --quiet --locked --no-deps --document-private-items
-((${#selected[@]})) || start_cross_builds
+[[ ${#selected[@]} != 0 || -z $for_platforms ]] || start_cross_builds
 step 'cargo test' tests
 step 'page' page
 export KITH_NODE=${CARGO_TARGET_DIR:-$ROOT/target}/debug/kith # as the tests have built it
 step 'browser' browser
 step 'five nodes' scripts/start.sh --fresh --for 5
 [[ -z $cross_builds ]] || step 'cross builds' await_cross_builds
-step 'macOS' check_macos
-step 'Windows build' build_windows
-step 'Wine unit tests' test_under_wine
-step 'Wine smoke test' smoke_test_under_wine
+if ((${#selected[@]})); then
+    step 'quick tests' quick_tests
+    step 'macOS' check_macos
+    step 'Windows build' build_windows
+    step 'Wine unit tests' test_under_wine
+    step 'Wine smoke test' smoke_test_under_wine
+fi
 summary
