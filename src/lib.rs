@@ -9,7 +9,6 @@
 //! The Rust API is internal to the program and may change in any version. The stable interfaces are the command line,
 //! the settings, the HTTP API and the protocol.
 #![forbid(unsafe_code)]
-#![deny(missing_docs)]
 
 pub mod actors;
 pub mod alarms;

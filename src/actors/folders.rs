@@ -300,10 +300,7 @@ impl Driver for FoldersDriver {
             }
             Effect::Release { folder, path } => actor.store.release(&folder, &path),
             Effect::Answer { job, answer } => actor.answer(job, answer),
-            Effect::Warn { folder, warning } => {
-                actor.warn(folder, &warning);
-                actor.report_warning(folder, &warning, ctx);
-            }
+            Effect::Warn { folder, problem } => actor.warn(folder, &problem, ctx),
             Effect::Prepare { folder, path, content } => {
                 actor.prepare(NewContent { folder, path, content }, ctx);
             }

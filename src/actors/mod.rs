@@ -33,8 +33,6 @@ pub mod supervisor;
 mod topology;
 mod worker;
 
-#[cfg(test)]
-pub(crate) use folders::events::problems as folder_problems;
 pub use lifeline::Lifeline;
 pub use send::{lost, send_unbounded, to, try_send};
 pub use stdout_printer::StdoutPrinter;

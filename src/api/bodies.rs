@@ -4,10 +4,10 @@ use actix_web::web;
 
 use super::failure::Failure;
 
-/// Maximum length of a body in bytes.
+/// Maximum length of a body in bytes, unless its operation declares another.
 pub const BODY_BYTES_MAX: usize = 1 << 20;
 /// Maximum length of the body of `POST letters` in bytes: 1 MiB of text grows by a third in base64, and the other
-/// fields need some room. Other routes accept [`BODY_BYTES_MAX`].
+/// fields need some room.
 pub const LETTER_BODY_BYTES_MAX: usize = (1 << 20) * 4 / 3 + 8 * 1024;
 
 /// Limits the size of JSON bodies.
@@ -17,14 +17,13 @@ pub(super) fn bodies(bytes_max: usize) -> web::JsonConfig {
         .error_handler(|error, _| Failure::body(&error).into())
 }
 
-/// Configures the limits and errors for bodies, queries and paths.
+/// Configures the limits and errors for raw bodies, queries and paths.
 pub(super) fn extractors(config: &mut web::ServiceConfig) {
-    let body = bodies(BODY_BYTES_MAX);
     let query = web::QueryConfig::default().error_handler(|error, _| {
         Failure::usage(error.to_string(), "correct the query string").into()
     });
     let path = web::PathConfig::default()
         .error_handler(|error, _| Failure::usage(error.to_string(), "name a node").into());
     let raw = web::PayloadConfig::new(BODY_BYTES_MAX);
-    config.app_data(body).app_data(query).app_data(path).app_data(raw);
+    config.app_data(query).app_data(path).app_data(raw);
 }

@@ -7,14 +7,19 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::answers::{Answer, answer, on_disk};
-use super::failure::{Failure, Refusal};
+use super::failure::Failure;
 use super::local_path::{absolute, home, portable};
-use super::route_group::routes;
-use super::shapes::Shaped;
+use super::operation::operations;
 use crate::actors::messages::Refused;
 use crate::store::local_files;
 
-routes![browse];
+operations! {
+    /// Lists a directory on the daemon's machine
+    ///
+    /// Every directory that the daemon can read is allowed, because the daemon could share its files anyway.
+    browse: get "/api/v1/browse" -> Directory;
+        [tag = "files", params(BrowseQuery)] 200 "files and directories", 409 "the directory cannot be read";
+}
 
 /// Response to `GET browse`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -52,13 +57,6 @@ struct BrowseQuery {
     path: Option<String>,
 }
 
-/// Lists a directory on the daemon's machine
-///
-/// Every directory that the daemon can read is allowed, because the daemon could share its files anyway.
-#[utoipa::path(get, path = "/api/v1/browse", tag = "files", params(BrowseQuery), responses(
-    (status = 200, description = "files and directories", body = Shaped<Directory>),
-    (status = 409, description = "the directory cannot be read", body = Refusal),
-))]
 async fn browse(query: web::Query<BrowseQuery>) -> Answer<Directory> {
     let dir = match &query.path {
         Some(path) => absolute(path)?,

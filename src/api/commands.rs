@@ -8,14 +8,14 @@ use actix_web::web;
 
 use super::answers::{Answer, answer, ask, on_disk};
 use super::context::ApiContext;
-use super::failure::{Code, Failure, Refusal};
+use super::failure::{Code, Failure};
+use super::operation::operations;
 use super::rejoin::rejoin;
 use super::requests::{
     AskConnect, AskShout, AskWho, Connected, Leaving, Ping, Reload, Shouted, Steered, Stopping,
 };
 use super::resolve_node;
-use super::route_group::routes;
-use super::shapes::{HexId, Shaped};
+use super::shapes::HexId;
 use crate::actors::messages::{
     self, Connect, Decide, LinkPhase, PeersWanted, PinsWanted, Probe, SettingsWanted, Shout,
     Shutdown, Trace, UnpinLabel,
@@ -36,7 +36,55 @@ const LOOKUP_ADDRS_MAX: usize = 8;
 /// Maximum length of a shout in bytes.
 pub const SHOUT_BYTES_MAX: usize = 16 * 1024;
 
-routes![ping, connect, disconnect, pin, unpin, ban, unban, shout, reload, leave, stop];
+operations! {
+    /// Measures the round-trip time to a node
+    ///
+    /// The ping uses the direct connection, or is routed through other nodes if there is none.
+    ping: post "/api/v1/ping" (AskWho) -> Ping;
+        [tag = "steer"] 200 "the round-trip time", 404 "no node matches",
+        409 "several match, or it was refused";
+    /// Connects to an address, and responds once the attempt has succeeded or failed
+    ///
+    /// A host name is remembered for the node that answers, and is resolved again whenever that node is dialled.
+    connect: post "/api/v1/connect" (AskConnect) -> Connected;
+        [tag = "steer"] 200 "the node at the address", 409 "the connection failed",
+        503 "not connected yet; the attempt continues for a few seconds";
+    /// Disconnects from a node, and does not reconnect
+    disconnect: post "/api/v1/disconnect" (AskWho) -> Steered;
+        [tag = "steer"] 200 "done", 404 "no node matches", 409 "several match, or it was refused";
+    /// Pins a node, so that this node trusts it
+    pin: post "/api/v1/pin" (AskWho) -> Steered;
+        [tag = "steer"] 200 "done", 404 "no node matches", 409 "several match, or it was refused";
+    /// Removes all pins of a node
+    ///
+    /// This also frees the node's name for another node. The name of a node that left long ago can be unpinned, too.
+    unpin: post "/api/v1/unpin" (AskWho) -> Steered;
+        [tag = "steer"] 200 "done", 404 "no node matches", 409 "several match, or it was refused";
+    /// Bans a node: disconnects it and refuses new connections
+    ///
+    /// The ban is local. Other members still accept the node, and pass on its changes to synced folders.
+    ban: post "/api/v1/ban" (AskWho) -> Steered;
+        [tag = "steer"] 200 "done", 404 "no node matches", 409 "several match, or it was refused";
+    /// Unbans a node
+    unban: post "/api/v1/unban" (AskWho) -> Steered;
+        [tag = "steer"] 200 "done", 404 "no node matches", 409 "several match, or it was refused";
+    /// Broadcasts a message to all online nodes
+    shout: post "/api/v1/shout" (AskShout) -> Shouted;
+        [tag = "steer"] 200 "the number of connections it was sent on", 409 "it was refused";
+    /// Reloads the configuration
+    ///
+    /// If the configuration files have errors, the daemon keeps its current configuration.
+    reload: post "/api/v1/reload" -> Reload;
+        [tag = "steer"] 200 "what was applied, and what needs a restart", 409 "it was refused";
+    /// Leaves the network: notifies and forgets all peers, and stops the daemon
+    ///
+    /// The configuration is not changed. The response lists the settings that would make the node rejoin at its next start.
+    leave: post "/api/v1/leave" -> Leaving;
+        [tag = "steer"] 200 "the daemon is stopping";
+    /// Notifies the peers, and stops the daemon
+    stop: post "/api/v1/stop" -> Stopping;
+        [tag = "steer"] 200 "the daemon is stopping";
+}
 
 /// Finds the node that `text` names. The registry also knows nodes that are not in the graph, such as banned nodes.
 pub(super) async fn named(context: &ApiContext, text: &str) -> Result<NodeId, Failure> {
@@ -53,7 +101,7 @@ pub(super) async fn named(context: &ApiContext, text: &str) -> Result<NodeId, Fa
 }
 
 /// Like [`named`], but refuses this node itself. `verb` names the action in the error.
-async fn other(context: &ApiContext, text: &str, verb: &str) -> Result<NodeId, Failure> {
+pub(super) async fn other(context: &ApiContext, text: &str, verb: &str) -> Result<NodeId, Failure> {
     let peer = named(context, text).await?;
     if peer == context.facts.id { Err(itself(verb, peer)) } else { Ok(peer) }
 }
@@ -80,14 +128,6 @@ async fn decide(
     answer(Steered { id: Some(HexId(peer)) })
 }
 
-/// Measures the round-trip time to a node
-///
-/// The ping uses the direct connection, or is routed through other nodes if there is none.
-#[utoipa::path(post, path = "/api/v1/ping", tag = "steer", request_body = AskWho, responses(
-    (status = 200, description = "the round-trip time", body = Shaped<Ping>),
-    (status = 404, description = "no node matches", body = Refusal),
-    (status = 409, description = "several match, or it was refused", body = Refusal),
-))]
 async fn ping(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answer<Ping> {
     let rows = ask("registry", &context.services.peers, PeersWanted).await?;
     let known = resolve_node::known(&context.view(), &rows);
@@ -106,14 +146,6 @@ async fn ping(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answer
     answer(Ping { id: HexId(peer), rtt_us, hops: walk.hops.len() })
 }
 
-/// Connects to an address, and responds once the attempt has succeeded or failed
-///
-/// A host name is remembered for the node that answers, and is resolved again whenever that node is dialled.
-#[utoipa::path(post, path = "/api/v1/connect", tag = "steer", request_body = AskConnect, responses(
-    (status = 200, description = "the node at the address", body = Shaped<Connected>),
-    (status = 409, description = "the connection failed", body = Refusal),
-    (status = 503, description = "not connected yet; the attempt continues for a few seconds", body = Refusal),
-))]
 async fn connect(context: web::Data<ApiContext>, body: web::Json<AskConnect>) -> Answer<Connected> {
     let begun = Instant::now();
     let text = dialable(&body.addr).map_err(|error| {
@@ -167,36 +199,16 @@ async fn lookup(text: &str) -> Result<Vec<SocketAddr>, Failure> {
     }
 }
 
-/// Disconnects from a node, and does not reconnect
-#[utoipa::path(post, path = "/api/v1/disconnect", tag = "steer", request_body = AskWho, responses(
-    (status = 200, description = "done", body = Shaped<Steered>),
-    (status = 404, description = "no node matches", body = Refusal),
-    (status = 409, description = "several match, or it was refused", body = Refusal),
-))]
 async fn disconnect(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answer<Steered> {
     let peer = other(&context, &body.who, "disconnect").await?;
     decide(&context, "disconnect", peer, Command::Disconnect).await
 }
 
-/// Pins a node, so that this node trusts it
-#[utoipa::path(post, path = "/api/v1/pin", tag = "steer", request_body = AskWho, responses(
-    (status = 200, description = "done", body = Shaped<Steered>),
-    (status = 404, description = "no node matches", body = Refusal),
-    (status = 409, description = "several match, or it was refused", body = Refusal),
-))]
 async fn pin(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answer<Steered> {
     let peer = other(&context, &body.who, "pin").await?;
     decide(&context, "pin", peer, Command::Pin).await
 }
 
-/// Removes all pins of a node
-///
-/// This also frees the node's name for another node. The name of a node that left long ago can be unpinned, too.
-#[utoipa::path(post, path = "/api/v1/unpin", tag = "steer", request_body = AskWho, responses(
-    (status = 200, description = "done", body = Shaped<Steered>),
-    (status = 404, description = "no node matches", body = Refusal),
-    (status = 409, description = "several match, or it was refused", body = Refusal),
-))]
 async fn unpin(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answer<Steered> {
     let named = named(&context, &body.who).await;
     let free = async |label: &str| {
@@ -233,36 +245,17 @@ async fn unpin(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answe
     }
 }
 
-/// Bans a node: disconnects it and refuses new connections
-///
-/// The ban is local. Other members still accept the node, and pass on its changes to synced folders.
-#[utoipa::path(post, path = "/api/v1/ban", tag = "steer", request_body = AskWho, responses(
-    (status = 200, description = "done", body = Shaped<Steered>),
-    (status = 404, description = "no node matches", body = Refusal),
-    (status = 409, description = "several match, or it was refused", body = Refusal),
-))]
 async fn ban(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answer<Steered> {
     let peer = other(&context, &body.who, "ban").await?;
     decide(&context, "ban", peer, Command::Ban).await
 }
 
-/// Unbans a node
-#[utoipa::path(post, path = "/api/v1/unban", tag = "steer", request_body = AskWho, responses(
-    (status = 200, description = "done", body = Shaped<Steered>),
-    (status = 404, description = "no node matches", body = Refusal),
-    (status = 409, description = "several match, or it was refused", body = Refusal),
-))]
 async fn unban(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answer<Steered> {
     // In older versions a node could ban itself. Lifting such a ban must work.
     let peer = named(&context, &body.who).await?;
     decide(&context, "unban", peer, Command::Unban).await
 }
 
-/// Broadcasts a message to all online nodes
-#[utoipa::path(post, path = "/api/v1/shout", tag = "steer", request_body = AskShout, responses(
-    (status = 200, description = "the number of connections it was sent on", body = Shaped<Shouted>),
-    (status = 409, description = "it was refused", body = Refusal),
-))]
 async fn shout(context: web::Data<ApiContext>, body: web::Json<AskShout>) -> Answer<Shouted> {
     let text = body.into_inner().text;
     if text.is_empty() || text.len() > SHOUT_BYTES_MAX {
@@ -274,24 +267,11 @@ async fn shout(context: web::Data<ApiContext>, body: web::Json<AskShout>) -> Ans
     answer(Shouted { links: done("cannot shout", result)? })
 }
 
-/// Reloads the configuration
-///
-/// If the configuration files have errors, the daemon keeps its current configuration.
-#[utoipa::path(post, path = "/api/v1/reload", tag = "steer", responses(
-    (status = 200, description = "what was applied, and what needs a restart", body = Shaped<Reload>),
-    (status = 409, description = "it was refused", body = Refusal),
-))]
 async fn reload(context: web::Data<ApiContext>) -> Answer<Reload> {
     let result = ask("supervisor", &context.services.reload, messages::Reload).await?;
     answer(done("the configuration was not reloaded", result)?.into())
 }
 
-/// Leaves the network: notifies and forgets all peers, and stops the daemon
-///
-/// The configuration is not changed. The response lists the settings that would make the node rejoin at its next start.
-#[utoipa::path(post, path = "/api/v1/leave", tag = "steer", responses(
-    (status = 200, description = "the daemon is stopping", body = Shaped<Leaving>),
-))]
 async fn leave(context: web::Data<ApiContext>) -> Answer<Leaving> {
     let rejoin = match ask("supervisor", &context.services.settings, SettingsWanted).await? {
         Ok(settings) => on_disk(move || Ok(rejoin(&settings))).await.map_err(|e| e.to_string()),
@@ -305,10 +285,6 @@ async fn leave(context: web::Data<ApiContext>) -> Answer<Leaving> {
     answer(Leaving { stopping: true, rejoin: rejoin.ok() })
 }
 
-/// Notifies the peers, and stops the daemon
-#[utoipa::path(post, path = "/api/v1/stop", tag = "steer", responses(
-    (status = 200, description = "the daemon is stopping", body = Shaped<Stopping>),
-))]
 async fn stop(context: web::Data<ApiContext>) -> Answer<Stopping> {
     let message = Shutdown { why: "the stop command", leave: false };
     ask("supervisor", &context.services.shutdown, message).await?;

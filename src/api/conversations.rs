@@ -8,13 +8,13 @@ use super::answers::{Answer, answer, ask};
 use super::context::ApiContext;
 use super::correspondents;
 use super::deliveries::note_deleted;
-use super::failure::{Failure, Refusal};
+use super::failure::Failure;
 use super::letters::{INBOX_BYTES, bounded, done, typed_digits, unknown};
+use super::operation::operations;
 use super::read::Named;
 use super::requests::{AskDelete, Deleted};
 use super::resolve_node::PREFIX_DIGITS_MIN;
-use super::route_group::routes;
-use super::shapes::{Correspondence, Exchanged, HexId, Shaped};
+use super::shapes::{Correspondence, Exchanged, HexId};
 use crate::actors::messages::{
     ConversationWanted, DeleteLetters, DeletedLetters, Deleting, FindLetters, FoundLetter, Place,
 };
@@ -24,7 +24,26 @@ use crate::mesh::NodeId;
 use crate::text::program::KITH;
 use crate::text::typed::bare;
 
-routes![conversation, delete];
+operations! {
+    /// Lists the latest messages to and from a node, oldest first
+    ///
+    /// Each side's messages in a response are in the order in which they were written.
+    ///
+    /// Messages are not marked as read. A response has at most about 4 MiB of text. To get earlier messages, pass the
+    /// response's `older` field as `before`. The setting `mail.keep_sent` controls whether the text of sent messages is
+    /// stored.
+    conversation: get "/api/v1/conversation/{who}" at who -> Correspondence;
+        [tag = "letters", params(Named, AskConversation)] 200 "the messages, if any", 404 "no node matches",
+        409 "several match, or they cannot be read";
+    /// Deletes messages on this node
+    ///
+    /// Their text is erased from the disk shortly afterwards. Pending messages are not retried; if one may have reached its
+    /// recipient, that node is asked to delete it. With `everywhere`, recipients are also asked to delete delivered
+    /// messages. Messages that a recipient has read stay there.
+    delete: post "/api/v1/letters/delete" (AskDelete) -> Deleted;
+        [tag = "letters"] 200 "what was deleted, and the effect on the recipients",
+        404 "no node or message matches", 409 "several match, or they cannot be deleted";
+}
 
 /// Maximum number of letters named in one request.
 const NAMED_MAX: usize = 1000;
@@ -53,18 +72,6 @@ fn place(text: &str) -> Option<Place> {
     Some(Place { came: number(came)?, sent: number(sent)? })
 }
 
-/// Lists the latest messages to and from a node, oldest first
-///
-/// Each side's messages in a response are in the order in which they were written.
-///
-/// Messages are not marked as read. A response has at most about 4 MiB of text. To get earlier messages, pass the
-/// response's `older` field as `before`. The setting `mail.keep_sent` controls whether the text of sent messages is
-/// stored.
-#[utoipa::path(get, path = "/api/v1/conversation/{who}", tag = "letters", params(Named, AskConversation), responses(
-    (status = 200, description = "the messages, if any", body = Shaped<Correspondence>),
-    (status = 404, description = "no node matches", body = Refusal),
-    (status = 409, description = "several match, or they cannot be read", body = Refusal),
-))]
 async fn conversation(
     context: web::Data<ApiContext>,
     named: web::Path<Named>,
@@ -128,16 +135,6 @@ async fn named(
     Ok(letters)
 }
 
-/// Deletes messages on this node
-///
-/// Their text is erased from the disk shortly afterwards. Pending messages are not retried; if one may have reached its
-/// recipient, that node is asked to delete it. With `everywhere`, recipients are also asked to delete delivered
-/// messages. Messages that a recipient has read stay there.
-#[utoipa::path(post, path = "/api/v1/letters/delete", tag = "letters", request_body = AskDelete, responses(
-    (status = 200, description = "what was deleted, and the effect on the recipients", body = Shaped<Deleted>),
-    (status = 404, description = "no node or message matches", body = Refusal),
-    (status = 409, description = "several match, or they cannot be deleted", body = Refusal),
-))]
 async fn delete(context: web::Data<ApiContext>, body: web::Json<AskDelete>) -> Answer<Deleted> {
     let AskDelete { with, letters, everywhere } = body.into_inner();
     let with = match &with {

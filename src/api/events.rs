@@ -32,8 +32,8 @@ use tokio::time::Instant;
 use super::access::Credentials;
 use super::context::ApiContext;
 use super::failure::{Code, Failure};
+use super::operation::operations;
 use super::read::{folders_now, status_now};
-use super::route_group::routes;
 use super::shapes::{FolderEvent, Shaped, Whole};
 use crate::actors::messages::{MailView, PiecesView};
 use crate::logs::{self, Lines};
@@ -54,24 +54,24 @@ const STATUS_PERIOD: Duration = Duration::from_secs(2);
 /// Approximate size of a chunk of events in bytes.
 const CHUNK_BYTES: usize = 32 * 1024;
 
-routes![events];
+operations! {
+    /// Streams changes as server-sent events
+    ///
+    /// The stream begins with all current rows: `status` (Status), `node` (Node), `link` (Link), `transfer` (Transfer),
+    /// `piece` (File) and the last lines of the log, `log` (LogLine). `whole` marks the end of these rows. Then the stream
+    /// sends each new or changed row, and `gone` (Gone) for each removed row.
+    ///
+    /// The stream reports message events, even before `whole`: `letter` (CameEvent), `outbox` (OutboxEvent) and
+    /// `deleted` (DeletedEvent). `missed` (Missed) says that some of these events were lost.
+    ///
+    /// `folder` (FolderEvent) comes once for each synced folder, and again within 2 s when its state or problems change.
+    ///
+    /// All data are JSON objects with `schema` 1. `status` comes every 2 s.
+    events: get "/api/v1/events";
+        [tag = "see"]
+        200 "the stream, until either end closes it" [content_type = "text/event-stream", body = String];
+}
 
-/// Streams changes as server-sent events
-///
-/// The stream begins with all current rows: `status` (Status), `node` (Node), `link` (Link), `transfer` (Transfer),
-/// `piece` (File) and the last lines of the log, `log` (LogLine). `whole` marks the end of these rows. Then the stream
-/// sends each new or changed row, and `gone` (Gone) for each removed row.
-///
-/// The stream reports message events, even before `whole`: `letter` (CameEvent), `outbox` (OutboxEvent) and
-/// `deleted` (DeletedEvent). `missed` (Missed) says that some of these events were lost.
-///
-/// `folder` (FolderEvent) comes once for each synced folder, and again within 2 s when its state or problems change.
-///
-/// All data are JSON objects with `schema` 1. `status` comes every 2 s.
-#[utoipa::path(get, path = "/api/v1/events", tag = "see", responses(
-    (status = 200, description = "the stream, until either end closes it", content_type = "text/event-stream",
-        body = String),
-))]
 async fn events(
     context: web::Data<ApiContext>,
     request: HttpRequest,

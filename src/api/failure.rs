@@ -210,12 +210,15 @@ impl Failure {
     }
 
     /// 503: the request took too long.
-    pub fn slow() -> Failure {
+    pub fn slow(timeout: std::time::Duration) -> Failure {
         Failure::new(
             StatusCode::SERVICE_UNAVAILABLE,
             Code::Timeout,
             "timed out",
-            "the request did not complete within 5 seconds; it may still take effect",
+            format!(
+                "the request did not complete within {} seconds; it may still take effect",
+                timeout.as_secs()
+            ),
             format!("{KITH} status and {KITH} peers show the result"),
         )
     }
@@ -239,7 +242,7 @@ impl Failure {
 
     /// 400, 413 or 415: the body is invalid.
     pub fn body(error: &JsonPayloadError) -> Failure {
-        let remedy = "send one JSON object of at most 1 MiB, or a third more for a message";
+        let remedy = "send one JSON object that is within the size limit";
         let mut failure = Failure::usage(error.to_string(), remedy);
         failure.status = match error {
             JsonPayloadError::Overflow { .. } | JsonPayloadError::OverflowKnownLength { .. } => {

@@ -12,20 +12,18 @@ use actix_web::middleware::Next;
 use actix_web::{Error, ResponseError, web};
 
 use super::access::{Authority, Credentials, grant_of, only};
-use super::bodies::{BODY_BYTES_MAX, LETTER_BODY_BYTES_MAX};
 use super::context::ApiContext;
 use super::failure::{Code, Failure, set_security_headers};
 use super::remote_ui::{self, proxy};
+use super::routes::limits_of;
 use super::session::cookie_name;
 use super::sessions::{PAGE_HEADER, SESSION, cookies};
-use super::{folders, page, save};
+use super::{page, save};
 use crate::mesh::NodeId;
 use crate::store::unix_ms;
 use crate::text::program::KITH;
 
-/// The path of the route that accepts letters.
-const LETTERS: &str = "/api/v1/letters";
-/// Maximum time from the header of a request to its answer, unless the request waits for a folder or the router.
+/// Maximum time from the header of a request to its answer, unless its operation is patient.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The same for a request through the mesh, whose body may arrive over a slow link.
 const REMOTE_REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
@@ -63,18 +61,13 @@ pub async fn guard(
     };
     let stranger = !shown.token && shown.session.is_none();
     req.extensions_mut().insert(shown);
-    let takes_long = folders::may_take_long(req.method(), req.path())
-        || super::hooks::may_take_long(req.path())
-        || remote_ui::may_take_long(req.method(), req.path())
-        || super::members::may_take_long(req.method(), req.path())
-        || super::invitation::may_take_long(req.method(), req.path());
-    let mut response = if takes_long {
+    let mut response = if limits_of(req.method(), req.path()).is_patient {
         next.call(req).await?
     } else {
         let remote = grant_of(req.request()).is_some();
         let timeout = if remote { REMOTE_REQUEST_TIMEOUT } else { REQUEST_TIMEOUT };
         let answer = actix_web::rt::time::timeout(timeout, next.call(req)).await;
-        answer.map_err(|_| Failure::slow())??
+        answer.map_err(|_| Failure::slow(timeout))??
     };
     set_security_headers(response.headers_mut());
     // Unauthenticated clients must not occupy connections.
@@ -131,7 +124,7 @@ fn admit_here(context: &ApiContext, req: &ServiceRequest) -> Result<Credentials,
         return Err(Failure::stopping());
     }
     let length = only(req.headers(), CONTENT_LENGTH).and_then(|l| l.parse::<u64>().ok());
-    let limit = if req.path() == LETTERS { LETTER_BODY_BYTES_MAX } else { BODY_BYTES_MAX };
+    let limit = limits_of(req.method(), req.path()).body_max;
     if length.is_some_and(|bytes| bytes > limit as u64) {
         return Err(Failure::body(&actix_web::error::JsonPayloadError::Overflow { limit }));
     }

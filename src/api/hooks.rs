@@ -11,13 +11,29 @@ use super::access::Credentials;
 use super::answers::{Answer, answer};
 use super::context::ApiContext;
 use super::events::hook_events;
-use super::failure::{Code, Failure, Refusal};
-use super::route_group::routes;
-use super::shapes::Shaped;
+use super::failure::{Code, Failure};
+use super::operation::operations;
 use crate::hooks::{EventKind, HookStatus, Outcome, Run, TestRun};
 use crate::text::program::KITH;
 
-routes![list_hooks, test_hooks, follow_hook_events];
+operations! {
+    /// Lists the hooks with their last results
+    list_hooks: get "/api/v1/hooks" -> Hooks;
+        [tag = "see"] 200 "the hooks, without their commands";
+    /// Runs configured hooks with a sample event
+    ///
+    /// The answer comes when all of them have ended. This needs the API token; a browser session is not enough.
+    test_hooks: post "/api/v1/hooks/test" (AskHookTest) -> HookTests, patient;
+        [tag = "steer"] 200 "the results, failures included", 403 "the request has no API token";
+    /// Streams the events that hooks run on, as server-sent events
+    ///
+    /// Each event is named after its type, and its data is the JSON object that a hook gets on standard input. Earlier
+    /// events are not replayed. `missed` (Missed) tells a slow client how many events it has lost. A comment line is sent
+    /// after 10 s of silence.
+    follow_hook_events: get "/api/v1/hooks/events";
+        [tag = "see"]
+        200 "the stream, until either end closes it" [content_type = "text/event-stream", body = crate::hooks::Event];
+}
 
 /// Answer to `GET hooks`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -106,15 +122,6 @@ pub struct HookTest {
     pub run: HookRun,
 }
 
-/// Whether a request waits for hooks, which have timeouts of their own.
-pub(super) fn may_take_long(path: &str) -> bool {
-    path == "/api/v1/hooks/test"
-}
-
-/// Lists the hooks with their last results
-#[utoipa::path(get, path = "/api/v1/hooks", tag = "see", responses(
-    (status = 200, description = "the hooks, without their commands", body = Shaped<Hooks>),
-))]
 async fn list_hooks(context: web::Data<ApiContext>, request: HttpRequest) -> Answer<Hooks> {
     let mut hooks: Vec<_> = context.services.hooks.list().into_iter().map(configured).collect();
     if !has_token(&request) {
@@ -123,13 +130,6 @@ async fn list_hooks(context: web::Data<ApiContext>, request: HttpRequest) -> Ans
     answer(Hooks { hooks })
 }
 
-/// Runs configured hooks with a sample event
-///
-/// The answer comes when all of them have ended. This needs the API token; a browser session is not enough.
-#[utoipa::path(post, path = "/api/v1/hooks/test", tag = "steer", request_body = AskHookTest, responses(
-    (status = 200, description = "the results, failures included", body = Shaped<HookTests>),
-    (status = 403, description = "the request has no API token", body = Refusal),
-))]
 async fn test_hooks(
     context: web::Data<ApiContext>,
     request: HttpRequest,
@@ -148,15 +148,6 @@ async fn test_hooks(
     answer(HookTests { tests: tests.collect() })
 }
 
-/// Streams the events that hooks run on, as server-sent events
-///
-/// Each event is named after its type, and its data is the JSON object that a hook gets on standard input. Earlier
-/// events are not replayed. `missed` (Missed) tells a slow client how many events it has lost. A comment line is sent
-/// after 10 s of silence.
-#[utoipa::path(get, path = "/api/v1/hooks/events", tag = "see", responses(
-    (status = 200, description = "the stream, until either end closes it", content_type = "text/event-stream",
-        body = crate::hooks::Event),
-))]
 async fn follow_hook_events(
     context: web::Data<ApiContext>,
     request: HttpRequest,

@@ -3,18 +3,18 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
-use actix_web::http::{Method, StatusCode};
+use actix_web::http::StatusCode;
 use actix_web::web;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::answers::{Answer, answer, ask};
 use super::context::ApiContext;
-use super::failure::{Code, Failure, Refusal};
+use super::failure::{Code, Failure};
 use super::join_info::public_place;
 use super::members::{self, AskInvitation, IssuedInvitation};
-use super::route_group::routes;
-use super::shapes::{Router, Shaped};
+use super::operation::operations;
+use super::shapes::Router;
 use crate::actors::messages::{
     ConfigWanted, PeersWanted, PendingRestartWanted, RefreshRouterPort, Refused, SettingRow,
     StatusWanted,
@@ -65,20 +65,21 @@ pub struct Invitation {
     pub terms: Option<IssuedInvitation>,
 }
 
-routes![invitation, invite];
-
-/// Whether the request waits for the router, which may take longer than other requests are allowed to.
-pub(super) fn may_take_long(method: &Method, path: &str) -> bool {
-    method == Method::POST && path == "/api/v1/invitation"
+operations! {
+    /// Returns an invitation for another machine
+    ///
+    /// The invitation contains the network's secret, so show it only to people who may join. With a member list, use POST.
+    invitation: get "/api/v1/invitation" -> Invitation;
+        [tag = "see"] 200 "the invitation and its contents",
+        409 "there is a member list, or the secret has changed";
+    /// Asks the router to forward a port, then returns an invitation for another machine
+    ///
+    /// Waits up to 10 seconds for the router. Show the invitation only to people who may join. The body is optional.
+    invite: post "/api/v1/invitation" (AskInvitation) -> Invitation, patient;
+        [tag = "steer"] 200 "the invitation and its contents", 404 "no member matches `replace`",
+        409 "it was refused";
 }
 
-/// Returns an invitation for another machine
-///
-/// The invitation contains the network's secret, so show it only to people who may join. With a member list, use POST.
-#[utoipa::path(get, path = "/api/v1/invitation", tag = "see", responses(
-    (status = 200, description = "the invitation and its contents", body = Shaped<Invitation>),
-    (status = 409, description = "there is a member list, or the secret has changed", body = Refusal),
-))]
 async fn invitation(context: web::Data<ApiContext>) -> Answer<Invitation> {
     if members::report(&context).await?.list.is_some() {
         return Err(refused("with a member list, each invitation is recorded", "use POST"));
@@ -87,14 +88,6 @@ async fn invitation(context: web::Data<ApiContext>) -> Answer<Invitation> {
     write(&context, None, None).await
 }
 
-/// Asks the router to forward a port, then returns an invitation for another machine
-///
-/// Waits up to 10 seconds for the router. Show the invitation only to people who may join. The body is optional.
-#[utoipa::path(post, path = "/api/v1/invitation", tag = "steer", request_body = AskInvitation, responses(
-    (status = 404, description = "no member matches `replace`", body = Refusal),
-    (status = 409, description = "it was refused", body = Refusal),
-    (status = 200, description = "the invitation and its contents", body = Shaped<Invitation>),
-))]
 async fn invite(context: web::Data<ApiContext>, body: web::Bytes) -> Answer<Invitation> {
     let terms: Option<AskInvitation> = match body.trim_ascii() {
         [] => None,
@@ -265,6 +258,7 @@ fn admits_known_only(row: &SettingRow) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::shapes::Shaped;
     use crate::api::tests::{Fake, get, post};
 
     #[actix::test]

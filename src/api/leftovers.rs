@@ -6,14 +6,18 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::answers::{Answer, answer, ask_patiently};
 use super::context::ApiContext;
-use super::failure::{Failure, Refusal};
+use super::failure::Failure;
 use super::local_path::{absolute, portable};
-use super::route_group::routes;
-use super::shapes::Shaped;
+use super::operation::operations;
 use crate::actors::messages::LeftoversWanted;
 use crate::store::folders;
 
-routes![folder_leftovers];
+operations! {
+    /// Lists a folder's conflict copies and trash
+    folder_leftovers: get "/api/v1/folders/leftovers" -> Leftovers, patient;
+        [tag = "files", params(OfFolder)] 200 "the conflict copies and the trash",
+        409 "there is no such folder, or it cannot be read";
+}
 
 /// Response to `GET folders/leftovers`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -81,11 +85,6 @@ struct OfFolder {
     folder: String,
 }
 
-/// Lists a folder's conflict copies and trash
-#[utoipa::path(get, path = "/api/v1/folders/leftovers", tag = "files", params(OfFolder), responses(
-    (status = 200, description = "the conflict copies and the trash", body = Shaped<Leftovers>),
-    (status = 409, description = "there is no such folder, or it cannot be read", body = Refusal),
-))]
 async fn folder_leftovers(
     context: web::Data<ApiContext>,
     query: web::Query<OfFolder>,

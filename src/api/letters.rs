@@ -12,15 +12,16 @@ use tokio::time::{Instant, timeout_at};
 use utoipa::IntoParams;
 
 use super::answers::{Answer, answer, ask};
+use super::bodies::LETTER_BODY_BYTES_MAX;
 use super::context::ApiContext;
 use super::correspondents;
 use super::deliveries::{note_sent, ticketed_files};
-use super::failure::{Code, Failure, Refusal};
+use super::failure::{Code, Failure};
+use super::operation::operations;
 use super::pieces::WAIT_MS_MAX;
 use super::requests::{Acknowledged, AskAcknowledge, AskPush, Came};
 use super::resolve_node::PREFIX_DIGITS_MIN;
-use super::route_group::routes;
-use super::shapes::{Conversation, Inbox, Letter, Letters, Pushed, Received, Relays, Shaped};
+use super::shapes::{Conversation, Inbox, Letter, Letters, Pushed, Received, Relays};
 use crate::actors::messages::{
     Acknowledge, LetterEvent, LetterWanted, LettersWanted, MailView, Portion, Pull, Push, Refused,
     RelayRow, RelaysWanted,
@@ -51,7 +52,43 @@ pub const LIMIT_MAX: usize = 10_000;
 /// answer even if JSON escapes every byte.
 pub(super) const INBOX_BYTES: usize = 4 << 20;
 
-routes![push, letters, letter, inbox, acknowledge, relays];
+operations! {
+    /// Sends a message
+    ///
+    /// Responds once the message is on disk. The daemon then tries to deliver it until it expires. This request has a
+    /// higher body limit than others, so that 1 MiB fits in base64.
+    push: post "/api/v1/letters" (AskPush) -> Pushed, body_max(LETTER_BODY_BYTES_MAX);
+        [tag = "letters"] 200 "the message is on disk", 404 "no node matches",
+        409 "several match, or it was refused";
+    /// Lists the messages sent from this node, newest first, and all conversations
+    letters: get "/api/v1/letters" -> Letters;
+        [tag = "letters", params(Which)] 200 "sent messages and conversations", 404 "no node matches",
+        409 "several match, or they cannot be read";
+    /// Shows a sent message with its route
+    ///
+    /// With `wait_ms`, the response waits until the state changes. A message in a final state is returned immediately.
+    letter: get "/api/v1/letters/{letter}" at letter -> Letter;
+        [tag = "letters", params(Lettered, Wait)] 200 "the message", 404 "no message matches",
+        409 "several match, or it cannot be read";
+    /// Returns received messages, oldest first
+    ///
+    /// Unless `after` is given, each sender's messages in a response are in the order in which they were written.
+    ///
+    /// The messages are leased to the caller: for 30 s, no other caller gets them. `POST inbox/ack` marks them as read;
+    /// otherwise a later request returns them again. With `peek`, messages are not leased. A response has at most about 4
+    /// MiB of text, so repeat the request until the response is empty.
+    inbox: get "/api/v1/inbox" -> Inbox;
+        [tag = "letters", params(AskInbox)] 200 "the messages, if any", 404 "no node matches",
+        409 "several match, or they cannot be read";
+    /// Marks received messages as read
+    ///
+    /// Their senders get a read receipt, unless the configuration disables that.
+    acknowledge: post "/api/v1/inbox/ack" (AskAcknowledge) -> Acknowledged;
+        [tag = "letters"] 200 "how many of them were unread", 409 "it cannot be saved";
+    /// Lists relays and mailboxes, with packet and message counters
+    relays: get "/api/v1/relays" -> Relays;
+        [tag = "letters"] 200 "all other online nodes, as relays";
+}
 
 /// Parses `K/N`: N fragments are sent, and K of them suffice to restore the letter.
 pub fn shards(text: &str) -> Result<Shards, String> {
@@ -88,15 +125,6 @@ fn body_of(asked: &mut AskPush) -> Result<Vec<u8>, Failure> {
     }
 }
 
-/// Sends a message
-///
-/// Responds once the message is on disk. The daemon then tries to deliver it until it expires. This request has a
-/// higher body limit than others, so that 1 MiB fits in base64.
-#[utoipa::path(post, path = "/api/v1/letters", tag = "letters", request_body = AskPush, responses(
-    (status = 200, description = "the message is on disk", body = Shaped<Pushed>),
-    (status = 404, description = "no node matches", body = Refusal),
-    (status = 409, description = "several match, or it was refused", body = Refusal),
-))]
 async fn push(context: web::Data<ApiContext>, body: web::Json<AskPush>) -> Answer<Pushed> {
     let mut asked = body.into_inner();
     let body = body_of(&mut asked)?;
@@ -197,12 +225,6 @@ async fn correspondent(context: &ApiContext, who: Option<&str>) -> Result<Option
     }
 }
 
-/// Lists the messages sent from this node, newest first, and all conversations
-#[utoipa::path(get, path = "/api/v1/letters", tag = "letters", params(Which), responses(
-    (status = 200, description = "sent messages and conversations", body = Shaped<Letters>),
-    (status = 404, description = "no node matches", body = Refusal),
-    (status = 409, description = "several match, or they cannot be read", body = Refusal),
-))]
 async fn letters(context: web::Data<ApiContext>, query: web::Query<Which>) -> Answer<Letters> {
     let limit = bounded(query.limit)?;
     let with = correspondent(&context, query.with.as_deref()).await?;
@@ -244,14 +266,6 @@ fn too_long(wait_ms: u64) -> Option<Failure> {
     (wait_ms > WAIT_MS_MAX).then(|| Failure::usage(why, "repeat the request to wait longer"))
 }
 
-/// Shows a sent message with its route
-///
-/// With `wait_ms`, the response waits until the state changes. A message in a final state is returned immediately.
-#[utoipa::path(get, path = "/api/v1/letters/{letter}", tag = "letters", params(Lettered, Wait), responses(
-    (status = 200, description = "the message", body = Shaped<Letter>),
-    (status = 404, description = "no message matches", body = Refusal),
-    (status = 409, description = "several match, or it cannot be read", body = Refusal),
-))]
 async fn letter(
     context: web::Data<ApiContext>,
     lettered: web::Path<Lettered>,
@@ -391,18 +405,6 @@ struct AskInbox {
     wait_ms: u64,
 }
 
-/// Returns received messages, oldest first
-///
-/// Unless `after` is given, each sender's messages in a response are in the order in which they were written.
-///
-/// The messages are leased to the caller: for 30 s, no other caller gets them. `POST inbox/ack` marks them as read;
-/// otherwise a later request returns them again. With `peek`, messages are not leased. A response has at most about 4
-/// MiB of text, so repeat the request until the response is empty.
-#[utoipa::path(get, path = "/api/v1/inbox", tag = "letters", params(AskInbox), responses(
-    (status = 200, description = "the messages, if any", body = Shaped<Inbox>),
-    (status = 404, description = "no node matches", body = Refusal),
-    (status = 409, description = "several match, or they cannot be read", body = Refusal),
-))]
 async fn inbox(context: web::Data<ApiContext>, query: web::Query<AskInbox>) -> Answer<Inbox> {
     if let Some(failure) = too_long(query.wait_ms) {
         return Err(failure);
@@ -443,13 +445,6 @@ async fn pull(
     done("cannot read the inbox", pulled)
 }
 
-/// Marks received messages as read
-///
-/// Their senders get a read receipt, unless the configuration disables that.
-#[utoipa::path(post, path = "/api/v1/inbox/ack", tag = "letters", request_body = AskAcknowledge, responses(
-    (status = 200, description = "how many of them were unread", body = Shaped<Acknowledged>),
-    (status = 409, description = "it cannot be saved", body = Refusal),
-))]
 async fn acknowledge(
     context: web::Data<ApiContext>,
     body: web::Json<AskAcknowledge>,
@@ -460,10 +455,6 @@ async fn acknowledge(
     answer(Acknowledged { acknowledged: done(what, acknowledged)? })
 }
 
-/// Lists relays and mailboxes, with packet and message counters
-#[utoipa::path(get, path = "/api/v1/relays", tag = "letters", responses(
-    (status = 200, description = "all other online nodes, as relays", body = Shaped<Relays>),
-))]
 async fn relays(context: web::Data<ApiContext>) -> Answer<Relays> {
     let relays = ask("courier", &context.services.relays, RelaysWanted).await?;
     let view = context.view();

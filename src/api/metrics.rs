@@ -23,8 +23,8 @@ use self::sheet::MetricSheet;
 use super::answers::ask;
 use super::context::ApiContext;
 use super::folders::Folder;
+use super::operation::operations;
 use super::read::folders_now;
-use super::route_group::routes;
 use crate::actors::messages::{
     ConfigWanted, FiguresWanted, ForwardsReport, ForwardsWanted, MailFigures, MailView, PeerRow,
     PeersWanted, PiecesView, RegistryStatus, SettingRow, StatusWanted,
@@ -89,15 +89,16 @@ fn text(context: &ApiContext, seen: &Scrape) -> Result<String, std::fmt::Error> 
     sheet::written(&[sheet, process])
 }
 
-routes![metrics];
+operations! {
+    /// Returns metrics for Prometheus
+    ///
+    /// The format is OpenMetrics 1.0, with a help text for each family. If a part of the daemon does not respond in time,
+    /// its metrics are missing and its `kith_service_up` is 0.
+    metrics: get "/metrics";
+        [tag = "see"]
+        200 "all metric families" [body = String, content_type = "application/openmetrics-text"];
+}
 
-/// Returns metrics for Prometheus
-///
-/// The format is OpenMetrics 1.0, with a help text for each family. If a part of the daemon does not respond in time,
-/// its metrics are missing and its `kith_service_up` is 0.
-#[utoipa::path(get, path = "/metrics", tag = "see", responses(
-    (status = 200, description = "all metric families", body = String, content_type = "application/openmetrics-text"),
-))]
 async fn metrics(context: web::Data<ApiContext>) -> HttpResponse {
     let seen = Scrape::of(&context).await;
     match text(&context, &seen) {

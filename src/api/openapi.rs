@@ -5,17 +5,17 @@ pub(super) mod document;
 
 use actix_web::HttpResponse;
 
-use super::route_group::routes;
+use super::operation::operations;
 
 /// The committed document. A test writes it, because building it at runtime would take megabytes of memory.
 const DOCUMENT: &str = include_str!("../../web/openapi.json");
 
-routes![openapi];
+operations! {
+    /// Returns this OpenAPI document
+    openapi: get "/api/openapi.json";
+        [tag = "see"] 200 "OpenAPI 3.1" [body = serde_json::Value];
+}
 
-/// Returns this OpenAPI document
-#[utoipa::path(get, path = "/api/openapi.json", tag = "see", responses(
-    (status = 200, description = "OpenAPI 3.1", body = serde_json::Value),
-))]
 async fn openapi() -> HttpResponse {
     HttpResponse::Ok().content_type("application/json").body(DOCUMENT)
 }

@@ -13,11 +13,11 @@ use utoipa::IntoParams;
 
 use super::answers::{Answer, answer, ask, on_disk};
 use super::context::ApiContext;
-use super::failure::{Code, Failure, Refusal};
+use super::failure::{Code, Failure};
 use super::local_path::{absolute, portable};
+use super::operation::operations;
 use super::requests::{AskFile, AskGet, AskShare, Begun, Forgotten, ShareBegun, UploadedCopy};
 use super::resolve_file;
-use super::route_group::routes;
 use super::shapes::{File, HexFile, HexId, Pieces, Shaped, Transfer, Transfers};
 use super::{correspondents, deliveries};
 use crate::actors::messages::{
@@ -35,17 +35,52 @@ pub const WAIT_MS_MAX: u64 = 4000;
 /// A new transfer appears in the view after a moment. If it is still missing after this time, it does not exist.
 const SHOWN_WITHIN: Duration = Duration::from_millis(500);
 
-routes![
-    share,
-    get_file,
-    transfers,
-    transfer,
-    stop_transfer,
-    clear_transfers,
-    pieces,
-    uploaded,
-    forget
-];
+operations! {
+    /// Shares a file or directory with one recipient, or with every node that has its ticket
+    ///
+    /// The daemon hashes the file after this response. `GET transfers/{transfer}` shows the progress, and then the ticket.
+    share: post "/api/v1/share" (AskShare) -> ShareBegun;
+        [tag = "files"] 202 "the transfer has started", 404 "no node matches the recipient",
+        409 "the request was refused";
+    /// Downloads a file from all nodes that hold it
+    ///
+    /// The download continues after this response. `GET transfers/{transfer}` shows the progress.
+    get_file: post "/api/v1/get" (AskGet) -> Begun;
+        [tag = "files"] 202 "the transfer has started", 409 "the request was refused";
+    /// Lists shares, downloads and sent files
+    transfers: get "/api/v1/transfers" -> Transfers;
+        [tag = "files"] 200 "running transfers, and the last 64 that have ended";
+    /// Shows one transfer
+    ///
+    /// With `wait_ms`, the response waits until the transfer changes. A finished transfer is returned at once.
+    transfer: get "/api/v1/transfers/{transfer}" at transfer -> Transfer;
+        [tag = "files", params(Numbered, Wait)] 200 "its progress", 404 "there is no such transfer";
+    /// Stops a transfer
+    ///
+    /// Received data stays on the disk. A new download of the same file continues with this data.
+    stop_transfer: post "/api/v1/transfers/{transfer}/stop" at transfer -> Begun;
+        [tag = "files", params(Numbered)] 200 "the transfer was stopped", 409 "the transfer is not running";
+    /// Removes ended transfers from the list
+    ///
+    /// The files stay on the disk.
+    clear_transfers: post "/api/v1/transfers/clear";
+        [tag = "files"] 204 "done";
+    /// Lists the files that this node knows
+    pieces: get "/api/v1/pieces" -> Pieces;
+        [tag = "files"] 200 "the files, by name";
+    /// Finds the copy of a file that a browser uploaded
+    ///
+    /// `POST forget` with `delete` removes this copy.
+    uploaded: get "/api/v1/pieces/{file}/upload" at file -> UploadedCopy;
+        [tag = "files", params(Named)] 200 "the copy, if there is one", 404 "no file matches",
+        409 "several match";
+    /// Stops sharing a file
+    ///
+    /// Shared files and finished downloads stay on the disk; the data of an unfinished download is removed. With `delete`,
+    /// the copy that a browser uploaded is removed, too.
+    forget: post "/api/v1/forget" (AskFile) -> Forgotten;
+        [tag = "files"] 200 "done", 404 "no file matches", 409 "several match, or it was refused";
+}
 
 /// 202: the transfer has started and goes on after the answer.
 fn begun(transfer: TransferId) -> HttpResponse {
@@ -66,14 +101,6 @@ pub(super) async fn recipient(
     Ok((Some(id), warning))
 }
 
-/// Shares a file or directory with one recipient, or with every node that has its ticket
-///
-/// The daemon hashes the file after this response. `GET transfers/{transfer}` shows the progress, and then the ticket.
-#[utoipa::path(post, path = "/api/v1/share", tag = "files", request_body = AskShare, responses(
-    (status = 202, description = "the transfer has started", body = Shaped<ShareBegun>),
-    (status = 404, description = "no node matches the recipient", body = Refusal),
-    (status = 409, description = "the request was refused", body = Refusal),
-))]
 async fn share(
     context: web::Data<ApiContext>,
     body: web::Json<AskShare>,
@@ -87,13 +114,6 @@ async fn share(
     Ok(HttpResponse::Accepted().json(Shaped::new(begun)))
 }
 
-/// Downloads a file from all nodes that hold it
-///
-/// The download continues after this response. `GET transfers/{transfer}` shows the progress.
-#[utoipa::path(post, path = "/api/v1/get", tag = "files", request_body = AskGet, responses(
-    (status = 202, description = "the transfer has started", body = Shaped<Begun>),
-    (status = 409, description = "the request was refused", body = Refusal),
-))]
 async fn get_file(
     context: web::Data<ApiContext>,
     body: web::Json<AskGet>,
@@ -120,10 +140,6 @@ pub(super) async fn download(
     refused.map(begun).map_err(|refused| Failure::refused(&what, refused))
 }
 
-/// Lists shares, downloads and sent files
-#[utoipa::path(get, path = "/api/v1/transfers", tag = "files", responses(
-    (status = 200, description = "running transfers, and the last 64 that have ended", body = Shaped<Transfers>),
-))]
 async fn transfers(context: web::Data<ApiContext>) -> Answer<Transfers> {
     let sent = deliveries::recently_sent(&context).await?;
     let view = context.pieces();
@@ -148,13 +164,6 @@ struct Numbered {
     transfer: TransferId,
 }
 
-/// Shows one transfer
-///
-/// With `wait_ms`, the response waits until the transfer changes. A finished transfer is returned at once.
-#[utoipa::path(get, path = "/api/v1/transfers/{transfer}", tag = "files", params(Numbered, Wait), responses(
-    (status = 200, description = "its progress", body = Shaped<Transfer>),
-    (status = 404, description = "there is no such transfer", body = Refusal),
-))]
 async fn transfer(
     context: web::Data<ApiContext>,
     numbered: web::Path<Numbered>,
@@ -213,13 +222,6 @@ async fn changed(
     }
 }
 
-/// Stops a transfer
-///
-/// Received data stays on the disk. A new download of the same file continues with this data.
-#[utoipa::path(post, path = "/api/v1/transfers/{transfer}/stop", tag = "files", params(Numbered), responses(
-    (status = 200, description = "the transfer was stopped", body = Shaped<Begun>),
-    (status = 409, description = "the transfer is not running", body = Refusal),
-))]
 async fn stop_transfer(
     context: web::Data<ApiContext>,
     numbered: web::Path<Numbered>,
@@ -232,21 +234,11 @@ async fn stop_transfer(
     answer(Begun { transfer })
 }
 
-/// Removes ended transfers from the list
-///
-/// The files stay on the disk.
-#[utoipa::path(post, path = "/api/v1/transfers/clear", tag = "files", responses(
-    (status = 204, description = "done"),
-))]
 async fn clear_transfers(context: web::Data<ApiContext>) -> Result<HttpResponse, Failure> {
     ask("exchange", &context.services.clear_transfers, ClearTransfers).await?;
     Ok(HttpResponse::NoContent().finish())
 }
 
-/// Lists the files that this node knows
-#[utoipa::path(get, path = "/api/v1/pieces", tag = "files", responses(
-    (status = 200, description = "the files, by name", body = Shaped<Pieces>),
-))]
 async fn pieces(context: web::Data<ApiContext>) -> Answer<Pieces> {
     let view = context.pieces();
     answer(Pieces { pieces: view.files.iter().map(File::from).collect() })
@@ -278,14 +270,6 @@ struct Named {
     file: String,
 }
 
-/// Finds the copy of a file that a browser uploaded
-///
-/// `POST forget` with `delete` removes this copy.
-#[utoipa::path(get, path = "/api/v1/pieces/{file}/upload", tag = "files", params(Named), responses(
-    (status = 200, description = "the copy, if there is one", body = Shaped<UploadedCopy>),
-    (status = 404, description = "no file matches", body = Refusal),
-    (status = 409, description = "several match", body = Refusal),
-))]
 async fn uploaded(context: web::Data<ApiContext>, named: web::Path<Named>) -> Answer<UploadedCopy> {
     let found = resolve_file::resolve(&named.file, &context.pieces().files);
     let file = found.map_err(|error| Failure::which(&named.file, error))?;
@@ -293,15 +277,6 @@ async fn uploaded(context: web::Data<ApiContext>, named: web::Path<Named>) -> An
     answer(UploadedCopy { path: path.as_deref().map(portable) })
 }
 
-/// Stops sharing a file
-///
-/// Shared files and finished downloads stay on the disk; the data of an unfinished download is removed. With `delete`,
-/// the copy that a browser uploaded is removed, too.
-#[utoipa::path(post, path = "/api/v1/forget", tag = "files", request_body = AskFile, responses(
-    (status = 200, description = "done", body = Shaped<Forgotten>),
-    (status = 404, description = "no file matches", body = Refusal),
-    (status = 409, description = "several match, or it was refused", body = Refusal),
-))]
 async fn forget(context: web::Data<ApiContext>, body: web::Json<AskFile>) -> Answer<Forgotten> {
     let view = context.pieces();
     let found = resolve_file::resolve(&body.file, &view.files);

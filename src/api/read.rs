@@ -9,11 +9,11 @@ use utoipa::{IntoParams, PartialSchema, ToSchema};
 use super::answers::{Answer, answer, ask};
 use super::context::ApiContext;
 use super::export::ExportFormat;
-use super::failure::{Code, Failure, Refusal};
+use super::failure::{Code, Failure};
 use super::folders::{self, Folder};
+use super::operation::operations;
 use super::requests::{Config, Ready};
 use super::resolve_node;
-use super::route_group::routes;
 use super::shapes::{Graph, Health, HexId, Path, Peers, Router, Shaped, Status, Why};
 use crate::actors::messages::{ConfigWanted, PeersWanted, StatusWanted, Trace, WhyWanted};
 use crate::alarms::Topic;
@@ -24,24 +24,48 @@ use crate::text::program::KITH;
 /// How long the status waits for the folders.
 const FOLDERS_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
 
-routes![healthz, readyz, status, peers, graph, path, why, config];
+operations! {
+    /// Liveness check
+    ///
+    /// Needs no token. The response is the text `ok`.
+    healthz: get "/healthz";
+        [tag = "health", security(())]
+        200 "the daemon is running" [body = String, content_type = "text/plain"];
+    /// Readiness check
+    ///
+    /// The daemon is ready if it is listening for peers and, if any are configured, is connected to one. Needs no token.
+    readyz: get "/readyz" -> Ready;
+        [tag = "health", security(())] 200 "the daemon is ready";
+    /// Returns this node's status and problems
+    status: get "/api/v1/status" -> Status;
+        [tag = "see"] 200 "the status";
+    /// Lists the other nodes and this node's connections to them
+    peers: get "/api/v1/peers" -> Peers;
+        [tag = "see"] 200 "all other known nodes";
+    /// Returns the graph: all nodes and all links
+    ///
+    /// The format is JSON, text for d2, dot or mermaid, or an image (svg).
+    graph: get "/api/v1/graph" -> Graph;
+        [tag = "see", params(GraphQuery)]
+        200 "the network as this node sees it" [content(
+            (Shaped<Graph> = "application/json"), (String = "text/plain"), (String = "image/svg+xml"))];
+    /// Returns the fastest route to a node
+    path: get "/api/v1/path/{who}" at who -> Path;
+        [tag = "see", params(Named, PathQuery)] 200 "the nodes on the route, and its round-trip time",
+        404 "no node matches, or there is no route", 409 "several match";
+    /// Returns the events behind a node's state
+    why: get "/api/v1/why/{who}" at who -> Why;
+        [tag = "see", params(Named)] 200 "the observations, oldest first", 404 "no node matches",
+        409 "several match";
+    /// Returns the effective configuration, with secrets redacted
+    config: get "/api/v1/config" -> Config;
+        [tag = "see", params(ConfigQuery)] 200 "in the order of default.toml";
+}
 
-/// Liveness check
-///
-/// Needs no token. The response is the text `ok`.
-#[utoipa::path(get, path = "/healthz", tag = "health", security(()), responses(
-    (status = 200, description = "the daemon is running", body = String, content_type = "text/plain"),
-))]
 async fn healthz() -> HttpResponse {
     HttpResponse::Ok().content_type("text/plain").body("ok\n")
 }
 
-/// Readiness check
-///
-/// The daemon is ready if it is listening for peers and, if any are configured, is connected to one. Needs no token.
-#[utoipa::path(get, path = "/readyz", tag = "health", security(()), responses(
-    (status = 200, description = "the daemon is ready", body = Shaped<Ready>),
-))]
 async fn readyz(context: web::Data<ApiContext>) -> Answer<Ready> {
     if context.drain.has_begun() {
         return Err(Failure::stopping());
@@ -64,10 +88,6 @@ async fn readyz(context: web::Data<ApiContext>) -> Answer<Ready> {
     ))
 }
 
-/// Returns this node's status and problems
-#[utoipa::path(get, path = "/api/v1/status", tag = "see", responses(
-    (status = 200, description = "the status", body = Shaped<Status>),
-))]
 async fn status(context: web::Data<ApiContext>) -> Answer<Status> {
     let folders = folders_now(&context).await;
     answer(status_now(&context, folders.as_deref()).await?)
@@ -113,10 +133,6 @@ pub(super) async fn status_now(
     })
 }
 
-/// Lists the other nodes and this node's connections to them
-#[utoipa::path(get, path = "/api/v1/peers", tag = "see", responses(
-    (status = 200, description = "all other known nodes", body = Shaped<Peers>),
-))]
 async fn peers(context: web::Data<ApiContext>) -> Answer<Peers> {
     let rows = ask("registry", &context.services.peers, PeersWanted).await?;
     answer(Peers::merge(&rows, &context.view()))
@@ -143,16 +159,6 @@ enum GraphFormat {
     Svg,
 }
 
-/// Returns the graph: all nodes and all links
-///
-/// The format is JSON, text for d2, dot or mermaid, or an image (svg).
-#[utoipa::path(get, path = "/api/v1/graph", tag = "see", params(GraphQuery), responses(
-    (status = 200, description = "the network as this node sees it", content(
-        (Shaped<Graph> = "application/json"),
-        (String = "text/plain"),
-        (String = "image/svg+xml"),
-    )),
-))]
 async fn graph(context: web::Data<ApiContext>, query: web::Query<GraphQuery>) -> HttpResponse {
     let view = context.view();
     let format = match query.format {
@@ -190,12 +196,6 @@ struct PathQuery {
     walk: Option<Flag>,
 }
 
-/// Returns the fastest route to a node
-#[utoipa::path(get, path = "/api/v1/path/{who}", tag = "see", params(Named, PathQuery), responses(
-    (status = 200, description = "the nodes on the route, and its round-trip time", body = Shaped<Path>),
-    (status = 404, description = "no node matches, or there is no route", body = Refusal),
-    (status = 409, description = "several match", body = Refusal),
-))]
 async fn path(
     context: web::Data<ApiContext>,
     named: web::Path<Named>,
@@ -218,12 +218,6 @@ async fn path(
     answer(way)
 }
 
-/// Returns the events behind a node's state
-#[utoipa::path(get, path = "/api/v1/why/{who}", tag = "see", params(Named), responses(
-    (status = 200, description = "the observations, oldest first", body = Shaped<Why>),
-    (status = 404, description = "no node matches", body = Refusal),
-    (status = 409, description = "several match", body = Refusal),
-))]
 async fn why(context: web::Data<ApiContext>, named: web::Path<Named>) -> Answer<Why> {
     let peer = match seen(&context, &named.who) {
         Ok(peer) => peer,
@@ -268,10 +262,6 @@ impl PartialSchema for Flag {
     }
 }
 
-/// Returns the effective configuration, with secrets redacted
-#[utoipa::path(get, path = "/api/v1/config", tag = "see", params(ConfigQuery), responses(
-    (status = 200, description = "in the order of default.toml", body = Shaped<Config>),
-))]
 async fn config(context: web::Data<ApiContext>, query: web::Query<ConfigQuery>) -> Answer<Config> {
     let with_origin = query.origin == Some(Flag::Yes);
     let rows = ask("supervisor", &context.services.config, ConfigWanted).await?;

@@ -22,12 +22,12 @@ use super::access::grant_of;
 use super::answers::{Answer, answer, ask};
 use super::commands::named;
 use super::context::ApiContext;
-use super::failure::{Code, Failure, Refusal};
+use super::failure::{Code, Failure};
+use super::operation::operations;
 use super::requests::Link;
-use super::route_group::routes;
 use super::session::save_or_warn;
 use super::sessions::{KEY_LIFE, SESSION_LINK};
-use super::shapes::{HexId, Shaped};
+use super::shapes::HexId;
 use crate::actors::messages::{Refused, WebUiAccess};
 use crate::mesh::NodeId;
 use crate::store::unix_ms;
@@ -40,7 +40,27 @@ const LINK_HEADER: &str = "x-kith-sign-in";
 /// Maximum size of another node's answer with a link.
 const LINK_BYTES_MAX: usize = 4096;
 
-routes![remote_link, web_grants, grant_web_ui, revoke_web_ui];
+operations! {
+    /// Creates a sign-in link for the web UI of another node
+    ///
+    /// That node must have granted access to this one. The link leads to this daemon, which passes requests on.
+    remote_link: post "/api/v1/remote-ui/link" (AskRemoteUi) -> Link, patient;
+        [tag = "page"] 200 "the link", 404 "the node is unknown",
+        409 "the name is ambiguous, or the node is offline, too old, or has granted no access";
+    /// Lists the nodes that may open this node's web UI
+    web_grants: get "/api/v1/remote-ui/grants" -> WebUiGrants;
+        [tag = "page"] 200 "the grants", 409 "the saved grants cannot be read";
+    /// Allows another node to open this node's web UI
+    ///
+    /// This gives it full control of this node. The grant is saved, and binds to the node's key.
+    grant_web_ui: post "/api/v1/remote-ui/grant" (AskRemoteUi) -> WebUiGrantChanged;
+        [tag = "page"] 200 "the grant", 404 "the node is unknown",
+        409 "the name is ambiguous, or the grant was refused";
+    /// Revokes another node's access to this node's web UI, and ends its connections and sessions
+    revoke_web_ui: post "/api/v1/remote-ui/revoke" (AskRemoteUi) -> WebUiGrantChanged;
+        [tag = "page"] 200 "the revoked grant", 404 "the node is unknown",
+        409 "the name is ambiguous, or the node has no grant";
+}
 
 /// Body of the `POST remote-ui` routes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -77,11 +97,6 @@ pub struct WebUiGrantChanged {
     pub saved: bool,
 }
 
-/// Whether a request waits for another node.
-pub(super) fn may_take_long(method: &Method, path: &str) -> bool {
-    method == Method::POST && path == "/api/v1/remote-ui/link"
-}
-
 /// Whether the daemon of a granted member asks for a sign-in link.
 pub(super) fn is_link_request(request: &HttpRequest) -> bool {
     grant_of(request).is_some()
@@ -104,14 +119,6 @@ pub(super) fn local_only(request: &HttpRequest) -> Result<(), Failure> {
     ))
 }
 
-/// Creates a sign-in link for the web UI of another node
-///
-/// That node must have granted access to this one. The link leads to this daemon, which passes requests on.
-#[utoipa::path(post, path = "/api/v1/remote-ui/link", tag = "page", request_body = AskRemoteUi, responses(
-    (status = 200, description = "the link", body = Shaped<Link>),
-    (status = 404, description = "the node is unknown", body = Refusal),
-    (status = 409, description = "the name is ambiguous, or the node is offline, too old, or has granted no access", body = Refusal),
-))]
 async fn remote_link(
     context: web::Data<ApiContext>,
     request: HttpRequest,
@@ -164,11 +171,6 @@ fn key_in(body: &[u8]) -> Option<String> {
     valid.then(|| key.to_owned())
 }
 
-/// Lists the nodes that may open this node's web UI
-#[utoipa::path(get, path = "/api/v1/remote-ui/grants", tag = "page", responses(
-    (status = 200, description = "the grants", body = Shaped<WebUiGrants>),
-    (status = 409, description = "the saved grants cannot be read", body = Refusal),
-))]
 async fn web_grants(context: web::Data<ApiContext>) -> Answer<WebUiGrants> {
     let nodes = manage(&context, WebUiAccess::List, "cannot list the grants").await?;
     let view = context.view();
@@ -176,14 +178,6 @@ async fn web_grants(context: web::Data<ApiContext>) -> Answer<WebUiGrants> {
     answer(WebUiGrants { grants: grants.collect() })
 }
 
-/// Allows another node to open this node's web UI
-///
-/// This gives it full control of this node. The grant is saved, and binds to the node's key.
-#[utoipa::path(post, path = "/api/v1/remote-ui/grant", tag = "page", request_body = AskRemoteUi, responses(
-    (status = 200, description = "the grant", body = Shaped<WebUiGrantChanged>),
-    (status = 404, description = "the node is unknown", body = Refusal),
-    (status = 409, description = "the name is ambiguous, or the grant was refused", body = Refusal),
-))]
 async fn grant_web_ui(
     context: web::Data<ApiContext>,
     request: HttpRequest,
@@ -200,12 +194,6 @@ async fn grant_web_ui(
     changed(&context, node).await
 }
 
-/// Revokes another node's access to this node's web UI, and ends its connections and sessions
-#[utoipa::path(post, path = "/api/v1/remote-ui/revoke", tag = "page", request_body = AskRemoteUi, responses(
-    (status = 200, description = "the revoked grant", body = Shaped<WebUiGrantChanged>),
-    (status = 404, description = "the node is unknown", body = Refusal),
-    (status = 409, description = "the name is ambiguous, or the node has no grant", body = Refusal),
-))]
 async fn revoke_web_ui(
     context: web::Data<ApiContext>,
     body: web::Json<AskRemoteUi>,

@@ -1,71 +1,69 @@
 //! The table of all routes.
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
+use actix_web::http::Method;
 use actix_web::http::header::{ALLOW, HeaderValue};
-use actix_web::{HttpResponse, ResponseError, web};
+use actix_web::{HttpResponse, ResponseError, Route, web};
 
-use super::bodies::{self, LETTER_BODY_BYTES_MAX};
+use super::bodies;
 use super::failure::Failure;
-use super::route_group::{Group, ServedRoute};
-use super::{
-    browse, commands, conversations, deliveries, events, folders, forwards, hooks, invitation,
-    leftovers, letters, members, metrics, openapi, pieces, read, remote_ui, save, session,
-    settings, tickets, uploads,
-};
+use super::operation::{Group, Operation};
 
 /// Path parameters that match the rest of the path including slashes, because labels may contain slashes.
 const TAILS: [&str; 1] = ["who"];
 
-/// All routes.
-pub(super) fn all() -> Vec<Group> {
-    let mut groups = vec![
-        read::routes(),
-        invitation::routes(),
-        members::routes(),
-        members::invitations::routes(),
-        commands::routes(),
-        forwards::routes(),
-        leftovers::routes(),
-        browse::routes(),
-        save::routes(),
-        uploads::routes(),
-        settings::routes(),
-        pieces::routes(),
-        deliveries::routes(),
-        tickets::routes().body_max("/api/v1/tickets/parse", tickets::BODY_BYTES_MAX),
-        letters::routes().body_max("/api/v1/letters", LETTER_BODY_BYTES_MAX),
-        conversations::routes(),
-        events::routes(),
-        hooks::routes(),
-        remote_ui::routes(),
-        metrics::routes(),
-        openapi::routes(),
-        session::routes(),
-    ];
-    groups.extend(folders::routes());
-    groups
+/// Serves and exports the operations of these modules.
+macro_rules! modules {
+    ($($($module:ident)::+),*) => {
+        /// All routes.
+        pub(super) fn all() -> Vec<Group> {
+            vec![$(crate::api::$($module)::+::routes()),*]
+        }
+
+        /// One function for each operation, which makes its request.
+        pub mod op {
+            $(pub use crate::api::$($module)::+::op::*;)*
+        }
+    };
+}
+
+modules! {
+    browse, commands, conversations, deliveries, events, forwards, hooks, invitation, leftovers, letters, members,
+    members::invitations, metrics, openapi, pieces, read, remote_ui, save, session, settings, tickets, uploads,
+    folders::conflicts, folders::control, folders::discarding, folders::files, folders::history, folders::list,
+    folders::membership, folders::offers, folders::roster, folders::sharing, folders::wait
+}
+
+/// The limits of a request, before it is routed. Paths with parameters, and unknown ones, have the usual limits.
+pub(super) fn limits_of(method: &Method, path: &str) -> Operation {
+    static ALL: LazyLock<Vec<Operation>> = LazyLock::new(|| {
+        all().into_iter().flat_map(|group| group.served).map(|(operation, _)| operation).collect()
+    });
+    let is_asked = |known: &&Operation| {
+        known.path == path && known.method.eq_ignore_ascii_case(method.as_str())
+    };
+    ALL.iter().find(is_asked).copied().unwrap_or(Operation::new("", ""))
 }
 
 /// Registers all routes. The answer to a wrong method lists the allowed methods.
 pub(super) fn serve(config: &mut web::ServiceConfig) {
-    let mut paths: BTreeMap<String, Vec<ServedRoute>> = BTreeMap::new();
+    let mut paths: BTreeMap<&str, Vec<(Operation, Route)>> = BTreeMap::new();
     for served in all().into_iter().flat_map(|group| group.served) {
-        paths.entry(served.path.clone()).or_default().push(served);
+        paths.entry(served.0.path).or_default().push(served);
     }
-    for (path, routes) in paths {
-        let mut methods: Vec<&str> = routes.iter().map(|served| served.method.as_str()).collect();
-        methods.sort_unstable();
-        let allowed = methods.join(", ");
+    for (path, mut routes) in paths {
+        routes.sort_by_key(|(operation, _)| operation.method);
+        let methods = Vec::from_iter(routes.iter().map(|(operation, _)| operation.method));
+        let allowed = methods.join(", ").to_ascii_uppercase();
         let wrong = move || std::future::ready(wrong_method(&allowed));
-        let mut resource = web::resource(pattern(&path)).default_service(web::to(wrong));
-        for ServedRoute { route, body_max, .. } in routes {
-            if let Some(bytes) = body_max {
-                resource = resource.app_data(bodies::bodies(bytes));
-            }
-            resource = resource.route(route);
-        }
-        config.service(resource);
+        let body_max = routes.iter().map(|(operation, _)| operation.body_max).max().unwrap_or(0);
+        let resource = web::resource(pattern(path)).default_service(web::to(wrong));
+        let resource = resource.app_data(bodies::bodies(body_max));
+        config.service(
+            routes.into_iter().fold(resource, |resource, (_, route)| resource.route(route)),
+        );
     }
 }
 

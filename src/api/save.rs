@@ -25,11 +25,10 @@ use utoipa::{IntoParams, ToSchema};
 use super::access::only;
 use super::answers::{Answer, answer, ask, on_disk};
 use super::context::ApiContext;
-use super::failure::{Code, Failure, Refusal};
+use super::failure::{Code, Failure};
 use super::local_path::absolute;
-use super::route_group::routes;
+use super::operation::operations;
 use super::sessions::{fits, random_text};
-use super::shapes::Shaped;
 use crate::actors::messages::{FoldersWanted, Refused};
 use crate::os::File;
 use crate::store::archive::Archive;
@@ -89,7 +88,24 @@ pub(super) fn follows_link(method: &Method, path: &str) -> bool {
     method == Method::GET && path.starts_with(LINKS)
 }
 
-routes![save, saved];
+operations! {
+    /// Makes a link with which a browser saves a file
+    ///
+    /// The file or directory must be shared, downloaded, or in a synced folder. The link
+    /// expires an hour after its last use.
+    save: post "/api/v1/save" (AskSave) -> FileLink;
+        [tag = "files"] 200 "the link", 409 "the request was refused";
+    /// Downloads the file or directory of a link
+    ///
+    /// The header Range can request one range of a file. A directory comes as a zip archive, which has no ranges. The
+    /// download of an archive is aborted if one of its files changes. A browser needs no page key here.
+    saved: get "/api/v1/saved/{key}" at key;
+        [tag = "files", params(Linked)]
+        200 "the file" [content_type = "application/octet-stream", body = Vec<u8>],
+        206 "the requested range" [content_type = "application/octet-stream", body = Vec<u8>],
+        404 "there is no such link", 409 "the file cannot be read",
+        416 "the range starts beyond the end of the file";
+}
 
 /// Body of `POST save`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -109,14 +125,6 @@ pub struct FileLink {
     pub url: Option<String>,
 }
 
-/// Makes a link with which a browser saves a file
-///
-/// The file or directory must be shared, downloaded, or in a synced folder. The link
-/// expires an hour after its last use.
-#[utoipa::path(post, path = "/api/v1/save", tag = "files", request_body = AskSave, responses(
-    (status = 200, description = "the link", body = Shaped<FileLink>),
-    (status = 409, description = "the request was refused", body = Refusal),
-))]
 async fn save(context: web::Data<ApiContext>, body: web::Json<AskSave>) -> Answer<FileLink> {
     let (path, archive) = (absolute(&body.path)?, body.archive);
     let folders = ask("folders", &context.services.folders, FoldersWanted).await?;
@@ -148,17 +156,6 @@ struct Linked {
     key: String,
 }
 
-/// Downloads the file or directory of a link
-///
-/// The header Range can request one range of a file. A directory comes as a zip archive, which has no ranges. The
-/// download of an archive is aborted if one of its files changes. A browser needs no page key here.
-#[utoipa::path(get, path = "/api/v1/saved/{key}", tag = "files", params(Linked), responses(
-    (status = 200, description = "the file", content_type = "application/octet-stream", body = Vec<u8>),
-    (status = 206, description = "the requested range", content_type = "application/octet-stream", body = Vec<u8>),
-    (status = 404, description = "there is no such link", body = Refusal),
-    (status = 409, description = "the file cannot be read", body = Refusal),
-    (status = 416, description = "the range starts beyond the end of the file", body = Refusal),
-))]
 async fn saved(
     context: web::Data<ApiContext>,
     linked: web::Path<Linked>,

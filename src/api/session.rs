@@ -10,9 +10,9 @@ use super::access::{Authority, grant_of, only};
 use super::answers::{Answer, answer, on_disk};
 use super::context::ApiContext;
 use super::failure::{Code, Failure};
+use super::operation::operations;
 use super::remote_ui::{is_link_request, local_only};
 use super::requests::{AskSession, Link, Session};
-use super::route_group::routes;
 use super::sessions::{KEY_LIFE, SESSION_LIFE, cookies};
 use super::shapes::{HexId, Shaped};
 use crate::actors::messages::Refused;
@@ -20,12 +20,21 @@ use crate::mesh::NodeId;
 use crate::store::unix_ms;
 use crate::text::program::KITH;
 
-routes![session_link, begin_session, end_session];
+operations! {
+    /// Creates a sign-in link for the web UI
+    session_link: post "/api/v1/session/link" -> Link;
+        [tag = "page"] 200 "the link";
+    /// Signs in with the key of a link
+    ///
+    /// Needs no token. The key is the text after the `#` of the link, and works once. The response sets a cookie and
+    /// contains the page key. Every later request must send both. The session lasts 30 days, also across restarts.
+    begin_session: post "/api/v1/session" (AskSession) -> Session;
+        [tag = "page", security(())] 200 "the session";
+    /// Signs out of the session whose cookie the request sends
+    end_session: delete "/api/v1/session";
+        [tag = "page"] 204 "the session and its streams have ended";
+}
 
-/// Creates a sign-in link for the web UI
-#[utoipa::path(post, path = "/api/v1/session/link", tag = "page", responses(
-    (status = 200, description = "the link", body = Shaped<Link>),
-))]
 async fn session_link(context: web::Data<ApiContext>, request: HttpRequest) -> Answer<Link> {
     if !is_link_request(&request) {
         local_only(&request)?;
@@ -36,13 +45,6 @@ async fn session_link(context: web::Data<ApiContext>, request: HttpRequest) -> A
     answer(Link { url, expires_s: KEY_LIFE.as_secs() })
 }
 
-/// Signs in with the key of a link
-///
-/// Needs no token. The key is the text after the `#` of the link, and works once. The response sets a cookie and
-/// contains the page key. Every later request must send both. The session lasts 30 days, also across restarts.
-#[utoipa::path(post, path = "/api/v1/session", tag = "page", security(()), request_body = AskSession, responses(
-    (status = 200, description = "the session", body = Shaped<Session>),
-))]
 async fn begin_session(
     context: web::Data<ApiContext>,
     request: HttpRequest,
@@ -68,10 +70,6 @@ async fn begin_session(
     Ok(HttpResponse::Ok().cookie(cookie).json(Shaped::new(session)))
 }
 
-/// Signs out of the session whose cookie the request sends
-#[utoipa::path(delete, path = "/api/v1/session", tag = "page", responses(
-    (status = 204, description = "the session and its streams have ended"),
-))]
 async fn end_session(
     context: web::Data<ApiContext>,
     request: HttpRequest,

@@ -8,13 +8,23 @@ use utoipa::ToSchema;
 
 use super::answers::{Answer, answer, ask};
 use super::context::ApiContext;
-use super::failure::{Failure, Refusal};
+use super::failure::Failure;
+use super::operation::operations;
 use super::requests::Reload;
-use super::route_group::routes;
-use super::shapes::Shaped;
 use crate::actors::messages::{ChangeSetting, SettingsWanted};
 
-routes![settings, change_setting];
+operations! {
+    /// Lists all settings with their explanations
+    settings: get "/api/v1/settings" -> Settings;
+        [tag = "see"] 200 "in the order of default.toml, secrets redacted",
+        409 "the settings files have errors";
+    /// Changes a setting permanently
+    ///
+    /// The new value is saved in `settings.toml` in the state directory. It has precedence over the settings files, but not
+    /// over environment variables and flags. This request also reads the settings files again, but does not change them.
+    change_setting: post "/api/v1/settings" (AskSetting) -> Reload;
+        [tag = "steer"] 200 "what was applied, and what needs a restart", 409 "the request was refused";
+}
 
 /// Response to `GET settings`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -83,11 +93,6 @@ pub struct AskSetting {
     pub value: Option<String>,
 }
 
-/// Lists all settings with their explanations
-#[utoipa::path(get, path = "/api/v1/settings", tag = "see", responses(
-    (status = 200, description = "in the order of default.toml, secrets redacted", body = Shaped<Settings>),
-    (status = 409, description = "the settings files have errors", body = Refusal),
-))]
 async fn settings(context: web::Data<ApiContext>) -> Answer<Settings> {
     let rows = ask("supervisor", &context.services.settings, SettingsWanted).await?;
     let rows = rows.map_err(|why| Failure::refused("cannot read the settings", why))?;
@@ -115,14 +120,6 @@ fn explained(row: crate::settings::ExplainedSetting) -> ExplainedSetting {
     }
 }
 
-/// Changes a setting permanently
-///
-/// The new value is saved in `settings.toml` in the state directory. It has precedence over the settings files, but not
-/// over environment variables and flags. This request also reads the settings files again, but does not change them.
-#[utoipa::path(post, path = "/api/v1/settings", tag = "steer", request_body = AskSetting, responses(
-    (status = 200, description = "what was applied, and what needs a restart", body = Shaped<Reload>),
-    (status = 409, description = "the request was refused", body = Refusal),
-))]
 async fn change_setting(
     context: web::Data<ApiContext>,
     body: web::Json<AskSetting>,

@@ -12,10 +12,10 @@ use utoipa::{IntoParams, ToSchema};
 use super::answers::{Answer, answer, ask};
 use super::bodies::BODY_BYTES_MAX;
 use super::context::ApiContext;
-use super::failure::{Code, Failure, Refusal};
+use super::failure::{Code, Failure};
 use super::local_path::portable;
+use super::operation::operations;
 use super::pieces::recipient;
-use super::route_group::routes;
 use super::shapes::{HexId, Shaped};
 use crate::actors::messages::{Refused, Share};
 use crate::store::uploads::{UploadError, UploadId, Uploads};
@@ -23,7 +23,28 @@ use crate::store::uploads::{UploadError, UploadId, Uploads};
 /// How often abandoned uploads are removed, as long as there are uploads.
 const TIDY_EVERY: Duration = Duration::from_secs(60);
 
-routes![begin_upload, upload_part, share_upload, cancel_upload];
+operations! {
+    /// Starts an upload
+    ///
+    /// Upload the parts with `PUT uploads/{upload}`, and end with `POST uploads/{upload}/share`. An upload that gets no
+    /// part for half an hour is removed.
+    begin_upload: post "/api/v1/uploads" (AskUpload) -> Upload;
+        [tag = "files"] 200 "the transfer has started", 409 "not enough disk space, or too many uploads";
+    /// Uploads a part of a file
+    upload_part: put "/api/v1/uploads/{upload}" at upload -> Upload;
+        [tag = "files", params(Numbered, PartQuery),
+         request_body(content = Vec<u8>, content_type = "application/octet-stream", description = "at most 1 MiB")]
+        200 "the part was written", 404 "there is no such upload",
+        409 "wrong offset or size, or a disk error";
+    /// Ends an upload: moves the complete file to the downloads, and shares it
+    share_upload: post "/api/v1/uploads/{upload}/share" at upload -> SharedUpload;
+        [tag = "files", params(Numbered, ShareQuery)] 202 "sharing has started",
+        404 "there is no such upload, or no node matches the recipient",
+        409 "the upload is incomplete or was refused";
+    /// Cancels an upload, and removes the parts that were received
+    cancel_upload: delete "/api/v1/uploads/{upload}" at upload;
+        [tag = "files", params(Numbered)] 204 "the upload was cancelled", 404 "there is no such upload";
+}
 
 /// Body of `POST uploads`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -117,14 +138,6 @@ async fn on_disk<T: Send + 'static>(
     })
 }
 
-/// Starts an upload
-///
-/// Upload the parts with `PUT uploads/{upload}`, and end with `POST uploads/{upload}/share`. An upload that gets no
-/// part for half an hour is removed.
-#[utoipa::path(post, path = "/api/v1/uploads", tag = "files", request_body = AskUpload, responses(
-    (status = 200, description = "the transfer has started", body = Shaped<Upload>),
-    (status = 409, description = "not enough disk space, or too many uploads", body = Refusal),
-))]
 async fn begin_upload(
     context: web::Data<ApiContext>,
     body: web::Json<AskUpload>,
@@ -154,15 +167,6 @@ async fn tidy(uploads: Arc<Uploads>, context: web::Data<ApiContext>) {
     }
 }
 
-/// Uploads a part of a file
-#[utoipa::path(put, path = "/api/v1/uploads/{upload}", tag = "files", params(Numbered, PartQuery),
-    request_body(content = Vec<u8>, content_type = "application/octet-stream", description = "at most 1 MiB"),
-    responses(
-        (status = 200, description = "the part was written", body = Shaped<Upload>),
-        (status = 404, description = "there is no such upload", body = Refusal),
-        (status = 409, description = "wrong offset or size, or a disk error", body = Refusal),
-    ),
-)]
 async fn upload_part(
     context: web::Data<ApiContext>,
     numbered: web::Path<Numbered>,
@@ -179,12 +183,6 @@ async fn upload_part(
     answer(upload(number, on_disk(&context, write).await?))
 }
 
-/// Ends an upload: moves the complete file to the downloads, and shares it
-#[utoipa::path(post, path = "/api/v1/uploads/{upload}/share", tag = "files", params(Numbered, ShareQuery), responses(
-    (status = 202, description = "sharing has started", body = Shaped<SharedUpload>),
-    (status = 404, description = "there is no such upload, or no node matches the recipient", body = Refusal),
-    (status = 409, description = "the upload is incomplete or was refused", body = Refusal),
-))]
 async fn share_upload(
     context: web::Data<ApiContext>,
     numbered: web::Path<Numbered>,
@@ -200,11 +198,6 @@ async fn share_upload(
     Ok(HttpResponse::Accepted().json(Shaped::new(shared)))
 }
 
-/// Cancels an upload, and removes the parts that were received
-#[utoipa::path(delete, path = "/api/v1/uploads/{upload}", tag = "files", params(Numbered), responses(
-    (status = 204, description = "the upload was cancelled"),
-    (status = 404, description = "there is no such upload", body = Refusal),
-))]
 async fn cancel_upload(
     context: web::Data<ApiContext>,
     numbered: web::Path<Numbered>,

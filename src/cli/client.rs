@@ -3,24 +3,28 @@
 mod stream;
 
 use std::io::{BufReader, ErrorKind, Read, Write};
+use std::marker::PhantomData;
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
-use serde::Serialize;
 use serde::de::DeserializeOwned;
 use ureq::http::Response;
-use ureq::{Agent, Body, BodyReader, Error};
+use ureq::{Agent, Body, BodyReader, Error, RequestBuilder, Timeout};
 
 pub use stream::{Event, Events};
 
 use super::daemon::{Daemon, no_daemon};
 use super::error::{CliError, Exit};
+use super::queries::pretty;
 use crate::api::failure::ErrorBody;
+use crate::api::operation::{Operation, Request, encoded};
 use crate::api::pieces::WAIT_MS_MAX;
+use crate::api::{REQUEST_TIMEOUT, op};
 use crate::store::lock_holder::lock_holder;
 
 /// Timeout of a request; a little longer than the daemon's own timeout.
-const ASK_TIMEOUT: Duration = Duration::from_secs(6);
+pub const ASK_TIMEOUT: Duration = Duration::from_secs(REQUEST_TIMEOUT.as_secs() + 1);
+const JSON: &str = "application/json";
 /// Maximum pause in an event stream. The daemon sends its status every two seconds.
 const SILENCE_MAX: Duration = Duration::from_secs(25);
 /// Maximum size of an answer in bytes; ten times the size of a graph with ten thousand nodes.
@@ -33,72 +37,76 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(20);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Sends requests to a daemon.
+#[derive(Clone)]
 pub struct Client {
     agent: Agent,
     daemon: Daemon,
+    /// A timeout that applies even to patient operations.
+    timeout: Option<Duration>,
+}
+
+/// The text of an answer that has the shape `T`. `--json` prints it with the fields that only a newer daemon knows.
+pub struct Reply<T> {
+    pub text: String,
+    shape: PhantomData<fn() -> T>,
+}
+
+impl<T: DeserializeOwned> Reply<T> {
+    pub fn body(&self) -> Result<T, CliError> {
+        parse(&self.text)
+    }
+
+    /// The output for `--json`.
+    pub fn pretty(&self) -> Result<String, CliError> {
+        Ok(pretty(&parse(&self.text)?))
+    }
 }
 
 impl Client {
     /// A client for this daemon.
     pub fn to(daemon: Daemon) -> Client {
         let config = Agent::config_builder()
-            .timeout_global(Some(ASK_TIMEOUT))
+            .timeout_connect(Some(ASK_TIMEOUT))
             .http_status_as_error(false)
             .max_redirects(0)
             // A proxy in the environment is for the internet, not for this machine.
             .proxy(None);
-        Client { agent: config.build().new_agent(), daemon }
+        Client { agent: config.build().new_agent(), daemon, timeout: None }
     }
 
-    /// Sends a GET to `/api/v1/<path>` and returns the answer as text.
-    pub fn text(&self, path: &str) -> Result<String, CliError> {
-        let request = self.agent.get(self.url(path)).header("authorization", self.bearer());
-        self.finish(request.call())
+    /// A client that waits this long for any answer.
+    pub fn within(&self, timeout: Duration) -> Client {
+        Client { timeout: Some(timeout), ..self.clone() }
     }
 
-    /// Sends a GET and parses the answer.
-    pub fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, CliError> {
-        parse(&self.text(path)?)
+    /// Sends a request and parses the answer.
+    pub fn call<T: DeserializeOwned>(&self, request: &Request<T>) -> Result<T, CliError> {
+        self.reply(request)?.body()
     }
 
-    /// Sends a POST and returns the answer as text.
-    pub fn post_text(&self, path: &str, body: &impl Serialize) -> Result<String, CliError> {
-        let request = self.agent.post(self.url(path)).header("authorization", self.bearer());
-        self.finish(request.send_json(body))
+    /// Sends a request, and keeps the text of the answer.
+    pub fn reply<T>(&self, request: &Request<T>) -> Result<Reply<T>, CliError> {
+        let text = self.send(request.operation, &request.target, &request.body)?;
+        Ok(Reply { text, shape: PhantomData })
     }
 
-    /// Like [`post_text`](Self::post_text), for a request that may take up to `timeout`.
-    pub fn post_within(
+    fn send(&self, operation: Operation, target: &str, body: &str) -> Result<String, CliError> {
+        let timeout = self.timeout.or((!operation.is_patient).then_some(ASK_TIMEOUT));
+        let (agent, url) = (&self.agent, self.url(target));
+        let answer = match operation.method {
+            "get" => self.prepare(agent.get(url), timeout).call(),
+            "post" => self.prepare(agent.post(url), timeout).content_type(JSON).send(body),
+            other => Err(Error::BadUri(format!("no command sends a {other} request"))),
+        };
+        self.body(self.good(answer)?)
+    }
+
+    fn prepare<B>(
         &self,
-        path: &str,
-        body: &impl Serialize,
-        timeout: Duration,
-    ) -> Result<String, CliError> {
-        let request = self.agent.post(self.url(path)).header("authorization", self.bearer());
-        self.finish(request.config().timeout_global(Some(timeout)).build().send_json(body))
-    }
-
-    /// Sends a POST and parses the answer.
-    pub fn post<T: DeserializeOwned>(
-        &self,
-        path: &str,
-        body: &impl Serialize,
-    ) -> Result<T, CliError> {
-        parse(&self.post_text(path, body)?)
-    }
-
-    /// Like [`text`](Self::text), but waits as long as the daemon works.
-    pub fn text_patiently(&self, path: &str) -> Result<String, CliError> {
-        let request = self.agent.get(self.url(path)).header("authorization", self.bearer());
-        let request = request.config().timeout_global(None).timeout_connect(Some(ASK_TIMEOUT));
-        self.finish(request.build().call())
-    }
-
-    /// Like [`post_text`](Self::post_text), but waits as long as the daemon works.
-    pub fn post_patiently(&self, path: &str, body: &impl Serialize) -> Result<String, CliError> {
-        let request = self.agent.post(self.url(path)).header("authorization", self.bearer());
-        let request = request.config().timeout_global(None).timeout_connect(Some(ASK_TIMEOUT));
-        self.finish(request.build().send_json(body))
+        request: RequestBuilder<B>,
+        timeout: Option<Duration>,
+    ) -> RequestBuilder<B> {
+        request.header("authorization", self.bearer()).config().timeout_global(timeout).build()
     }
 
     /// Opens a connection to a port of another node, such as `nas:22`. It carries [`crate::api::tunnel::frames`].
@@ -108,7 +116,7 @@ impl Client {
         let mut socket = TcpStream::connect_timeout(&addr, ASK_TIMEOUT).map_err(failed)?;
         socket.set_nodelay(true).map_err(failed)?;
         socket.set_read_timeout(Some(ASK_TIMEOUT)).map_err(failed)?;
-        let path = format!("/api/v1/tunnel/{}?framed=true", segment(to));
+        let path = format!("/api/v1/tunnel/{}?framed=true", encoded(to));
         let auth = self.bearer();
         write!(socket, "CONNECT {path} HTTP/1.1\r\nhost: {addr}\r\nauthorization: {auth}\r\n\r\n")
             .map_err(failed)?;
@@ -133,26 +141,14 @@ impl Client {
         Err(CliError::from_daemon(parse::<ErrorBody>(&body)?.error))
     }
 
-    /// Opens the stream of `GET events`.
-    pub fn events(&self) -> Result<Events<BufReader<BodyReader<'static>>>, CliError> {
-        self.stream("events")
-    }
-
-    /// Opens a stream of server-sent events at `/api/v1/<path>`.
-    pub fn stream(&self, path: &str) -> Result<Events<BufReader<BodyReader<'static>>>, CliError> {
-        self.events_within(path, SILENCE_MAX)
-    }
-
-    /// Like [`stream`](Self::stream), but ends after a pause longer than `silence`.
-    fn events_within(
+    /// Opens a stream of server-sent events.
+    pub fn stream(
         &self,
-        path: &str,
-        silence: Duration,
+        request: &Request<()>,
     ) -> Result<Events<BufReader<BodyReader<'static>>>, CliError> {
-        let request = self.agent.get(self.url(path)).header("authorization", self.bearer());
-        let request =
-            request.config().timeout_global(None).timeout_recv_response(Some(ASK_TIMEOUT));
-        let answer = request.timeout_per_read(Some(silence)).build().call();
+        let request = self.prepare(self.agent.get(self.url(&request.target)), None);
+        let request = request.config().timeout_recv_response(Some(ASK_TIMEOUT));
+        let answer = request.timeout_per_read(self.timeout.or(Some(SILENCE_MAX))).build().call();
         let (_, body) = self.good(answer)?.into_parts();
         Ok(Events::new(BufReader::new(body.into_reader())))
     }
@@ -160,15 +156,16 @@ impl Client {
     /// Collects the events before the event `whole`. Stops earlier after an error, or when `wait` is over.
     pub fn first_events(&self, wait: Duration) -> Vec<Event> {
         let begun = Instant::now();
-        let events = self.events_within("events", wait).into_iter().flatten().map_while(Result::ok);
+        let events = self.within(wait).stream(&op::events());
+        let events = events.into_iter().flatten().map_while(Result::ok);
         events.take_while(|e| e.name != "whole" && begun.elapsed() < wait).collect()
     }
 
-    /// Posts to a route that ends the daemon, and waits until a new daemon can start. Returns the answer as text.
-    pub fn stop(&self, path: &str) -> Result<String, CliError> {
+    /// Sends a request that ends the daemon, and waits until a new daemon can start.
+    pub fn stop<T>(&self, request: &Request<T>) -> Result<Reply<T>, CliError> {
         let holder = || self.daemon.dir.as_deref().and_then(lock_holder);
         let before = holder();
-        let answer = self.post_text(path, &())?;
+        let answer = self.reply(request)?;
         let has_ended = || match before {
             // A supervisor may start the next daemon at once.
             Some(_) => holder() != before,
@@ -186,16 +183,12 @@ impl Client {
         Ok(answer)
     }
 
-    fn url(&self, path: &str) -> String {
-        format!("http://{}/api/v1/{path}", self.daemon.addr)
+    fn url(&self, target: &str) -> String {
+        format!("http://{}{target}", self.daemon.addr)
     }
 
     fn bearer(&self) -> String {
         format!("Bearer {}", self.daemon.token)
-    }
-
-    fn finish(&self, answer: Result<Response<Body>, Error>) -> Result<String, CliError> {
-        self.body(self.good(answer)?)
     }
 
     fn body(&self, mut response: Response<Body>) -> Result<String, CliError> {
@@ -223,8 +216,10 @@ impl Client {
     fn silent(&self, error: &Error) -> CliError {
         let addr = self.daemon.addr;
         match error {
-            Error::Timeout(_) => {
-                let why = format!("{addr} did not answer within 6 seconds");
+            Error::Timeout(which) => {
+                let own = self.timeout.filter(|_| *which == Timeout::Global);
+                let seconds = own.unwrap_or(ASK_TIMEOUT).as_secs();
+                let why = format!("{addr} did not answer within {seconds} seconds");
                 CliError::new(Exit::TimedOut, "timed out", why, "try again in a moment")
             }
             Error::Io(io) if io.kind() == ErrorKind::TimedOut => {
@@ -287,18 +282,6 @@ pub fn wait_ms_until(until: Option<Instant>) -> Option<u64> {
     let left = until.saturating_duration_since(Instant::now());
     let left_ms = left.as_nanos().div_ceil(1_000_000);
     (left_ms > 0).then(|| u64::try_from(left_ms).unwrap_or(u64::MAX).min(WAIT_MS_MAX))
-}
-
-/// Percent-encodes a segment of a path.
-pub fn segment(text: &str) -> String {
-    let mut out = String::new();
-    for byte in text.bytes() {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' | b'~' => out.push(byte.into()),
-            byte => out += &format!("%{byte:02X}"),
-        }
-    }
-    out
 }
 
 #[cfg(test)]

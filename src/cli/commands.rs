@@ -1,12 +1,13 @@
 //! The verbs that change something. Each prints the result.
 
 use super::args::Verb;
-use super::client::{Client, parse};
+use super::client::Client;
 use super::error::CliError;
 use super::terminal_style::print;
+use crate::api::op;
+use crate::api::operation::Request;
 use crate::api::requests::{
-    AskConnect, AskFile, AskShout, AskWho, Begun, Connected, Forgotten, Leaving, Overridden,
-    Rejoin, Reload, Shouted, Steered,
+    AskConnect, AskFile, AskShout, AskWho, Overridden, Rejoin, Reload, Steered,
 };
 use crate::text::program::{KITH, PROGRAM};
 use crate::text::typed::name_part;
@@ -19,34 +20,33 @@ const COLUMNS_MAX: usize = 4000;
 pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
     let done = match verb {
         Verb::Connect { addr } => {
-            let made: Connected = client.post("connect", &AskConnect { addr: addr.clone() })?;
+            let made = client.call(&op::connect(&AskConnect { addr: addr.clone() }))?;
             format!("linked with {} at {}", made.id.0.short(), made.addr)
         }
-        Verb::Disconnect { who } => change_node(client, "disconnect", who, "disconnected")?,
-        Verb::Pin { who } => change_node(client, "pin", who, "pinned")?,
-        Verb::Unpin { who } => change_node(client, "unpin", who, "unpinned")?,
+        Verb::Disconnect { who } => change_node(client, op::disconnect, who, "disconnected")?,
+        Verb::Pin { who } => change_node(client, op::pin, who, "pinned")?,
+        Verb::Unpin { who } => change_node(client, op::unpin, who, "unpinned")?,
         Verb::Ban { who } => {
-            format!("{}\n{}", change_node(client, "ban", who, "banned")?, ban_is_local())
+            format!("{}\n{}", change_node(client, op::ban, who, "banned")?, ban_is_local())
         }
-        Verb::Unban { who } => change_node(client, "unban", who, "unbanned")?,
+        Verb::Unban { who } => change_node(client, op::unban, who, "unbanned")?,
         Verb::Shout { text } => {
-            let told: Shouted = client.post("shout", &AskShout { text: text.join(" ") })?;
+            let told = client.call(&op::shout(&AskShout { text: text.join(" ") }))?;
             let plural = if told.links == 1 { "link" } else { "links" };
             format!("sent on {} {plural}, to be relayed to all nodes", told.links)
         }
         Verb::Transfers { stop: Some(transfer), .. } => {
-            let done: Begun = client.post(&format!("transfers/{transfer}/stop"), &())?;
+            let done = client.call(&op::stop_transfer(transfer))?;
             format!("stopped transfer {}; downloaded data is kept", done.transfer)
         }
         Verb::Forget { file } => {
-            let done: Forgotten =
-                client.post("forget", &AskFile { file: file.clone(), delete: false })?;
+            let done = client.call(&op::forget(&AskFile { file: file.clone(), delete: false }))?;
             format!("forgot {} ({})", escape(&done.name), done.file_id.0.short())
         }
-        Verb::Reload => reload(&client.post("reload", &())?),
+        Verb::Reload => reload(&client.call(&op::reload())?),
         Verb::Leave => {
             super::members::last_admin::confirm_running(client)?;
-            let leaving: Leaving = parse(&client.stop("leave")?)?;
+            let leaving = client.stop(&op::leave())?.body()?;
             format!("left the network and stopped\n{}", rejoin(leaving.rejoin.as_ref()))
         }
         Verb::Status { .. }
@@ -107,8 +107,13 @@ fn ban_is_local() -> String {
     )
 }
 
-fn change_node(client: &Client, verb: &str, who: &str, done: &str) -> Result<String, CliError> {
-    let steered: Steered = client.post(verb, &AskWho { who: who.into() })?;
+fn change_node(
+    client: &Client,
+    op: fn(&AskWho) -> Request<Steered>,
+    who: &str,
+    done: &str,
+) -> Result<String, CliError> {
+    let steered = client.call(&op(&AskWho { who: who.into() }))?;
     Ok(match steered.id {
         Some(id) => format!("{done} {} ({})", escape(name_part(who)), id.0.short()),
         None => format!("{done} the label {}", escape(who)),

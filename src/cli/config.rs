@@ -9,7 +9,7 @@ use super::letters::print_note;
 use super::own_node::OwnNode;
 use super::terminal_style::print;
 use super::{daemon, setup};
-use crate::api::requests::Reload;
+use crate::api::op;
 use crate::settings::edit::{self, EditError};
 use crate::settings::{Loaded, load};
 use crate::store::members::MEMBERS_FILE;
@@ -99,7 +99,7 @@ fn shown(loaded: &Loaded, key: &str) -> String {
 /// Makes a running daemon reload its configuration.
 fn apply(node: &OwnNode) -> Result<(), CliError> {
     let Some(client) = daemon::answering(&node.flags) else { return Ok(()) };
-    let done: Reload = client.post("reload", &())?;
+    let done = client.call(&op::reload())?;
     if done.needs_restart.is_empty() {
         return print("configuration reloaded\n");
     }

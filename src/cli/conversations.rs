@@ -1,14 +1,14 @@
 //! The verbs of `letters` that are about whole conversations.
 
 use super::args::{DeleteArgs, Flags, ReadArgs};
-use super::client::{Client, segment};
+use super::client::Client;
 use super::error::CliError;
 use super::letters::{acknowledge, json, print_note};
 use super::receive::tell_of_files;
 use super::terminal_style::{print, print_for_good, somebody_reads};
 use super::{daemon, table};
-use crate::api::requests::{AskDelete, Came, Deleted};
-use crate::api::shapes::{Correspondence, Shaped};
+use crate::api::op;
+use crate::api::requests::{AskDelete, Came};
 use crate::store::unix_ms;
 
 /// `node letters read`: new letters count as read once they are printed.
@@ -17,9 +17,7 @@ pub fn read(flags: &Flags, args: &ReadArgs) -> Result<(), CliError> {
         somebody_reads().map_err(CliError::unread)?;
     }
     let client = Client::to(daemon::find(flags)?);
-    let limit = args.limit.map(|limit| format!("?limit={limit}")).unwrap_or_default();
-    let path = format!("conversation/{}{limit}", segment(&args.who));
-    let Shaped { body: page, .. } = client.get::<Shaped<Correspondence>>(&path)?;
+    let page = client.call(&op::conversation(&args.who).with_some("limit", args.limit))?;
     let text = match args.json {
         true => json(&page, true)?,
         false => table::conversation(&page, unix_ms()),
@@ -51,7 +49,7 @@ pub fn delete(flags: &Flags, args: &DeleteArgs) -> Result<(), CliError> {
         letters: (!args.ids.is_empty()).then(|| args.ids.clone()),
         everywhere: args.everywhere,
     };
-    let Shaped { body: deleted, .. } = client.post::<Shaped<Deleted>>("letters/delete", &asked)?;
+    let deleted = client.call(&op::delete(&asked))?;
     print(&match args.json {
         true => json(deleted, true)?,
         false => table::deleted(&deleted, args.everywhere),

@@ -11,6 +11,7 @@ use super::client::Client;
 use super::error::{CliError, Exit};
 use super::own_node::{default_profile, profiles};
 use super::program_name::called;
+use crate::api::op;
 use crate::settings::{self, data_dir, known_by, load, process_environment};
 use crate::store::log_file::LOG_FILE;
 use crate::store::runtime;
@@ -116,7 +117,7 @@ fn env(name: &str) -> Option<String> {
 /// A client of the daemon with these flags, if it is running and answers.
 pub fn answering(flags: &Flags) -> Option<Client> {
     let client = Client::to(find(flags).ok()?);
-    client.text("status").ok().map(|_| client)
+    client.reply(&op::status()).ok().map(|_| client)
 }
 
 /// Whether the system service is running, and this user may control it.

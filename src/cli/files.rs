@@ -18,6 +18,7 @@ use super::progress::ProgressDisplay;
 use super::queries::pretty;
 use super::terminal_style::print;
 use super::{daemon, interrupt, table};
+use crate::api::op;
 use crate::api::requests::{AskGet, AskShare, Begun, ShareBegun};
 use crate::api::shapes::{HexFile, Kind, Phase, Shaped, Transfer};
 use crate::os::{canonical, names_directory, shell};
@@ -25,7 +26,7 @@ use crate::pieces::FileId;
 use crate::pieces::ticket::{PASTED_BYTES_MAX, Ticket};
 use crate::text::program::KITH;
 use crate::text::typed::decode;
-use crate::text::{escape_to, in_shell};
+use crate::text::{escape_to, in_shell, quantity};
 
 /// Maximum width of a path or a line, in columns.
 const LINE_COLUMNS_MAX: usize = 4096;
@@ -109,7 +110,7 @@ pub(super) fn share_all(
         while begun.len() < AHEAD
             && let Some(path) = paths.next()
         {
-            match client.post::<Begun>("share", &AskShare { path, to: None }) {
+            match client.call(&op::share(&AskShare { path, to: None })) {
                 Ok(one) => begun.push_back(one),
                 Err(trouble) if trouble.exit() == Exit::NoDaemon => return troubles.push(trouble),
                 Err(trouble) => troubles.push(trouble),
@@ -127,7 +128,7 @@ pub(super) fn share_all(
 
 fn end_share(
     client: &Client,
-    begun: &Begun,
+    begun: &ShareBegun,
     follow: &Follow,
     until: Option<Instant>,
 ) -> Result<(), CliError> {
@@ -237,7 +238,7 @@ pub(super) fn get_one(
     follow: &Follow,
 ) -> Result<(), CliError> {
     let until = deadline(follow);
-    let begun: Begun = client.post("get", ask)?;
+    let begun = client.call(&op::get_file(ask))?;
     until_downloaded(client, &begun, file, follow, &mut patient(until))
 }
 
@@ -405,7 +406,7 @@ fn summary(done: &Transfer) -> String {
     let but = if done.left_out.is_empty() { "" } else { ", without the skipped files" };
     let done = match done.kind {
         Kind::Share => {
-            let pieces = table::counted(done.pieces, "piece");
+            let pieces = quantity(done.pieces.into(), "piece");
             format!("shared: {size} in {pieces}, hashed in {seconds:.1} s")
         }
         Kind::Get if done.bytes > 0 && done.bytes_received == 0 => {
@@ -428,8 +429,7 @@ fn until_over(
 ) -> Result<Transfer, CliError> {
     let (mut wait_ms, mut since_ms) = (0, None);
     loop {
-        let path = format!("transfers/{}?wait_ms={wait_ms}", awaited.transfer);
-        let Shaped { body: now, .. } = client.get::<Shaped<Transfer>>(&path)?;
+        let now = client.call(&op::transfer(awaited.transfer).with("wait_ms", wait_ms))?;
         if !awaited.is(&now, since_ms) {
             return Err(awaited.lost());
         }

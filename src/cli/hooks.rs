@@ -11,12 +11,11 @@ use super::args::{EventsArgs, Flags, HooksArgs};
 use super::client::{Client, parse};
 use super::daemon;
 use super::error::{CliError, Exit};
-use super::queries::pretty;
 use super::table::{Cell, Color, Column, Table, ago};
 use super::terminal_style::{TerminalStyle, print};
-use crate::api::folders::Folders;
 use crate::api::hooks::{AskHookTest, ConfiguredHook, HookTests, Hooks};
-use crate::api::shapes::{Missed, Peers};
+use crate::api::op;
+use crate::api::shapes::Missed;
 use crate::store::unix_ms;
 use crate::text::program::KITH;
 use crate::text::typed::folded;
@@ -48,7 +47,7 @@ fn follow(flags: &Flags, args: &EventsArgs) -> Result<(), CliError> {
     let client = Client::to(daemon::find(flags)?);
     let zone = TimeZone::system();
     let mut printed = 0;
-    for event in client.stream("hooks/events")? {
+    for event in client.stream(&op::follow_hook_events())? {
         let event = event.map_err(|error| stream_ended(error.to_string()))?;
         if event.name == "missed" {
             let Missed { count } = parse(&event.data)?;
@@ -89,11 +88,11 @@ pub fn hooks(flags: &Flags, args: &HooksArgs) -> Result<(), CliError> {
 }
 
 fn list(client: &Client, json: bool) -> Result<(), CliError> {
-    let answer = client.text("hooks")?;
+    let answer = client.reply(&op::list_hooks())?;
     if json {
-        return print(&pretty(&parse(&answer)?));
+        return print(&answer.pretty()?);
     }
-    let Hooks { hooks } = parse(&answer)?;
+    let Hooks { hooks } = answer.body()?;
     if hooks.is_empty() {
         return print(&format!("no hooks are loaded; {}\n", how_to_add()));
     }
@@ -118,8 +117,8 @@ fn list(client: &Client, json: bool) -> Result<(), CliError> {
 
 /// Warns of filters that name no current node or folder. A misspelt filter would never let its hook run.
 fn unmatched_filters(client: &Client, hooks: &[ConfiguredHook]) -> Result<String, CliError> {
-    let peers = client.get::<Peers>("peers")?.peers;
-    let folders = client.get::<Folders>("folders")?;
+    let peers = client.call(&op::peers())?.peers;
+    let folders = client.call(&op::folders())?;
     let is_node = |filter: &&String| {
         peers.iter().any(|peer| {
             let id = peer.id.map(|id| id.0.to_string()).unwrap_or_default();
@@ -178,8 +177,8 @@ fn last_result(hook: &ConfiguredHook) -> Cell {
 }
 
 fn test(client: &Client, ask: &AskHookTest, json: bool) -> Result<(), CliError> {
-    let answer = client.post_patiently("hooks/test", ask)?;
-    let HookTests { tests } = parse(&answer)?;
+    let answer = client.reply(&op::test_hooks(ask))?;
+    let HookTests { tests } = answer.body()?;
     if tests.is_empty() {
         let event = ask.event.map(|event| format!(" for {event}")).unwrap_or_default();
         let name = ask.name.as_ref().map(|name| format!(" named {name}")).unwrap_or_default();
@@ -187,7 +186,7 @@ fn test(client: &Client, ask: &AskHookTest, json: bool) -> Result<(), CliError> 
         return Err(CliError::new(Exit::Failed, "nothing to test", why, &how_to_add()));
     }
     if json {
-        print(&pretty(&parse(&answer)?))?;
+        print(&answer.pretty()?)?;
     } else {
         for test in &tests {
             let run = &test.run;

@@ -9,18 +9,17 @@ use qrcode::{EcLevel, QrCode};
 use ratatui::crossterm::terminal;
 
 use super::args::{Flags, InviteArgs, Limit};
-use super::client::{Client, parse};
+use super::client::{Client, Reply};
 use super::error::{CliError, Exit};
-use super::queries::pretty;
 use super::terminal_style::{TerminalStyle, print};
 use super::{daemon, table};
 use crate::api::invitation::Invitation;
 use crate::api::members::{AskInvitation, AskRevoke, IssuedInvitation};
-use crate::api::shapes::Shaped;
+use crate::api::op;
 use crate::mesh::ip_scope::is_public;
 use crate::store::unix_ms;
-use crate::text::escape;
 use crate::text::program::{KITH, PROGRAM};
+use crate::text::{escape, quantity};
 
 /// Black on white from the fixed part of the 256 colors, independent of the terminal's theme.
 const BLACK_ON_WHITE: &str = "\x1b[38;5;16;48;5;231m";
@@ -33,11 +32,11 @@ pub fn invite(flags: &Flags, args: &InviteArgs, style: TerminalStyle) -> Result<
     if args.list || args.revoke.is_some() {
         return manage(&client, args, style);
     }
-    let text = request(&client, args)?;
+    let reply = request(&client, args)?;
     if args.json {
-        return print(&pretty(&parse(&text)?));
+        return print(&reply.pretty()?);
     }
-    let Shaped { body: invitation, .. } = parse::<Shaped<Invitation>>(&text)?;
+    let invitation = reply.body()?;
     let mut beside = String::new();
     if args.qr || (style.terminal && std::io::stderr().is_terminal() && !args.no_qr) {
         let room = terminal::size().ok().filter(|_| !args.qr);
@@ -51,21 +50,21 @@ pub fn invite(flags: &Flags, args: &InviteArgs, style: TerminalStyle) -> Result<
 
 /// `--list` and `--revoke`
 fn manage(client: &Client, args: &InviteArgs, style: TerminalStyle) -> Result<(), CliError> {
-    let text = match &args.revoke {
-        Some(id) => client.post_patiently("invitations/revoke", &AskRevoke { id: id.clone() })?,
-        None => client.text("invitations")?,
+    let reply = match &args.revoke {
+        Some(id) => client.reply(&op::revoke_invitation(&AskRevoke { id: id.clone() }))?,
+        None => client.reply(&op::list_invitations())?,
     };
     print(&match args.revoke {
-        _ if args.json => pretty(&parse(&text)?),
+        _ if args.json => reply.pretty()?,
         Some(_) => {
             "revoked the invitation; machines that have joined with it stay members\n".into()
         }
-        None => table::invitations(&parse(&text)?, unix_ms(), style),
+        None => table::invitations(&reply.body()?, unix_ms(), style),
     })
 }
 
 /// Requests an invitation, for which the daemon asks the router to forward a port.
-fn request(client: &Client, args: &InviteArgs) -> Result<String, CliError> {
+fn request(client: &Client, args: &InviteArgs) -> Result<Reply<Invitation>, CliError> {
     let terms = AskInvitation {
         uses: args.uses.and_then(Limit::value),
         unlimited: args.uses == Some(Limit::None),
@@ -74,10 +73,10 @@ fn request(client: &Client, args: &InviteArgs) -> Result<String, CliError> {
         name: args.name.clone(),
         replace: args.replace.clone(),
     };
-    match client.post_within("invitation", &terms, TIMEOUT) {
+    match client.within(TIMEOUT).reply(&op::invite(&terms)) {
         // Daemons up to version 0.2 only answer GET.
         Err(error) if error.words().0 == Exit::Usage && terms == AskInvitation::default() => {
-            client.text("invitation")
+            client.reply(&op::invitation())
         }
         answer => answer,
     }
@@ -116,7 +115,7 @@ fn reach_warning(invitation: &Invitation) -> Option<String> {
 fn limits(terms: &IssuedInvitation) -> String {
     let machines = terms
         .uses
-        .map_or_else(|| "any number of machines".into(), |uses| table::counted(uses, "machine"));
+        .map_or_else(|| "any number of machines".into(), |uses| quantity(uses.into(), "machine"));
     let expires = table::validity(terms, terms.created_ms);
     let replaces = terms.replaces.as_ref().map(|old| {
         format!("The new machine replaces {}, whose key is removed then.\n", escape(old))

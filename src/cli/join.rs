@@ -27,8 +27,7 @@ use super::error::{CliError, Exit};
 use super::members::last_admin;
 use super::own_node::{HOME, OwnNode};
 use super::terminal_style::print;
-use crate::api::members::Members;
-use crate::api::shapes::{Peers, Shaped, Status};
+use crate::api::op;
 use crate::members::invitation::MemberInvitation;
 use crate::members::{ListId, ListSetting, Standing};
 use crate::mesh::invitation::{BadInvitation, Invitation, Place};
@@ -151,7 +150,7 @@ fn with_secret(line: &MemberInvitation, secret: &str) -> Invitation {
 
 /// Whether a running daemon enforces this list. Released daemons have no such route.
 fn runs_with(client: &Client, list: ListSetting) -> bool {
-    client.get::<Members>("members").is_ok_and(|members| members.list == Some(list.into()))
+    client.call(&op::list_members()).is_ok_and(|members| members.list == Some(list.into()))
 }
 
 /// Reads the invitation from the argument, else from standard input.
@@ -290,9 +289,9 @@ impl OwnNode {
 
     /// The state directory of the running daemon, or else of the next one.
     fn state_dir(&self) -> Option<PathBuf> {
-        let status = self.running().and_then(|client| client.get::<Shaped<Status>>("status").ok());
+        let status = self.running().and_then(|client| client.call(&op::status()).ok());
         match status {
-            Some(status) => status.body.state_dir.map(PathBuf::from),
+            Some(status) => status.state_dir.map(PathBuf::from),
             None => daemon::state_dir(&self.flags),
         }
     }
@@ -413,8 +412,8 @@ impl OwnNode {
     /// The number of other nodes that this one knows; `None` if unknown.
     fn known(&self) -> Option<usize> {
         if let Some(client) = self.running() {
-            let peers: Shaped<Peers> = client.get("peers").ok()?;
-            return Some(peers.body.peers.iter().filter(|peer| peer.id.is_some()).count());
+            let peers = client.call(&op::peers()).ok()?;
+            return Some(peers.peers.iter().filter(|peer| peer.id.is_some()).count());
         }
         let Some(dir) = daemon::state_dir(&self.flags) else { return Some(0) };
         if let Err(error) = fs::metadata(dir.join(BOOK_FILE)) {

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 
 use super::args::{Flags, PullArgs, PushArgs};
-use super::client::{Client, segment, wait_ms_until};
+use super::client::{Client, wait_ms_until};
 use super::error::{CliError, Exit};
 use super::notify::Notices;
 use super::queries::pretty;
@@ -16,9 +16,10 @@ use super::receive::tell_of_files;
 use super::terminal_style::{print, print_for_good, somebody_reads};
 use super::{daemon, interrupt, table};
 use crate::api::letters::TEXT_BYTES_MAX;
+use crate::api::op;
 use crate::api::pieces::WAIT_MS_MAX;
-use crate::api::requests::{Acknowledged, AskAcknowledge, AskPush, Came};
-use crate::api::shapes::{Graph, HexId, Inbox, Letter, LetterState, Pushed, Received, Shaped};
+use crate::api::requests::{AskAcknowledge, AskPush, Came};
+use crate::api::shapes::{Graph, HexId, Inbox, Letter, LetterState, Received, Shaped};
 use crate::mail::order::in_written_order;
 use crate::store::unix_ms;
 use crate::text::escape_to;
@@ -138,7 +139,7 @@ pub(super) fn push_to(client: &Client, args: &PushArgs, body: Vec<u8>) -> Result
         ttl_s: args.ttl,
         id: args.id.clone(),
     };
-    let Shaped { body: mut pushed, .. } = client.post::<Shaped<Pushed>>("letters", &asked)?;
+    let mut pushed = client.call(&op::push(&asked))?;
     for warning in &pushed.warnings {
         print_note(&format!("warning: {warning}"));
     }
@@ -195,8 +196,7 @@ fn wait(
             let remedy = format!("{KITH} messages show {} shows its status", id.short());
             return Err(CliError::new(Exit::TimedOut, "timed out", why, &remedy));
         };
-        let path = format!("letters/{id}?wait_ms={wait_ms}");
-        let Shaped { body: now, .. } = client.get::<Shaped<Letter>>(&path)?;
+        let now = client.call(&op::letter(id).with("wait_ms", wait_ms))?;
         if talks && now.state != letter.state {
             print(&table::turned(&now, begun.elapsed()))?;
         }
@@ -299,11 +299,11 @@ fn portion(
     left: usize,
     after: u64,
 ) -> Result<(Inbox, bool), CliError> {
-    let with = args.with.as_deref().map(|who| format!("&with={}", segment(who)));
-    let (with, peek, limit) = (with.unwrap_or_default(), args.peek, left.min(PORTION));
+    let limit = left.min(PORTION);
     let wait_ms = if args.follow { WAIT_MS_MAX } else { 0 };
-    let path = format!("inbox?peek={peek}&after={after}&limit={limit}&wait_ms={wait_ms}{with}");
-    let Shaped { body: inbox, .. } = client.get::<Shaped<Inbox>>(&path)?;
+    let request = op::inbox().with("peek", args.peek).with("after", after).with("limit", limit);
+    let inbox =
+        client.call(&request.with("wait_ms", wait_ms).with_some("with", args.with.as_ref()))?;
     // The answer may have fewer letters than `limit` because of their size.
     let bytes: usize = inbox.letters.iter().map(bytes_of).sum();
     let all = inbox.letters.len() < limit && bytes < TEXT_BYTES_MAX;
@@ -344,7 +344,7 @@ fn words(
     if args.plain {
         let graph = match letters.is_empty() {
             true => None,
-            false => Some(client.get::<Shaped<Graph>>("graph")?.body),
+            false => Some(client.call(&op::graph())?),
         };
         return Ok(table::plain_inbox(letters, |id| source(graph.as_ref(), id)));
     }
@@ -369,7 +369,7 @@ pub(super) fn acknowledge(
     let letters: Vec<Came> = letters.collect();
     for some in letters.chunks(ACKNOWLEDGED_AT_ONCE) {
         let asked = AskAcknowledge { letters: some.to_vec() };
-        client.post::<Shaped<Acknowledged>>("inbox/ack", &asked)?;
+        client.call(&op::acknowledge(&asked))?;
     }
     Ok(())
 }

@@ -8,10 +8,10 @@ use super::client::{Client, parse};
 use super::daemon;
 use super::error::CliError;
 use super::queries::once;
+use crate::api::op;
 use crate::api::remote_ui::{
     AskRemoteUi, LINK_TIMEOUT, WebUiGrant, WebUiGrantChanged, WebUiGrants,
 };
-use crate::api::requests::Link;
 use crate::text::escape;
 use crate::text::program::{KITH, PROGRAM};
 
@@ -22,36 +22,36 @@ pub fn open(flags: &Flags, args: &OpenArgs) -> Result<(), CliError> {
     let control = daemon.addr;
     let client = Client::to(daemon);
     if let Some(who) = &args.grant {
-        let answer = client.post_text("remote-ui/grant", &AskRemoteUi { who: who.clone() });
+        let answer = client.reply(&op::grant_web_ui(&AskRemoteUi { who: who.clone() }));
         return once(answer, args.json, |changed| Ok(granted(&changed)));
     }
     if let Some(who) = &args.revoke {
-        let answer = client.post_text("remote-ui/revoke", &AskRemoteUi { who: who.clone() });
-        return once(answer, args.json, |changed: WebUiGrantChanged| {
+        let answer = client.reply(&op::revoke_web_ui(&AskRemoteUi { who: who.clone() }));
+        return once(answer, args.json, |changed| {
             Ok(format!("revoked the web UI access of {}\n", describe(&changed.grant)))
         });
     }
     if args.grants {
-        return once(client.text("remote-ui/grants"), args.json, |all| Ok(list(&all)));
+        return once(client.reply(&op::web_grants()), args.json, |all| Ok(list(&all)));
     }
     let mut answer = match &args.who {
         Some(who) => {
             let timeout = LINK_TIMEOUT + Duration::from_secs(10);
-            client.post_within("remote-ui/link", &AskRemoteUi { who: who.clone() }, timeout)?
+            client.within(timeout).reply(&op::remote_link(&AskRemoteUi { who: who.clone() }))?
         }
-        None => client.post_text("session/link", &())?,
+        None => client.reply(&op::session_link())?,
     };
     if let Some(port) = args.local_port {
-        let mut json: serde_json::Value = parse(&answer)?;
-        json["url"] = with_port(&parse::<Link>(&answer)?.url, port).into();
-        answer = json.to_string();
+        let mut json: serde_json::Value = parse(&answer.text)?;
+        json["url"] = with_port(&answer.body()?.url, port).into();
+        answer.text = json.to_string();
         if !args.json {
             let ssh = format!("ssh -N -L {port}:{control} THIS_MACHINE");
             writeln!(std::io::stderr(), "on the machine with the browser, run: {ssh}")
                 .map_err(|error| CliError::output(&error))?;
         }
     }
-    once(Ok(answer), args.json, |link: Link| Ok(format!("{}\n", link.url)))
+    once(Ok(answer), args.json, |link| Ok(format!("{}\n", link.url)))
 }
 
 /// The link as a browser at the other end of an ssh tunnel needs it.

@@ -4,71 +4,68 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::args::{LettersArgs, OneLetter, ShowLive, Verb};
-use super::client::{Client, parse, segment};
+use super::client::{ASK_TIMEOUT, Client, Reply, parse};
 use super::error::CliError;
 use super::terminal_style::{TerminalStyle, print};
 use super::watch::{PERIOD, Snapshot, repeat, watch};
 use super::{folders, offline, summary, table};
 use crate::api::folders::Folders;
+use crate::api::op;
+use crate::api::operation::Request;
 use crate::api::requests::{AskWho, Config, Forwards, Ping};
-use crate::api::shapes::{
-    Graph, Letter, Letters, Path, Peers, Pieces, Relays, Shaped, Status, Transfers, Why,
-};
+use crate::api::shapes::{Graph, Letter, Letters, Peers, Pieces, Relays, Status, Transfers, Why};
 use crate::store::unix_ms;
 
 /// Performs the verb; `None` if it belongs to another module.
 pub fn show(client: &Client, verb: &Verb, style: TerminalStyle) -> Option<Result<(), CliError>> {
     Some(match verb {
         Verb::Status { show } => {
-            live(client, "status", *show, style, |status: Status, _, style| {
+            live(client, &op::status(), *show, style, |status: Status, _, style| {
                 Ok(table::status(&status, &summary::rows(client), style))
             })
         }
-        Verb::Peers { show } => live(client, "peers", *show, style, |peers: Peers, now, style| {
-            let Shaped { body: status, .. } = client.get("status")?;
-            Ok(table::peers(&status, &peers, now, style))
-        }),
+        Verb::Peers { show } => {
+            live(client, &op::peers(), *show, style, |peers: Peers, now, style| {
+                let status = client.call(&op::status())?;
+                Ok(table::peers(&status, &peers, now, style))
+            })
+        }
         Verb::Graph { format: Some(format), .. } => export(client, format.as_str()),
         Verb::Graph { format: None, show } => {
             let draw = |graph: Graph, now, style| Ok(table::graph(&graph, now, style));
-            live(client, "graph", *show, style, draw)
+            live(client, &op::graph(), *show, style, draw)
         }
-        Verb::Path { who, show } => live(
-            client,
-            &format!("path/{}?walk=true", segment(who)),
-            *show,
-            style,
-            |way: Path, _, style| {
-                let Shaped { body: graph, .. } = client.get("graph")?;
-                Ok(table::path(&way, &graph, style))
-            },
-        ),
+        Verb::Path { who, show } => {
+            live(client, &op::path(who).with("walk", true), *show, style, |way, _, style| {
+                Ok(table::path(&way, &client.call(&op::graph())?, style))
+            })
+        }
         Verb::Why { who, show } => {
             let draw = |why: Why, now, style| Ok(table::why(&why, now, style));
-            live(client, &format!("why/{}", segment(who)), *show, style, draw)
+            live(client, &op::why(who), *show, style, draw)
         }
         Verb::Ping { who, json, watch } => ping(client, who, *json, *watch),
         Verb::Transfers { stop: None, show } => {
             let draw = |all: Transfers, now, style| Ok(table::all_transfers(&all, now, style));
-            live(client, "transfers", *show, style, draw)
+            live(client, &op::transfers(), *show, style, draw)
         }
         Verb::Pieces { show } => {
             let draw = |known: Pieces, _, style| Ok(table::pieces(&known.pieces, style));
-            live(client, "pieces", *show, style, draw)
+            live(client, &op::pieces(), *show, style, draw)
         }
-        Verb::Forwards { json } => {
-            once(client.text("forwards"), *json, |all: Forwards| Ok(table::forwards(&all, style)))
-        }
+        Verb::Forwards { json } => once(client.reply(&op::forwards()), *json, |all: Forwards| {
+            Ok(table::forwards(&all, style))
+        }),
         Verb::Folders { name, show } => folders(client, name.as_deref(), *show, style),
         Verb::Letters(args) => letters(client, args, style),
         Verb::Relays { show } => {
-            live(client, "relays", *show, style, |relays: Relays, _, style| {
+            live(client, &op::relays(), *show, style, |relays: Relays, _, style| {
                 Ok(table::relays(&relays, style))
             })
         }
         Verb::Config { json, origin, .. } => {
-            let text = client.text(&format!("config?origin={origin}"));
-            once(text, *json, |config: Config| Ok(offline::table(&config, style)))
+            let reply = client.reply(&op::config().with("origin", origin));
+            once(reply, *json, |config: Config| Ok(offline::table(&config, style)))
         }
         _ => return None,
     })
@@ -86,7 +83,7 @@ pub fn folders(
             let folder = folders::lookup(&all.folders, name)?;
             // The status is needed most when the folder's disk does not answer.
             let (conflicts, warning) =
-                match folders::conflicts_in(folder, |route| client.text(route)) {
+                match folders::conflicts_in(&client.within(ASK_TIMEOUT), folder) {
                     Ok(conflicts) => (conflicts, String::new()),
                     Err(error) => {
                         (Vec::new(), format!("cannot list the conflicts: {}\n", error.in_short()))
@@ -96,37 +93,34 @@ pub fn folders(
         }
         _ => Ok(table::folders(&all, style)),
     };
-    live(client, "folders", show, style, draw)
+    live(client, &op::folders(), show, style, draw)
 }
 
 fn letters(client: &Client, args: &LettersArgs, style: TerminalStyle) -> Result<(), CliError> {
     if let Some(OneLetter::Show { id, show }) = &args.one {
-        let path = format!("letters/{}", segment(id));
-        return live(client, &path, *show, style, |letter: Letter, now, style| {
-            let Shaped { body: graph, .. } = client.get("graph")?;
+        return live(client, &op::letter(id), *show, style, |letter: Letter, now, style| {
+            let graph = client.call(&op::graph())?;
             Ok(table::letter(&letter, &graph, now, style))
         });
     }
-    let with = args.with.as_deref().map(|who| format!("with={}", segment(who)));
-    let limit = args.limit.map(|limit| format!("limit={limit}"));
-    let query: Vec<String> = with.into_iter().chain(limit).collect();
-    let path = format!("letters?{}", query.join("&"));
+    let request =
+        op::letters().with_some("with", args.with.as_ref()).with_some("limit", args.limit);
     let draw = |all: Letters, now, style| Ok(table::letters(&all, now, style));
-    live(client, &path, args.show, style, draw)
+    live(client, &request, args.show, style, draw)
 }
 
 /// Measures the round-trip time to a node once, or every second until interrupted.
 fn ping(client: &Client, who: &str, json: bool, again: bool) -> Result<(), CliError> {
-    let ask = || client.post_text("ping", &AskWho { who: who.to_owned() });
+    let ask = || client.reply(&op::ping(&AskWho { who: who.to_owned() }));
     let draw = |ping: Ping| Ok(table::ping(who, &ping));
     if !again {
         return once(ask(), json, draw);
     }
     let line = || {
-        let text = ask()?;
+        let reply = ask()?;
         match json {
-            true => Ok(format!("{}\n", parse::<Value>(&text)?)),
-            false => draw(parse::<Shaped<Ping>>(&text)?.body),
+            true => Ok(format!("{}\n", parse::<Value>(&reply.text)?)),
+            false => draw(reply.body()?),
         }
     };
     repeat(PERIOD, line, |answered| match answered {
@@ -141,7 +135,7 @@ fn ping(client: &Client, who: &str, json: bool, again: bool) -> Result<(), CliEr
 /// Shows the answer once, or repeatedly.
 fn live<T: DeserializeOwned>(
     client: &Client,
-    path: &str,
+    request: &Request<T>,
     show: ShowLive,
     style: TerminalStyle,
     table: impl Fn(T, u64, TerminalStyle) -> Result<String, CliError>,
@@ -152,14 +146,14 @@ fn live<T: DeserializeOwned>(
         table(body, unix_ms(), style)
     };
     if !show.watch {
-        return once(client.text(path), show.json, draw);
+        return once(client.reply(request), show.json, draw);
     }
     let frame = || {
-        let text = client.text(path)?;
-        let answer: Value = parse(&text)?;
+        let reply = client.reply(request)?;
+        let answer: Value = parse(&reply.text)?;
         let shown = match show.json {
             true => format!("{answer}\n"),
-            false => draw(parse::<Shaped<T>>(&text)?.body)?,
+            false => draw(reply.body()?)?,
         };
         Ok(Snapshot { answer, shown })
     };
@@ -172,24 +166,17 @@ fn live<T: DeserializeOwned>(
 
 /// Prints an answer as JSON, or as text formatted by `table`.
 pub(super) fn once<T: DeserializeOwned>(
-    answer: Result<String, CliError>,
+    reply: Result<Reply<T>, CliError>,
     json: bool,
     table: impl FnOnce(T) -> Result<String, CliError>,
 ) -> Result<(), CliError> {
-    let text = answer?;
-    if json {
-        return print(&pretty(&parse(&text)?));
-    }
-    let Shaped { body, .. } = parse(&text)?;
-    print(&table(body)?)
+    let reply = reply?;
+    print(&if json { reply.pretty()? } else { table(reply.body()?)? })
 }
 
 fn export(client: &Client, format: &str) -> Result<(), CliError> {
-    let text = client.text(&format!("graph?format={format}"))?;
-    if format == "json" {
-        return print(&pretty(&parse(&text)?));
-    }
-    print(&text)
+    let reply = client.reply(&op::graph().with("format", format))?;
+    print(&if format == "json" { reply.pretty()? } else { reply.text })
 }
 
 /// Formats JSON and keeps the order of the fields.

@@ -8,15 +8,15 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 
 use super::args::{Flags, Follow, Progress, ReceiveArgs};
-use super::client::{Client, segment};
+use super::client::Client;
 use super::error::{CliError, Exit};
 use super::letters::{json, print_note};
 use super::table::{self, Column, Table, sentence};
 use super::terminal_style::{TerminalStyle, print};
 use super::{daemon, files};
-use crate::api::requests::Begun;
+use crate::api::op;
 use crate::api::shapes::{
-    AskReceive, Deliveries, Delivery, DeliveryState, HexFile, HexId, HexLetter, Shaped, Transfer,
+    AskReceive, Deliveries, Delivery, DeliveryState, HexFile, HexId, HexLetter, Transfer,
 };
 use crate::pieces::ticket::Ticket;
 use crate::text::program::KITH;
@@ -124,8 +124,7 @@ pub fn receive(flags: &Flags, args: &ReceiveArgs, style: TerminalStyle) -> Resul
 }
 
 fn deliveries(client: &Client, with: Option<&str>) -> Result<Deliveries, CliError> {
-    let query = with.map(|who| format!("?with={}", segment(who))).unwrap_or_default();
-    Ok(client.get::<Shaped<Deliveries>>(&format!("deliveries{query}"))?.body)
+    client.call(&op::deliveries().with_some("with", with))
 }
 
 /// Tells the user how to get the files in these received messages, or that they cannot arrive.
@@ -159,8 +158,8 @@ pub(super) fn tell_of_files<'a>(
 
 /// The present state of an incoming file; None if its message was deleted.
 fn current(client: &Client, file: &Delivery) -> Result<Option<Delivery>, CliError> {
-    let path = format!("deliveries?with={}&message={}", file.with.0, file.message.0);
-    let files = client.get::<Shaped<Deliveries>>(&path)?.body.incoming;
+    let request = op::deliveries().with("with", file.with.0).with("message", file.message.0);
+    let files = client.call(&request)?.incoming;
     Ok(files.into_iter().find(|now| now.file_id == file.file_id))
 }
 
@@ -193,7 +192,7 @@ fn download(
     follow: &Follow,
 ) -> Result<(), CliError> {
     let sender = table::other_end(file);
-    let begun: Begun = client.post("deliveries/receive", ask)?;
+    let begun = client.call(&op::receive_file(ask))?;
     let mut served_at = Instant::now();
     let mut patience = |now: &Transfer| {
         if !now.unheld {

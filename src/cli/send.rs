@@ -12,10 +12,9 @@ use super::files::{self, ShareOutput};
 use super::letters::{self, json, print_note};
 use super::terminal_style::print;
 use super::{daemon, interrupt, table};
-use crate::api::requests::{AskPush, AskShare, ShareBegun};
-use crate::api::shapes::{
-    Deliveries, Delivery, DeliveryState, HexLetter, Pushed, Shaped, Transfer,
-};
+use crate::api::op;
+use crate::api::requests::{AskPush, AskShare};
+use crate::api::shapes::{Delivery, DeliveryState, HexLetter, Pushed, Transfer};
 use crate::os::shell::expand_wildcards;
 use crate::pieces::ticket::Ticket;
 use crate::text::program::KITH;
@@ -56,7 +55,7 @@ pub fn send(flags: &Flags, args: &SendArgs) -> Result<(), CliError> {
     let mut to = args.to.clone();
     let mut warnings = Vec::new();
     for path in paths {
-        let begun: ShareBegun = client.post("share", &AskShare { path, to: Some(to.clone()) })?;
+        let begun = client.call(&op::share(&AskShare { path, to: Some(to.clone()) }))?;
         shared.push(files::until_shared(&client, &begun, &follow)?);
         // The name is resolved once, so that all files and the letter go to the same key.
         to = begun.recipient.map_or(to, |id| id.0.to_string());
@@ -64,11 +63,10 @@ pub fn send(flags: &Flags, args: &SendArgs) -> Result<(), CliError> {
     }
     let asked =
         AskPush { to, text: Some(letter(args.msg.as_deref(), &shared)), ..AskPush::default() };
-    let pushed = client.post::<Shaped<Pushed>>("letters", &asked).inspect_err(|_| {
+    let mut letter = client.call(&op::push(&asked)).inspect_err(|_| {
         let shared = shared.iter().map(|file| file.name.as_str()).collect::<Vec<_>>().join(", ");
         print_note(&format!("{shared} stays shared; to stop sharing it, run {KITH} forget FILE"));
     })?;
-    let Shaped { body: mut letter, .. } = pushed;
     letter.warnings.extend(warnings);
     for file in shared.iter().filter(|file| is_public(file)) {
         print_note(&format!(
@@ -105,8 +103,7 @@ pub fn send(flags: &Flags, args: &SendArgs) -> Result<(), CliError> {
 }
 
 fn states(client: &Client, message: HexLetter, wait_ms: u64) -> Result<Vec<Delivery>, CliError> {
-    let path = format!("deliveries?message={}&wait_ms={wait_ms}", message.0);
-    Ok(client.get::<Shaped<Deliveries>>(&path)?.body.sent)
+    Ok(client.call(&op::deliveries().with("message", message.0).with("wait_ms", wait_ms))?.sent)
 }
 
 /// Waits until each file of a message is received or has failed, or until the timeout. Returns the last states.

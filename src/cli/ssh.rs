@@ -9,6 +9,7 @@ use super::daemon;
 use super::error::CliError;
 use super::letters::print_note;
 use super::members::prompt;
+use crate::api::op;
 use crate::api::requests::Forwards;
 use crate::store::departure::DEPARTURE_FILE;
 use crate::text::program::KITH;
@@ -68,7 +69,7 @@ pub fn is_forwarded(flags: &Flags) -> bool {
 
 /// None if no daemon answers, which the command itself then reports, or if the daemon is too old to forward ports.
 fn forwards(flags: &Flags) -> Option<Forwards> {
-    Client::to(daemon::find(flags).ok()?).get("forwards").ok()
+    Client::to(daemon::find(flags).ok()?).call(&op::forwards()).ok()
 }
 
 fn await_delivery() {

@@ -5,10 +5,9 @@ use std::collections::BTreeMap;
 use super::client::Client;
 use super::error::CliError;
 use super::receive::unreceived;
-use crate::api::folders::{FolderState, Folders, quantity};
-use crate::api::shapes::{
-    Deliveries, Delivery, DeliveryState, Letters, NodeState, Peer, Peers, Shaped,
-};
+use crate::api::folders::{Folders, quantity};
+use crate::api::op;
+use crate::api::shapes::{Deliveries, Delivery, DeliveryState, NodeState, Peer};
 use crate::store::unix_ms;
 use crate::text::escape;
 use crate::text::program::KITH;
@@ -20,16 +19,15 @@ const FAILURE_MS: u64 = 30 * 24 * 3600 * 1000;
 
 /// The rows as pairs of key and escaped text. A part that the daemon cannot report shows the reason and hides no other.
 pub fn rows(client: &Client) -> Vec<(&'static str, String)> {
-    let peers = client.get::<Shaped<Peers>>("peers");
-    let conversations =
-        client.get::<Shaped<Letters>>("letters?limit=1").map(|all| all.body.conversations);
+    let peers = client.call(&op::peers());
+    let conversations = client.call(&op::letters().with("limit", 1)).map(|all| all.conversations);
     let unread = conversations.map(|all| all.iter().map(|with| with.unread).sum());
-    let deliveries = client.get::<Shaped<Deliveries>>("deliveries");
+    let deliveries = client.call(&op::deliveries());
     let rows = [
-        ("devices", peers.map(|peers| devices(&peers.body.peers))),
-        ("folders", client.get::<Shaped<Folders>>("folders").map(|all| folders(&all.body))),
+        ("devices", peers.map(|peers| devices(&peers.peers))),
+        ("folders", client.call(&op::folders()).map(|all| folders(&all))),
         ("messages", unread.map(|unread| pending(unread, "unread", "inbox"))),
-        ("files", deliveries.map(|all| files(&all.body))),
+        ("files", deliveries.map(|all| files(&all))),
     ];
     rows.into_iter().map(|(key, text)| (key, text.unwrap_or_else(unavailable))).collect()
 }
@@ -68,19 +66,15 @@ fn names(peers: &[&Peer]) -> String {
 fn folders(all: &Folders) -> String {
     let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
     for folder in &all.folders {
-        let state = match folder.state {
-            FolderState::Scanning => "scanning",
-            FolderState::Missing => "stopped",
-            FolderState::Syncing => "syncing",
-            FolderState::UpToDate => "up to date",
-            FolderState::Alone => "with no peers connected",
-            FolderState::Paused => "paused",
-            FolderState::Held => "with held changes",
-        };
-        *counts.entry(state).or_default() += 1;
+        *counts.entry(folder.label()).or_default() += 1;
     }
-    let mut parts: Vec<String> =
-        counts.iter().map(|(state, count)| format!("{count} {state}")).collect();
+    let mut parts: Vec<String> = counts
+        .iter()
+        .map(|(state, count)| match *state {
+            "no peers connected" => format!("{count} with {state}"),
+            _ => format!("{count} {state}"),
+        })
+        .collect();
     let conflicts = all.folders.iter().map(|folder| folder.conflicts).sum();
     if conflicts > 0 {
         parts.push(format!("{} ({KITH} folder conflicts)", quantity(conflicts, "conflict")));

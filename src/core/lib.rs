@@ -7,7 +7,6 @@
 //!
 //! The Rust API is internal to the program `kith` and may change in any version.
 #![forbid(unsafe_code)]
-#![deny(missing_docs)]
 
 pub mod backoff;
 pub mod folders;

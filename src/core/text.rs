@@ -17,6 +17,23 @@ pub const COLUMNS_MAX: usize = 64;
 pub const UNITS: [(u64, &str); 4] =
     [(1 << 40, "TiB"), (1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")];
 
+/// Maximum number of items that a sentence names.
+pub const ITEMS_NAMED: usize = 3;
+
+/// A number with its noun: `1 file`, `2 files`.
+pub fn quantity(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+/// The first items of a list, and the number of the others.
+pub fn first_few(items: &[String]) -> String {
+    let named = items[..items.len().min(ITEMS_NAMED)].join(", ");
+    match items.len().saturating_sub(ITEMS_NAMED) {
+        0 => named,
+        more => format!("{named} and {more} more"),
+    }
+}
+
 /// Formats a number of bytes in the largest unit that fits: `3.0 MiB`, `480 MiB`.
 pub fn size(bytes: u64) -> String {
     let Some((unit, word)) = UNITS.iter().find(|(unit, _)| bytes >= *unit) else {

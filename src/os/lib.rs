@@ -4,7 +4,6 @@
 //! implement it, and `unix` holds what the first two share. No other crate of kith contains code for one system.
 //!
 //! The Rust API is internal to the program `kith` and may change in any version.
-#![deny(missing_docs, unsafe_code)]
 
 #[cfg(target_os = "linux")]
 #[path = "linux/mod.rs"]

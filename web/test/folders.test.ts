@@ -1,8 +1,13 @@
 import { expect, test } from "vitest";
-import { localInput, memberLine, pathIn, restoreLine, revertLine } from "../src/folders/words";
-import type { MemberProgress } from "../src/shapes";
+import { localInput, memberLine, pathIn, restoreLine, revertLine, stateWords } from "../src/folders/words";
+import type { Folder, MemberProgress } from "../src/shapes";
+import states from "./folder-states.json";
 
 const bob: MemberProgress = { id: "2".repeat(64), label: "bob", presence: "online", writer: true, backlog: 0, failing: 0, differing: 0, partial: false, legacy: false };
+
+test("states have the same labels as on the command line", () => {
+  expect(Object.values(states).map((folder) => stateWords(folder as Folder))).toEqual(Object.keys(states));
+});
 
 test("a typed path is relative to the folder", () => {
   expect(["", ".", "a/b", "/srv/n/c"].map((typed) => pathIn("/srv/n", typed))).toEqual(["/srv/n", "/srv/n", "/srv/n/a/b", "/srv/n/c"]);

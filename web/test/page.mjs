@@ -675,8 +675,8 @@ const tests = {
     const { page, odd } = await enter(["--still"]);
     await page.click("#tab-folders");
     await page.waitForSelector('[data-folder="/home/alice/notes"][data-state="up_to_date"]');
-    assert.match(await page.locator('[data-folder="/home/alice/photos"]').textContent(), /20,380 changes left.*200 GiB · with bob, carol.*this disk does not take the name/);
-    assert.match(await page.locator('[data-folder="/media/disk/old"]').textContent(), /path missing.*nothing in it counts as deleted/);
+    assert.match(await page.locator('[data-folder="/home/alice/photos"]').textContent(), /20,380 to sync.*200 GiB · with bob, carol.*this disk does not take the name/);
+    assert.match(await page.locator('[data-folder="/media/disk/old"]').textContent(), /missing.*nothing in it counts as deleted/);
     assert.match(await page.locator('[data-folder="/home/alice/notes"] .files').textContent(), /^Not synced: old\\u\{?a.*control character/);
     assert.match(await page.locator('[data-folder="/home/alice/photos"] .files').textContent(), /^Pending: 2026\/c:d\.jpg: this disk/);
     await page.click('[data-folder="/home/alice/notes"] summary');

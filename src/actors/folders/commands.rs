@@ -57,6 +57,11 @@ impl Folders {
         later
     }
 
+    pub(super) fn next_job(&mut self) -> u64 {
+        self.last_job += 1;
+        self.last_job
+    }
+
     /// Hands the core a command. `result` turns its answer into the caller's.
     fn command<T: 'static>(
         &mut self,
@@ -66,8 +71,7 @@ impl Folders {
         result: impl FnOnce(Answer) -> Option<T> + 'static,
         ctx: &mut Context<Self>,
     ) {
-        self.last_job += 1;
-        let job = self.last_job;
+        let job = self.next_job();
         let reply =
             move |answer: Result<Answer, Refusal>| {
                 caller.answer(answer.map_err(refused).map(|answer| {

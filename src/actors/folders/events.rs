@@ -5,14 +5,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use actix::{ActorFutureExt, AsyncContext, Context, fut};
 
 use super::Folders;
-use crate::folders::event::{Apply, Event as CoreEvent, Warning};
+use crate::folders::event::{Apply, Event as CoreEvent};
 use crate::folders::index::FolderPath;
+use crate::folders::problem::FolderProblem;
 use crate::folders::sharing::OfferRow;
-use crate::folders::status::{HoldReason, Stop};
+use crate::folders::status::Stop;
 use crate::folders::{FolderId, FolderRow, is_conflict, winner_of};
 use crate::hooks::folders::{FolderTracker, Problem, QUIET};
 use crate::hooks::{Event, FolderRef};
-use crate::mesh::access::FolderRole;
+use crate::text::tame;
+
+/// Maximum width of a problem in the log.
+const PROBLEM_COLUMNS_MAX: usize = 400;
 
 /// What is needed to tell which events are new.
 #[derive(Default)]
@@ -68,21 +72,14 @@ impl Folders {
         self.plan_check(ctx);
     }
 
-    /// Reports mass changes. They stay on record across restarts, so only the warning says that one is new.
-    pub(super) fn report_warning(
-        &mut self,
-        id: FolderId,
-        warning: &Warning,
-        ctx: &mut Context<Self>,
-    ) {
-        if let Warning::MassChange(change) = warning
+    /// Logs a new problem. A mass change stays on record across restarts, so hooks are told of it only here.
+    pub(super) fn warn(&mut self, id: FolderId, problem: &FolderProblem, ctx: &mut Context<Self>) {
+        let text = problem.to_string();
+        log::warn!("{}: {}", self.name_of(id), tame(&text, PROBLEM_COLUMNS_MAX));
+        if let (FolderProblem::MassChange(_), Some(reason)) = (problem, problem.reason())
             && let Some(folder) = self.folder_ref(id)
         {
-            let text = format!(
-                "mass change: {} deleted {} files and rewrote {}",
-                change.by, change.deleted, change.rewritten
-            );
-            self.ports.hooks.emit(Event::folder_problem(&folder, "mass_change", &text));
+            self.ports.hooks.emit(Event::folder_problem(&folder, reason, &text));
         }
         self.plan_check(ctx);
     }
@@ -130,7 +127,9 @@ impl Folders {
             if let Some(changes) = tracker.take_synced(now, row.scanned && row.wanted == 0) {
                 hooks.emit(Event::folder_synced(&folder, changes.count, changes.paths));
             }
-            for problem in tracker.new_problems(now, problems(&row, self.store.save_error())) {
+            let problems = row.problems(self.store.save_error());
+            for problem in tracker.new_problems(now, problems.iter().filter_map(lasting).collect())
+            {
                 hooks.emit(Event::folder_problem(&folder, problem.reason, &problem.text));
             }
             if tracker.is_waiting(now) {
@@ -157,33 +156,8 @@ fn offer_key(row: &OfferRow) -> (FolderId, u64) {
     (row.offer.key.id(), row.offer.number)
 }
 
-/// The lasting problems of a folder. A test checks that the notices of the API agree.
-pub(crate) fn problems(row: &FolderRow, unsaved: Option<String>) -> Vec<Problem> {
-    let unshared =
-        (row.role == FolderRole::Excluded).then_some("no longer shared with this device");
-    let stopped = row.stopped.as_ref().map(|stop| match stop {
-        Stop::RootMissing => "stopped: its directory is missing or not mounted".to_owned(),
-        Stop::Rules(why) => format!("stopped: cannot read .kithignore: {why}"),
-        Stop::Disk(why) => format!("stopped: {why}"),
-    });
-    let held = row.holds.first().map(|hold| match hold.reason {
-        HoldReason::Replaced => "local changes are held: a directory was replaced",
-        HoldReason::Restored => "local changes are held: it was restored from a backup",
-        HoldReason::Unmounted => "local changes are held: a file system is not mounted",
-        HoldReason::MassChange => "local changes are held: a mass change needs confirmation",
-        HoldReason::Damaged => "a file is damaged",
-    });
-    let late = row.after_removal.first();
-    let late = late.map(|late| format!("{} changed files after it was removed", late.name));
-    let all = [
-        ("unshared", unshared.map(str::to_owned)),
-        ("stopped", stopped),
-        ("held", held.map(str::to_owned)),
-        ("removed_device", late),
-        ("history_fills_disk", row.history.fills_disk.then(|| "old versions fill the disk".into())),
-        ("unsaved", unsaved.map(|why| format!("cannot save the index: {why}"))),
-        ("limit_reached", row.limit_reached.then(|| "too many paths; new ones are skipped".into())),
-        ("failing", row.troubles.first().map(|(path, why)| format!("cannot sync {path}: {why}"))),
-    ];
-    all.into_iter().filter_map(|(reason, text)| Some(Problem { reason, text: text? })).collect()
+/// A problem that hooks are told of if it lasts.
+fn lasting(problem: &FolderProblem) -> Option<Problem> {
+    let reason = problem.reason().filter(|_| !matches!(problem, FolderProblem::MassChange(_)))?;
+    Some(Problem { reason, text: problem.to_string() })
 }

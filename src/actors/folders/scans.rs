@@ -11,9 +11,8 @@ use actix::{ActorFutureExt, AsyncContext, Context, Handler, Message, Recipient, 
 use super::super::messages::Tell;
 use super::super::send::to;
 use super::Folders;
-use crate::folders::event::{Event, Warning};
+use crate::folders::event::Event;
 use crate::folders::scan::Scope;
-use crate::folders::status::{Hold, HoldReason, Stop};
 use crate::folders::{FolderId, Folders as FoldersCore};
 use crate::store::folders::FolderStore;
 use crate::text::escape;
@@ -153,37 +152,6 @@ impl Folders {
             || "a folder that was left".to_owned(),
             |folder| format!("folder {}", escape(&folder.name)),
         )
-    }
-
-    pub(super) fn warn(&self, folder: FolderId, warning: &Warning) {
-        let what = match warning {
-            Warning::Stopped(Stop::RootMissing) => {
-                "its directory is missing; no files are treated as deleted".to_owned()
-            }
-            Warning::Stopped(Stop::Rules(why)) => {
-                format!("stopped, because .kithignore cannot be read: {why}")
-            }
-            Warning::Stopped(Stop::Disk(why)) => format!("stopped: {why}"),
-            Warning::Held(Hold { path, reason: HoldReason::Damaged }) => {
-                format!("{path} is damaged: its content has changed while its metadata has not")
-            }
-            Warning::Held(hold) => {
-                let why = match hold.reason {
-                    HoldReason::Replaced => "the directory is not the one that was indexed",
-                    HoldReason::Restored => "it was restored from a backup",
-                    HoldReason::Unmounted => "a file system in it is not mounted",
-                    HoldReason::MassChange => "a mass change needs confirmation",
-                    HoldReason::Damaged => "a file is damaged",
-                };
-                format!("local changes are held, because {why}")
-            }
-            Warning::MassChange(change) => format!(
-                "{} deleted {} files and rewrote {}",
-                change.by, change.deleted, change.rewritten
-            ),
-            Warning::LimitReached => "it has too many paths, so new ones are skipped".to_owned(),
-        };
-        log::warn!("{}: {}", self.name_of(folder), escape(&what));
     }
 }
 

@@ -103,8 +103,7 @@ impl Handler<ChangeSharing> for Folders {
         ctx: &mut Context<Self>,
     ) -> Self::Result {
         let (caller, later) = Caller::new();
-        self.last_job += 1;
-        let job = self.last_job;
+        let job = self.next_job();
         self.sharers.insert(job, caller);
         self.handle_event(Event::Share { job, command }, ctx);
         later

@@ -8,6 +8,7 @@ use actix::{ActorFutureExt, AsyncContext, Context, fut};
 use super::Folders;
 use crate::actors::worker::Workers;
 use crate::folders::FolderId;
+use crate::folders::SMALL_BYTES;
 use crate::folders::entry::Content;
 use crate::folders::event::{Event, FilePart};
 use crate::folders::index::FolderPath;
@@ -17,8 +18,6 @@ use crate::net::buffers::Buffer;
 use crate::pieces::sha256::Method;
 use crate::store::folders::{FolderStore, Stored, UncheckedPart};
 
-/// A file of more than this size takes long to copy or to index.
-const LARGE_BYTES: u64 = 1 << 20;
 /// Maximum number of small files that one call prepares.
 const PREPARED_AT_ONCE: usize = 64;
 
@@ -61,7 +60,7 @@ impl Answer {
     /// Whether storing it may read much of a large file.
     fn takes_long(&self) -> bool {
         self.parts.iter().any(|(_, wanted)| {
-            wanted.content.bytes > LARGE_BYTES && !matches!(wanted.part, Part::Piece(_))
+            wanted.content.bytes > SMALL_BYTES && !matches!(wanted.part, Part::Piece(_))
         })
     }
 }
@@ -111,7 +110,7 @@ fn run(
 impl Folders {
     /// Reserves space for the new content of a file. The small files of one turn share their calls.
     pub(super) fn prepare(&mut self, new: NewContent, ctx: &mut Context<Self>) {
-        if new.content.bytes > LARGE_BYTES {
+        if new.content.bytes > SMALL_BYTES {
             let folder = new.folder;
             let call = move |store: &FolderStore| prepare_all(folder, vec![new], store);
             return run(&self.ports.copying, folder, ctx, call);

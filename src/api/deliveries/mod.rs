@@ -16,12 +16,12 @@ pub(super) use self::sent::{note_sent, recently_sent, ticketed_files};
 pub(super) use self::tickets::TicketCache;
 use super::answers::{Answer, answer, ask};
 use super::context::ApiContext;
-use super::failure::{Failure, Refusal};
+use super::failure::Failure;
 use super::local_path::{absolute, portable};
+use super::operation::operations;
 use super::pieces::{check_wait, download, parse_ticket};
 use super::requests::Begun;
-use super::route_group::routes;
-use super::shapes::{AskReceive, Deliveries, HexLetter, Shaped};
+use super::shapes::{AskReceive, Deliveries, HexLetter};
 use super::{correspondents, members};
 use crate::actors::messages::{
     DeclineFiles, Deleting, DeliveriesWanted, DeliveryFilter, GetFile, Refused,
@@ -31,7 +31,20 @@ use crate::mesh::access::Access;
 use crate::mesh::view::View;
 use crate::pieces::deliveries::SentBy;
 
-routes![deliveries, receive_file];
+operations! {
+    /// Lists the files that were sent to and from this node, with their states
+    ///
+    /// Sent files that are not received yet are checked on the disk first.
+    deliveries: get "/api/v1/deliveries" -> Deliveries;
+        [tag = "files", params(DeliveriesQuery)] 200 "the files", 404 "no node matches",
+        409 "several match, or the messages cannot be read";
+    /// Downloads a file that was sent to this node
+    ///
+    /// Unlike `POST get`, it chooses another name if the file's name is taken, and it fails if the sender no longer has
+    /// the file. `GET transfers/{transfer}` shows the progress.
+    receive_file: post "/api/v1/deliveries/receive" (AskReceive) -> Begun;
+        [tag = "files"] 202 "the transfer has started", 409 "the request was refused";
+}
 
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
@@ -49,14 +62,6 @@ struct DeliveriesQuery {
     wait_ms: u64,
 }
 
-/// Lists the files that were sent to and from this node, with their states
-///
-/// Sent files that are not received yet are checked on the disk first.
-#[utoipa::path(get, path = "/api/v1/deliveries", tag = "files", params(DeliveriesQuery), responses(
-    (status = 200, description = "the files", body = Shaped<Deliveries>),
-    (status = 404, description = "no node matches", body = Refusal),
-    (status = 409, description = "several match, or the messages cannot be read", body = Refusal),
-))]
 async fn deliveries(
     context: web::Data<ApiContext>,
     query: web::Query<DeliveriesQuery>,
@@ -141,14 +146,6 @@ impl OtherEnd {
     }
 }
 
-/// Downloads a file that was sent to this node
-///
-/// Unlike `POST get`, it chooses another name if the file's name is taken, and it fails if the sender no longer has
-/// the file. `GET transfers/{transfer}` shows the progress.
-#[utoipa::path(post, path = "/api/v1/deliveries/receive", tag = "files", request_body = AskReceive, responses(
-    (status = 202, description = "the transfer has started", body = Shaped<Begun>),
-    (status = 409, description = "the request was refused", body = Refusal),
-))]
 async fn receive_file(
     context: web::Data<ApiContext>,
     body: web::Json<AskReceive>,

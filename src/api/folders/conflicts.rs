@@ -13,16 +13,26 @@ use crate::actors::messages::{
 };
 use crate::api::answers::{Answer, answer, ask_patiently, on_disk};
 use crate::api::context::ApiContext;
-use crate::api::failure::{Code, Failure, Refusal};
+use crate::api::failure::{Code, Failure};
 use crate::api::leftovers::FoundFile;
 use crate::api::local_path::{absolute, portable};
-use crate::api::route_group::routes;
-use crate::api::shapes::Shaped;
+use crate::api::operation::operations;
 use crate::folders::entry::Content;
 use crate::folders::restore::{RestoreOptions, Select, Versions};
 use crate::store::folders::{Conflict, ConflictError, MergeArea, NotText, Resolution};
 
-routes![folder_conflict, resolve_conflict];
+operations! {
+    /// Compares a conflict copy with the file that it belongs to
+    folder_conflict: get "/api/v1/folders/conflict" -> ConflictSides, patient;
+        [tag = "files", params(ConflictQuery)] 200 "both sides and their difference",
+        409 "there is no such conflict, or it cannot be read";
+    /// Resolves a conflict by keeping one side, or by merging two texts
+    ///
+    /// The conflict copy is gone afterwards, and whatever is discarded is in the history. A merge that is refused changes
+    /// nothing.
+    resolve_conflict: post "/api/v1/folders/resolve" (AskResolve) -> Resolved, patient;
+        [tag = "files"] 200 "done", 409 "the request was refused";
+}
 
 /// Response to `GET folders/conflict`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -111,11 +121,6 @@ struct ConflictQuery {
     path: String,
 }
 
-/// Compares a conflict copy with the file that it belongs to
-#[utoipa::path(get, path = "/api/v1/folders/conflict", tag = "files", params(ConflictQuery), responses(
-    (status = 200, description = "both sides and their difference", body = Shaped<ConflictSides>),
-    (status = 409, description = "there is no such conflict, or it cannot be read", body = Refusal),
-))]
 async fn folder_conflict(
     context: web::Data<ApiContext>,
     query: web::Query<ConflictQuery>,
@@ -129,14 +134,6 @@ async fn folder_conflict(
     answer(ConflictSides { current, copy: copy.into(), diff, not_text, state })
 }
 
-/// Resolves a conflict by keeping one side, or by merging two texts
-///
-/// The conflict copy is gone afterwards, and whatever is discarded is in the history. A merge that is refused changes
-/// nothing.
-#[utoipa::path(post, path = "/api/v1/folders/resolve", tag = "files", request_body = AskResolve, responses(
-    (status = 200, description = "done", body = Shaped<Resolved>),
-    (status = 409, description = "the request was refused", body = Refusal),
-))]
 async fn resolve_conflict(
     context: web::Data<ApiContext>,
     body: web::Json<AskResolve>,

@@ -7,22 +7,43 @@ use utoipa::ToSchema;
 use crate::actors::messages::{ControlFolder, FolderAction, FolderDone};
 use crate::api::answers::{Answer, answer, ask_patiently};
 use crate::api::context::ApiContext;
-use crate::api::failure::{Failure, Refusal};
+use crate::api::failure::Failure;
 use crate::api::local_path::{absolute, expand_home};
-use crate::api::route_group::routes;
-use crate::api::shapes::Shaped;
+use crate::api::operation::operations;
 
-routes![
-    pause_folder,
-    resume_folder,
-    rescan_folder,
-    confirm_folder,
-    dismiss_folder,
-    move_folder,
-    include_folder,
-    purge_folder,
-    set_folder
-];
+operations! {
+    /// Pauses a folder, also across restarts
+    pause_folder: post "/api/v1/folders/pause" (AskAboutFolder) -> FolderResult, patient;
+        [tag = "files"] 200 "done", 409 "the request was refused";
+    /// Resumes a paused folder
+    resume_folder: post "/api/v1/folders/resume" (AskAboutFolder) -> FolderResult, patient;
+        [tag = "files"] 200 "done", 409 "the request was refused";
+    /// Scans a folder, and responds after the scan
+    rescan_folder: post "/api/v1/folders/rescan" (AskRescan) -> FolderResult, patient;
+        [tag = "files"] 200 "done", 409 "the request was refused";
+    /// Publishes the held changes of a folder, and dismisses its alerts
+    confirm_folder: post "/api/v1/folders/confirm" (AskAboutFolder) -> FolderResult, patient;
+        [tag = "files"] 200 "done", 409 "the request was refused";
+    /// Dismisses the alerts of a folder
+    ///
+    /// Alerts about mass changes end on all members, changes of removed devices are accepted, and `repaired` is cleared.
+    dismiss_folder: post "/api/v1/folders/dismiss" (AskAboutFolder) -> FolderResult, patient;
+        [tag = "files"] 200 "done", 409 "the request was refused";
+    /// Moves a folder's directory, or uses the copy that is already at the new path
+    move_folder: post "/api/v1/folders/move" (AskMoveFolder) -> FolderResult, patient;
+        [tag = "files"] 200 "done", 409 "the request was refused";
+    /// Syncs an excluded or withheld path again
+    include_folder: post "/api/v1/folders/include" (AskFolderPath) -> FolderResult, patient;
+        [tag = "files"] 200 "done", 409 "the request was refused";
+    /// Deletes stored versions from this machine's history, irreversibly
+    ///
+    /// If `folder` is a path in a folder, only versions at or below that path are deleted.
+    purge_folder: post "/api/v1/folders/purge" (AskAboutFolder) -> FolderResult, patient;
+        [tag = "files"] 200 "done", 409 "the request was refused";
+    /// Changes the options of a folder
+    set_folder: post "/api/v1/folders/set" (AskFolderOptions) -> FolderResult, patient;
+        [tag = "files"] 200 "done", 409 "the request was refused";
+}
 
 /// Body of the routes that need only a folder.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -94,11 +115,6 @@ pub struct FolderResult {
     pub bytes: u64,
 }
 
-/// Pauses a folder, also across restarts
-#[utoipa::path(post, path = "/api/v1/folders/pause", tag = "files", request_body = AskAboutFolder, responses(
-    (status = 200, description = "done", body = Shaped<FolderResult>),
-    (status = 409, description = "the request was refused", body = Refusal),
-))]
 async fn pause_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskAboutFolder>,
@@ -106,11 +122,6 @@ async fn pause_folder(
     control(&context, "pause", &body.folder, FolderAction::Pause).await
 }
 
-/// Resumes a paused folder
-#[utoipa::path(post, path = "/api/v1/folders/resume", tag = "files", request_body = AskAboutFolder, responses(
-    (status = 200, description = "done", body = Shaped<FolderResult>),
-    (status = 409, description = "the request was refused", body = Refusal),
-))]
 async fn resume_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskAboutFolder>,
@@ -118,11 +129,6 @@ async fn resume_folder(
     control(&context, "resume", &body.folder, FolderAction::Resume).await
 }
 
-/// Scans a folder, and responds after the scan
-#[utoipa::path(post, path = "/api/v1/folders/rescan", tag = "files", request_body = AskRescan, responses(
-    (status = 200, description = "done", body = Shaped<FolderResult>),
-    (status = 409, description = "the request was refused", body = Refusal),
-))]
 async fn rescan_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskRescan>,
@@ -130,11 +136,6 @@ async fn rescan_folder(
     control(&context, "scan", &body.folder, FolderAction::Rescan { verify: body.verify }).await
 }
 
-/// Publishes the held changes of a folder, and dismisses its alerts
-#[utoipa::path(post, path = "/api/v1/folders/confirm", tag = "files", request_body = AskAboutFolder, responses(
-    (status = 200, description = "done", body = Shaped<FolderResult>),
-    (status = 409, description = "the request was refused", body = Refusal),
-))]
 async fn confirm_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskAboutFolder>,
@@ -142,13 +143,6 @@ async fn confirm_folder(
     control(&context, "confirm the changes in", &body.folder, FolderAction::Confirm).await
 }
 
-/// Dismisses the alerts of a folder
-///
-/// Alerts about mass changes end on all members, changes of removed devices are accepted, and `repaired` is cleared.
-#[utoipa::path(post, path = "/api/v1/folders/dismiss", tag = "files", request_body = AskAboutFolder, responses(
-    (status = 200, description = "done", body = Shaped<FolderResult>),
-    (status = 409, description = "the request was refused", body = Refusal),
-))]
 async fn dismiss_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskAboutFolder>,
@@ -156,11 +150,6 @@ async fn dismiss_folder(
     control(&context, "dismiss the alerts of", &body.folder, FolderAction::Dismiss).await
 }
 
-/// Moves a folder's directory, or uses the copy that is already at the new path
-#[utoipa::path(post, path = "/api/v1/folders/move", tag = "files", request_body = AskMoveFolder, responses(
-    (status = 200, description = "done", body = Shaped<FolderResult>),
-    (status = 409, description = "the request was refused", body = Refusal),
-))]
 async fn move_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskMoveFolder>,
@@ -168,11 +157,6 @@ async fn move_folder(
     control(&context, "move", &body.folder, FolderAction::Move(absolute(&body.to)?)).await
 }
 
-/// Syncs an excluded or withheld path again
-#[utoipa::path(post, path = "/api/v1/folders/include", tag = "files", request_body = AskFolderPath, responses(
-    (status = 200, description = "done", body = Shaped<FolderResult>),
-    (status = 409, description = "the request was refused", body = Refusal),
-))]
 async fn include_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskFolderPath>,
@@ -181,13 +165,6 @@ async fn include_folder(
     control(&context, "include", &body.path, FolderAction::Include).await
 }
 
-/// Deletes stored versions from this machine's history, irreversibly
-///
-/// If `folder` is a path in a folder, only versions at or below that path are deleted.
-#[utoipa::path(post, path = "/api/v1/folders/purge", tag = "files", request_body = AskAboutFolder, responses(
-    (status = 200, description = "done", body = Shaped<FolderResult>),
-    (status = 409, description = "the request was refused", body = Refusal),
-))]
 async fn purge_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskAboutFolder>,
@@ -195,11 +172,6 @@ async fn purge_folder(
     control(&context, "purge the history of", &body.folder, FolderAction::Purge).await
 }
 
-/// Changes the options of a folder
-#[utoipa::path(post, path = "/api/v1/folders/set", tag = "files", request_body = AskFolderOptions, responses(
-    (status = 200, description = "done", body = Shaped<FolderResult>),
-    (status = 409, description = "the request was refused", body = Refusal),
-))]
 async fn set_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskFolderOptions>,

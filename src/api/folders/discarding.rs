@@ -7,18 +7,29 @@ use utoipa::ToSchema;
 
 use super::control::{AskFolderPath, FolderResult, act};
 use super::list::described;
-use super::notices::first_few;
 use super::{Folder, FolderMember, LocalChange, PathAction, current, find, quantity};
 use crate::actors::messages::{FolderAction, FoldersWanted};
 use crate::api::answers::{Answer, answer, ask, on_disk};
 use crate::api::context::ApiContext;
-use crate::api::failure::{Code, Failure, Refusal};
+use crate::api::failure::{Code, Failure};
 use crate::api::local_path::{absolute, expand_home};
-use crate::api::route_group::routes;
-use crate::api::shapes::Shaped;
+use crate::api::operation::operations;
 use crate::folders::index::is_within;
+use crate::text::first_few;
 
-routes![revert_folder, exclude_folder];
+operations! {
+    /// Discards held changes, or the local changes of a receive-only folder
+    ///
+    /// The members' files are downloaded again. Local files go to the history.
+    revert_folder: post "/api/v1/folders/revert" (AskRevert) -> Reverted, patient;
+        [tag = "files"] 200 "the discarded changes", 404 "in a dry run: there is no such folder",
+        409 "the request was refused";
+    /// Stops syncing a path on this machine
+    ///
+    /// Its local files stay, and deleting them no longer affects other members.
+    exclude_folder: post "/api/v1/folders/exclude" (AskFolderPath) -> Excluded, patient;
+        [tag = "files"] 200 "who else has the files", 409 "the request was refused";
+}
 
 /// Body of `POST folders/revert`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -60,14 +71,6 @@ pub struct Excluded {
     pub copies: Vec<FolderMember>,
 }
 
-/// Discards held changes, or the local changes of a receive-only folder
-///
-/// The members' files are downloaded again. Local files go to the history.
-#[utoipa::path(post, path = "/api/v1/folders/revert", tag = "files", request_body = AskRevert, responses(
-    (status = 200, description = "the discarded changes", body = Shaped<Reverted>),
-    (status = 404, description = "in a dry run: there is no such folder", body = Refusal),
-    (status = 409, description = "the request was refused", body = Refusal),
-))]
 async fn revert_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskRevert>,
@@ -107,13 +110,6 @@ fn unseen(changes: &[LocalChange], shown: &[LocalChange]) -> Vec<String> {
     edits.filter(|change| !shown.contains(change)).map(|change| change.path.clone()).collect()
 }
 
-/// Stops syncing a path on this machine
-///
-/// Its local files stay, and deleting them no longer affects other members.
-#[utoipa::path(post, path = "/api/v1/folders/exclude", tag = "files", request_body = AskFolderPath, responses(
-    (status = 200, description = "who else has the files", body = Shaped<Excluded>),
-    (status = 409, description = "the request was refused", body = Refusal),
-))]
 async fn exclude_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskFolderPath>,

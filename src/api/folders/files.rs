@@ -13,10 +13,9 @@ use super::lookup::find;
 use crate::actors::messages::{FoldersWanted, Refused};
 use crate::api::answers::{Answer, answer, ask, on_disk};
 use crate::api::context::ApiContext;
-use crate::api::failure::{Code, Failure, Refusal};
+use crate::api::failure::{Code, Failure};
 use crate::api::local_path::{expand_home, portable};
-use crate::api::route_group::routes;
-use crate::api::shapes::Shaped;
+use crate::api::operation::operations;
 use crate::folders::is_conflict;
 use crate::store::local_files::page::{self, Entry, Kind, Position, Selection};
 
@@ -25,7 +24,15 @@ const LIMIT: usize = 200;
 /// The largest page size.
 const LIMIT_MAX: usize = 1000;
 
-routes![folder_files];
+operations! {
+    /// Lists one page of a directory in a synced folder
+    ///
+    /// The entries are read from disk, so ignored files are included and files that have not arrived yet are not. Symbolic
+    /// links are never followed. kith's own files (`.kith`), sockets, pipes and devices are omitted.
+    folder_files: get "/api/v1/folders/files" -> FolderFiles, patient;
+        [tag = "files", params(FilesQuery)] 200 "the page", 404 "no such folder or directory",
+        409 "the name is ambiguous, or the directory cannot be read";
+}
 
 /// Response to `GET folders/files`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -115,15 +122,6 @@ impl FilesQuery {
     }
 }
 
-/// Lists one page of a directory in a synced folder
-///
-/// The entries are read from disk, so ignored files are included and files that have not arrived yet are not. Symbolic
-/// links are never followed. kith's own files (`.kith`), sockets, pipes and devices are omitted.
-#[utoipa::path(get, path = "/api/v1/folders/files", tag = "files", params(FilesQuery), responses(
-    (status = 200, description = "the page", body = Shaped<FolderFiles>),
-    (status = 404, description = "no such folder or directory", body = Refusal),
-    (status = 409, description = "the name is ambiguous, or the directory cannot be read", body = Refusal),
-))]
 async fn folder_files(
     context: web::Data<ApiContext>,
     query: web::Query<FilesQuery>,

@@ -11,10 +11,9 @@ use super::{FolderMember, PathAction, current};
 use crate::actors::messages::{FolderLogWanted, Refused, RestoreFile, VersionsWanted};
 use crate::api::answers::{Answer, answer, ask_patiently};
 use crate::api::context::ApiContext;
-use crate::api::failure::{Failure, Refusal};
+use crate::api::failure::Failure;
 use crate::api::local_path::{absolute, expand_home, portable};
-use crate::api::route_group::routes;
-use crate::api::shapes::Shaped;
+use crate::api::operation::operations;
 use crate::folders::entry::Kind;
 use crate::folders::restore::{FileVersion, RestoreOptions, Select};
 use crate::mesh::NodeId;
@@ -28,7 +27,20 @@ pub const LOG_LIMIT_MAX: usize = 10_000;
 /// Default number of changes in one answer.
 const LOG_LIMIT: usize = 50;
 
-routes![restore_file, folder_versions, folder_log];
+operations! {
+    /// Restores a file, a directory or a whole folder from the history of this node and its members
+    ///
+    /// Without `version`, `at_ms` and `removed`, a file gets its previous version, and a directory gets its deleted files back.
+    /// Nothing is lost: replaced files go to the history. The response comes when the files are on the disk.
+    restore_file: post "/api/v1/folders/restore" (AskRestore) -> Restored, patient;
+        [tag = "files"] 200 "what was restored, and what failed", 409 "nothing could be restored";
+    /// Lists the versions of a file, or of the files below a directory
+    folder_versions: get "/api/v1/folders/versions" -> FolderVersions, patient;
+        [tag = "files", params(VersionsQuery)] 200 "the versions", 409 "the request was refused";
+    /// Lists who changed what, newest first
+    folder_log: get "/api/v1/folders/log" -> FolderLog, patient;
+        [tag = "files", params(LogQuery)] 200 "the changes", 409 "the request was refused";
+}
 
 /// Body of `POST folders/restore`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -191,14 +203,6 @@ pub struct FolderChange {
     pub bytes: u64,
 }
 
-/// Restores a file, a directory or a whole folder from the history of this node and its members
-///
-/// Without `version`, `at_ms` and `removed`, a file gets its previous version, and a directory gets its deleted files back.
-/// Nothing is lost: replaced files go to the history. The response comes when the files are on the disk.
-#[utoipa::path(post, path = "/api/v1/folders/restore", tag = "files", request_body = AskRestore, responses(
-    (status = 200, description = "what was restored, and what failed", body = Shaped<Restored>),
-    (status = 409, description = "nothing could be restored", body = Refusal),
-))]
 async fn restore_file(
     context: web::Data<ApiContext>,
     body: web::Json<AskRestore>,
@@ -266,11 +270,6 @@ struct VersionsQuery {
     path: String,
 }
 
-/// Lists the versions of a file, or of the files below a directory
-#[utoipa::path(get, path = "/api/v1/folders/versions", tag = "files", params(VersionsQuery), responses(
-    (status = 200, description = "the versions", body = Shaped<FolderVersions>),
-    (status = 409, description = "the request was refused", body = Refusal),
-))]
 async fn folder_versions(
     context: web::Data<ApiContext>,
     query: web::Query<VersionsQuery>,
@@ -298,11 +297,6 @@ struct LogQuery {
     limit: Option<usize>,
 }
 
-/// Lists who changed what, newest first
-#[utoipa::path(get, path = "/api/v1/folders/log", tag = "files", params(LogQuery), responses(
-    (status = 200, description = "the changes", body = Shaped<FolderLog>),
-    (status = 409, description = "the request was refused", body = Refusal),
-))]
 async fn folder_log(
     context: web::Data<ApiContext>,
     query: web::Query<LogQuery>,

@@ -13,9 +13,10 @@ use crate::actors::messages::{FoldersWanted, ShownFolder};
 use crate::api::answers::{Answer, answer, ask};
 use crate::api::context::ApiContext;
 use crate::api::failure::Failure;
-use crate::api::route_group::routes;
-use crate::api::shapes::{HexId, Shaped};
+use crate::api::operation::operations;
+use crate::api::shapes::HexId;
 use crate::folders::FolderRow;
+use crate::folders::problem::with_reason;
 use crate::folders::status::{
     Action, AfterRemoval, HistoryUsage, Hold, HoldReason, MassChange, MemberStatus, Polling,
     Presence, Stop,
@@ -23,14 +24,13 @@ use crate::folders::status::{
 use crate::mesh::NodeId;
 use crate::mesh::access::FolderRole;
 use crate::mesh::view::View;
-use crate::pieces::names::real_path;
 
-routes![folders];
+operations! {
+    /// Lists the synced folders, and those that are offered to this node
+    folders: get "/api/v1/folders" -> Folders;
+        [tag = "files"] 200 "the folders";
+}
 
-/// Lists the synced folders, and those that are offered to this node
-#[utoipa::path(get, path = "/api/v1/folders", tag = "files", responses(
-    (status = 200, description = "the folders", body = Shaped<Folders>),
-))]
 async fn folders(context: web::Data<ApiContext>) -> Answer<Folders> {
     answer(Folders { folders: current(&context).await?, offers: offers(&context).await? })
 }
@@ -50,6 +50,7 @@ pub(super) fn labelled(id: NodeId, view: &View) -> FolderMember {
 /// The JSON shape of a folder.
 pub(in crate::api) fn described(shown: ShownFolder, view: &View) -> Folder {
     let row = shown.row;
+    let problems = row.problems(shown.unsaved.clone());
     let waiting: Vec<String> = row.troubles.iter().map(with_reason).collect();
     let mut folder = Folder {
         name: shown.name,
@@ -62,9 +63,10 @@ pub(in crate::api) fn described(shown: ShownFolder, view: &View) -> Folder {
         conflicts: row.totals.conflicts,
         with: row.with.iter().map(|id| labelled(*id, view)).collect(),
         changed_ms: shown.changed_ms,
-        problem: row.stopped.as_ref().map(stop_reason).or_else(|| waiting.first().cloned()),
+        problem: row.stopped.as_ref().map(Stop::to_string).or_else(|| waiting.first().cloned()),
         read_ticket: shown.ticket.reader().to_string(),
         ticket: shown.ticket.to_string(),
+        failing: row.failing as u64,
         waiting,
         left_out: shown.skipped.iter().map(with_reason).collect(),
         paused: row.paused,
@@ -94,17 +96,12 @@ pub(in crate::api) fn described(shown: ShownFolder, view: &View) -> Folder {
         },
         notices: Vec::new(),
     };
-    folder.notices = notices(&folder);
+    folder.notices = notices(&folder, &problems);
     folder
 }
 
 fn changes(paths: Vec<(String, Action)>) -> Vec<LocalChange> {
     paths.into_iter().map(|(path, action)| LocalChange { path, action: action.into() }).collect()
-}
-
-fn with_reason((path, why): &(String, String)) -> String {
-    // The user may have to find the file, so it is named as on the disk, unless that is not text.
-    format!("{}: {why}", str::from_utf8(&real_path(path)).unwrap_or(path))
 }
 
 fn state(row: &FolderRow) -> FolderState {
@@ -122,14 +119,6 @@ fn state(row: &FolderRow) -> FolderState {
         FolderState::Alone
     } else {
         FolderState::UpToDate
-    }
-}
-
-fn stop_reason(stop: &Stop) -> String {
-    match stop {
-        Stop::RootMissing => "its directory is missing: it was moved, emptied or unmounted".into(),
-        Stop::Rules(why) => format!("its ignore rules (.kithignore) cannot be read: {why}"),
-        Stop::Disk(why) => format!("it cannot be read: {why}"),
     }
 }
 

@@ -7,16 +7,24 @@ use utoipa::ToSchema;
 use crate::actors::messages::{AddFolder, LeaveFolder};
 use crate::api::answers::{Answer, answer, ask_patiently};
 use crate::api::context::ApiContext;
-use crate::api::failure::{Failure, Refusal};
+use crate::api::failure::Failure;
 use crate::api::local_path::{absolute, expand_home};
-use crate::api::route_group::routes;
-use crate::api::shapes::Shaped;
+use crate::api::operation::operations;
 use crate::folders::ticket::FolderTicket;
 use crate::mesh::invitation::is_invitation;
 use crate::pieces::ticket::Ticket;
 use crate::text::program::{KITH, PROGRAM};
 
-routes![add_folder, leave_folder];
+operations! {
+    /// Adds a synced folder, or joins a folder of other nodes
+    add_folder: post "/api/v1/folders" (AskFolder) -> AddedFolder, patient;
+        [tag = "files"] 200 "its ticket", 409 "the request was refused";
+    /// Leaves a folder, so that this node gets and sends no more changes
+    ///
+    /// The files stay on this machine.
+    leave_folder: post "/api/v1/folders/leave" (AskLeaveFolder) -> LeftFolder, patient;
+        [tag = "files"] 200 "done", 409 "the request was refused";
+}
 
 /// Body of `POST folders`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -66,11 +74,6 @@ pub struct LeftFolder {
     pub path: String,
 }
 
-/// Adds a synced folder, or joins a folder of other nodes
-#[utoipa::path(post, path = "/api/v1/folders", tag = "files", request_body = AskFolder, responses(
-    (status = 200, description = "its ticket", body = Shaped<AddedFolder>),
-    (status = 409, description = "the request was refused", body = Refusal),
-))]
 async fn add_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskFolder>,
@@ -107,13 +110,6 @@ fn parse_ticket(text: &str) -> Result<FolderTicket, Failure> {
     })
 }
 
-/// Leaves a folder, so that this node gets and sends no more changes
-///
-/// The files stay on this machine.
-#[utoipa::path(post, path = "/api/v1/folders/leave", tag = "files", request_body = AskLeaveFolder, responses(
-    (status = 200, description = "done", body = Shaped<LeftFolder>),
-    (status = 409, description = "the request was refused", body = Refusal),
-))]
 async fn leave_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskLeaveFolder>,

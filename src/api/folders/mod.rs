@@ -1,21 +1,21 @@
 //! The routes and shapes of synced folders.
 
-mod conflicts;
-mod control;
-mod discarding;
-mod files;
-mod history;
-mod list;
+pub(super) mod conflicts;
+pub(super) mod control;
+pub(super) mod discarding;
+pub(super) mod files;
+pub(super) mod history;
+pub(super) mod list;
 mod lookup;
-mod membership;
+pub(super) mod membership;
 mod merge;
 mod notices;
-mod offers;
+pub(super) mod offers;
 mod progress;
-mod roster;
+pub(super) mod roster;
 mod shapes;
-mod sharing;
-mod wait;
+pub(super) mod sharing;
+pub(super) mod wait;
 
 pub use super::leftovers::{FoundFile, Leftovers, LostVersion};
 pub use conflicts::{AskResolve, ConflictSides, Keep, Resolved};
@@ -33,7 +33,9 @@ pub(super) use list::current;
 pub(super) use list::described;
 pub use lookup::{FolderLookupError, find};
 pub use membership::{AddedFolder, AskFolder, AskLeaveFolder, LeftFolder};
-pub use notices::{FixAction, FolderFix, FolderNotice, NoticeKind, quantity, restore_command};
+pub use notices::{FixAction, FolderFix, FolderNotice, NoticeKind, restore_command};
+
+pub use crate::text::quantity;
 pub use offers::{
     AcceptedFolder, AcceptedFolders, AskAccept, AskAcceptAll, AskDecline, FolderOffer,
 };
@@ -45,33 +47,3 @@ pub use shapes::{
 };
 pub use sharing::{AskShareFolder, AskUnshareFolder, FolderShared, ShareOutcome, SharedWith};
 pub use wait::{AskFolderWait, FolderWait, FolderWaited, WAIT_TIMEOUT_MS_MAX};
-
-use actix_web::http::Method;
-
-use super::route_group::Group;
-
-/// All routes of synced folders.
-pub(super) fn routes() -> [Group; 11] {
-    [
-        list::routes(),
-        membership::routes(),
-        control::routes(),
-        discarding::routes(),
-        conflicts::routes(),
-        history::routes(),
-        files::routes(),
-        wait::routes(),
-        sharing::routes(),
-        offers::routes(),
-        roster::routes(),
-    ]
-}
-
-/// Whether a request may take longer than the usual timeout, because it waits for a scan, a transfer or other members.
-pub(super) fn may_take_long(method: &Method, path: &str) -> bool {
-    match path.strip_prefix("/api/v1/folders") {
-        Some("/versions" | "/log" | "/files" | "/conflict" | "/leftovers") => true,
-        Some(_) => method == Method::POST,
-        None => false,
-    }
-}

@@ -1,21 +1,19 @@
 //! What a user should know about a folder, with the remedies.
 //!
-//! PURE. [`notices`] is the only place that decides what counts as a problem of a folder. The status, the doctor, the
-//! event stream, the metrics and all user interfaces show its result.
+//! PURE. The status, the doctor, the event stream, the metrics and all user interfaces show the result of [`notices`].
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::shapes::{
-    ChangesAfterRemoval, Folder, FolderAccess, FolderHold, FolderStop, HoldCause, MassChangeAlert,
-    MemberPresence, MemberProgress, PathAction, PollingReason,
+    Folder, FolderAccess, FolderState, FolderStop, MemberPresence, MemberProgress, PathAction,
+    PollingReason,
 };
+use crate::folders::problem::FolderProblem;
+use crate::folders::status::Stop;
 use crate::text::program::KITH;
-use crate::text::{in_shell, size};
-
-/// Maximum number of paths that one notice names.
-const PATHS_NAMED: usize = 3;
+use crate::text::{ITEMS_NAMED, first_few, in_shell, quantity};
 
 /// What a notice is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -121,10 +119,6 @@ pub enum FixAction {
 }
 
 impl FolderNotice {
-    fn problem(kind: NoticeKind, text: String, fixes: Vec<FolderFix>) -> FolderNotice {
-        FolderNotice { kind, problem: true, text, fixes }
-    }
-
     fn info(kind: NoticeKind, text: String, fixes: Vec<FolderFix>) -> FolderNotice {
         FolderNotice { kind, problem: false, text, fixes }
     }
@@ -137,6 +131,23 @@ impl FolderNotice {
 }
 
 impl Folder {
+    /// Its state in words. The web UI uses the same ones; both are tested with `web/test/folder-states.json`.
+    pub fn label(&self) -> &'static str {
+        match self.state {
+            FolderState::Scanning => "scanning",
+            FolderState::Paused => "paused",
+            FolderState::Held => "held",
+            FolderState::Missing => match self.stopped {
+                Some(FolderStop::Rules | FolderStop::Disk) => "stopped",
+                Some(FolderStop::RootMissing) | None => "missing",
+            },
+            FolderState::Syncing => "syncing",
+            FolderState::UpToDate => "up to date",
+            FolderState::Alone if self.restriction == Some(FolderAccess::Excluded) => "unshared",
+            FolderState::Alone => "no peers connected",
+        }
+    }
+
     /// The notices that need attention.
     pub fn problems(&self) -> impl Iterator<Item = &FolderNotice> {
         self.notices.iter().filter(|notice| notice.problem)
@@ -152,17 +163,11 @@ impl Folder {
 }
 
 /// All notices about a folder, problems first.
-pub(super) fn notices(folder: &Folder) -> Vec<FolderNotice> {
-    let mut all = Vec::new();
-    all.extend(unshared(folder));
-    all.extend(stopped(folder));
-    all.extend(held(folder));
-    all.extend(repaired(folder));
-    all.extend(folder.after_removal.iter().map(|changes| after_removal(folder, changes)));
-    // A stopped folder cannot restore anything.
-    let alerts = folder.alerts.iter().filter(|_| folder.stopped.is_none());
-    all.extend(alerts.map(|alert| mass_change(folder, alert)));
-    storage_problems(folder, &mut all);
+pub(super) fn notices(folder: &Folder, problems: &[FolderProblem]) -> Vec<FolderNotice> {
+    let mut all = Vec::from_iter(problems.iter().map(|problem| {
+        let (kind, fixes) = remedies(folder, problem);
+        FolderNotice { kind, problem: true, text: problem.to_string(), fixes }
+    }));
     if folder.paused {
         let resume =
             fix(FixAction::Resume, "resume it", format!("{KITH} folder resume {}", root(folder)));
@@ -188,65 +193,51 @@ pub(super) fn notices(folder: &Folder) -> Vec<FolderNotice> {
     all
 }
 
-fn unshared(folder: &Folder) -> Option<FolderNotice> {
-    let text = "it is no longer shared with this machine, and its files stay here. \
-                Ask an admin to share it again, or leave the folder";
-    (folder.restriction == Some(FolderAccess::Excluded))
-        .then(|| FolderNotice::problem(NoticeKind::Unshared, text.into(), Vec::new()))
-}
-
-fn stopped(folder: &Folder) -> Option<FolderNotice> {
-    let mut fixes = Vec::new();
-    if folder.stopped? == FolderStop::RootMissing {
-        let command = format!("{KITH} folder move {} DIR", root(folder));
-        fixes.push(fix(FixAction::Move, "use its new location", command));
-        fixes.push(revert(folder, "download it again"));
-        fixes.extend(confirm(folder, "delete its files on all members"));
-    }
-    let text = format!("stopped, because {}", folder.problem.as_deref().unwrap_or_default());
-    Some(FolderNotice::problem(NoticeKind::Stopped, text, fixes))
-}
-
-fn held(folder: &Folder) -> Option<FolderNotice> {
-    if folder.holds.is_empty() {
-        return None;
-    }
-    if folder.holds.iter().all(|hold| hold.reason == HoldCause::Damaged) {
-        return Some(damaged(folder));
-    }
-    let reasons: Vec<String> = folder.holds.iter().map(hold_reason).collect();
-    let text = match folder.local_changes {
-        0 => format!("local changes are held, because {}", first_few(&reasons)),
-        count => {
-            format!("{} held, because {}", quantity(count, "local change"), first_few(&reasons))
-        }
+/// The kind of a problem, and its remedies.
+fn remedies(folder: &Folder, problem: &FolderProblem) -> (NoticeKind, Vec<FolderFix>) {
+    let revert_or_confirm = |reverted: &str, confirmed: &str| {
+        Vec::from_iter([revert(folder, reverted)].into_iter().chain(confirm(folder, confirmed)))
     };
-    let mut fixes = vec![revert(folder, &format!("fetch the files back{}", lost_edits(folder)))];
-    fixes.extend(confirm(folder, "apply the changes on all members"));
-    Some(FolderNotice::problem(NoticeKind::Held, text, fixes))
-}
-
-fn damaged(folder: &Folder) -> FolderNotice {
-    let paths: Vec<String> = folder.holds.iter().map(|hold| hold.path.clone()).collect();
-    let text = format!(
-        "damaged here, and not published: {}. The content changed, but the size and times did not; check the disk",
-        first_few(&paths)
-    );
-    let mut fixes = vec![revert(folder, "fetch the members' copy")];
-    fixes.extend(confirm(folder, "publish it as an intended change"));
-    FolderNotice::problem(NoticeKind::Damaged, text, fixes)
-}
-
-fn repaired(folder: &Folder) -> Option<FolderNotice> {
-    if folder.repaired.is_empty() {
-        return None;
+    match problem {
+        FolderProblem::Unshared => (NoticeKind::Unshared, Vec::new()),
+        FolderProblem::Stopped(Stop::RootMissing) => {
+            let command = format!("{KITH} folder move {} DIR", root(folder));
+            let mut fixes = vec![fix(FixAction::Move, "use its new location", command)];
+            fixes.extend(revert_or_confirm("download it again", "delete its files on all members"));
+            (NoticeKind::Stopped, fixes)
+        }
+        FolderProblem::Stopped(_) => (NoticeKind::Stopped, Vec::new()),
+        FolderProblem::Held(..) => {
+            let reverted = format!("fetch the files back{}", lost_edits(folder));
+            (NoticeKind::Held, revert_or_confirm(&reverted, "apply the changes on all members"))
+        }
+        FolderProblem::Damaged(_) => (
+            NoticeKind::Damaged,
+            revert_or_confirm("fetch the members' copy", "publish it as an intended change"),
+        ),
+        FolderProblem::Repaired(_) => {
+            let clear = FolderFix { effect: "clear this notice".into(), ..dismiss(folder) };
+            (NoticeKind::Repaired, vec![clear])
+        }
+        FolderProblem::AfterRemoval(_) => {
+            let command = format!("{KITH} folder restore {} --removed", in_shell(&folder.path));
+            let undo = FolderFix { removed: true, ..undo(folder, command) };
+            (NoticeKind::RemovedDevice, vec![undo, dismiss(folder)])
+        }
+        FolderProblem::MassChange(change) => {
+            let command = restore_command(&folder.path, change.before_ms);
+            let undo = FolderFix { at_ms: Some(change.before_ms), ..undo(folder, command) };
+            (NoticeKind::MassChange, vec![undo, dismiss(folder)])
+        }
+        FolderProblem::HistoryFillsDisk(_) => {
+            let command = format!("{KITH} folder purge {}", root(folder));
+            let purge = fix(FixAction::Purge, "delete the old versions", command);
+            (NoticeKind::HistoryFillsDisk, vec![purge])
+        }
+        FolderProblem::Unsaved(_) => (NoticeKind::Unsaved, Vec::new()),
+        FolderProblem::LimitReached => (NoticeKind::LimitReached, Vec::new()),
+        FolderProblem::Failing(..) => (NoticeKind::Failing, Vec::new()),
     }
-    let text = format!(
-        "damaged here, and repaired from a member: {}. The damaged content is in the history; check the disk",
-        first_few(&folder.repaired)
-    );
-    let fixes = vec![FolderFix { effect: "clear this notice".into(), ..dismiss(folder) }];
-    Some(FolderNotice::problem(NoticeKind::Repaired, text, fixes))
 }
 
 /// Names the added and modified files that a revert would discard; empty if there are none.
@@ -260,48 +251,11 @@ fn lost_edits(folder: &Folder) -> String {
         count if is_cut => {
             format!(
                 " and discard the edits to {} and others",
-                edits[..count.min(PATHS_NAMED)].join(", ")
+                edits[..count.min(ITEMS_NAMED)].join(", ")
             )
         }
         _ => format!(" and discard the edits to {}", first_few(&edits)),
     }
-}
-
-fn hold_reason(hold: &FolderHold) -> String {
-    let place = if hold.path.is_empty() { "the folder" } else { &hold.path };
-    match hold.reason {
-        HoldCause::Replaced => format!("{place} was replaced by a copy or another disk"),
-        HoldCause::Restored => format!("{place} or kith's state was restored from a backup"),
-        HoldCause::Unmounted => format!("the file system at {place} is not mounted"),
-        HoldCause::MassChange => format!("a mass change in {place} needs confirmation"),
-        HoldCause::Damaged => format!("{place} is damaged"),
-    }
-}
-
-fn mass_change(folder: &Folder, alert: &MassChangeAlert) -> FolderNotice {
-    let done = deeds([("deleted", alert.deleted), ("rewrote", alert.rewritten)]);
-    let who = if alert.by.is_empty() { "a member" } else { &alert.by };
-    let undo = undo(folder, restore_command(&folder.path, alert.before_ms));
-    let fixes = vec![FolderFix { at_ms: Some(alert.before_ms), ..undo }, dismiss(folder)];
-    FolderNotice::problem(NoticeKind::MassChange, format!("mass change: {who} {done}"), fixes)
-}
-
-fn after_removal(folder: &Folder, changes: &ChangesAfterRemoval) -> FolderNotice {
-    let done = deeds([("deleted", changes.deleted), ("wrote", changes.written)]);
-    let named = changes.paths.iter().take(PATHS_NAMED).map(|change| change.path.as_str());
-    let named = Vec::from_iter(named).join(", ");
-    let more = if changes.paths.len() > PATHS_NAMED { " and others" } else { "" };
-    let text = format!("{} {done} after it was removed ({named}{more})", changes.name);
-    let undo = undo(folder, format!("{KITH} folder restore {} --removed", in_shell(&folder.path)));
-    let fixes = vec![FolderFix { removed: true, ..undo }, dismiss(folder)];
-    FolderNotice::problem(NoticeKind::RemovedDevice, text, fixes)
-}
-
-/// Such as `deleted 2 files and wrote 1 file`.
-fn deeds(counts: [(&str, u64); 2]) -> String {
-    let done = counts.iter().filter(|(_, count)| *count > 0);
-    Vec::from_iter(done.map(|(verb, count)| format!("{verb} {}", quantity(*count, "file"))))
-        .join(" and ")
 }
 
 /// The remedy of a restore command. A receive-only copy cannot publish the restored files.
@@ -315,30 +269,6 @@ fn undo(folder: &Folder, command: String) -> FolderFix {
 
 fn dismiss(folder: &Folder) -> FolderFix {
     fix(FixAction::Dismiss, "accept it", format!("{KITH} folder dismiss {}", root(folder)))
-}
-
-fn storage_problems(folder: &Folder, all: &mut Vec<FolderNotice>) {
-    if folder.history.fills_disk {
-        let text =
-            format!("its history in .kith/trash ({}) fills the disk", size(folder.history.bytes));
-        let command = format!("{KITH} folder purge {}", root(folder));
-        let fixes = vec![fix(FixAction::Purge, "delete the old versions", command)];
-        all.push(FolderNotice::problem(NoticeKind::HistoryFillsDisk, text, fixes));
-    }
-    if let Some(why) = &folder.unsaved {
-        let text = format!("its index cannot be saved: {why}");
-        all.push(FolderNotice::problem(NoticeKind::Unsaved, text, Vec::new()));
-    }
-    if folder.limit_reached {
-        let text = "the path limit is reached, so new files are not synced; ignore some in .kithignore, or split the \
-             folder";
-        all.push(FolderNotice::problem(NoticeKind::LimitReached, text.into(), Vec::new()));
-    }
-    if let Some(first) = folder.waiting.first() {
-        let count = quantity(folder.waiting.len() as u64, "change");
-        let text = format!("{count} cannot be applied here: {first}");
-        all.push(FolderNotice::problem(NoticeKind::Failing, text, Vec::new()));
-    }
 }
 
 /// Notices about files that are synced late or not at all.
@@ -423,7 +353,7 @@ fn confirm(folder: &Folder, effect: &str) -> Option<FolderFix> {
 }
 
 fn includes(folder: &Folder, paths: &[String], verb: &str) -> Vec<FolderFix> {
-    let fixes = paths.iter().take(PATHS_NAMED).map(|path| {
+    let fixes = paths.iter().take(ITEMS_NAMED).map(|path| {
         let absolute = format!("{}/{path}", folder.path);
         let command = format!("{KITH} folder include {}", in_shell(&absolute));
         let include = fix(FixAction::Include, &format!("{verb} {path}"), command);
@@ -437,18 +367,4 @@ pub fn restore_command(path: &str, at_ms: u64) -> String {
     let time = i64::try_from(at_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
     let time = time.unwrap_or(Timestamp::MAX);
     format!("{KITH} folder restore {} --at {time:.3}", in_shell(path))
-}
-
-/// A number with its noun: `1 file`, `2 files`.
-pub fn quantity(count: u64, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
-}
-
-/// The first items of a list, and the number of the others.
-pub(super) fn first_few(items: &[String]) -> String {
-    let named = items[..items.len().min(PATHS_NAMED)].join(", ");
-    match items.len().saturating_sub(PATHS_NAMED) {
-        0 => named,
-        more => format!("{named} and {more} more"),
-    }
 }

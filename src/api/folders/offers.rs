@@ -13,10 +13,9 @@ use super::list::labelled;
 use crate::actors::messages::{AcceptFolder, ChangeSharing, FolderOffersWanted, Refused};
 use crate::api::answers::{Answer, answer, ask, ask_patiently};
 use crate::api::context::ApiContext;
-use crate::api::failure::{Code, Failure, Refusal};
+use crate::api::failure::{Code, Failure};
 use crate::api::local_path::absolute;
-use crate::api::route_group::routes;
-use crate::api::shapes::Shaped;
+use crate::api::operation::operations;
 use crate::folders::FolderId;
 use crate::folders::sharing::{ShareCommand, directory_name};
 use crate::store::folders::{AcceptMode, Destination};
@@ -25,7 +24,20 @@ use crate::text::program::KITH;
 /// Minimum length of the beginning of an id that names an offer.
 const ID_PREFIX_MIN: usize = 8;
 
-routes![accept_folder, accept_all_folders, decline_folder];
+operations! {
+    /// Joins an offered folder
+    accept_folder: post "/api/v1/folders/accept" (AskAccept) -> AcceptedFolders, patient;
+        [tag = "files"] 200 "the folder was joined", 404 "there is no such offer",
+        409 "the request was refused";
+    /// Joins all offered folders, each in a new directory
+    accept_all_folders: post "/api/v1/folders/accept-all" (AskAcceptAll) -> AcceptedFolders, patient;
+        [tag = "files"] 200 "the result for each offer";
+    /// Declines an offered folder
+    ///
+    /// It can be offered again.
+    decline_folder: post "/api/v1/folders/decline" (AskDecline) -> FolderOffer, patient;
+        [tag = "files"] 200 "the declined offer", 404 "there is no such offer", 409 "the request was refused";
+}
 
 /// A folder that another node offers to this one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -106,12 +118,6 @@ pub struct AcceptedFolder {
     pub error: Option<String>,
 }
 
-/// Joins an offered folder
-#[utoipa::path(post, path = "/api/v1/folders/accept", tag = "files", request_body = AskAccept, responses(
-    (status = 200, description = "the folder was joined", body = Shaped<AcceptedFolders>),
-    (status = 404, description = "there is no such offer", body = Refusal),
-    (status = 409, description = "the request was refused", body = Refusal),
-))]
 async fn accept_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskAccept>,
@@ -133,10 +139,6 @@ async fn accept_folder(
     })
 }
 
-/// Joins all offered folders, each in a new directory
-#[utoipa::path(post, path = "/api/v1/folders/accept-all", tag = "files", request_body = AskAcceptAll, responses(
-    (status = 200, description = "the result for each offer", body = Shaped<AcceptedFolders>),
-))]
 async fn accept_all_folders(
     context: web::Data<ApiContext>,
     body: web::Json<AskAcceptAll>,
@@ -153,14 +155,6 @@ async fn accept_all_folders(
     answer(AcceptedFolders { folders })
 }
 
-/// Declines an offered folder
-///
-/// It can be offered again.
-#[utoipa::path(post, path = "/api/v1/folders/decline", tag = "files", request_body = AskDecline, responses(
-    (status = 200, description = "the declined offer", body = Shaped<FolderOffer>),
-    (status = 404, description = "there is no such offer", body = Refusal),
-    (status = 409, description = "the request was refused", body = Refusal),
-))]
 async fn decline_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskDecline>,

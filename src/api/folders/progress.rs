@@ -1,9 +1,10 @@
 //! Decides whether a wait for a folder is over. PURE.
 
-use super::notices::{first_few, lag, quantity};
+use super::notices::lag;
 use super::{Folder, FolderNotice, MemberPresence, MemberProgress, NoticeKind};
 use crate::api::shapes::HexId;
 use crate::text::program::KITH;
+use crate::text::{first_few, quantity};
 
 /// Why a wait cannot succeed without the user.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

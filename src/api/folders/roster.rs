@@ -11,14 +11,18 @@ use super::{Folder, FolderAccess, FolderMember, MemberPresence, find};
 use crate::actors::messages::FoldersWanted;
 use crate::api::answers::{Answer, answer, ask};
 use crate::api::context::ApiContext;
-use crate::api::failure::Refusal;
 use crate::api::local_path::expand_home;
-use crate::api::route_group::routes;
-use crate::api::shapes::{HexId, Shaped};
+use crate::api::operation::operations;
+use crate::api::shapes::HexId;
 use crate::folders::sharing::{ShareRow, ShareState};
 use crate::mesh::NodeId;
 
-routes![folder_members];
+operations! {
+    /// Lists the members of a folder, this node's offers of it, and the excluded nodes
+    folder_members: get "/api/v1/folders/members" -> FolderParticipants;
+        [tag = "files", params(MembersQuery)] 200 "the nodes", 404 "there is no such folder",
+        409 "several folders have this name";
+}
 
 /// Query of `GET folders/members`.
 #[derive(Debug, Deserialize, IntoParams)]
@@ -83,12 +87,6 @@ impl OfferState {
     }
 }
 
-/// Lists the members of a folder, this node's offers of it, and the excluded nodes
-#[utoipa::path(get, path = "/api/v1/folders/members", tag = "files", params(MembersQuery), responses(
-    (status = 200, description = "the nodes", body = Shaped<FolderParticipants>),
-    (status = 404, description = "there is no such folder", body = Refusal),
-    (status = 409, description = "several folders have this name", body = Refusal),
-))]
 async fn folder_members(
     context: web::Data<ApiContext>,
     query: web::Query<MembersQuery>,

@@ -98,6 +98,9 @@ pub struct Folder {
     /// until escaped.
     #[serde(default)]
     pub waiting: Vec<String>,
+    /// Number of those changes, including the ones that `waiting` does not list.
+    #[serde(default)]
+    pub failing: u64,
     /// Files of this node that other nodes do not get: each path with the reason; at most 100. Hostile text until
     /// escaped.
     #[serde(default)]

@@ -9,10 +9,10 @@ use crate::actors::messages::{ChangeMembers, ChangeSharing, PlanSharing, Refused
 use crate::api::answers::{Answer, answer, ask_patiently};
 use crate::api::commands::named;
 use crate::api::context::ApiContext;
-use crate::api::failure::{Failure, Refusal};
+use crate::api::failure::Failure;
 use crate::api::local_path::expand_home;
-use crate::api::route_group::routes;
-use crate::api::shapes::{HexId, Shaped};
+use crate::api::operation::operations;
+use crate::api::shapes::HexId;
 use crate::folders::FolderId;
 use crate::folders::frame::MEMBERS_MAX;
 use crate::folders::sharing::{Grant, ShareCommand, ShareError, SharePlan};
@@ -21,7 +21,18 @@ use crate::mesh::NodeId;
 use crate::mesh::access::FolderRole;
 use crate::text::program::KITH;
 
-routes![share_folder, unshare_folder];
+operations! {
+    /// Offers a folder to nodes, or changes the access of members
+    ///
+    /// Making a writer read-only, and restoring access, need a member list and an admin.
+    share_folder: post "/api/v1/folders/share" (AskShareFolder) -> FolderShared, patient;
+        [tag = "files"] 200 "it is saved", 404 "there is no such node", 409 "it was refused";
+    /// Withdraws offers of a folder, and excludes nodes from it
+    ///
+    /// Excluding a node that has accepted needs a member list and an admin. Its copy of the files stays.
+    unshare_folder: post "/api/v1/folders/unshare" (AskUnshareFolder) -> FolderShared, patient;
+        [tag = "files"] 200 "it is saved", 404 "there is no such node", 409 "it was refused";
+}
 
 /// Body of `POST folders/share`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -82,14 +93,6 @@ pub enum ShareOutcome {
     Excluded,
 }
 
-/// Offers a folder to nodes, or changes the access of members
-///
-/// Making a writer read-only, and restoring access, need a member list and an admin.
-#[utoipa::path(post, path = "/api/v1/folders/share", tag = "files", request_body = AskShareFolder, responses(
-    (status = 200, description = "it is saved", body = Shaped<FolderShared>),
-    (status = 404, description = "there is no such node", body = Refusal),
-    (status = 409, description = "it was refused", body = Refusal),
-))]
 async fn share_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskShareFolder>,
@@ -98,14 +101,6 @@ async fn share_folder(
     answer(Request { context: &context, folder: &body.folder, grant }.run(&body.with).await?)
 }
 
-/// Withdraws offers of a folder, and excludes nodes from it
-///
-/// Excluding a node that has accepted needs a member list and an admin. Its copy of the files stays.
-#[utoipa::path(post, path = "/api/v1/folders/unshare", tag = "files", request_body = AskUnshareFolder, responses(
-    (status = 200, description = "it is saved", body = Shaped<FolderShared>),
-    (status = 404, description = "there is no such node", body = Refusal),
-    (status = 409, description = "it was refused", body = Refusal),
-))]
 async fn unshare_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskUnshareFolder>,

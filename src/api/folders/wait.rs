@@ -15,10 +15,10 @@ use crate::actors::messages::FolderAction;
 use crate::api::answers::{Answer, answer};
 use crate::api::commands::named;
 use crate::api::context::ApiContext;
-use crate::api::failure::{Code, Failure, Refusal};
+use crate::api::failure::{Code, Failure};
 use crate::api::local_path::expand_home;
-use crate::api::route_group::routes;
-use crate::api::shapes::{HexId, Shaped};
+use crate::api::operation::operations;
+use crate::api::shapes::HexId;
 use crate::text::program::KITH;
 
 /// Default timeout of a wait.
@@ -30,7 +30,14 @@ const POLL: Duration = Duration::from_millis(50);
 /// How long a node that has just joined may take to appear as a member.
 const JOIN_GRACE: Duration = Duration::from_secs(3);
 
-routes![wait_for_folders];
+operations! {
+    /// Scans folders, and waits until their changes are on the disks of their members
+    ///
+    /// On a receive-only copy, it waits until this node has received everything.
+    wait_for_folders: post "/api/v1/folders/wait" (AskFolderWait) -> FolderWaited, patient;
+        [tag = "files"] 200 "everything is synced, or the timeout has passed",
+        404 "there is no such folder or node", 409 "syncing cannot finish without user action";
+}
 
 /// Body of `POST folders/wait`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -69,14 +76,6 @@ pub struct FolderWait {
     pub warnings: Vec<String>,
 }
 
-/// Scans folders, and waits until their changes are on the disks of their members
-///
-/// On a receive-only copy, it waits until this node has received everything.
-#[utoipa::path(post, path = "/api/v1/folders/wait", tag = "files", request_body = AskFolderWait, responses(
-    (status = 200, description = "everything is synced, or the timeout has passed", body = Shaped<FolderWaited>),
-    (status = 404, description = "there is no such folder or node", body = Refusal),
-    (status = 409, description = "syncing cannot finish without user action", body = Refusal),
-))]
 async fn wait_for_folders(
     context: web::Data<ApiContext>,
     body: web::Json<AskFolderWait>,

@@ -12,14 +12,13 @@ use self::shapes::{
     StdioForward,
 };
 use super::answers::{Answer, answer, ask};
-use super::commands::named;
+use super::commands::{named, other};
 use super::context::ApiContext;
-use super::failure::{Failure, Refusal};
-use super::route_group::routes;
-use super::shapes::Shaped;
+use super::failure::Failure;
+use super::operation::operations;
 use crate::actors::messages::{
     AddOffer, CloseForward, ForwardRow, ForwardSource, ForwardsWanted, OfferRow, OpenForward,
-    OpenPort, Refused, StopOffer,
+    OpenPort, StopOffer,
 };
 use crate::mesh::view::View;
 use crate::streams::forward_spec::ForwardSpec;
@@ -32,26 +31,42 @@ const OFFERED_TO_MAX: usize = 256;
 /// How long another node may take to say whether it offers a port; shorter than the timeout of a request.
 const PROBE_WITHIN: Duration = Duration::from_secs(3);
 
-routes![forward, check_forward, forwards, stop_forward, offer, stop_offer];
+operations! {
+    /// Forwards a port of this machine to a port of another node
+    ///
+    /// The other node must offer the port. Without `save`, the forward lasts until the daemon stops.
+    forward: post "/api/v1/forward" (AskForward) -> Forwarded;
+        [tag = "steer"] 200 "the local port", 404 "the node is unknown",
+        409 "the name is ambiguous, or the forward was refused";
+    /// Asks another node whether it offers a port to this one
+    ///
+    /// The service behind the port is not contacted.
+    check_forward: post "/api/v1/forward/check" (AskForwardCheck) -> ForwardChecked;
+        [tag = "steer"] 200 "the node's answer", 404 "the node is unknown", 409 "the name is ambiguous";
+    /// Lists the forwarded and the offered ports, with their connections
+    forwards: get "/api/v1/forwards" -> Forwards;
+        [tag = "steer"] 200 "the ports and their traffic";
+    /// Stops forwarding a port, resets its connections, and deletes it if it was saved
+    stop_forward: post "/api/v1/forward/stop" (AskForwardStop) -> Forwarded;
+        [tag = "steer"] 200 "the forward is closed", 409 "the port is not forwarded";
+    /// Offers a port to other nodes
+    ///
+    /// The offer is saved, and replaces a saved offer of the same port. It binds to the keys of the named nodes.
+    offer: post "/api/v1/offer" (AskOffer) -> Offered;
+        [tag = "steer"] 200 "the offer", 404 "a node is unknown",
+        409 "a name is ambiguous, or the offer was refused";
+    /// Withdraws a saved offer, and resets its connections
+    stop_offer: post "/api/v1/offer/stop" (AskOfferStop) -> OfferStopped;
+        [tag = "steer"] 200 "the port is no longer offered",
+        409 "it was not offered, or the settings offer it";
+}
 
-/// Forwards a port of this machine to a port of another node
-///
-/// The other node must offer the port. Without `save`, the forward lasts until the daemon stops.
-#[utoipa::path(post, path = "/api/v1/forward", tag = "steer", request_body = AskForward, responses(
-    (status = 200, description = "the local port", body = Shaped<Forwarded>),
-    (status = 404, description = "the node is unknown", body = Refusal),
-    (status = 409, description = "the name is ambiguous, or the forward was refused", body = Refusal),
-))]
 async fn forward(context: web::Data<ApiContext>, body: web::Json<AskForward>) -> Answer<Forwarded> {
     let AskForward { local, to, port, save } = body.into_inner();
     if port == 0 {
         return Err(Failure::usage("port 0 cannot be offered", "name a port from 1 to 65535"));
     }
-    let peer = named(&context, &to).await?;
-    if peer == context.facts.id {
-        let why = "that is this node itself".into();
-        return Err(Failure::refused("cannot forward", Refused { why }));
-    }
+    let peer = other(&context, &to, "forward to").await?;
     let spec = ForwardSpec { local, to: peer.to_string(), port };
     let local =
         ask("forwarder", &context.services.open_forward, OpenForward { spec, save }).await?;
@@ -59,14 +74,6 @@ async fn forward(context: web::Data<ApiContext>, body: web::Json<AskForward>) ->
     answer(Forwarded { local })
 }
 
-/// Asks another node whether it offers a port to this one
-///
-/// The service behind the port is not contacted.
-#[utoipa::path(post, path = "/api/v1/forward/check", tag = "steer", request_body = AskForwardCheck, responses(
-    (status = 200, description = "the node's answer", body = Shaped<ForwardChecked>),
-    (status = 404, description = "the node is unknown", body = Refusal),
-    (status = 409, description = "the name is ambiguous", body = Refusal),
-))]
 async fn check_forward(
     context: web::Data<ApiContext>,
     body: web::Json<AskForwardCheck>,
@@ -92,10 +99,6 @@ async fn check_forward(
     answer(ForwardChecked { refusal })
 }
 
-/// Lists the forwarded and the offered ports, with their connections
-#[utoipa::path(get, path = "/api/v1/forwards", tag = "steer", responses(
-    (status = 200, description = "the ports and their traffic", body = Shaped<Forwards>),
-))]
 async fn forwards(context: web::Data<ApiContext>) -> Answer<Forwards> {
     let report = ask("forwarder", &context.services.forwards, ForwardsWanted).await?;
     let view = context.view();
@@ -116,11 +119,6 @@ async fn forwards(context: web::Data<ApiContext>) -> Answer<Forwards> {
     })
 }
 
-/// Stops forwarding a port, resets its connections, and deletes it if it was saved
-#[utoipa::path(post, path = "/api/v1/forward/stop", tag = "steer", request_body = AskForwardStop, responses(
-    (status = 200, description = "the forward is closed", body = Shaped<Forwarded>),
-    (status = 409, description = "the port is not forwarded", body = Refusal),
-))]
 async fn stop_forward(
     context: web::Data<ApiContext>,
     body: web::Json<AskForwardStop>,
@@ -131,14 +129,6 @@ async fn stop_forward(
     answer(Forwarded { local })
 }
 
-/// Offers a port to other nodes
-///
-/// The offer is saved, and replaces a saved offer of the same port. It binds to the keys of the named nodes.
-#[utoipa::path(post, path = "/api/v1/offer", tag = "steer", request_body = AskOffer, responses(
-    (status = 200, description = "the offer", body = Shaped<Offered>),
-    (status = 404, description = "a node is unknown", body = Refusal),
-    (status = 409, description = "a name is ambiguous, or the offer was refused", body = Refusal),
-))]
 async fn offer(context: web::Data<ApiContext>, body: web::Json<AskOffer>) -> Answer<Offered> {
     let AskOffer { service, to } = body.into_inner();
     if to.len() > OFFERED_TO_MAX {
@@ -164,11 +154,6 @@ async fn offer(context: web::Data<ApiContext>, body: web::Json<AskOffer>) -> Ans
     })
 }
 
-/// Withdraws a saved offer, and resets its connections
-#[utoipa::path(post, path = "/api/v1/offer/stop", tag = "steer", request_body = AskOfferStop, responses(
-    (status = 200, description = "the port is no longer offered", body = Shaped<OfferStopped>),
-    (status = 409, description = "it was not offered, or the settings offer it", body = Refusal),
-))]
 async fn stop_offer(
     context: web::Data<ApiContext>,
     body: web::Json<AskOfferStop>,

@@ -7,9 +7,8 @@ use super::{
 };
 use crate::api::answers::{Answer, answer};
 use crate::api::context::ApiContext;
-use crate::api::failure::{Failure, Refusal};
-use crate::api::route_group::routes;
-use crate::api::shapes::Shaped;
+use crate::api::failure::Failure;
+use crate::api::operation::operations;
 use crate::members::invitation::{Issued, MemberInvitation, Terms, Token};
 use crate::members::{Command, Outcome};
 use crate::store::random_secret;
@@ -18,7 +17,16 @@ use crate::text::typed::bare;
 /// How long an invitation is valid by default, in seconds.
 const LIFETIME_S: u64 = 24 * 60 * 60;
 
-routes![list_invitations, revoke_invitation];
+operations! {
+    /// Lists the invitations created on this node
+    list_invitations: get "/api/v1/invitations" -> Invitations;
+        [tag = "see"] 200 "the invitations, without their secrets";
+    /// Revokes an invitation
+    ///
+    /// Machines that have joined with it stay members.
+    revoke_invitation: post "/api/v1/invitations/revoke" (AskRevoke) -> Invitations, patient;
+        [tag = "steer"] 200 "the invitations", 409 "it was refused";
+}
 
 /// Makes and saves an invitation.
 pub(in crate::api) async fn issue(
@@ -59,21 +67,10 @@ async fn current(context: &ApiContext) -> Answer<Invitations> {
     answer(Invitations { invitations: invitations.collect() })
 }
 
-/// Lists the invitations created on this node
-#[utoipa::path(get, path = "/api/v1/invitations", tag = "see", responses(
-    (status = 200, description = "the invitations, without their secrets", body = Shaped<Invitations>),
-))]
 async fn list_invitations(context: web::Data<ApiContext>) -> Answer<Invitations> {
     current(&context).await
 }
 
-/// Revokes an invitation
-///
-/// Machines that have joined with it stay members.
-#[utoipa::path(post, path = "/api/v1/invitations/revoke", tag = "steer", request_body = AskRevoke, responses(
-    (status = 200, description = "the invitations", body = Shaped<Invitations>),
-    (status = 409, description = "it was refused", body = Refusal),
-))]
 async fn revoke_invitation(
     context: web::Data<ApiContext>,
     body: web::Json<AskRevoke>,

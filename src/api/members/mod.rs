@@ -7,7 +7,7 @@ mod shapes;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use actix_web::http::{Method, StatusCode};
+use actix_web::http::StatusCode;
 use actix_web::web;
 use tokio::time::Instant;
 
@@ -21,10 +21,10 @@ pub use self::shapes::{
 };
 use super::answers::{Answer, answer, ask, ask_patiently};
 use super::context::ApiContext;
-use super::failure::{Code, Failure, Refusal};
+use super::failure::{Code, Failure};
+use super::operation::operations;
 use super::resolve_node::{self, KnownNode};
-use super::route_group::routes;
-use super::shapes::{HexId, Shaped};
+use super::shapes::HexId;
 use crate::actors::messages::{ChangeMembers, MembersWanted, PeersWanted, PinsWanted, Refused};
 use crate::members::statement::Name;
 use crate::members::{self, Command, MemberRow, Outcome, OwnerKey, Report, Role};
@@ -37,24 +37,58 @@ use crate::text::typed::{bare, folded, joined};
 const CONFIRM_WITHIN: Duration = Duration::from_secs(5);
 const CONFIRM_CHECK_EVERY: Duration = Duration::from_millis(25);
 
-routes![
-    list_members,
-    enable_members,
-    accept_members,
-    reset_members,
-    add_member,
-    remove_member,
-    promote_member,
-    demote_member,
-    rename_member,
-    recovery_code,
-    delete_owner_key
-];
-
-/// Whether a request waits for the disk or for other nodes.
-pub(super) fn may_take_long(method: &Method, path: &str) -> bool {
-    method == Method::POST
-        && (path.starts_with("/api/v1/members/") || path == "/api/v1/invitations/revoke")
+operations! {
+    /// Lists the members
+    list_members: get "/api/v1/members" -> Members;
+        [tag = "see"] 200 "the member list";
+    /// Creates a member list
+    ///
+    /// This node becomes its admin, and all known nodes that are not banned become members. Each of them enforces the list
+    /// once it is accepted there.
+    enable_members: post "/api/v1/members/enable" -> Members, patient;
+        [tag = "steer"] 200 "the new list", 409 "it was refused";
+    /// Fetches a member list from other nodes, and enforces it
+    ///
+    /// Waits up to 10 seconds. Nothing changes unless the list arrives and has this node on it.
+    accept_members: post "/api/v1/members/accept" (AskAcceptList) -> Members, patient;
+        [tag = "steer"] 200 "the list", 409 "it was refused";
+    /// Replaces the member list by one with a new owner key
+    ///
+    /// The members stay, and this node becomes the only admin. Each other member must accept the new list.
+    reset_members: post "/api/v1/members/reset" -> Members, patient;
+        [tag = "steer"] 200 "the new list", 409 "it was refused";
+    /// Admits a node by its id
+    add_member: post "/api/v1/members/add" (AskAddMember) -> Members, patient;
+        [tag = "steer"] 200 "the list", 409 "it was refused";
+    /// Removes a member from the whole network, permanently
+    ///
+    /// Waits up to 5 seconds for online members to confirm.
+    remove_member: post "/api/v1/members/remove" (AskRemoveMember) -> RemovedMember, patient;
+        [tag = "steer"] 200 "the consequences, and who enforces the removal", 404 "no member matches",
+        409 "several match, or it was refused";
+    /// Makes a member an admin
+    ///
+    /// Needs the owner key on this disk, or the recovery code.
+    promote_member: post "/api/v1/members/promote" (AskAdmin) -> Members, patient;
+        [tag = "steer"] 200 "the list", 404 "no member matches", 409 "several match, or it was refused";
+    /// Makes an admin an ordinary member
+    ///
+    /// Needs the owner key on this disk, or the recovery code.
+    demote_member: post "/api/v1/members/demote" (AskAdmin) -> Members, patient;
+        [tag = "steer"] 200 "the list", 404 "no member matches", 409 "several match, or it was refused";
+    /// Renames a member
+    ///
+    /// Offers and forwards that use the old name keep working.
+    rename_member: post "/api/v1/members/rename" (AskRename) -> Members, patient;
+        [tag = "steer"] 200 "the list", 404 "no member matches", 409 "several match, or it was refused";
+    /// Returns the recovery code, if the owner key is on this disk
+    recovery_code: post "/api/v1/members/recovery-code" -> RecoveryCode, patient;
+        [tag = "steer"] 200 "the code", 409 "it was refused";
+    /// Deletes the owner key from this disk
+    ///
+    /// The recovery code in the request shows that a copy exists.
+    delete_owner_key: post "/api/v1/members/delete-key" (RecoveryCode) -> Members, patient;
+        [tag = "steer"] 200 "the list", 409 "it was refused";
 }
 
 pub(super) async fn report(context: &ApiContext) -> Result<Report, Failure> {
@@ -159,34 +193,15 @@ async fn known_nodes(context: &ApiContext) -> Result<Vec<(NodeId, String)>, Fail
     Ok(nodes)
 }
 
-/// Lists the members
-#[utoipa::path(get, path = "/api/v1/members", tag = "see", responses(
-    (status = 200, description = "the member list", body = Shaped<Members>),
-))]
 async fn list_members(context: web::Data<ApiContext>) -> Answer<Members> {
     answer(Members::of(&report(&context).await?, &context.view()))
 }
 
-/// Creates a member list
-///
-/// This node becomes its admin, and all known nodes that are not banned become members. Each of them enforces the list
-/// once it is accepted there.
-#[utoipa::path(post, path = "/api/v1/members/enable", tag = "steer", responses(
-    (status = 200, description = "the new list", body = Shaped<Members>),
-    (status = 409, description = "it was refused", body = Refusal),
-))]
 async fn enable_members(context: web::Data<ApiContext>) -> Answer<Members> {
     let command = Command::Enable { key: new_key()?, nodes: known_nodes(&context).await? };
     changed(&context, "cannot enable the member list", command).await
 }
 
-/// Fetches a member list from other nodes, and enforces it
-///
-/// Waits up to 10 seconds. Nothing changes unless the list arrives and has this node on it.
-#[utoipa::path(post, path = "/api/v1/members/accept", tag = "steer", request_body = AskAcceptList, responses(
-    (status = 200, description = "the list", body = Shaped<Members>),
-    (status = 409, description = "it was refused", body = Refusal),
-))]
 async fn accept_members(
     context: web::Data<ApiContext>,
     body: web::Json<AskAcceptList>,
@@ -202,22 +217,10 @@ async fn accept_members(
     changed(&context, "cannot accept the member list", command).await
 }
 
-/// Replaces the member list by one with a new owner key
-///
-/// The members stay, and this node becomes the only admin. Each other member must accept the new list.
-#[utoipa::path(post, path = "/api/v1/members/reset", tag = "steer", responses(
-    (status = 200, description = "the new list", body = Shaped<Members>),
-    (status = 409, description = "it was refused", body = Refusal),
-))]
 async fn reset_members(context: web::Data<ApiContext>) -> Answer<Members> {
     changed(&context, "cannot reset the member list", Command::Reset { key: new_key()? }).await
 }
 
-/// Admits a node by its id
-#[utoipa::path(post, path = "/api/v1/members/add", tag = "steer", request_body = AskAddMember, responses(
-    (status = 200, description = "the list", body = Shaped<Members>),
-    (status = 409, description = "it was refused", body = Refusal),
-))]
 async fn add_member(
     context: web::Data<ApiContext>,
     body: web::Json<AskAddMember>,
@@ -226,14 +229,6 @@ async fn add_member(
     changed(&context, &what, Command::Add { id: body.id.0, name: name(&body.name)? }).await
 }
 
-/// Removes a member from the whole network, permanently
-///
-/// Waits up to 5 seconds for online members to confirm.
-#[utoipa::path(post, path = "/api/v1/members/remove", tag = "steer", request_body = AskRemoveMember, responses(
-    (status = 200, description = "the consequences, and who enforces the removal", body = Shaped<RemovedMember>),
-    (status = 404, description = "no member matches", body = Refusal),
-    (status = 409, description = "several match, or it was refused", body = Refusal),
-))]
 async fn remove_member(
     context: web::Data<ApiContext>,
     body: web::Json<AskRemoveMember>,
@@ -306,14 +301,6 @@ async fn set_admin(
     changed(context, &what, Command::SetAdmin { id, admin, key }).await
 }
 
-/// Makes a member an admin
-///
-/// Needs the owner key on this disk, or the recovery code.
-#[utoipa::path(post, path = "/api/v1/members/promote", tag = "steer", request_body = AskAdmin, responses(
-    (status = 200, description = "the list", body = Shaped<Members>),
-    (status = 404, description = "no member matches", body = Refusal),
-    (status = 409, description = "several match, or it was refused", body = Refusal),
-))]
 async fn promote_member(
     context: web::Data<ApiContext>,
     body: web::Json<AskAdmin>,
@@ -321,14 +308,6 @@ async fn promote_member(
     set_admin(&context, "promote", &body, true).await
 }
 
-/// Makes an admin an ordinary member
-///
-/// Needs the owner key on this disk, or the recovery code.
-#[utoipa::path(post, path = "/api/v1/members/demote", tag = "steer", request_body = AskAdmin, responses(
-    (status = 200, description = "the list", body = Shaped<Members>),
-    (status = 404, description = "no member matches", body = Refusal),
-    (status = 409, description = "several match, or it was refused", body = Refusal),
-))]
 async fn demote_member(
     context: web::Data<ApiContext>,
     body: web::Json<AskAdmin>,
@@ -336,14 +315,6 @@ async fn demote_member(
     set_admin(&context, "demote", &body, false).await
 }
 
-/// Renames a member
-///
-/// Offers and forwards that use the old name keep working.
-#[utoipa::path(post, path = "/api/v1/members/rename", tag = "steer", request_body = AskRename, responses(
-    (status = 200, description = "the list", body = Shaped<Members>),
-    (status = 404, description = "no member matches", body = Refusal),
-    (status = 409, description = "several match, or it was refused", body = Refusal),
-))]
 async fn rename_member(
     context: web::Data<ApiContext>,
     body: web::Json<AskRename>,
@@ -353,11 +324,6 @@ async fn rename_member(
     changed(&context, &what, Command::Rename { id, name: name(&body.name)? }).await
 }
 
-/// Returns the recovery code, if the owner key is on this disk
-#[utoipa::path(post, path = "/api/v1/members/recovery-code", tag = "steer", responses(
-    (status = 200, description = "the code", body = Shaped<RecoveryCode>),
-    (status = 409, description = "it was refused", body = Refusal),
-))]
 async fn recovery_code(context: web::Data<ApiContext>) -> Answer<RecoveryCode> {
     match change(&context, "cannot show the recovery code", Command::ExportKey).await? {
         Outcome::Key(key) => answer(RecoveryCode { recovery_code: key.code() }),
@@ -365,13 +331,6 @@ async fn recovery_code(context: web::Data<ApiContext>) -> Answer<RecoveryCode> {
     }
 }
 
-/// Deletes the owner key from this disk
-///
-/// The recovery code in the request shows that a copy exists.
-#[utoipa::path(post, path = "/api/v1/members/delete-key", tag = "steer", request_body = RecoveryCode, responses(
-    (status = 200, description = "the list", body = Shaped<Members>),
-    (status = 409, description = "it was refused", body = Refusal),
-))]
 async fn delete_owner_key(
     context: web::Data<ApiContext>,
     body: web::Json<RecoveryCode>,

@@ -16,9 +16,7 @@ const GAUGES: [Gauge; 12] = [
     (plain("folder_files", "Files and links in a synced folder"), |folder| folder.files),
     (bytes("folder", "Size of the files in a synced folder"), |folder| folder.bytes),
     (plain("folder_wanted", "Remote changes not yet synced"), |folder| folder.wanted),
-    (plain("folder_failing", "Changes that cannot be applied here, at most 100"), |folder| {
-        folder.waiting.len() as u64
-    }),
+    (plain("folder_failing", "Changes that cannot be applied here"), |folder| folder.failing),
     (plain("folder_conflicts", "Conflict copies in a synced folder"), |folder| folder.conflicts),
     (plain("folder_local_changes", "Held or receive-only changes, not published"), |folder| {
         folder.local_changes

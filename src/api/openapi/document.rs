@@ -1,4 +1,4 @@
-//! Makes `web/openapi.json` from the annotations of all routes.
+//! Makes `web/openapi.json` from the declarations of all operations.
 
 use actix_web::http::Method;
 use utoipa::openapi::path::{Operation, PathItem};
@@ -45,7 +45,7 @@ const REFUSALS: [(&str, &str, &str); 8] = [
     (
         "413",
         "TooLarge",
-        "The body is too large: the limit is 1 MiB, and a third more for a message.",
+        "The body is too large: the limit is 1 MiB, a third more for a message, and 4 MiB for tickets/parse.",
     ),
     ("415", "NotJson", "The content type is not application/json."),
     (
@@ -136,17 +136,22 @@ fn secure(document: &mut OpenApi) {
     document.security = Some(vec![SecurityRequirement::new("token", none), by_page]);
 }
 
-/// Adds the common errors to every route that does not document its own.
+/// Gives all errors their body, and adds the common ones to every route that does not document its own.
 fn refuse(document: &mut OpenApi) {
+    let body = || ContentBuilder::new().schema(Some(Ref::from_schema_name("Refusal"))).build();
     let components: &mut Components = document.components.get_or_insert_default();
     for (_, name, when) in REFUSALS {
-        let body = ContentBuilder::new().schema(Some(Ref::from_schema_name("Refusal"))).build();
         let response = ResponseBuilder::new().description(when);
-        let response: Response = response.content("application/json", body).build();
+        let response: Response = response.content("application/json", body()).build();
         components.responses.insert(name.into(), RefOr::T(response));
     }
     for operation in document.paths.paths.values_mut().flat_map(operations_mut) {
         let responses = &mut operation.responses.responses;
+        for (status, response) in responses.iter_mut() {
+            if let (RefOr::T(response), true) = (response, status.as_str() >= "400") {
+                response.content.insert("application/json".into(), body().into());
+            }
+        }
         for (status, name, _) in REFUSALS {
             let refusal = || RefOr::Ref(Ref::from_response_name(name));
             responses.entry(status.into()).or_insert_with(refusal);

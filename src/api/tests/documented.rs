@@ -42,8 +42,8 @@ async fn every_route_that_is_served_is_documented_and_the_other_way_round() {
     let differ: Vec<_> = served.symmetric_difference(&documented).collect();
     assert!(
         differ.is_empty(),
-        "served or documented, and not both: {differ:?}\na route is both once its handler has \
-         #[utoipa::path(…)] and is named in routes![…], and api::routes::all names the file"
+        "served or documented, and not both: {differ:?}\na route is both once it is declared in \
+         operations! {{ … }}, and modules! {{ … }} in api::routes names the file"
     );
     assert!(served.len() > 30);
 

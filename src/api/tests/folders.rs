@@ -251,7 +251,7 @@ fn only_requests_that_wait_for_folders_have_no_timeout() {
         (Method::GET, "/api/v1/folders", false),
         (Method::POST, "/api/v1/share", false),
     ] {
-        assert_eq!(super::super::folders::may_take_long(&method, path), long, "{path}");
+        assert_eq!(super::super::routes::limits_of(&method, path).is_patient, long, "{path}");
     }
 }
 

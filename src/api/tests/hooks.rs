@@ -74,8 +74,8 @@ fn hooks_and_notices_agree_on_the_problems_of_a_folder() {
         ..shown.row
     };
     shown.row.history.fills_disk = true;
-    let problems = crate::actors::folder_problems(&shown.row, shown.unsaved.clone());
-    let reasons: Vec<Value> = problems.iter().map(|problem| json!(problem.reason)).collect();
+    let problems = shown.row.problems(shown.unsaved.clone());
+    let reasons: Vec<Value> = problems.iter().map(|problem| json!(problem.reason())).collect();
     let folder = crate::api::folders::described(shown, &view());
     assert_eq!(reasons, folder.problems().map(|notice| json!(notice.kind)).collect::<Vec<_>>());
 }

@@ -125,6 +125,36 @@ async fn bodies_are_bounded_and_must_be_json() {
 }
 
 #[actix::test]
+async fn each_operation_accepts_a_body_up_to_its_own_limit() {
+    let fake = Fake::default();
+    let served = super::super::routes::all().into_iter().flat_map(|group| group.served);
+    for (operation, _) in served.filter(|(operation, _)| operation.method == "post") {
+        let path = operation.path;
+        if path.contains('{') {
+            let usual = super::super::routes::limits_of(&Method::POST, "/unknown");
+            assert_eq!(
+                (operation.body_max, operation.is_patient),
+                (usual.body_max, false),
+                "{path}"
+            );
+            continue;
+        }
+        for (bytes, too_large) in [(operation.body_max, false), (operation.body_max + 1, true)] {
+            let asks = request(Method::POST, path)
+                .insert_header(("content-type", "application/json"))
+                .insert_header(("content-length", bytes))
+                .set_payload(" ".repeat(bytes));
+            let app =
+                init_service(app(context_of(&fake, services(&fake), &Drain::default()))).await;
+            let status = try_call_service(&app, asks.to_request()).await.unwrap().status();
+            assert_eq!(status == 413, too_large, "{path} with {bytes} bytes: {status}");
+        }
+    }
+    let texts = json!({"texts": ["x".repeat(3 << 20)]});
+    assert_eq!(post(&fake, "/api/v1/tickets/parse", texts).await.0, 200);
+}
+
+#[actix::test]
 async fn routes_answer_their_own_method_only() {
     let fake = Fake::default();
     assert_eq!(get(&fake, "/api/v1/stop").await.0, 405);

@@ -10,15 +10,21 @@ use utoipa::ToSchema;
 
 use super::answers::{Answer, answer};
 use super::failure::Failure;
-use super::route_group::routes;
-use super::shapes::{HexFile, Shaped};
+use super::operation::operations;
+use super::shapes::HexFile;
 
 /// Maximum number of texts in a request.
 pub const TEXTS_MAX: usize = 1000;
 /// Maximum length of the request body in bytes: room for the longest message, even if JSON escapes double it.
 pub(super) const BODY_BYTES_MAX: usize = 4 << 20;
 
-routes![parse_tickets];
+operations! {
+    /// Finds the file and folder tickets in texts
+    ///
+    /// A ticket must be a whole word. Damaged tickets stay in the text. Nothing is downloaded or joined.
+    parse_tickets: post "/api/v1/tickets/parse" (AskParseTickets) -> ParsedTickets, body_max(BODY_BYTES_MAX);
+        [tag = "files"] 200 "one result per text";
+}
 
 /// Body of `POST tickets/parse`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -81,12 +87,6 @@ impl From<SplitText> for ParsedText {
     }
 }
 
-/// Finds the file and folder tickets in texts
-///
-/// A ticket must be a whole word. Damaged tickets stay in the text. Nothing is downloaded or joined.
-#[utoipa::path(post, path = "/api/v1/tickets/parse", tag = "files", request_body = AskParseTickets, responses(
-    (status = 200, description = "one result per text", body = Shaped<ParsedTickets>),
-))]
 async fn parse_tickets(body: web::Json<AskParseTickets>) -> Answer<ParsedTickets> {
     if body.texts.len() > TEXTS_MAX {
         let why = format!("{} texts exceed the limit of {TEXTS_MAX}", body.texts.len());

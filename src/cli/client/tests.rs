@@ -14,7 +14,7 @@ use crate::actors::messages::{PiecesView, Transfer};
 use crate::api::Drain;
 use crate::api::requests::AskGet;
 use crate::api::samples::{file, letter_id, shared, view};
-use crate::api::shapes::{Graph, Shaped, Status};
+use crate::api::shapes::{Graph, Shaped};
 use crate::api::tests::{Fake, TOKEN, bob_says, facts, services};
 use crate::mail::LetterId;
 use crate::mail::rows::{InLetter, LetterState};
@@ -50,11 +50,11 @@ pub fn daemon(fake: &Fake) -> (Daemon, Drain) {
 #[test]
 fn shapes_arrive_as_they_were_sent() {
     let client = api(Fake::default());
-    let graph: Shaped<Graph> = client.get("graph").unwrap();
+    let graph: Shaped<Graph> = parse(&client.reply(&op::graph()).unwrap().text).unwrap();
     assert_eq!((graph.schema, graph.body), (1, Graph::from(&view())));
-    let status: Shaped<Status> = client.get("status").unwrap();
-    assert_eq!(status.body.label, "alice");
-    let first = client.get::<Value>("status").unwrap();
+    let status = client.reply(&op::status()).unwrap();
+    assert_eq!(status.body().unwrap().label, "alice");
+    let first: Value = parse(&status.text).unwrap();
     let first: Vec<&String> = first.as_object().unwrap().keys().take(3).collect();
     assert_eq!(first, ["schema", "id", "label"], "in the order the API gives them");
 }
@@ -413,7 +413,7 @@ fn a_number_that_means_another_transfer_is_not_followed() {
 fn each_way_to_get_no_answer_has_its_exit_status() {
     let daemon =
         |addr| Daemon { addr, token: "wrong".into(), start: "node -p bob".into(), dir: None };
-    let exit = |client: &Client| client.get::<Value>("status").unwrap_err().report();
+    let exit = |client: &Client| client.call(&op::status()).unwrap_err().report();
     let good = api(Fake::default());
     assert_eq!(exit(&Client::to(daemon(good.daemon.addr))), Exit::Failed, "another token");
 
@@ -425,11 +425,14 @@ fn each_way_to_get_no_answer_has_its_exit_status() {
     let mute = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let client = Client::to(daemon(mute.local_addr().unwrap()));
     assert_eq!(exit(&client), Exit::TimedOut, "accepts and says nothing");
+    let late = client.within(Duration::from_secs(2)).call(&op::status()).unwrap_err();
+    assert!(format!("{late:?}").contains("within 2 seconds"), "{late:?}");
 }
 
 #[test]
 fn a_segment_can_hold_anything() {
-    assert_eq!(segment("a/b c?é"), "a%2Fb%20c%3F%C3%A9");
-    assert_eq!(segment("[::1]:8090"), "%5B%3A%3A1%5D%3A8090");
-    assert_eq!(segment(".."), "%2E%2E");
+    assert_eq!(op::why("a/b c?é").target, "/api/v1/why/a%2Fb%20c%3F%C3%A9");
+    assert_eq!(op::why("[::1]:8090").target, "/api/v1/why/%5B%3A%3A1%5D%3A8090");
+    let request = op::path("..").with("a", "&=").with_some("b", None::<u8>).with_some("c", Some(1));
+    assert_eq!(request.target, "/api/v1/path/%2E%2E?a=%26%3D&c=1");
 }

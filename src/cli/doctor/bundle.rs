@@ -11,10 +11,12 @@ use std::time::Duration;
 use serde_json::{Map, Value, json};
 
 use super::super::args::Flags;
-use super::super::client::{Client, Event};
+use super::super::client::{Client, Event, parse};
 use super::super::error::{CliError, Exit};
 use super::facts::Facts;
 use super::gather::rows_of;
+use crate::api::op;
+use crate::api::operation::Request;
 use crate::api::shapes::SCHEMA;
 use crate::os::inspect::{content, kernel_version, system_name};
 use crate::os::places::HOME_VARIABLE;
@@ -53,6 +55,15 @@ const LOG_WAIT: Duration = Duration::from_secs(2);
 /// Maximum number of log lines.
 const LOG_LINES_MAX: usize = 256;
 
+/// The daemon's answer, or null. A request that fails is added to `silent`.
+fn ask<T>(client: Option<&Client>, request: &Request<T>, silent: &mut Vec<String>) -> Value {
+    let Some(client) = client else { return Value::Null };
+    client.reply(request).and_then(|reply| parse(&reply.text)).unwrap_or_else(|_| {
+        silent.push(request.target.trim_start_matches("/api/v1/").to_owned());
+        Value::Null
+    })
+}
+
 /// The content of the file.
 pub fn contents(
     flags: &Flags,
@@ -62,17 +73,13 @@ pub fn contents(
     with_names: bool,
 ) -> Value {
     let mut silent = Vec::new();
-    let mut ask = |path: &'static str| {
-        let Some(client) = client else { return Value::Null };
-        client.get(path).unwrap_or_else(|_| {
-            silent.push(path);
-            Value::Null
-        })
-    };
-    let (transfers, pieces) = (ask("transfers"), ask("pieces"));
-    let (status, peers, graph) = (ask("status"), ask("peers"), ask("graph"));
+    let transfers = ask(client, &op::transfers(), &mut silent);
+    let pieces = ask(client, &op::pieces(), &mut silent);
+    let status = ask(client, &op::status(), &mut silent);
+    let peers = ask(client, &op::peers(), &mut silent);
+    let graph = ask(client, &op::graph(), &mut silent);
     let config = match client {
-        Some(_) => ask("config?origin=true"),
+        Some(_) => ask(client, &op::config().with("origin", true), &mut silent),
         None => {
             load(&flags.sources()).ok().map_or(Value::Null, |l| json!({"settings": rows_of(&l)}))
         }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use crate::api::folders::Folder;
 use crate::api::shapes::{NodeState, Peer, Peers, Status};
 use crate::mesh::proxy::Proxy;
-pub use crate::os::inspect::{ListeningSocket, SocketOwner, SystemdUnit};
+pub use crate::os::inspect::{Conditions, ListeningSocket, SocketOwner, SystemdUnit};
 use crate::settings::{Advertised, Switch};
 
 use super::super::error::Exit;
@@ -44,8 +44,10 @@ pub struct Facts {
     pub proxy: Option<DialResult>,
     /// The names of the proxy variables that are set in the environment. Their values may contain passwords.
     pub proxy_variables: Vec<&'static str>,
-    /// The machine.
-    pub machine: Machine,
+    /// The conditions of the daemon if it runs, else of this process.
+    pub machine: Conditions,
+    /// The download directory.
+    pub downloads: Option<DownloadDir>,
 }
 
 /// Settings without errors.
@@ -234,27 +236,4 @@ pub enum DialResult {
     Unknown(String),
     /// The connection failed, with the reason.
     Failed(String),
-}
-
-/// Facts about the machine.
-#[derive(Clone, Debug, Default)]
-pub struct Machine {
-    /// Whether the clock is synchronised; `None` if unknown.
-    pub synchronised: Option<bool>,
-    /// Soft and hard limit of open files, of the daemon if it runs, else of this process.
-    pub files: Option<(u64, u64)>,
-    /// Number of files that the daemon has open.
-    pub files_open: Option<u64>,
-    /// Memory limit in bytes, if there is one.
-    pub memory_limit: Option<u64>,
-    /// How often the kernel killed a process of the daemon's control group for lack of memory.
-    pub memory_kills: Option<u64>,
-    /// Total memory in bytes.
-    pub memory: Option<u64>,
-    /// The download directory.
-    pub downloads: Option<DownloadDir>,
-    /// Whether an interface other than the loopback has an IPv6 address.
-    pub ipv6: Option<bool>,
-    /// The systemd unit of the daemon.
-    pub unit: Option<SystemdUnit>,
 }

@@ -67,14 +67,14 @@ fn well() -> Facts {
         proxy_variables: Vec::new(),
         listen_problem: None,
         unresolved: Vec::new(),
-        machine: Machine {
+        downloads: downloads("profiles/alice/received", space),
+        machine: Conditions {
             synchronised: Some(true),
             files: Some((1024, 524_288)),
             files_open: Some(37),
             memory_limit: None,
             memory_kills: Some(0),
             memory: Some(16 << 30),
-            downloads: downloads("profiles/alice/received", space),
             ipv6: Some(true),
             unit: None,
         },
@@ -356,10 +356,10 @@ fn a_narrow_terminal() {
 fn disks_that_are_full() {
     let mut facts = well();
     state(&mut facts).space = Some(Space { free: 200 << 20, total: 250 << 30 });
-    facts.machine.downloads = downloads("/srv/films", Space { free: 3 << 20, total: 1 << 40 });
+    facts.downloads = downloads("/srv/films", Space { free: 3 << 20, total: 1 << 40 });
     let nearly = wrong(&facts);
     state(&mut facts).space = Some(Space { free: 0, total: 8 << 20 });
-    facts.machine.downloads = downloads("/srv/films", Space { free: 3 << 40, total: 9 << 40 });
+    facts.downloads = downloads("/srv/films", Space { free: 3 << 40, total: 9 << 40 });
     insta::assert_snapshot!(format!("{nearly}\n{}", wrong(&facts)), @r#"
     warning  disk        200 MiB of 250 GiB free
                          try: free some space, or choose a state directory on another disk: -s state.dir=DIR
@@ -587,7 +587,7 @@ fn a_machine_in_trouble() {
     told.push(wrong(&facts));
     // The clock is set back by three hours, and the limit is 64 open files.
     state(&mut facts).newest_ms = Some(NOW_MS + 3 * 3_600_000);
-    facts.machine = Machine { files: Some((64, 64)), ..Machine::default() };
+    facts.machine = Conditions { files: Some((64, 64)), ..Conditions::default() };
     told.push(wrong(&facts));
     facts.now_ms = 86_400_000;
     told.push(wrong(&facts));
@@ -674,7 +674,7 @@ fn an_unusable_download_directory_fails_if_it_is_configured_for_this_user() {
         (PathState::Nothing { can_be_made: true }, "does not exist and cannot be created"),
         (PathState::Else, "is not a directory"),
     ] {
-        facts.machine.downloads = Some(DownloadDir { dir: "/srv/in".into(), there, space: None });
+        facts.downloads = Some(DownloadDir { dir: "/srv/in".into(), there, space: None });
         let told = wrong(&facts);
         assert!(told.starts_with(&format!("failed   downloads   /srv/in {problem}")), "{told}");
     }

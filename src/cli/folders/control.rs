@@ -3,18 +3,18 @@
 use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 
-use serde::Serialize;
-
+use super::call_and_print;
 use super::membership::MARKER;
 use super::naming::{SANDBOXED, absolute, around, is_missing, name_or_path, whole};
-use super::post_and_print;
 use crate::api::folders::{
-    AskAboutFolder, AskFolderOptions, AskFolderPath, AskMoveFolder, AskRescan, AskRevert, Excluded,
-    Folder, FolderResult, PathAction, Reverted, quantity,
+    AskAboutFolder, AskFolderOptions, AskFolderPath, AskMoveFolder, AskRescan, AskRevert, Folder,
+    FolderResult, PathAction, quantity,
 };
+use crate::api::op;
+use crate::api::operation::Request;
 use crate::api::shapes::Shaped;
 use crate::cli::args::{FolderOptions, OneFolder, OnePath};
-use crate::cli::client::{Client, parse};
+use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::members::prompt;
 use crate::cli::queries::pretty;
@@ -25,22 +25,22 @@ use crate::text::size;
 
 pub fn pause(client: &Client, one: &OneFolder) -> Result<(), CliError> {
     let ask = about(&around(client, &one.folder)?);
-    act(client, "pause", &ask, one.json, |done| format!("paused {}", done.name))
+    act(client, &op::pause_folder(&ask), one.json, |done| format!("paused {}", done.name))
 }
 
 pub fn resume(client: &Client, one: &OneFolder) -> Result<(), CliError> {
     let ask = about(&around(client, &one.folder)?);
-    act(client, "resume", &ask, one.json, |done| format!("resumed {}", done.name))
+    act(client, &op::resume_folder(&ask), one.json, |done| format!("resumed {}", done.name))
 }
 
 pub fn rescan(client: &Client, one: &OneFolder, verify: bool) -> Result<(), CliError> {
     let ask = AskRescan { folder: around(client, &one.folder)?.key().to_owned(), verify };
-    act(client, "rescan", &ask, one.json, |done| format!("scanned {}", done.name))
+    act(client, &op::rescan_folder(&ask), one.json, |done| format!("scanned {}", done.name))
 }
 
 pub fn confirm(client: &Client, one: &OneFolder) -> Result<(), CliError> {
     let ask = about(&whole(client, &one.folder)?);
-    act(client, "confirm", &ask, one.json, |done| match done.count {
+    act(client, &op::confirm_folder(&ask), one.json, |done| match done.count {
         0 => format!("{} had no held changes", done.name),
         count => format!("confirmed {} in {}", quantity(count, "change"), done.name),
     })
@@ -51,20 +51,22 @@ pub fn revert(client: &Client, one: &OneFolder, dry_run: bool, yes: bool) -> Res
     let mut ask = AskRevert { folder, dry_run, shown: None, shown_count: None };
     if !dry_run && !yes && io::stdin().is_terminal() && io::stderr().is_terminal() {
         let preview = AskRevert { dry_run: true, ..ask.clone() };
-        let plan: Reverted = parse(&client.post_patiently("folders/revert", &preview)?)?;
+        let plan = client.call(&op::revert_folder(&preview))?;
         if plan.changes.iter().any(|change| change.action != PathAction::Deleted) {
             prompt::confirm(false, &reverted(&plan, true), "Discard these changes?")?;
         }
         ask.shown_count = Some(plan.result.count);
         ask.shown = Some(plan.changes);
     }
-    post_and_print(client, "revert", &ask, one.json, |done| reverted(done, dry_run))?;
+    call_and_print(client, &op::revert_folder(&ask), one.json, |done| reverted(done, dry_run))?;
     Ok(())
 }
 
 pub fn dismiss(client: &Client, one: &OneFolder) -> Result<(), CliError> {
     let ask = about(&around(client, &one.folder)?);
-    act(client, "dismiss", &ask, one.json, |done| format!("dismissed the alerts of {}", done.name))
+    act(client, &op::dismiss_folder(&ask), one.json, |done| {
+        format!("dismissed the alerts of {}", done.name)
+    })
 }
 
 pub fn relocate(client: &Client, one: &OneFolder, dir: &Path) -> Result<(), CliError> {
@@ -72,10 +74,9 @@ pub fn relocate(client: &Client, one: &OneFolder, dir: &Path) -> Result<(), CliE
     // The working directory may be in the folder, and move with it.
     let target = std::path::absolute(dir).unwrap_or_else(|_| dir.to_owned());
     let ask = AskMoveFolder { folder, to: absolute(dir)? };
-    let done: FolderResult =
-        post_and_print(client, "move", &ask, one.json, |done: &FolderResult| {
-            format!("{} is now in {}\n", sentence(&done.name), sentence(&done.path))
-        })?;
+    let done = call_and_print(client, &op::move_folder(&ask), one.json, |done| {
+        format!("{} is now in {}\n", sentence(&done.name), sentence(&done.path))
+    })?;
     if is_missing(&Path::new(&done.path).join(MARKER)) && is_missing(&target.join(MARKER)) {
         let what = format!("the folder is not visible at {}", done.path);
         let remedy = &format!("move it back before the daemon stops: {KITH} folder move NAME DIR");
@@ -86,7 +87,7 @@ pub fn relocate(client: &Client, one: &OneFolder, dir: &Path) -> Result<(), CliE
 
 pub fn exclude(client: &Client, one: &OnePath) -> Result<(), CliError> {
     let ask = AskFolderPath { path: absolute(&one.path)? };
-    post_and_print(client, "exclude", &ask, one.json, |done: &Excluded| {
+    call_and_print(client, &op::exclude_folder(&ask), one.json, |done| {
         let members = Vec::from_iter(done.copies.iter().map(|member| member.label.as_str()));
         let files = if is_missing(&one.path) {
             String::new()
@@ -102,7 +103,7 @@ pub fn exclude(client: &Client, one: &OnePath) -> Result<(), CliError> {
 
 pub fn include(client: &Client, one: &OnePath) -> Result<(), CliError> {
     let ask = AskFolderPath { path: absolute(&one.path)? };
-    act(client, "include", &ask, one.json, |_| format!("{} is synced again", ask.path))
+    act(client, &op::include_folder(&ask), one.json, |_| format!("{} is synced again", ask.path))
 }
 
 pub fn purge(client: &Client, folder: &str, yes: bool, json: bool) -> Result<(), CliError> {
@@ -110,7 +111,7 @@ pub fn purge(client: &Client, folder: &str, yes: bool, json: bool) -> Result<(),
     if !yes {
         confirm_purge(&ask.folder)?;
     }
-    act(client, "purge", &ask, json, |done| {
+    act(client, &op::purge_folder(&ask), json, |done| {
         let versions = quantity(done.count, "version");
         format!("purged {versions} ({}) from the history of {}", size(done.bytes), done.name)
     })
@@ -146,7 +147,7 @@ pub fn set(client: &Client, one: &OneFolder, options: FolderOptions) -> Result<(
             gitignore: options.gitignore,
             ignore_litter: options.ignore_litter,
         };
-        client.post_patiently("folders/set", &ask)?;
+        client.reply(&op::set_folder(&ask))?;
         folder = around(client, &one.folder)?;
     }
     if one.json {
@@ -170,11 +171,10 @@ fn about(folder: &Folder) -> AskAboutFolder {
 /// Sends the request, and prints one line about the result. The line is escaped here.
 fn act(
     client: &Client,
-    route: &str,
-    ask: &impl Serialize,
+    request: &Request<FolderResult>,
     json: bool,
     describe: impl FnOnce(&FolderResult) -> String,
 ) -> Result<(), CliError> {
-    post_and_print(client, route, ask, json, |done| format!("{}\n", sentence(&describe(done))))?;
+    call_and_print(client, request, json, |done| format!("{}\n", sentence(&describe(done))))?;
     Ok(())
 }

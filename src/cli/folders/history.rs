@@ -5,12 +5,14 @@ use std::path::Path;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
+use super::call_and_print;
 use super::naming::{SANDBOXED, absolute, is_missing, name_or_path, path_or_name};
 use super::print_answer;
 use super::time::parse_time;
-use crate::api::folders::{AskRestore, Folders, Restored, quantity};
+use crate::api::folders::{AskRestore, quantity};
+use crate::api::op;
 use crate::cli::args::RestoreArgs;
-use crate::cli::client::{Client, parse, segment};
+use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::table;
 use crate::cli::terminal_style::TerminalStyle;
@@ -22,9 +24,8 @@ pub fn versions(
     json: bool,
     style: TerminalStyle,
 ) -> Result<(), CliError> {
-    let route = format!("folders/versions?path={}", segment(&path_or_name(client, path)?));
-    let text = client.text_patiently(&route)?;
-    print_answer(&text, json, |all| table::versions(all, &TimeZone::system(), style))?;
+    let request = op::folder_versions().with("path", path_or_name(client, path)?);
+    call_and_print(client, &request, json, |all| table::versions(all, &TimeZone::system(), style))?;
     Ok(())
 }
 
@@ -35,12 +36,11 @@ pub fn log(
     json: bool,
     style: TerminalStyle,
 ) -> Result<(), CliError> {
-    let mut route = format!("folders/log?limit={limit}");
-    if let Some(folder) = folder {
-        route += &format!("&folder={}", segment(&name_or_path(client, folder)?));
-    }
-    let text = client.text_patiently(&route)?;
-    print_answer(&text, json, |log| table::folder_log(log, &TimeZone::system(), style))?;
+    let folder = folder.map(|folder| name_or_path(client, folder)).transpose()?;
+    let request = op::folder_log().with("limit", limit).with_some("folder", folder);
+    call_and_print(client, &request, json, |log| {
+        table::folder_log(log, &TimeZone::system(), style)
+    })?;
     Ok(())
 }
 
@@ -58,7 +58,7 @@ pub fn restore(client: &Client, args: &RestoreArgs) -> Result<(), CliError> {
 
 /// Undoes the changes of removed devices in all folders. Returns whether any folder has such changes.
 fn restore_all(client: &Client, args: &RestoreArgs) -> Result<bool, CliError> {
-    let mut folders = client.get::<Folders>("folders")?.folders;
+    let mut folders = client.call(&op::folders())?.folders;
     // A folder without a report may have files that were edited since.
     folders.retain(|folder| {
         !folder.after_removal.is_empty() || !folder.paused && folder.stopped.is_none()
@@ -90,13 +90,15 @@ fn restore_path(
         to: args.to.as_deref().map(absolute).transpose()?,
         dry_run: args.dry_run,
     };
-    let text = client.post_patiently("folders/restore", &ask)?;
-    let report: Restored = parse(&text)?;
+    let reply = client.reply(&op::restore_file(&ask))?;
+    let report = reply.body()?;
     let paths = report.restored + report.deleted + report.unchanged + report.failed + report.edited;
     if args.removed && paths == 0 {
         return Ok(false);
     }
-    print_answer(&text, args.json, |report| format!("{heading}{}", table::restored(&ask, report)))?;
+    print_answer(&reply, args.json, |report| {
+        format!("{heading}{}", table::restored(&ask, report))
+    })?;
     if report.failed > 0 {
         let tense = if args.dry_run { "cannot" } else { "could not" };
         let what = format!("{} {tense} be restored", quantity(report.failed, "path"));

@@ -3,9 +3,10 @@
 use std::path::Path;
 
 use super::naming::{SANDBOXED, absolute, is_missing, whole};
-use crate::api::folders::{AddedFolder, AskFolder, AskLeaveFolder, LeftFolder};
+use crate::api::folders::{AddedFolder, AskFolder, AskLeaveFolder};
+use crate::api::op;
 use crate::cli::args::FolderMode;
-use crate::cli::client::{Client, parse};
+use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::table::sentence;
 use crate::cli::terminal_style::print;
@@ -52,11 +53,11 @@ fn request(dir: &Path, mode: FolderMode) -> Result<AskFolder, CliError> {
 
 /// Adds or joins the folder. Leaves it again if the daemon has used another directory than the one that the user sees.
 fn register(client: &Client, dir: &Path, ask: &AskFolder) -> Result<AddedFolder, CliError> {
-    let added = parse(&client.post_patiently("folders", ask)?)?;
+    let added = client.call(&op::add_folder(ask))?;
     if !is_missing(&dir.join(MARKER)) {
         return Ok(added);
     }
-    let left = client.post_patiently("folders/leave", &AskLeaveFolder { folder: ask.path.clone() });
+    let left = client.reply(&op::leave_folder(&AskLeaveFolder { folder: ask.path.clone() }));
     let remedy = match left {
         Ok(_) => "choose a directory that the daemon can see",
         Err(_) => &format!(
@@ -79,6 +80,6 @@ pub fn leave(client: &Client, folder: &str) -> Result<(), CliError> {
         _ => error,
     })?;
     let ask = AskLeaveFolder { folder: found.key().to_owned() };
-    let left: LeftFolder = parse(&client.post_patiently("folders/leave", &ask)?)?;
+    let left = client.call(&op::leave_folder(&ask))?;
     print(&format!("left the folder; its files stay in {}\n", sentence(&left.path)))
 }

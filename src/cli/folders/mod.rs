@@ -13,15 +13,14 @@ pub use conflicts::conflicts_in;
 pub use naming::lookup;
 pub use time::parse_time;
 
-use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::args::{Flags, FolderVerb};
-use super::client::{Client, parse};
+use super::client::{Client, Reply};
 use super::daemon;
 use super::error::CliError;
-use super::queries::pretty;
 use super::terminal_style::{TerminalStyle, print};
+use crate::api::operation::Request;
 
 /// Performs the command and prints the result.
 pub fn folder(flags: &Flags, verb: &FolderVerb, style: TerminalStyle) -> Result<(), CliError> {
@@ -61,25 +60,24 @@ pub fn folder(flags: &Flags, verb: &FolderVerb, style: TerminalStyle) -> Result<
     }
 }
 
-/// Sends a POST to a route below `folders/`, prints the answer as JSON or as text, and returns it.
-fn post_and_print<T: DeserializeOwned>(
+/// Sends a request, prints the answer as JSON or as text, and returns it.
+fn call_and_print<T: DeserializeOwned>(
     client: &Client,
-    route: &str,
-    body: &impl Serialize,
+    request: &Request<T>,
     json: bool,
     describe: impl FnOnce(&T) -> String,
 ) -> Result<T, CliError> {
-    print_answer(&client.post_patiently(&format!("folders/{route}"), body)?, json, describe)
+    print_answer(&client.reply(request)?, json, describe)
 }
 
 /// Prints an answer as JSON or as text, and returns it.
 fn print_answer<T: DeserializeOwned>(
-    text: &str,
+    reply: &Reply<T>,
     json: bool,
     describe: impl FnOnce(&T) -> String,
 ) -> Result<T, CliError> {
-    let answer = parse(text)?;
-    let shown = if json { pretty(&parse(text)?) } else { describe(&answer) };
+    let answer = reply.body()?;
+    let shown = if json { reply.pretty()? } else { describe(&answer) };
     match print(&shown) {
         // A closed pipe must not hide a failure that the caller finds in the answer.
         Err(error) if error.exit() != super::Exit::Done => Err(error),

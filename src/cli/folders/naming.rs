@@ -3,7 +3,8 @@
 use std::io::ErrorKind;
 use std::path::{Component, Path, PathBuf, is_separator};
 
-use crate::api::folders::{Folder, FolderLookupError, Folders, find};
+use crate::api::folders::{Folder, FolderLookupError, find};
+use crate::api::op;
 use crate::cli::client::Client;
 use crate::cli::error::CliError;
 use crate::os::shell::expand_home;
@@ -17,7 +18,7 @@ pub const SANDBOXED: &str = "the daemon sees a different directory at this path,
 
 /// All folders of the daemon.
 pub fn list(client: &Client) -> Result<Vec<Folder>, CliError> {
-    Ok(client.get::<Folders>("folders")?.folders)
+    Ok(client.call(&op::folders())?.folders)
 }
 
 /// Finds the folder with this name, or at or around this path. A name takes precedence over a relative path.

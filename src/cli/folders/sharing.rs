@@ -2,16 +2,16 @@
 
 use std::path::Path;
 
+use super::call_and_print;
 use super::membership::MARKER;
 use super::naming::{SANDBOXED, absolute, around, is_missing, whole};
-use super::{post_and_print, print_answer};
 use crate::api::folders::{
     AcceptedFolders, AskAccept, AskAcceptAll, AskDecline, AskShareFolder, AskUnshareFolder,
-    FolderAccess, FolderOffer, FolderParticipants, FolderShared, Folders, ShareOutcome, quantity,
+    FolderAccess, FolderOffer, FolderShared, ShareOutcome, quantity,
 };
-use crate::api::shapes::Why;
+use crate::api::op;
 use crate::cli::args::{AcceptArgs, OneFolder, ShareArgs};
-use crate::cli::client::{Client, segment};
+use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::letters::print_note;
 use crate::cli::table::{folder_members, sentence};
@@ -32,7 +32,8 @@ pub fn share(client: &Client, args: &ShareArgs, read_only: bool) -> Result<(), C
             return Ok(());
         }
         let ask = AskShareFolder { folder, with, read_only };
-        post_and_print(client, "share", &ask, args.json, |done| outcomes(done, access)).map(drop)
+        call_and_print(client, &op::share_folder(&ask), args.json, |done| outcomes(done, access))
+            .map(drop)
     })
 }
 
@@ -44,11 +45,10 @@ fn unrestricted(
     nodes: &[String],
     access: FolderAccess,
 ) -> Result<Vec<String>, CliError> {
-    let known: FolderParticipants =
-        client.get(&format!("folders/members?folder={}", segment(folder)))?;
+    let known = client.call(&op::folder_members().with("folder", folder))?;
     let mut kept = Vec::new();
     for who in nodes {
-        let id = client.get::<Why>(&format!("why/{}", segment(who)))?.id;
+        let id = client.call(&op::why(who))?.id;
         let current =
             known.members.iter().find(|member| member.id == id).map(|member| member.access);
         match current.filter(|current| ![access, FolderAccess::ReadWrite].contains(current)) {
@@ -67,7 +67,7 @@ pub fn unshare(client: &Client, args: &ShareArgs) -> Result<(), CliError> {
     let describe = |done: &FolderShared| outcomes(done, FolderAccess::Excluded);
     for_each_folder(client, args, |folder| {
         let ask = AskUnshareFolder { folder, with: args.with.clone() };
-        post_and_print(client, "unshare", &ask, args.json, describe).map(drop)
+        call_and_print(client, &op::unshare_folder(&ask), args.json, describe).map(drop)
     })
 }
 
@@ -80,7 +80,7 @@ fn for_each_folder(
     if let Some(folder) = &args.folder {
         return change(whole(client, folder)?.key().to_owned());
     }
-    let all = client.get::<Folders>("folders")?.folders;
+    let all = client.call(&op::folders())?.folders;
     if all.is_empty() {
         let remedy = format!("{KITH} folder add DIR");
         return Err(CliError::new(
@@ -132,9 +132,9 @@ fn outcomes(done: &FolderShared, access: FolderAccess) -> String {
 
 pub fn members(client: &Client, one: &OneFolder, style: TerminalStyle) -> Result<(), CliError> {
     let folder = around(client, &one.folder)?;
-    let text = client.text(&format!("folders/members?folder={}", segment(folder.key())))?;
-    let describe = |all: &FolderParticipants| folder_members(all, unix_ms(), style);
-    print_answer(&text, one.json, describe).map(drop)
+    let request = op::folder_members().with("folder", folder.key());
+    call_and_print(client, &request, one.json, |all| folder_members(all, unix_ms(), style))
+        .map(drop)
 }
 
 pub fn accept(client: &Client, args: &AcceptArgs) -> Result<(), CliError> {
@@ -144,15 +144,12 @@ pub fn accept(client: &Client, args: &AcceptArgs) -> Result<(), CliError> {
     let done = match args.offer.clone() {
         Some(offer) => {
             let ask = AskAccept { offer, path, parent, merge: args.merge, receive_only, gitignore };
-            post_and_print(client, "accept", &ask, args.json, accepted)?
+            call_and_print(client, &op::accept_folder(&ask), args.json, accepted)?
         }
-        None => post_and_print(
-            client,
-            "accept-all",
-            &AskAcceptAll { parent, receive_only, gitignore },
-            args.json,
-            accepted,
-        )?,
+        None => {
+            let ask = AskAcceptAll { parent, receive_only, gitignore };
+            call_and_print(client, &op::accept_all_folders(&ask), args.json, accepted)?
+        }
     };
     let new = done.folders.iter().filter(|folder| !folder.offer.upgrade);
     let mut paths = new.filter_map(|folder| folder.path.as_deref());
@@ -204,7 +201,7 @@ fn accepted(done: &AcceptedFolders) -> String {
 pub fn decline(client: &Client, offer: &str, json: bool) -> Result<(), CliError> {
     let ask = AskDecline { offer: offer.to_owned() };
     let describe = |offer: &FolderOffer| format!("declined {}\n", described(offer));
-    post_and_print(client, "decline", &ask, json, describe).map(drop)
+    call_and_print(client, &op::decline_folder(&ask), json, describe).map(drop)
 }
 
 fn described(offer: &FolderOffer) -> String {

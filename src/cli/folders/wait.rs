@@ -2,9 +2,10 @@
 
 use std::io::Write;
 
+use super::call_and_print;
 use super::naming::around;
-use super::post_and_print;
 use crate::api::folders::{AskFolderWait, FolderWaited};
+use crate::api::op;
 use crate::cli::args::WaitArgs;
 use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
@@ -18,7 +19,7 @@ pub fn wait(client: &Client, args: &WaitArgs) -> Result<(), CliError> {
         members: args.members.clone(),
         timeout_ms: Some(args.timeout_ms),
     };
-    let waited: FolderWaited = post_and_print(client, "wait", &ask, args.json, synced_lines)?;
+    let waited = call_and_print(client, &op::wait_for_folders(&ask), args.json, synced_lines)?;
     let mut pending = Vec::new();
     for folder in &waited.folders {
         for warning in folder.warnings.iter().filter(|_| !args.json) {

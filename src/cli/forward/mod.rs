@@ -9,9 +9,10 @@ use super::client::Client;
 use super::error::CliError;
 use super::terminal_style::{TerminalStyle, print};
 use super::{daemon, table};
+use crate::api::op;
 use crate::api::requests::{
-    AskForward, AskForwardCheck, AskForwardStop, AskOffer, AskOfferStop, ForwardChecked, Forwarded,
-    Forwards, OfferStopped, Offered, OfferedPort,
+    AskForward, AskForwardCheck, AskForwardStop, AskOffer, AskOfferStop, ForwardChecked, Offered,
+    OfferedPort,
 };
 use crate::streams::forward_spec::node_and_port;
 use crate::streams::offer::Offer;
@@ -29,7 +30,7 @@ pub fn forward(flags: &Flags, args: &ForwardArgs) -> Result<(), CliError> {
         })
     };
     let Some(to) = args.to.as_deref().filter(|_| !args.stop) else {
-        let closed: Forwarded = client.post("forward/stop", &AskForwardStop { local: local()? })?;
+        let closed = client.call(&op::stop_forward(&AskForwardStop { local: local()? }))?;
         return print(&format!("stopped forwarding port {}\n", closed.local));
     };
     let (who, port) = node_and_port(to).ok_or_else(|| {
@@ -44,7 +45,7 @@ pub fn forward(flags: &Flags, args: &ForwardArgs) -> Result<(), CliError> {
         return stdio::forward(&client, who, port);
     }
     let ask = AskForward { local: local()?, to: who.to_owned(), port, save: args.save };
-    let opened: Forwarded = client.post("forward", &ask)?;
+    let opened = client.call(&op::forward(&ask))?;
     let saved = if args.save { " (saved)" } else { "" };
     print(&format!(
         "127.0.0.1:{} forwards to port {port} of {}{saved}\n",
@@ -58,7 +59,7 @@ pub fn forward(flags: &Flags, args: &ForwardArgs) -> Result<(), CliError> {
 fn warn_unless_offered(client: &Client, who: &str, port: u16) -> Result<(), CliError> {
     let ask = AskForwardCheck { to: who.to_owned(), port };
     let who = escape(who);
-    let warning = match client.post("forward/check", &ask) {
+    let warning = match client.call(&op::check_forward(&ask)) {
         Ok(ForwardChecked { refusal: None }) => return Ok(()),
         Ok(_) => format!(
             "{who} does not offer port {port} to this node; on {who}, run: {PROGRAM} offer {port} --to WHO"
@@ -72,7 +73,7 @@ fn warn_unless_offered(client: &Client, who: &str, port: u16) -> Result<(), CliE
 pub fn offer(flags: &Flags, args: &OfferArgs, style: TerminalStyle) -> Result<(), CliError> {
     let client = Client::to(daemon::find(flags)?);
     let Some(service) = &args.service else {
-        let all: Forwards = client.get("forwards")?;
+        let all = client.call(&op::forwards())?;
         return print(&table::offers(&all, style));
     };
     if args.stop {
@@ -80,13 +81,12 @@ pub fn offer(flags: &Flags, args: &OfferArgs, style: TerminalStyle) -> Result<()
             let remedy = format!("{KITH} offer lists the offered ports");
             CliError::usage("cannot withdraw the offer", &error.to_string(), &remedy)
         })?;
-        let stopped: OfferStopped =
-            client.post("offer/stop", &AskOfferStop { port: offer.port() })?;
+        let stopped = client.call(&op::stop_offer(&AskOfferStop { port: offer.port() }))?;
         return print(&format!("port {} is no longer offered\n", stopped.port));
     }
-    let before: Forwards = client.get("forwards")?;
+    let before = client.call(&op::forwards())?;
     let ask = AskOffer { service: service.clone(), to: args.to.clone() };
-    let Offered { port, service, to, node, saved } = client.post("offer", &ask)?;
+    let Offered { port, service, to, node, saved } = client.call(&op::offer(&ask))?;
     let changed = |old: &&OfferedPort| old.port == port && (old.service != service || old.to != to);
     if let Some(old) = before.offers.iter().find(changed) {
         let service = escape(&old.service);

@@ -7,8 +7,8 @@ use super::super::doctor::facts::{DialResult, SeedResult};
 use super::super::doctor::probe;
 use super::super::error::CliError;
 use super::super::terminal_style::print;
-use crate::api::requests::{AskConnect, Connected};
-use crate::api::shapes::{Shaped, Status};
+use crate::api::op;
+use crate::api::requests::AskConnect;
 use crate::mesh::proxy::Proxy;
 use crate::text::escape;
 
@@ -18,14 +18,14 @@ const REMEDY: &str = "check that kith runs on the other machine and that its por
 
 /// Makes the running node dial the addresses. If that node already has links, only a note is printed.
 pub fn connect(client: &Client, addrs: &[String]) -> Result<(), CliError> {
-    let status: Shaped<Status> = client.get("status")?;
-    if status.body.links > 0 {
+    let status = client.call(&op::status())?;
+    if status.links > 0 {
         return print("this node is already connected to that network\n");
     }
     let mut exit = None;
     let mut reasons = Vec::new();
     for addr in addrs {
-        match client.post::<Connected>("connect", &AskConnect { addr: addr.clone() }) {
+        match client.call(&op::connect(&AskConnect { addr: addr.clone() })) {
             Ok(made) => {
                 return print(&format!("linked with {} at {}\n", made.id.0.short(), made.addr));
             }

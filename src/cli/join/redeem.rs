@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::waiting::Waiting;
-use crate::api::shapes::{Shaped, Status};
+use crate::api::op;
 use crate::cli::daemon;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::own_node::OwnNode;
@@ -78,9 +78,7 @@ pub struct NodeKey {
 impl NodeKey {
     /// Reads the node's key, or makes one in memory.
     pub fn of(node: &OwnNode, settings: &Loaded) -> Result<NodeKey, CliError> {
-        let status =
-            node.running().map(|client| client.get::<Shaped<Status>>("status")).transpose()?;
-        let running = status.map(|status| status.body);
+        let running = node.running().map(|client| client.call(&op::status())).transpose()?;
         let state_dir = match &running {
             Some(status) => status.state_dir.as_ref().map(PathBuf::from),
             None => daemon::state_dir(&node.flags),

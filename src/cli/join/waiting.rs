@@ -11,7 +11,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::time::sleep;
 
 use super::redeem::{Attempt, Failure, Found, describe, is_final};
-use crate::api::shapes::{Shaped, Status};
+use crate::api::op;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::letters::print_note;
 use crate::cli::own_node::OwnNode;
@@ -67,11 +67,11 @@ impl Waiting {
     pub fn begin(node: &OwnNode, settings: &Loaded, command: String) -> Result<Waiting, CliError> {
         let addr = listen_addr(settings).ok_or_else(|| cannot_wait("it has no fixed port", ""))?;
         if let Some(client) = node.running() {
-            if client.get::<Shaped<Status>>("status")?.body.links > 0 {
+            if client.call(&op::status())?.links > 0 {
                 let remedy = format!("run {KITH} stop, which ends its connections, and join again");
                 return Err(cannot_wait("kith is using the port", &remedy));
             }
-            client.stop("stop")?;
+            client.stop(&op::stop())?;
             print_note("stopped kith to use its port");
         }
         let listener = bind(addr).map_err(|error| {

@@ -2,6 +2,7 @@
 
 use super::prompt;
 use crate::api::members::{MemberRole, Members};
+use crate::api::op;
 use crate::cli::client::Client;
 use crate::cli::error::CliError;
 use crate::cli::join::NodeKey;
@@ -56,7 +57,10 @@ pub fn confirm_stored(node: &OwnNode, yes: bool) -> Result<(), CliError> {
 
 /// [`confirm`] for a running daemon.
 pub fn confirm_running(client: &Client) -> Result<(), CliError> {
-    confirm_if_known(client.get("members").map(|list: Members| warning_by_list(&list)), false)
+    confirm_if_known(
+        client.call(&op::list_members()).map(|list: Members| warning_by_list(&list)),
+        false,
+    )
 }
 
 /// A damaged list or configuration must not keep a node from leaving.

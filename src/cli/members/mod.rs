@@ -6,15 +6,14 @@ mod remove;
 
 pub use self::remove::remove;
 use super::args::{AdminArgs, Flags, MembersArgs, MembersVerb, RenameArgs};
-use super::client::{Client, parse};
+use super::client::Client;
 use super::error::CliError;
 use super::program_name::called;
-use super::queries::pretty;
 use super::terminal_style::{TerminalStyle, print, print_for_good};
 use super::{daemon, table};
-use crate::api::members::{
-    AskAcceptList, AskAddMember, AskAdmin, AskRename, Members, RecoveryCode,
-};
+use crate::api::members::{AskAcceptList, AskAddMember, AskAdmin, AskRename, Members};
+use crate::api::op;
+use crate::api::operation::Request;
 use crate::api::shapes::HexId;
 use crate::store::unix_ms;
 use crate::text::escape;
@@ -24,17 +23,16 @@ use crate::text::typed::joined;
 /// `kith members`
 pub fn members(flags: &Flags, args: &MembersArgs, style: TerminalStyle) -> Result<(), CliError> {
     let client = Client::to(daemon::find(flags)?);
-    let set_admin = |route: &str, who: Option<&String>, with_code: bool| {
-        let recovery_code = with_code.then(prompt::recovery_code).transpose()?;
-        client.post_patiently(route, &AskAdmin { who: who.cloned(), recovery_code })
-    };
+    let set_admin =
+        |op: fn(&AskAdmin) -> Request<Members>, who: Option<&String>, with_code: bool| {
+            let recovery_code = with_code.then(prompt::recovery_code).transpose()?;
+            client.reply(&op(&AskAdmin { who: who.cloned(), recovery_code }))
+        };
     let answer = match &args.verb {
-        None => client.text("members")?,
-        Some(MembersVerb::Enable) => client.post_patiently("members/enable", &())?,
-        Some(MembersVerb::Accept { list, force }) => client.post_patiently(
-            "members/accept",
-            &AskAcceptList { list: list.clone(), force: *force },
-        )?,
+        None => client.reply(&op::list_members())?,
+        Some(MembersVerb::Enable) => client.reply(&op::enable_members())?,
+        Some(MembersVerb::Accept { list, force }) => client
+            .reply(&op::accept_members(&AskAcceptList { list: list.clone(), force: *force }))?,
         Some(MembersVerb::Add { id, name }) => {
             let id = HexId::try_from(joined(id)).map_err(|error| {
                 CliError::usage(
@@ -45,15 +43,15 @@ pub fn members(flags: &Flags, args: &MembersArgs, style: TerminalStyle) -> Resul
                     ),
                 )
             })?;
-            client.post_patiently("members/add", &AskAddMember { id, name: name.clone() })?
+            client.reply(&op::add_member(&AskAddMember { id, name: name.clone() }))?
         }
         Some(MembersVerb::Promote(AdminArgs { who, recovery_code })) => {
-            set_admin("members/promote", Some(who), *recovery_code)?
+            set_admin(op::promote_member, Some(who), *recovery_code)?
         }
         Some(MembersVerb::Demote(AdminArgs { who, recovery_code })) => {
-            set_admin("members/demote", Some(who), *recovery_code)?
+            set_admin(op::demote_member, Some(who), *recovery_code)?
         }
-        Some(MembersVerb::Recover) => set_admin("members/promote", None, true)?,
+        Some(MembersVerb::Recover) => set_admin(op::promote_member, None, true)?,
         Some(MembersVerb::RecoveryCode { delete_key }) => {
             return recovery_code(&client, *delete_key, args.json);
         }
@@ -61,13 +59,13 @@ pub fn members(flags: &Flags, args: &MembersArgs, style: TerminalStyle) -> Resul
             let plan = "This starts a new member list with a new recovery code, and this node as its only admin.\n\
                         Every other machine must then accept it with one command. Folders are kept.\n";
             prompt::confirm(*yes, plan, "Reset the member list?")?;
-            client.post_patiently("members/reset", &())?
+            client.reply(&op::reset_members())?
         }
     };
     if args.json {
-        return print(&pretty(&parse(&answer)?));
+        return print(&answer.pretty()?);
     }
-    let members: Members = parse(&answer)?;
+    let members = answer.body()?;
     let advice = match args.verb {
         Some(MembersVerb::Enable | MembersVerb::Reset { .. }) => format!(
             "Next, store the recovery code away from this machine: {KITH} members recovery-code\n"
@@ -79,13 +77,9 @@ pub fn members(flags: &Flags, args: &MembersArgs, style: TerminalStyle) -> Resul
 
 /// Prints the code, and deletes the key only after the code has reached its reader.
 fn recovery_code(client: &Client, delete_key: bool, json: bool) -> Result<(), CliError> {
-    let answer = client.post_patiently("members/recovery-code", &())?;
-    let code: RecoveryCode = parse(&answer)?;
-    print_for_good(&if json {
-        pretty(&parse(&answer)?)
-    } else {
-        format!("{}\n", code.recovery_code)
-    })?;
+    let answer = client.reply(&op::recovery_code())?;
+    let code = answer.body()?;
+    print_for_good(&if json { answer.pretty()? } else { format!("{}\n", code.recovery_code) })?;
     prompt::say(
         "Store this code in a password manager or on paper. Whoever has it controls the member list.\n\
          You need it to remove this machine if it is lost.\n",
@@ -98,7 +92,7 @@ fn recovery_code(client: &Client, delete_key: bool, json: bool) -> Result<(), Cl
         ));
         return Ok(());
     }
-    client.post_patiently("members/delete-key", &code)?;
+    client.reply(&op::delete_owner_key(&code))?;
     prompt::say("The owner key is deleted. This code is now its only copy.\n");
     Ok(())
 }
@@ -106,10 +100,8 @@ fn recovery_code(client: &Client, delete_key: bool, json: bool) -> Result<(), Cl
 /// `kith rename`
 pub fn rename(flags: &Flags, args: &RenameArgs) -> Result<(), CliError> {
     let client = Client::to(daemon::find(flags)?);
-    client.post_patiently(
-        "members/rename",
-        &AskRename { who: args.who.clone(), name: args.name.clone() },
-    )?;
+    client
+        .reply(&op::rename_member(&AskRename { who: args.who.clone(), name: args.name.clone() }))?;
     let who = args.who.as_deref().map_or_else(|| "this node".into(), escape);
     print(&format!("renamed {who} to {}\n", escape(args.name.trim())))
 }

@@ -1,12 +1,12 @@
 //! `kith remove`
 
 use super::prompt;
-use crate::api::members::{AskRemoveMember, RemovedMember};
+use crate::api::members::AskRemoveMember;
+use crate::api::op;
 use crate::cli::args::{Flags, RemoveArgs};
-use crate::cli::client::{Client, parse};
+use crate::cli::client::Client;
 use crate::cli::error::CliError;
 use crate::cli::folders::parse_time;
-use crate::cli::queries::pretty;
 use crate::cli::terminal_style::print;
 use crate::cli::{daemon, table};
 use crate::text::escape;
@@ -24,7 +24,7 @@ pub fn remove(flags: &Flags, args: &RemoveArgs) -> Result<(), CliError> {
     };
     if !args.yes {
         let dry_run = AskRemoveMember { dry_run: true, ..ask.clone() };
-        let plan: RemovedMember = parse(&client.post_patiently("members/remove", &dry_run)?)?;
+        let plan = client.call(&op::remove_member(&dry_run))?;
         prompt::confirm(
             false,
             &table::removal_plan(&plan),
@@ -33,8 +33,8 @@ pub fn remove(flags: &Flags, args: &RemoveArgs) -> Result<(), CliError> {
         // The name may mean another node by now.
         ask.who = plan.id.0.to_string();
     }
-    let answer = client.post_patiently("members/remove", &ask)?;
-    print(&if args.json { pretty(&parse(&answer)?) } else { table::removal(&parse(&answer)?) })
+    let answer = client.reply(&op::remove_member(&ask))?;
+    print(&if args.json { answer.pretty()? } else { table::removal(&answer.body()?) })
 }
 
 fn since(text: &str) -> Result<u64, CliError> {

@@ -23,6 +23,7 @@ use super::error::{CliError, Exit};
 use super::own_node::OwnNode;
 use super::terminal_style::print;
 use super::{daemon, ssh};
+use crate::api::op;
 use crate::os::service::TRAITS;
 use crate::store::log_file::LOG_FILE;
 use crate::text::program::{KITH, PROGRAM};
@@ -36,7 +37,7 @@ pub fn is_set_up(flags: &Flags) -> bool {
 pub fn stop(flags: &Flags, args: StopArgs) -> Result<(), CliError> {
     let client = Client::to(daemon::find(flags)?);
     ssh::confirm_stop(flags, args.yes)?;
-    client.stop("stop")?;
+    client.stop(&op::stop())?;
     print("stopped\n")
 }
 

@@ -4,7 +4,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use crate::api::shapes::{Shaped, Status};
+use crate::api::op;
 use crate::cli::args::Flags;
 use crate::cli::config_file::shown;
 use crate::cli::daemon;
@@ -23,7 +23,7 @@ pub fn check(node: &OwnNode) -> Result<(), CliError> {
     let loaded = node.settings()?;
     let Ok(running) = daemon::find(&node.flags) else { return Ok(()) };
     let Some(client) = daemon::answering(&node.flags) else { return Ok(()) };
-    let listening = client.get::<Shaped<Status>>("status")?.body.listen;
+    let listening = client.call(&op::status())?.listen;
     // The daemon moves on from a default port that is in use.
     let is_default = loaded.origin("network.controller.listen.port") == Some("default");
     let port = if is_default { 0 } else { loaded.settings.network.controller.listen.port };

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use data_encoding::HEXLOWER;
 
-use crate::api::members::Members;
-use crate::api::requests::{Config, Setting};
+use crate::api::op;
+use crate::api::requests::Setting;
 use crate::cli::args::Flags;
 use crate::cli::client::Client;
 use crate::cli::config_file::{Draft, shown};
@@ -71,7 +71,7 @@ pub fn save_transient(node: OwnNode) -> Result<OwnNode, CliError> {
 pub fn check_running(node: &OwnNode) -> Result<(), CliError> {
     let Some(client) = daemon::answering(&node.flags) else { return Ok(()) };
     let stored = node.settings()?;
-    let running = client.get::<Config>("config?origin=true")?.settings;
+    let running = client.call(&op::config().with("origin", true))?.settings;
     let lost = running.iter().find(|setting| {
         setting.origin.as_deref().is_some_and(is_transient)
             && setting.key != "state.dir"
@@ -136,9 +136,9 @@ pub fn finish_network(node: &OwnNode, client: &Client) -> Result<bool, CliError>
     if !marker.exists() {
         return Ok(false);
     }
-    let enables = is_unjoined(&loaded) && client.get::<Members>("members")?.list.is_none();
+    let enables = is_unjoined(&loaded) && client.call(&op::list_members())?.list.is_none();
     if enables {
-        client.post_patiently("members/enable", &())?;
+        client.reply(&op::enable_members())?;
     }
     crate::os::unless_gone(fs::remove_file(&marker)).map_err(|error| failed(&error))?;
     Ok(enables)

@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 
 use super::logs::LogReader;
 use super::{preflight, profile};
-use crate::api::requests::Reload;
+use crate::api::op;
 use crate::cli::args::{Flags, RelaunchArgs};
 use crate::cli::client::{Client, poll};
 use crate::cli::config_file::shown;
@@ -216,7 +216,7 @@ impl<'a> Runner<'a> {
         if !(is_active && manager.is_some() && TRAITS.restart_stops) {
             let set = vec![format!("state.dir={}", args.running.display())];
             let running = daemon::find(&Flags { set, ..self.node.flags.clone() })?;
-            Client::to(running).stop("stop")?;
+            Client::to(running).stop(&op::stop())?;
         }
         match manager {
             Some(manager) => self.start_service(manager, dir).map(drop),
@@ -285,7 +285,7 @@ impl<'a> Runner<'a> {
     ) -> Result<bool, CliError> {
         let is_outdated = |pid| is_our_program && program::runs_other_file(pid, &self.program);
         Ok(!lock_holder(dir).is_some_and(is_outdated)
-            && client.post::<Reload>("reload", &())?.needs_restart.is_empty())
+            && client.call(&op::reload())?.needs_restart.is_empty())
     }
 
     /// A client of the daemon. If it holds the state directory but is still starting or stopping, waits for that.
@@ -327,7 +327,7 @@ impl<'a> Runner<'a> {
         let was_active = self.active_service().is_some();
         self.service.disable(self.manager.as_ref()).map_err(service_failed)?;
         let Some(client) = self.running(&dir)? else { return Ok(was_active) };
-        client.stop("stop")?;
+        client.stop(&op::stop())?;
         Ok(true)
     }
 

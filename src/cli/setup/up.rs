@@ -5,7 +5,8 @@ use std::time::Duration;
 use super::runner::Runner;
 use super::{preflight, profile, user_node};
 use crate::api::members::Members;
-use crate::api::shapes::{LinkWord, Peers, Shaped, Status};
+use crate::api::op;
+use crate::api::shapes::LinkWord;
 use crate::cli::args::{Flags, UpArgs};
 use crate::cli::client::{Client, poll};
 use crate::cli::error::{CliError, Exit};
@@ -56,7 +57,7 @@ pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
     if is_new {
         print("created a private network\n")?;
     }
-    let Shaped { body: status, .. } = client.get::<Shaped<Status>>("status")?;
+    let status = client.call(&op::status())?;
     let members = member_list(&client)?;
     let name = members.own().map_or(&status.label, |own| &own.name);
     print(&format!("{} ({}) is running {how}\n", escape(name), status.id.0.short()))?;
@@ -82,7 +83,7 @@ pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
             "in case you lose this machine, save the recovery code: {KITH} members recovery-code\n"
         ))?;
     }
-    if client.get::<Shaped<Peers>>("peers")?.body.peers.is_empty() {
+    if client.call(&op::peers())?.peers.is_empty() {
         print(&format!("to add a machine: {KITH} invite\n"))?;
     }
     Ok(())
@@ -90,7 +91,7 @@ pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
 
 /// The member list. A node that has just joined, or that has only its key from a backup, gets it from its first peer.
 fn member_list(client: &Client) -> Result<Members, CliError> {
-    let read = || client.get::<Members>("members");
+    let read = || client.call(&op::list_members());
     let arrived = poll(LIST_TIMEOUT, || Ok(Some(read()?).filter(|all| !lacks_own_entry(all))))?;
     arrived.map_or_else(read, Ok)
 }
@@ -103,7 +104,7 @@ fn lacks_own_entry(members: &Members) -> bool {
 /// peer dial this node.
 fn wait_for_peers(client: &Client, connect: Option<String>) -> Result<String, CliError> {
     let connected = || {
-        let peers = client.get::<Shaped<Peers>>("peers")?.body.peers;
+        let peers = client.call(&op::peers())?.peers;
         let up = peers.iter().filter(|peer| peer.link == LinkWord::Up && !peer.label.is_empty());
         let names: Vec<String> = up.take(10).map(|peer| escape(&peer.label)).collect();
         Ok((!names.is_empty()).then(|| names.join(", ")))
@@ -118,7 +119,7 @@ fn wait_for_peers(client: &Client, connect: Option<String>) -> Result<String, Cl
     if let Some(names) = poll(CONNECT_TIMEOUT - HINT_AFTER, connected)? {
         return Ok(names);
     }
-    let peers = client.get::<Shaped<Peers>>("peers")?.body.peers;
+    let peers = client.call(&op::peers())?.peers;
     let reasons = peers.into_iter().filter_map(|peer| peer.problem).take(5).collect();
     let remedy =
         format!("kith keeps trying; check that it runs on the other machine, or run {KITH} doctor");

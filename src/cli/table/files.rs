@@ -4,7 +4,7 @@ use super::super::terminal_style::TerminalStyle;
 use super::{Cell, Color, Column, Table, join, sentence};
 use crate::api::shapes::{AudienceMember, File, HexId, Kind, Phase, Receiver, Transfer};
 use crate::text::program::KITH;
-use crate::text::{UNITS, escape, escape_to, size};
+use crate::text::{UNITS, escape, escape_to, quantity, size};
 
 /// If a download still searches for holders after this many seconds, it is shown as lacking them. A successful first
 /// search takes less time.
@@ -112,7 +112,7 @@ fn troubles(t: &Transfer) -> String {
         text += &format!("  ! {} {}: {}\n", t.transfer, named(&t.name), sentence(problem));
     }
     for source in t.sources.iter().filter(|s| s.lies > 0) {
-        let (who, pieces) = (source.id.0.short(), counted(source.lies, "piece"));
+        let (who, pieces) = (source.id.0.short(), quantity(source.lies.into(), "piece"));
         let name = named(&t.name);
         text += &format!("  ! {} {name}: {who} sent {pieces} with a wrong hash\n", t.transfer);
     }
@@ -240,7 +240,7 @@ fn amounts(t: &Transfer) -> String {
         text += &format!(" {}", rate(t.bytes_per_second));
     }
     if t.kind == Kind::Get {
-        text += &format!(" {}", counted(sending_peers(t), "peer"));
+        text += &format!(" {}", quantity(sending_peers(t).into(), "peer"));
     }
     if let Some(left) = t.eta_s {
         text += &format!(" ETA {}", eta(left));
@@ -255,14 +255,6 @@ fn sending_peers(t: &Transfer) -> u32 {
     let gave = || t.sources.iter().filter(|s| s.pieces > 0 && t.bytes_per_second > 0).count();
     let count = if asked > 0 { asked } else { gave() };
     u32::try_from(count).unwrap_or(u32::MAX)
-}
-
-/// `1 piece`, `2 pieces`.
-pub fn counted(n: u32, one: &str) -> String {
-    match n {
-        1 => format!("1 {one}"),
-        n => format!("{n} {one}s"),
-    }
 }
 
 /// The finished part of a transfer in percent. It is rounded down, so that 100 means finished.

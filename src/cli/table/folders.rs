@@ -3,8 +3,8 @@
 use super::folder_sharing::offers;
 use super::{Cell, Column, SENTENCE_COLUMNS_MAX, Table, ago, sentence};
 use crate::api::folders::{
-    Folder, FolderAccess, FolderNotice, FolderState, FolderStop, Folders, LostVersion,
-    MemberPresence, NoticeKind, Reverted, quantity,
+    Folder, FolderAccess, FolderNotice, Folders, LostVersion, MemberPresence, NoticeKind, Reverted,
+    quantity,
 };
 use crate::cli::terminal_style::TerminalStyle;
 use crate::text::program::KITH;
@@ -207,24 +207,11 @@ pub fn folder(folder: &Folder) -> String {
 }
 
 fn state(folder: &Folder, for_terminal: bool) -> String {
-    match folder.state {
-        FolderState::Scanning => "scanning".into(),
-        FolderState::Paused => "paused".into(),
-        FolderState::Held => "held".into(),
-        FolderState::Missing
-            if matches!(folder.stopped, Some(FolderStop::Rules | FolderStop::Disk)) =>
-        {
-            "stopped".into()
-        }
-        FolderState::Missing => "missing".into(),
-        FolderState::Syncing => format!("{} to sync", folder.wanted),
-        FolderState::UpToDate => "up to date".into(),
-        FolderState::Alone if folder.restriction == Some(FolderAccess::Excluded) => {
-            "unshared".into()
-        }
-        FolderState::Alone if for_terminal => "no peers connected".into(),
+    match folder.label() {
+        "syncing" => format!("{} to sync", folder.wanted),
         // Scripts match the released words.
-        FolderState::Alone => "no other linked".into(),
+        "no peers connected" if !for_terminal => "no other linked".into(),
+        label => label.into(),
     }
 }
 
@@ -241,6 +228,7 @@ fn notes(folder: &Folder, problem: Option<&str>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::folders::FolderState;
     use crate::api::samples::described_folder;
     use crate::folders::status::{Action, Hold, HoldReason, Polling, Presence, Stop};
 
@@ -292,6 +280,17 @@ mod tests {
           ! photos: not shared: x\n4: its name cannot be shared
         "#);
         assert!(crate::cli::folders::lookup(&all.folders, "music").is_err());
+    }
+
+    #[test]
+    fn states_have_the_same_labels_as_in_the_web_ui() {
+        use serde_json::{Map, Value, from_value, json};
+        let cases = include_str!("../../../web/test/folder-states.json");
+        for case in serde_json::from_str::<Map<String, Value>>(cases).unwrap() {
+            let mut folder = json!(Folder::default());
+            folder.as_object_mut().unwrap().extend(case.1.as_object().unwrap().clone());
+            assert_eq!(state(&from_value(folder).unwrap(), true), case.0);
+        }
     }
 
     #[test]

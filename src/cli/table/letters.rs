@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use super::super::terminal_style::TerminalStyle;
-use super::{Cell, Color, Column, NODE_MIN, Table, ago, counted, join, name, sentence};
+use super::{Cell, Color, Column, NODE_MIN, Table, ago, join, name, sentence};
 use crate::api::shapes::{
     Conversation, Graph, HexId, Inbox, Letter, LetterState, Letters, Pushed, Received, Relays,
     Transfer,
 };
 use crate::text::program::{KITH, PROGRAM};
-use crate::text::{escape, escape_to, size, written};
+use crate::text::{escape, escape_to, quantity, size, written};
 
 /// Maximum width of a letter that is printed in one line: unlimited, so the letter is never cut.
 const LINE_COLUMNS_MAX: usize = usize::MAX;
@@ -94,7 +94,7 @@ fn span(seconds: u64) -> String {
     let whole = units.iter().find(|(unit, _)| seconds >= *unit && seconds.is_multiple_of(*unit));
     let (unit, word) = whole.copied().unwrap_or((1, "second"));
     let many = u32::try_from(seconds / unit).unwrap_or(u32::MAX);
-    format!("{} {}", counted(many, word), if many == 1 { "has" } else { "have" })
+    format!("{} {}", quantity(many.into(), word), if many == 1 { "has" } else { "have" })
 }
 
 /// A line about the new state of a letter, for a user who waits until it is delivered.
@@ -103,7 +103,7 @@ pub fn turned(letter: &Letter, after: Duration) -> String {
         LetterState::Queued => "waiting to be sent".into(),
         LetterState::Sent => match letter.hops.len() {
             0 => "directly to the recipient".into(),
-            n => format!("via {}", counted(u32::try_from(n).unwrap_or(u32::MAX), "relay")),
+            n => format!("via {}", quantity(n as u64, "relay")),
         },
         LetterState::Stored => "held in a mailbox until the recipient is online".into(),
         LetterState::Delivered => "acknowledged by the recipient".into(),
@@ -330,8 +330,7 @@ pub fn relays(relays: &Relays, style: TerminalStyle) -> String {
         (false, 0) => "stores none for offline nodes".into(),
         (true, 0) => "stores them for offline nodes (currently none)".into(),
         (_, letters) => {
-            let readers = u32::try_from(relays.kept.readers).unwrap_or(u32::MAX);
-            format!("stores {letters} for {}", counted(readers, "offline node"))
+            format!("stores {letters} for {}", quantity(relays.kept.readers, "offline node"))
         }
     };
     let mut text = format!("this node {passes}, and {keeps}\n");

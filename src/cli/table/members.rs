@@ -1,14 +1,14 @@
 //! Formats the member list, removals and invitations.
 
-use super::{Column, Table, age, ago, counted, sentence};
+use super::{Column, Table, age, ago, sentence};
 use crate::api::members::{
     InvitationState, Invitations, IssuedInvitation, ListState, Member, MemberRole, Members,
     RemovedMember,
 };
 use crate::cli::program_name::called;
 use crate::cli::terminal_style::TerminalStyle;
-use crate::text::escape;
 use crate::text::program::KITH;
+use crate::text::{escape, quantity};
 
 /// Maximum number of names in one line.
 const NAMES_MAX: usize = 20;
@@ -140,10 +140,7 @@ fn consequences(removed: &RemovedMember) -> Vec<String> {
         lines.push(format!(
             "{}: {}",
             if removed.dry_run { "to be revoked" } else { "revoked" },
-            counted(
-                u32::try_from(removed.revoked_invitations).unwrap_or(u32::MAX),
-                "open invitation"
-            )
+            quantity(removed.revoked_invitations as u64, "open invitation")
         ));
     }
     if removed.has_owner_key {

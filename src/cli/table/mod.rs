@@ -19,7 +19,7 @@ pub use conflicts::{conflict, conflicts, resolved};
 pub use conversations::{conversation, deleted};
 pub use deliveries::{all_transfers, delivery_state, other_end};
 pub use files::{
-    counted, eta, getting_names, moving_rate, percent, pieces, progress, rate, standing, transfers,
+    eta, getting_names, moving_rate, percent, pieces, progress, rate, standing, transfers,
 };
 pub use folder_sharing::folder_members;
 pub use folders::{folder, folder_details, folder_options, folders, reverted};

@@ -8,7 +8,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use super::news::{EventMeaning, News, interpret};
-use crate::api::shapes::{Letters, Peers, Shaped, Status};
+use crate::api::op;
 use crate::backoff;
 use crate::cli::client::Client;
 use crate::cli::daemon::Daemon;
@@ -75,7 +75,7 @@ fn listen<T>(
         let stream = find().and_then(|daemon| {
             let client = Client::to(daemon.clone());
             let asked = wake.send(Wake::Ask(Some(daemon.clone()))).map_err(|_| Disconnected);
-            Ok((asked, daemon.addr, client.events()?))
+            Ok((asked, daemon.addr, client.stream(&op::events())?))
         });
         let told = match stream {
             Ok((asked, addr, events)) => {
@@ -179,12 +179,12 @@ fn ask<T>(wakes: &Receiver<Wake>, to: &NewsSender<T>) {
 }
 
 fn ask_all<T>(client: &Client, to: &NewsSender<T>) -> Result<Result<(), Disconnected>, CliError> {
-    let Shaped { body: status, .. } = client.get::<Shaped<Status>>("status")?;
-    let Shaped { body: peers, .. } = client.get::<Shaped<Peers>>("peers")?;
-    let Shaped { body: letters, .. } = client.get::<Shaped<Letters>>("letters?limit=100")?;
+    let status = client.call(&op::status())?;
+    let peers = client.call(&op::peers())?;
+    let letters = client.call(&op::letters().with("limit", 100))?;
     let mut all = vec![News::Status(Box::new(status)), News::Peers(peers), News::Letters(letters)];
     // A daemon of version 0.1.0 has no folders.
-    all.extend(client.get("folders").ok().map(|Shaped { body, .. }| News::Folders(body)));
+    all.extend(client.call(&op::folders()).ok().map(News::Folders));
     Ok(all.into_iter().try_for_each(|news| to.tell(news)))
 }
 

@@ -25,7 +25,7 @@ use super::client::Client;
 use super::daemon;
 use super::error::{CliError, Exit};
 use super::terminal_style::TerminalStyle;
-use crate::api::shapes::{Shaped, Status};
+use crate::api::op;
 use crate::os::signals::Signals;
 use crate::store::unix_ms;
 use crate::text::program::KITH;
@@ -67,7 +67,7 @@ pub fn run(flags: &Flags, style: TerminalStyle) -> Result<(), CliError> {
     }
     // Without a daemon, the error is printed as usual, not on a full screen.
     let client = Client::to(daemon::find(flags)?);
-    let Shaped { body: status, .. } = client.get::<Shaped<Status>>("status")?;
+    let status = client.call(&op::status())?;
     let mut model = Model::default();
     model.apply(News::Status(Box::new(status)), unix_ms());
 

@@ -81,7 +81,9 @@ pub(super) struct Contact {
     pub reported: (u32, bool),
     /// Number of changes that the member had yet to deliver when the link closed.
     pub owed: usize,
-    /// The first of those that could not be applied, each with the reason.
+    /// Number of those that could not be applied. It counts only while `troubles` has any.
+    pub failing: usize,
+    /// The first of them, each with the reason.
     pub troubles: BTreeMap<FolderPath, Box<str>>,
     urgency: Urgency,
     due: Time,
@@ -106,6 +108,7 @@ impl Contact {
             progress: Progress::default(),
             reported: (0, false),
             owed: 0,
+            failing: 0,
             troubles: BTreeMap::new(),
             urgency: Urgency::Change,
             due: now,

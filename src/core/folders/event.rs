@@ -10,13 +10,14 @@ use super::history::{Cursor, Fate, Page};
 use super::index::{FolderPath, Index, Row, Stamp};
 use super::key::{FolderId, FolderKey};
 use super::layout::Part;
+use super::problem::FolderProblem;
 use super::removal::{Accepted, Removed};
 use super::restore::{Refusal, RestoreOptions, RestoreReport, Versions};
 pub use super::scan::Found;
 use super::scan::{Conditions, Notice, ScanReport, Scope};
 use super::sharing::{ShareBook, ShareCommand, ShareError};
 use super::state::FolderState;
-use super::status::{HistoryUsage, Hold, MassChange, Stop};
+use super::status::{HistoryUsage, Stop};
 use crate::mesh::NodeId;
 use crate::mesh::access::Access;
 use crate::mesh::view::View;
@@ -75,19 +76,6 @@ pub enum Answer {
     Versions(Versions),
     /// What was restored.
     Restored(RestoreReport),
-}
-
-/// Something that the user should find in the log.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Warning {
-    /// The folder has stopped.
-    Stopped(Stop),
-    /// Local changes are held.
-    Held(Hold),
-    /// Many files were deleted or rewritten.
-    MassChange(MassChange),
-    /// Paths are left out, because the index is full.
-    LimitReached,
 }
 
 /// A change of the saved index.
@@ -558,12 +546,12 @@ pub enum Effect {
         /// The result.
         answer: Result<Answer, Refusal>,
     },
-    /// Log a warning.
+    /// Log a problem that has just begun.
     Warn {
         /// The folder.
         folder: FolderId,
-        /// The warning.
-        warning: Warning,
+        /// The problem.
+        problem: FolderProblem,
     },
     /// The content that was prepared for a path is not needed for now. The next `Prepare` starts from what is on the
     /// disk.

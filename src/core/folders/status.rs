@@ -36,7 +36,9 @@ pub struct FolderRow {
     pub with: Vec<NodeId>,
     /// All known members, connected or not.
     pub members: Vec<MemberStatus>,
-    /// Remote changes that cannot be applied, each with the reason.
+    /// Number of remote changes that cannot be applied.
+    pub failing: usize,
+    /// The first of them, each with the reason.
     pub troubles: Vec<(String, String)>,
     /// Local files that change too often to be published.
     pub busy: Vec<String>,
@@ -73,6 +75,7 @@ impl FolderRow {
             wanted: 0,
             with: Vec::new(),
             members: Vec::new(),
+            failing: 0,
             troubles: Vec::new(),
             busy: Vec::new(),
             local: LocalChanges::default(),

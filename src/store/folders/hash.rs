@@ -58,7 +58,7 @@ impl PieceHasher {
                 let rest = bytes(piece).saturating_sub(offset).min(part);
                 let buffer = &mut buffer[..rest as usize];
                 if read.is_ok() {
-                    let start = u64::from(piece.number) * piece.content.piece_bytes();
+                    let start = piece.content.piece_start(piece.number);
                     *read = piece.file.read_at(buffer, start + u64::from(offset));
                 }
                 parts.push(buffer);

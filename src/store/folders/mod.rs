@@ -141,7 +141,7 @@ impl FolderStore {
     }
 
     fn site_or_error(&self, id: &FolderId) -> io::Result<Arc<Site>> {
-        self.site(id).ok_or_else(|| io::Error::other("the folder was left"))
+        self.site(id).ok_or_else(left)
     }
 
     /// All folders.
@@ -306,7 +306,7 @@ impl FolderStore {
         files: &[(FolderPath, Content)],
     ) -> Vec<io::Result<Vec<Part>>> {
         let Some(site) = self.site(id) else {
-            return files.iter().map(|_| Err(io::Error::other("the folder was left"))).collect();
+            return files.iter().map(|_| Err(left())).collect();
         };
         let staging = Staging::new(&site);
         let prepare = |(path, content): &(FolderPath, Content)| {
@@ -439,6 +439,10 @@ impl FolderStore {
     pub fn log(&self, id: &FolderId, path: &str, limit: usize) -> Result<Vec<LogEntry>, DbError> {
         self.0.shared.tables.log(id, path, limit)
     }
+}
+
+fn left() -> io::Error {
+    io::Error::other("the folder was left")
 }
 
 #[cfg(test)]

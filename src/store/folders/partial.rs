@@ -315,7 +315,7 @@ impl Partial {
             .then(|| Sha256::digest(vec![0; piece_bytes as usize]).into());
         let mut written = Vec::new();
         for number in pieces.missing.clone() {
-            let start = u64::from(number) * piece_bytes;
+            let start = content.piece_start(number);
             let end = start + u64::from(content.part_bytes(Part::Piece(number)));
             if pieces.is_old && !file.is_hole(start, end) {
                 written.push(Piece { file, content, number });
@@ -349,7 +349,7 @@ impl Partial {
             while let Some(group) = next() {
                 for ((_, from), buffer) in group.iter().zip(&mut buffers) {
                     buffer.resize(there.part_bytes(Part::Piece(*from)) as usize, 0);
-                    if file.read_at(buffer, u64::from(*from) * there.piece_bytes()).is_err() {
+                    if file.read_at(buffer, there.piece_start(*from)).is_err() {
                         // The piece is fetched from another member, because no piece has the hash of no bytes.
                         buffer.clear();
                     }

@@ -114,7 +114,7 @@ export function dashboardPanel(app: App, { folders, peers, letters }: Sources): 
   function fillFolder(item: HTMLElement, folder: Folder): void {
     const name = visible(folder.name, 80);
     const behind = (folder.members ?? []).filter(({ backlog }) => backlog).map((member) => nameOf(member));
-    const facts = [count(folder.files, "file"), size(folder.bytes), behind.length > 0 && `not yet synced to ${behind.join(", ")}`];
+    const facts = [count(folder.files, "file"), size(folder.bytes), behind.length > 0 && `not yet synced to ${behind.join(", ")}`, !!folder.local_changes && count(folder.local_changes, "local change")];
     setAttr(item, "data-state", folder.state);
     setText(partOf(item, ".name"), name);
     setText(partOf(item, ".numbers"), facts.filter(Boolean).join(" · "));

@@ -6,21 +6,12 @@ import { ago, count, nameOf, size, time, visible } from "../words";
 /** Most edited files that the description of a revert names. */
 const EDITS_NAMED = 20;
 
-const STATES: Record<Folder["state"], string> = {
-  scanning: "scanning",
-  missing: "path missing",
-  syncing: "syncing",
-  up_to_date: "up to date",
-  alone: "no peers connected",
-  paused: "paused",
-  held: "changes held",
-};
-
-export function stateWords(folder: Folder): string {
-  if (folder.state === "syncing") return `syncing, ${count(folder.wanted, "change")} left`;
-  if (folder.state === "missing" && folder.stopped && folder.stopped !== "root_missing") return "stopped";
-  const differs = folder.notices?.some((notice) => notice.kind === "member" || notice.kind === "local_changes");
-  return folder.state === "up_to_date" && differs ? "up to date here, copies differ" : STATES[folder.state];
+/** The state of a folder, in the words of the command line. */
+export function stateWords({ state, wanted, stopped, restriction }: Folder): string {
+  if (state === "syncing") return `${wanted.toLocaleString("en")} to sync`;
+  if (state === "missing" && stopped && stopped !== "root_missing") return "stopped";
+  if (state === "alone") return restriction === "excluded" ? "unshared" : "no peers connected";
+  return state === "up_to_date" ? "up to date" : state;
 }
 
 /** Local files as a percentage of files and pending changes. It is 100 only if nothing is pending. */

@@ -160,7 +160,7 @@ fn download_problem(downloads: &DownloadDir) -> Option<String> {
 
 /// Reports an unusable download directory, or its free space if that is low or on another disk.
 fn downloads(facts: &Facts, state: &StateFacts, out: &mut Vec<Check>) {
-    let Some(downloads) = &facts.machine.downloads else { return };
+    let Some(downloads) = &facts.downloads else { return };
     let path = &downloads.dir;
     // This user's permissions say nothing about those of another user's daemon.
     if let Some(problem) = download_problem(downloads).filter(|_| !state.is_foreign()) {

@@ -16,10 +16,9 @@ use super::super::{daemon, setup};
 use super::facts::CheckedValues;
 use super::facts::{DaemonAnswer, DaemonFacts, Facts, SettingsFacts};
 use super::values::read;
-use crate::api::folders::Folders;
 use crate::api::members::{MemberRole, Members};
-use crate::api::requests::{Config, Setting};
-use crate::api::shapes::{Peers, Shaped, Status};
+use crate::api::op;
+use crate::api::requests::Setting;
 use crate::cli::args::Flags;
 use crate::cli::error::CliError;
 use crate::os::inspect;
@@ -71,8 +70,8 @@ pub fn gather(flags: &Flags) -> (Facts, Option<Client>) {
     let (seeds, seeds_untried) = seeds::dial(targets, &listens, values.proxy.as_ref());
     let proxy = values.proxy.as_ref().map(seeds::dial_proxy);
     let usual = state.as_ref().map(|state| default_download_dir(&state.dir, &flags.sources().env));
-    let downloads = values.downloads.clone().or(usual);
-    let machine = machine::look(pid, downloads);
+    let downloads = values.downloads.clone().or(usual).map(machine::downloads);
+    let machine = machine::look(pid);
     let unresolved = unresolved(values.advertise.hosts());
     let facts = Facts {
         program: env!("CARGO_PKG_VERSION").into(),
@@ -91,6 +90,7 @@ pub fn gather(flags: &Flags) -> (Facts, Option<Client>) {
         proxy,
         proxy_variables: proxy_variables(),
         machine,
+        downloads,
     };
     (facts, client.map(|(client, _)| client))
 }
@@ -151,21 +151,20 @@ fn ask(flags: &Flags) -> (DaemonAnswer, Option<Asked>) {
     };
     let addr = found.addr;
     let client = Client::to(found);
-    let asked = client.get::<Shaped<Status>>("status").and_then(|status| {
-        let peers: Shaped<Peers> = client.get("peers")?;
+    let asked = client.call(&op::status()).and_then(|status| {
+        let peers = client.call(&op::peers())?;
         // Older daemons have no folders and no member list.
-        let folders = client.get::<Folders>("folders").map(|all| all.folders).unwrap_or_default();
-        let members = client.get::<Members>("members").ok().filter(|all| all.list.is_some());
+        let folders = client.call(&op::folders()).map(|all| all.folders).unwrap_or_default();
+        let members = client.call(&op::list_members()).ok().filter(|all| all.list.is_some());
         let has_member_list = members.is_some();
         let own = members.as_ref().and_then(Members::own);
         let is_removed = own.is_some_and(|own| own.role == MemberRole::Removed);
-        let (status, peers) = (status.body, peers.body);
         Ok(DaemonFacts { addr, pid: None, status, peers, folders, has_member_list, is_removed })
     });
     match asked {
         Ok(answers) => {
-            let config = client.get::<Shaped<Config>>("config?origin=true");
-            let rows = config.ok().map(|config| config.body.settings);
+            let config = client.call(&op::config().with("origin", true));
+            let rows = config.ok().map(|config| config.settings);
             (DaemonAnswer::Answers(Box::new(answers)), Some((client, rows)))
         }
         Err(trouble) => silent(&trouble),

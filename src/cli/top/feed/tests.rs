@@ -99,8 +99,9 @@ fn a_daemon_that_is_started_again_elsewhere_is_found() {
 fn without_a_place_for_its_stream_it_still_asks() {
     let fake = Fake::default();
     let (daemon, _drain) = daemon(&fake);
-    let others: Vec<_> =
-        (0..STREAMS_MAX).map(|_| Client::to(daemon.clone()).events().ok()).collect();
+    let others: Vec<_> = (0..STREAMS_MAX)
+        .map(|_| Client::to(daemon.clone()).stream(&crate::api::op::events()).ok())
+        .collect();
     assert!(others.iter().all(Option::is_some));
     let fed = Fed::with(&daemon);
     let told = fed.wait("why", |news| matches!(news, News::Odd(_)));

@@ -6,9 +6,10 @@ use crate::folders::area::GIT_HEADS;
 use crate::folders::burst::{Burst, Review};
 use crate::folders::contact::Urgency;
 use crate::folders::entry::{Entry, Kind};
-use crate::folders::event::{Effect, Warning};
+use crate::folders::event::Effect;
 use crate::folders::frame::{FolderFrame, MEMBERS_MAX};
 use crate::folders::index::{Index, Row, Seen};
+use crate::folders::problem::FolderProblem;
 use crate::folders::state::Dismissal;
 use crate::folders::status::MassChange;
 use crate::mesh::NodeId;
@@ -138,7 +139,7 @@ impl Folder {
         for (Review { mut change, has_grown }, authored_ms) in reviews {
             change.dismissed |= self.state.alerts.is_dismissed(&change.by, authored_ms);
             if self.state.record(change.clone(), authored_ms, has_grown) {
-                self.warn(Warning::MassChange(change), turn);
+                self.warn(FolderProblem::MassChange(change), turn);
             }
             self.save_state_now(turn);
         }

@@ -185,9 +185,10 @@ impl Folder {
         let held = lost().count();
         // Two holders of a change that keeps failing must not take turns without a pause.
         let is_finished = exchanged && self.wants.held_by(peer).next().is_none();
-        let troubles =
-            lost().filter_map(|(path, want)| Some((path.clone(), want.trouble()?.into())));
-        let troubles = troubles.take(PATHS_SHOWN).collect();
+        let troubles = || lost().filter_map(|(path, want)| Some((path, want.trouble()?)));
+        let failing = troubles().count();
+        let troubles = troubles().take(PATHS_SHOWN).map(|(path, why)| (path.clone(), why.into()));
+        let troubles = troubles.collect();
         let unsent = member.progress.filter(|_| self.may_write(peer)).map_or(0, |p| p.unsent);
         let contact = self.contact(*peer, turn);
         contact.progress = member.progress.unwrap_or_default();
@@ -201,13 +202,14 @@ impl Folder {
         } else {
             contact.interrupted(exchanged, turn.now);
             contact.owed = held + unsent as usize;
-            contact.troubles = troubles;
+            (contact.failing, contact.troubles) = (failing, troubles);
         }
     }
 
-    /// The changes that cannot be applied, each with the reason. They stay listed between two links to their holder.
-    pub(super) fn troubles(&self) -> BTreeMap<&FolderPath, &str> {
-        let mut troubles = BTreeMap::new();
+    /// The number of changes that cannot be applied, and the first ones with their reasons. They stay listed between two
+    /// links to their holder.
+    pub(super) fn troubles(&self) -> (usize, BTreeMap<&FolderPath, &str>) {
+        let (mut count, mut troubles) = (self.wants.troubles().len(), BTreeMap::new());
         for (id, contact) in &self.contacts {
             let compared = self.members.get(id).is_some_and(Member::has_exchanged);
             let open = contact
@@ -215,9 +217,12 @@ impl Folder {
                 .iter()
                 .filter(|(path, _)| !compared || self.wants.get(path).is_some());
             troubles.extend(open.map(|(path, why)| (path, &**why)));
+            if !compared && !contact.troubles.is_empty() {
+                count = count.max(contact.failing);
+            }
         }
         troubles.extend(self.wants.troubles().take(PATHS_SHOWN));
-        troubles
+        (count.max(troubles.len()), troubles)
     }
 
     /// Whether a member has no link, but is reachable and opens one when it has a change.

@@ -8,8 +8,9 @@ use std::time::Duration;
 use super::wants::Origin;
 use super::{Folder, Turn};
 use crate::folders::contact::Urgency;
-use crate::folders::event::{Effect, Warning};
+use crate::folders::event::Effect;
 use crate::folders::index::{FolderPath, Row, Seen, Stamp};
+use crate::folders::problem::FolderProblem;
 use crate::folders::scan::{Damage, Scope};
 use crate::folders::status::{Hold, HoldReason, PATHS_SHOWN};
 use crate::mesh::Time;
@@ -67,7 +68,7 @@ impl Folder {
             // The row must not be saved without its mark, or the next run would publish it.
             self.save_state_now(turn);
             self.put(path, held(), turn);
-            self.warn(Warning::Held(hold(path)), turn);
+            self.warn(FolderProblem::Damaged(vec![path.to_string()]), turn);
             self.repair(path, turn);
         } else if !self.is_damaged(path) {
             return false;

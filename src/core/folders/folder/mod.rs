@@ -42,18 +42,21 @@ use self::restoring::Job;
 use self::scanning::AfterScan;
 use self::upkeep::Upkeep;
 use self::wants::Wants;
-pub use self::{conflicts::CONFLICT_COPIES_MAX, members::WANTS_MAX, upkeep::TOMBSTONES_MAX};
+pub use self::{
+    conflicts::CONFLICT_COPIES_MAX, members::WANTS_MAX, upkeep::TOMBSTONES_MAX, wants::SMALL_BYTES,
+};
 use super::LocalNode;
 use super::burst::{Burst, Prelude};
 use super::contact::Contact;
 use super::entry::Entry;
-use super::event::{Answer, Command, Effect, OpenFolder, RowUpdate, Warning};
+use super::event::{Answer, Command, Effect, OpenFolder, RowUpdate};
 use super::farewells::Farewells;
 use super::frame::{Absence, MEMBERS_MAX};
 use super::index::{FolderPath, Index, Row, Seen};
 use super::key::{FolderId, FolderKey};
 use super::member::Member;
 use super::peer::Peers;
+use super::problem::FolderProblem;
 use super::requests::Requests;
 use super::restore::Refusal;
 use super::scan::Conditions;
@@ -443,7 +446,8 @@ impl Folder {
                 }
             }
             for contact in self.contacts.values_mut() {
-                contact.troubles.remove(path);
+                let was_listed = contact.troubles.remove(path).is_some();
+                contact.failing = contact.failing.saturating_sub(usize::from(was_listed));
             }
             // A member of version 0.2.0 does not open links for its changes.
             if but.iter().any(|id| self.members.get(id).is_some_and(|member| member.modern)) {
@@ -476,15 +480,15 @@ impl Folder {
         turn.out.push(Effect::SaveState { folder: self.id, state: Box::new(self.state.clone()) });
     }
 
-    fn warn(&self, warning: Warning, turn: &mut Turn) {
-        turn.out.push(Effect::Warn { folder: self.id, warning });
+    fn warn(&self, problem: FolderProblem, turn: &mut Turn) {
+        turn.out.push(Effect::Warn { folder: self.id, problem });
     }
 
     /// Whether the index has room for another path. If not, the status says so.
     fn has_room(&mut self, turn: &mut Turn) -> bool {
         let full = self.index.len() + self.wants.len() >= PATHS_MAX;
         if full && !std::mem::replace(&mut self.limit_reached, true) {
-            self.warn(Warning::LimitReached, turn);
+            self.warn(FolderProblem::LimitReached, turn);
         }
         !full
     }

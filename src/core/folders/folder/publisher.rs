@@ -11,8 +11,9 @@ use super::wants::{Origin, Stage};
 use super::{Folder, Turn};
 use crate::folders::burst::Burst;
 use crate::folders::entry::{Entry, Kind};
-use crate::folders::event::{RowUpdate, Warning};
+use crate::folders::event::RowUpdate;
 use crate::folders::index::{FolderPath, Row, Seen, Stamp, above, fnv1a};
+use crate::folders::problem::FolderProblem;
 use crate::folders::scan::Found;
 use crate::folders::status::{Hold, HoldReason, PATHS_SHOWN};
 use crate::mesh::Time;
@@ -421,8 +422,8 @@ impl Folder {
         }
         let mut holds = self.holds();
         holds.retain(|hold| hold.reason != HoldReason::Damaged);
-        if !std::mem::replace(&mut self.settling.warned, !holds.is_empty()) {
-            holds.into_iter().for_each(|hold| self.warn(Warning::Held(hold), turn));
+        if !std::mem::replace(&mut self.settling.warned, !holds.is_empty()) && !holds.is_empty() {
+            self.warn(FolderProblem::Held(holds, 0), turn);
         }
     }
 

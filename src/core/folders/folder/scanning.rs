@@ -7,9 +7,10 @@ use super::wants::Stage;
 use super::{Folder, Phase, Turn};
 use crate::folders::contact::Urgency;
 use crate::folders::entry::Kind;
-use crate::folders::event::{Answer, Command, Effect, RowUpdate, Warning};
+use crate::folders::event::{Answer, Command, Effect, RowUpdate};
 use crate::folders::frame::Absence;
 use crate::folders::index::{FolderPath, is_within};
+use crate::folders::problem::FolderProblem;
 use crate::folders::scan::{Conditions, Found, Notice, ScanReport, Scope};
 use crate::folders::status::{Hold, HoldReason, Stop};
 
@@ -125,7 +126,7 @@ impl Folder {
 
     fn stop(&mut self, why: Stop, turn: &mut Turn) {
         if !matches!(&self.phase, Phase::Stopped { why: known, .. } if *known == why) {
-            self.warn(Warning::Stopped(why.clone()), turn);
+            self.warn(FolderProblem::Stopped(why.clone()), turn);
         }
         if self.is_active() {
             self.halt(Absence::Stopped, turn);

@@ -23,7 +23,8 @@ impl Folder {
             writers().filter_map(|member| member.progress).map(|progress| progress.unsent).max();
         let holds = self.holds();
         let settling = !self.receive_only && self.settling.is_pending() && holds.is_empty();
-        let troubles = self.troubles().into_iter().take(PATHS_SHOWN);
+        let (failing, troubles) = self.troubles();
+        let troubles = troubles.into_iter().take(PATHS_SHOWN);
         let wanted = self.wanted_here() + self.owed().max(announced.unwrap_or(0) as usize);
         FolderRow {
             folder: self.id,
@@ -42,13 +43,14 @@ impl Folder {
                 None
             },
             totals: self.index.totals(),
-            wanted: wanted.max(troubles.len()),
+            wanted: wanted.max(failing),
             with: self.online().collect(),
             members: self
                 .member_ids()
                 .into_iter()
                 .map(|id| self.member_status(id, unix_ms))
                 .collect(),
+            failing,
             troubles: troubles.map(|(path, why)| (path.to_string(), why.to_owned())).collect(),
             busy: self.schedule.busy(now).take(PATHS_SHOWN).map(ToString::to_string).collect(),
             local: if self.receive_only || !holds.is_empty() {

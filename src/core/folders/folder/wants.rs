@@ -17,15 +17,16 @@ use crate::mesh::{NodeId, Time};
 const TWIN_BYTES_MIN: u64 = 64 << 10;
 /// It waits for that at most this long.
 const TWIN_WAIT_MAX: Duration = Duration::from_secs(86_400);
-/// Files of up to this size are fetched first, in the order of their paths, in which they compress best.
-pub(super) const SMALL_BYTES: u64 = 1 << 20;
+/// Files of up to this size are quick to copy and to index. They are fetched first, in the order of their paths, in which
+/// they compress best.
+pub const SMALL_BYTES: u64 = 1 << 20;
 /// Maximum number of changes that are being made at once. Each batch of them costs several disk syncs.
 const ACTIVE_MAX: usize = 2_048;
-/// The same for moves, which are two changes each and need no partial files.
-const MOVING_MAX: usize = 4 * ACTIVE_MAX;
-/// Maximum number of larger files among them.
+/// Maximum number of files above [`SMALL_BYTES`] among them.
 const LARGE_MAX: usize = 256;
-/// Fresh changes may exceed both limits by this number.
+/// Maximum number of moves, which are two changes each and need no partial files.
+const MOVING_MAX: usize = 4 * ACTIVE_MAX;
+/// Fresh changes may exceed these limits by this number.
 const FRESH_ROOM: usize = 128;
 /// The wait after the first failure. It doubles with each further one.
 const RETRY_FIRST: Duration = Duration::from_secs(1);

@@ -8,13 +8,12 @@ use std::ops::ControlFlow;
 use super::super::partial::Hash;
 use super::super::site::{Site, locked};
 use super::super::sources;
+use crate::folders::SMALL_BYTES;
 use crate::folders::entry::Content;
 use crate::folders::event::Apply;
 use crate::os::File;
 use crate::store::pieces::place::split;
 
-/// A file of up to this size is not worth the search.
-const SMALL_BYTES: u64 = 1 << 20;
 /// The search reads one row for so many bytes of the file, so it costs little beside the transfer.
 const BYTES_PER_ROW: u64 = 16 << 10;
 /// The pieces of this many files are compared.

@@ -1,10 +1,10 @@
 //! Nothing stays stuck, and "up to date" is true.
 
-use kith_core::folders::status::{MemberStatus, Presence};
+use kith_core::folders::status::{MemberStatus, PATHS_SHOWN, Presence};
 
-use super::{members, play};
+use super::{members, play, synced};
 use crate::accidents::Accident;
-use crate::world::{Operation, World, id_of};
+use crate::world::{Operation, Setup, World, id_of};
 
 fn member(world: &World, at: usize, other: usize) -> MemberStatus {
     let mut members = world.row(at).members.into_iter();
@@ -37,6 +37,23 @@ fn a_failing_disk_shows_at_both_members_until_it_works_again() {
         world.wait();
         world.check_all_have(&world.files(0));
     });
+}
+
+#[test]
+fn all_failing_changes_are_counted_although_only_the_first_are_listed() {
+    for relay in [None, Some(16)] {
+        let mut world = synced(1, Setup { relay, submounts: true, ..members(2) });
+        world.begin(0, Accident::UnmountSubmount);
+        world.wait();
+        for number in 0..PATHS_SHOWN + 50 {
+            world.write(1, &format!("m/{number}"));
+        }
+        for _ in 0..10 {
+            world.wait();
+            let row = world.row(0);
+            assert_eq!((row.failing, row.troubles.len()), (PATHS_SHOWN + 50, PATHS_SHOWN));
+        }
+    }
 }
 
 #[test]

@@ -1,0 +1,172 @@
+//! What counts as a problem of a folder, and how it is described. The API, the hooks and the log all use this.
+
+use std::fmt;
+
+use super::status::{AfterRemoval, FolderRow, Hold, HoldReason, MassChange, Stop};
+use crate::mesh::access::FolderRole;
+use crate::pieces::names::real_path;
+use crate::text::{ITEMS_NAMED, first_few, quantity, size};
+
+/// Something in a folder that needs the user's attention. Its description is untrusted text until it is escaped.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FolderProblem {
+    /// The member list excludes this node.
+    Unshared,
+    /// The folder has stopped.
+    Stopped(Stop),
+    /// Local changes are held for these reasons. Their number is zero while it is unknown.
+    Held(Vec<Hold>, usize),
+    /// These files are damaged, and not repaired yet.
+    Damaged(Vec<String>),
+    /// These damaged files were repaired from a member.
+    Repaired(Vec<String>),
+    /// A removed device has changed files after its removal.
+    AfterRemoval(AfterRemoval),
+    /// Many files were deleted or rewritten.
+    MassChange(MassChange),
+    /// The history, of this many bytes, fills the disk.
+    HistoryFillsDisk(u64),
+    /// The index cannot be saved, for this reason.
+    Unsaved(String),
+    /// Paths are left out, because the index is full.
+    LimitReached,
+    /// This many changes of other members cannot be applied; the first is described.
+    Failing(usize, String),
+}
+
+impl FolderRow {
+    /// All problems, the gravest first. `unsaved` says why the index cannot be saved.
+    pub fn problems(&self, unsaved: Option<String>) -> Vec<FolderProblem> {
+        let mut all = Vec::new();
+        all.extend((self.role == FolderRole::Excluded).then_some(FolderProblem::Unshared));
+        all.extend(self.stopped.clone().map(FolderProblem::Stopped));
+        if self.holds.iter().any(|hold| hold.reason != HoldReason::Damaged) {
+            all.push(FolderProblem::Held(self.holds.clone(), self.local.count));
+        } else if !self.holds.is_empty() {
+            let paths = self.holds.iter().map(|hold| hold.path.clone());
+            all.push(FolderProblem::Damaged(paths.collect()));
+        }
+        if !self.repaired.is_empty() {
+            all.push(FolderProblem::Repaired(self.repaired.clone()));
+        }
+        all.extend(self.after_removal.iter().cloned().map(FolderProblem::AfterRemoval));
+        // A stopped folder cannot restore anything.
+        let alerts = self.alerts.iter().filter(|alert| !alert.dismissed && self.stopped.is_none());
+        all.extend(alerts.cloned().map(FolderProblem::MassChange));
+        let history = self.history;
+        all.extend(history.fills_disk.then_some(FolderProblem::HistoryFillsDisk(history.bytes)));
+        all.extend(unsaved.map(FolderProblem::Unsaved));
+        all.extend(self.limit_reached.then_some(FolderProblem::LimitReached));
+        let first = self.troubles.first().map(with_reason);
+        all.extend(first.map(|first| FolderProblem::Failing(self.failing, first)));
+        all
+    }
+}
+
+impl FolderProblem {
+    /// Its `KITH_REASON` for hooks. None if nothing is wrong any more.
+    pub fn reason(&self) -> Option<&'static str> {
+        Some(match self {
+            FolderProblem::Unshared => "unshared",
+            FolderProblem::Stopped(_) => "stopped",
+            FolderProblem::Held(..) | FolderProblem::Damaged(_) => "held",
+            FolderProblem::Repaired(_) => return None,
+            FolderProblem::AfterRemoval(_) => "removed_device",
+            FolderProblem::MassChange(_) => "mass_change",
+            FolderProblem::HistoryFillsDisk(_) => "history_fills_disk",
+            FolderProblem::Unsaved(_) => "unsaved",
+            FolderProblem::LimitReached => "limit_reached",
+            FolderProblem::Failing(..) => "failing",
+        })
+    }
+}
+
+impl fmt::Display for FolderProblem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            FolderProblem::Unshared => f.write_str(
+                "it is no longer shared with this machine, and its files stay here. \
+                 Ask an admin to share it again, or leave the folder",
+            ),
+            FolderProblem::Stopped(stop) => write!(f, "stopped, because {stop}"),
+            FolderProblem::Held(holds, count) => {
+                let reasons = first_few(&Vec::from_iter(holds.iter().map(Hold::to_string)));
+                match *count as u64 {
+                    0 => write!(f, "local changes are held, because {reasons}"),
+                    n => write!(f, "{} held, because {reasons}", quantity(n, "local change")),
+                }
+            }
+            FolderProblem::Damaged(paths) => write!(
+                f,
+                "damaged here, and not published: {}. The content changed, but the size and times did not; check the disk",
+                first_few(paths)
+            ),
+            FolderProblem::Repaired(paths) => write!(
+                f,
+                "damaged here, and repaired from a member: {}. The damaged content is in the history; check the disk",
+                first_few(paths)
+            ),
+            FolderProblem::AfterRemoval(late) => {
+                let done = deeds([("deleted", late.deleted), ("wrote", late.written)]);
+                let named = late.paths.iter().take(ITEMS_NAMED).map(|(path, _)| path.as_str());
+                let named = Vec::from_iter(named).join(", ");
+                let more = if late.paths.len() > ITEMS_NAMED { " and others" } else { "" };
+                write!(f, "{} {done} after it was removed ({named}{more})", late.name)
+            }
+            FolderProblem::MassChange(change) => {
+                let done = deeds([("deleted", change.deleted), ("rewrote", change.rewritten)]);
+                let who = if change.by.is_empty() { "a member" } else { &change.by };
+                write!(f, "mass change: {who} {done}")
+            }
+            FolderProblem::HistoryFillsDisk(bytes) => {
+                write!(f, "its history in .kith/trash ({}) fills the disk", size(*bytes))
+            }
+            FolderProblem::Unsaved(why) => write!(f, "its index cannot be saved: {why}"),
+            FolderProblem::LimitReached => f.write_str(
+                "the path limit is reached, so new files are not synced; ignore some in .kithignore, or split the \
+                 folder",
+            ),
+            FolderProblem::Failing(count, first) => {
+                write!(f, "{} cannot be applied here: {first}", quantity(*count as u64, "change"))
+            }
+        }
+    }
+}
+
+impl fmt::Display for Stop {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Stop::RootMissing => {
+                f.write_str("its directory is missing: it was moved, emptied or unmounted")
+            }
+            Stop::Rules(why) => write!(f, "its ignore rules (.kithignore) cannot be read: {why}"),
+            Stop::Disk(why) => write!(f, "it cannot be read: {why}"),
+        }
+    }
+}
+
+impl fmt::Display for Hold {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let place = if self.path.is_empty() { "the folder" } else { &self.path };
+        match self.reason {
+            HoldReason::Replaced => write!(f, "{place} was replaced by a copy or another disk"),
+            HoldReason::Restored => write!(f, "{place} or kith's state was restored from a backup"),
+            HoldReason::Unmounted => write!(f, "the file system at {place} is not mounted"),
+            HoldReason::MassChange => write!(f, "a mass change in {place} needs confirmation"),
+            HoldReason::Damaged => write!(f, "{place} is damaged"),
+        }
+    }
+}
+
+/// Describes a path that is not synced, with the reason.
+pub fn with_reason((path, why): &(String, String)) -> String {
+    // The user may have to find the file, so it is named as on the disk, unless that is not text.
+    format!("{}: {why}", str::from_utf8(&real_path(path)).unwrap_or(path))
+}
+
+/// Such as `deleted 2 files and wrote 1 file`.
+fn deeds(counts: [(&str, u64); 2]) -> String {
+    let done = counts.iter().filter(|(_, count)| *count > 0);
+    Vec::from_iter(done.map(|(verb, count)| format!("{verb} {}", quantity(*count, "file"))))
+        .join(" and ")
+}
