@@ -14,10 +14,9 @@ use env_logger::fmt::style::AnsiColor;
 use env_logger::{Target, WriteStyle};
 use log::kv::{Error, Key, Value, VisitSource};
 use log::{Level, LevelFilter, Log, Metadata, Record};
+use regex_lite::Regex;
 use serde::{Deserialize, Serialize};
 use serde_json::Map;
-use time::OffsetDateTime;
-use time::macros::format_description;
 use tokio::sync::watch;
 use writer::Writer;
 
@@ -55,13 +54,20 @@ pub struct Line {
 pub type Lines = Arc<VecDeque<Line>>;
 
 struct Logs {
-    /// Filters and formats the lines. Replaced by [`set`].
-    printer: RwLock<env_logger::Logger>,
+    /// Replaced by [`set`].
+    printer: RwLock<Printer>,
     /// Writes the lines in the background. `None` if its thread could not start; lines then go to standard error
     /// directly.
     writer: Option<Writer>,
     kept: Mutex<u64>,
     lines: watch::Sender<Lines>,
+}
+
+/// Filters and formats the lines.
+struct Printer {
+    logger: env_logger::Logger,
+    /// What a message must match.
+    pattern: Option<Regex>,
 }
 
 static LOGS: OnceLock<Logs> = OnceLock::new();
@@ -73,9 +79,14 @@ pub fn redirect(output: impl Write + Send + 'static) {
     *OUTPUT.lock().unwrap_or_else(PoisonError::into_inner) = Some(Box::new(output));
 }
 
-/// Checks log levels: a list such as `info,kith::net=debug`, or `off`.
+/// Checks log levels: a list such as `info,kith::net=debug`, or `off`. A regular expression may follow after a slash.
 pub fn check(levels: &str) -> Result<(), String> {
+    split(levels).1.transpose().map_err(|error| format!("the pattern is invalid: {error}"))?;
     env_filter::Builder::new().try_parse(levels).map(|_| ()).map_err(|error| error.to_string())
+}
+
+fn split(text: &str) -> (&str, Option<Result<Regex, regex_lite::Error>>) {
+    text.split_once('/').map_or((text, None), |(levels, rest)| (levels, Some(Regex::new(rest))))
 }
 
 /// Starts logging, or changes levels and format. `levels` should have passed [`check`]; invalid parts are ignored.
@@ -91,7 +102,7 @@ pub fn set(levels: &str, format: Format) {
         }
     });
     let printer = printer(levels, format, logs.writer.clone());
-    let most = printer.filter();
+    let most = printer.logger.filter();
     *logs.printer.write().unwrap_or_else(PoisonError::into_inner) = printer;
     // Fails only if a test in the same process has set a logger before.
     let _ = log::set_logger(logs);
@@ -118,7 +129,8 @@ pub fn finish() {
     }
 }
 
-fn printer(levels: &str, format: Format, writer: Option<Writer>) -> env_logger::Logger {
+fn printer(levels: &str, format: Format, writer: Option<Writer>) -> Printer {
+    let (levels, pattern) = split(levels);
     let mut builder = env_logger::Builder::new();
     // `actix_http` logs an error for each connection to the control API that does not speak HTTP. Any program can open
     // such connections.
@@ -134,15 +146,12 @@ fn printer(levels: &str, format: Format, writer: Option<Writer>) -> env_logger::
         Format::Json => builder.format(json),
         Format::Text => builder.format(text),
     };
-    builder.build()
+    Printer { logger: builder.build(), pattern: pattern.and_then(Result::ok) }
 }
 
 /// The time in UTC in the format of RFC 3339: `2026-12-20T03:51:43.352Z`.
 fn now() -> String {
-    let form =
-        format_description!("[year]-[month]-[day]T[hour]:[minute]:[second].[subsecond digits:3]Z");
-    // The format cannot fail for years with four digits.
-    OffsetDateTime::now_utc().format(form).unwrap_or_default()
+    format!("{:.3}", jiff::Timestamp::now())
 }
 
 /// Formats a line as text: `[2026-12-20T03:51:43.352Z INFO ] node alice listens on [::]:8100`.
@@ -215,22 +224,23 @@ fn cut(mut text: String) -> String {
 
 impl Log for Logs {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        self.printer.read().unwrap_or_else(PoisonError::into_inner).enabled(metadata)
+        self.printer.read().unwrap_or_else(PoisonError::into_inner).logger.enabled(metadata)
     }
 
     fn log(&self, record: &Record<'_>) {
         let printer = self.printer.read().unwrap_or_else(PoisonError::into_inner);
-        if !printer.matches(record) {
+        let fits = |pattern: &Regex| pattern.is_match(&record.args().to_string());
+        if !printer.logger.matches(record) || !printer.pattern.iter().all(fits) {
             return;
         }
         if record.level() <= Level::Info {
             self.keep(record.level(), record.target(), record.args().to_string());
         }
-        printer.log(record);
+        printer.logger.log(record);
     }
 
     fn flush(&self) {
-        self.printer.read().unwrap_or_else(PoisonError::into_inner).flush();
+        self.printer.read().unwrap_or_else(PoisonError::into_inner).logger.flush();
     }
 }
 
@@ -290,11 +300,26 @@ mod tests {
     }
 
     #[test]
+    fn a_pattern_selects_the_lines() {
+        let logs = logs(r"info/^port \d+|lost$");
+        for text in ["port 80 is open", "no port 80", "the link is lost"] {
+            say(&logs, Level::Info, "kith", text);
+        }
+        assert_eq!(texts(&logs), ["port 80 is open", "the link is lost"]);
+    }
+
+    #[test]
+    fn the_time_always_has_milliseconds() {
+        let form = Regex::new(r"^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$").unwrap();
+        assert!(form.is_match(&now()), "{}", now());
+    }
+
+    #[test]
     fn levels_are_checked() {
         for good in ["info", "off", "", "info,kith::net=debug", "warn,actix_server=off"] {
             assert_eq!(check(good), Ok(()), "{good}");
         }
-        for bad in ["kith=loud", "a=b=c"] {
+        for bad in ["kith=loud", "a=b=c", "info/(", "info/a/b"] {
             assert!(check(bad).is_err(), "{bad}");
         }
     }

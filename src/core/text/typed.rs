@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use icu_normalizer::ComposingNormalizerBorrowed;
+use unicode_normalization::UnicodeNormalization;
 
 /// The error for bytes that are not text, with the position of the first wrong byte.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -127,10 +127,7 @@ pub fn joined(text: &str) -> String {
 /// Converts a name for comparisons. Upper and lower case become equal. An accented letter becomes one character, even
 /// if it was written as a letter and its accent.
 pub fn folded(name: &str) -> String {
-    let composed = ComposingNormalizerBorrowed::new_nfc();
-    let upper = composed.normalize(name).chars().flat_map(char::to_uppercase).collect::<String>();
-    let lower = upper.chars().flat_map(char::to_lowercase).collect::<String>();
-    composed.normalize(&lower).into_owned()
+    name.nfc().flat_map(char::to_uppercase).flat_map(char::to_lowercase).nfc().collect()
 }
 
 /// The hex digits of an id in lower case. The id may be written as it is printed: `6e5235f3`, `6E5235F3…`, or after a

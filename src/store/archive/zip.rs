@@ -5,7 +5,7 @@
 //! written as uncompressed deflate blocks (RFC 1951, section 3.2.4). That keeps the archive's length known in advance.
 //! The `zip` crate cannot write these: it has no deflate level 0, and its streamed stored entries have that trailer.
 
-use time::OffsetDateTime;
+use jiff::{Timestamp, tz::Offset};
 
 /// The types of entries in [`Entry::mode`], as on Unix.
 pub(super) const DIRECTORY: u32 = 0o040_000;
@@ -121,14 +121,15 @@ impl Entry {
     /// Version, flags, method, time and date. Time and date have no time zone and steps of two seconds; an extra field
     /// has the exact time.
     fn beginning(&self, version: u16) -> [u16; 5] {
-        let at = OffsetDateTime::from_unix_timestamp(self.modified_s).ok();
+        let at = Timestamp::from_second(self.modified_s).ok().map(|at| Offset::UTC.to_datetime(at));
         let at = at.filter(|at| (1980..=2107).contains(&at.year()));
         let (time, date) = at.map_or((0, 1 << 5 | 1), |at| {
-            let (hour, minute, second) = at.to_hms();
-            let year = u16::try_from(at.year() - 1980).unwrap_or(0);
+            let [month, day, hour, minute, second] =
+                [at.month(), at.day(), at.hour(), at.minute(), at.second()]
+                    .map(|n| u16::from(n.unsigned_abs()));
             (
-                u16::from(hour) << 11 | u16::from(minute) << 5 | u16::from(second / 2),
-                year << 9 | u16::from(u8::from(at.month())) << 5 | u16::from(at.day()),
+                hour << 11 | minute << 5 | (second / 2),
+                at.year().abs_diff(1980) << 9 | month << 5 | day,
             )
         });
         let method = if self.is_streamed() { DEFLATED } else { STORED };
