@@ -92,9 +92,11 @@ impl Peers {
 
     /// Renews the access check after a change of its inputs, and ends what it no longer permits.
     pub(super) fn enforce_rules(&mut self, now: Time, out: &mut Vec<Effect>) {
-        let roster = self.access.roster.clone();
-        self.access =
-            Arc::new(Access::new(&self.policy.rules, &self.book, roster, self.access.hold));
+        self.enforce(now, self.access.roster.clone(), self.access.hold, out);
+    }
+
+    fn enforce(&mut self, now: Time, list: Option<Arc<Roster>>, hold: Hold, out: &mut Vec<Effect>) {
+        self.access = Arc::new(Access::new(&self.policy.rules, &self.book, list, hold));
         for id in self.linked() {
             if let Err(reason) = self.access.check(&id) {
                 self.close_link(now, id, reason.into(), out);
@@ -110,12 +112,11 @@ impl Peers {
         hold: Hold,
         out: &mut Vec<Effect>,
     ) {
-        let changed = roster != self.access.roster;
-        self.access = Arc::new(Access { roster, hold, ..(*self.access).clone() });
-        if !changed {
+        if roster == self.access.roster {
+            self.access = Arc::new(Access { hold, ..(*self.access).clone() });
             return;
         }
-        self.enforce_rules(now, out);
+        self.enforce(now, roster, hold, out);
         let remembered = self.book.entries.len();
         self.book.entries.retain(|id, _| !self.access.is_removed(id));
         if self.book.entries.len() < remembered {
