@@ -23,6 +23,7 @@ mod removals;
 mod restoring;
 mod scanning;
 mod status;
+mod twins;
 mod upkeep;
 mod wants;
 mod writers;

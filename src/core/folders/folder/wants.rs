@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::twins::Twins;
 use crate::backoff;
-use crate::folders::entry::{Content, Entry};
+use crate::folders::entry::Entry;
 use crate::folders::event::Apply;
 use crate::folders::filter::is_rules_file;
 use crate::folders::index::{FolderPath, above, below};
@@ -13,9 +14,7 @@ use crate::folders::member::Priority;
 use crate::folders::requests::Manner;
 use crate::mesh::{NodeId, Time};
 
-/// A file of at least this size is not fetched while another path is getting the same content. It is copied afterwards.
-const TWIN_BYTES_MIN: u64 = 64 << 10;
-/// It waits for that at most this long.
+/// How long a file waits at most while another path is getting the same content.
 const TWIN_WAIT_MAX: Duration = Duration::from_secs(86_400);
 /// Files of up to this size are quick to copy and to index. They are fetched first, in the order of their paths, in which
 /// they compress best.
@@ -181,10 +180,7 @@ pub(super) struct Wants {
     large: usize,
     deleting: usize,
     reverting: usize,
-    /// For the contents that are being fetched: how many wants do so, and the paths that wait for them.
-    twins: BTreeMap<Content, (usize, Vec<FolderPath>)>,
-    /// Contents whose last want may have ended its attempt.
-    twins_ended: Vec<Content>,
+    twins: Twins,
     /// Entries that came for a path while its want could not be replaced.
     deferred: BTreeMap<FolderPath, Vec<(NodeId, Entry)>>,
 }
@@ -358,10 +354,8 @@ impl Wants {
             count(&mut self.active, true);
             count(&mut self.large, want.is_large());
             count(&mut self.deleting, !kind.is_live());
-            if let Some(content) = kind.content().filter(|content| content.bytes >= TWIN_BYTES_MIN)
-            {
-                count(&mut self.twins.entry(content).or_default().0, true);
-                self.twins_ended.extend((!add).then_some(content));
+            if let Some(content) = kind.content() {
+                self.twins.count(content, add);
             }
         }
     }
@@ -385,12 +379,11 @@ impl Wants {
         let Some(want) = self.all.get_mut(path).filter(|want| !want.waited_for_twin) else {
             return false;
         };
-        let twins = want.entry.kind.content().and_then(|content| self.twins.get_mut(&content));
-        let Some((1.., waiting)) = twins.filter(|_| want.origin == Origin::Remote) else {
+        let content = want.entry.kind.content().filter(|_| want.origin == Origin::Remote);
+        if !content.is_some_and(|content| self.twins.wait_for(content, path)) {
             return false;
-        };
+        }
         want.waited_for_twin = true;
-        waiting.push(path.clone());
         let why = "a file with the same content is being fetched".into();
         self.set_stage(path, Stage::Waiting { until: now + TWIN_WAIT_MAX, why, passing: true });
         true
@@ -398,13 +391,9 @@ impl Wants {
 
     /// Lets the wants begin again whose wait is over.
     pub fn retry_due(&mut self, now: Time) {
-        for content in std::mem::take(&mut self.twins_ended) {
-            if self.twins.get(&content).is_some_and(|(fetching, _)| *fetching == 0) {
-                for path in self.twins.remove(&content).unwrap_or_default().1 {
-                    if matches!(self.get(&path), Some(Want { stage: Stage::Waiting { .. }, .. })) {
-                        self.set_stage(&path, Stage::Ready);
-                    }
-                }
+        for path in self.twins.release() {
+            if matches!(self.get(&path), Some(Want { stage: Stage::Waiting { .. }, .. })) {
+                self.set_stage(&path, Stage::Ready);
             }
         }
         while let Some((_, path)) = self.waiting.first().filter(|(until, _)| *until <= now).cloned()
@@ -414,10 +403,7 @@ impl Wants {
     }
 
     pub fn next_retry(&self, now: Time) -> Option<Time> {
-        let is_free = |content| {
-            self.twins.get(content).is_some_and(|(n, waiting)| *n == 0 && !waiting.is_empty())
-        };
-        let twin = self.twins_ended.iter().any(is_free).then_some(now);
+        let twin = self.twins.can_release().then_some(now);
         twin.or(self.waiting.first().map(|(until, _)| *until))
     }
 
