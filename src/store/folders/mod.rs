@@ -328,7 +328,9 @@ impl FolderStore {
 
     /// Checks received parts, and writes them. This is faster for several parts together than for one by one.
     pub fn store(&self, parts: &[UncheckedPart]) -> Vec<Stored> {
-        let bytes = Vec::from_iter(parts.iter().map(|part| part.bytes));
+        // The parts of a delta transfer are checked as the piece that they make.
+        let is_checked = |part: &UncheckedPart| matches!(part.part, Part::List | Part::Piece(_));
+        let bytes = Vec::from_iter(parts.iter().map(|p| if is_checked(p) { p.bytes } else { &[] }));
         let mut hashes = sha256::digests(Method::best(), &bytes).into_iter();
         let mut results = Vec::new();
         for parts in parts.chunk_by(|one, next| one.folder == next.folder) {

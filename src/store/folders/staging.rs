@@ -4,7 +4,7 @@
 pub(super) mod relatives;
 pub(super) mod sparse;
 
-use std::cell::OnceCell;
+use std::cell::{LazyCell, OnceCell};
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
@@ -132,12 +132,13 @@ impl<'a> Staging<'a> {
             partial.change(|| open_or_create(dir, &partial.name, &name_of(path, &content.hash)))?;
         // What cannot be read here is fetched from other members.
         let same = sources::open(site, content, sources).ok();
-        let old = (same.is_none() && Delta::suits(content))
-            .then(|| self.old_version(path).or_else(|| self.relative(path, content, list)))
-            .flatten();
-        let original = same.as_ref().or(old.as_ref().map(|old| &old.file));
+        let old = LazyCell::new(|| {
+            let find = || self.old_version(path).or_else(|| self.relative(path, content, list));
+            (same.is_none() && Delta::suits(content)).then(find).flatten()
+        });
+        let original = || same.as_ref().or_else(|| old.as_ref().map(|old| &old.file));
         let is_old = partial.change(|| {
-            let cloned = match original.filter(|_| !was_there && content.pieces() > 1) {
+            let cloned = match (!was_there && content.pieces() > 1).then(original).flatten() {
                 Some(original) => original.reflink_to(&file)?,
                 None => false,
             };
@@ -163,7 +164,7 @@ impl<'a> Staging<'a> {
             missing.min(content.bytes.saturating_sub(file.meta()?.allocated))
         };
         if self.may_be_sparse(content) && self.shortfall(needed)? > 0 {
-            match sparse::estimate(content, &pieces, missing, &file, original)? {
+            match sparse::estimate(content, &pieces, missing, &file, original())? {
                 Estimate::Bytes(bytes) => {
                     pieces.estimated = bytes < needed;
                     needed = needed.min(bytes);
@@ -177,14 +178,16 @@ impl<'a> Staging<'a> {
         }
         History(site).make_room(dir, needed, site.partials.promised())?;
         partial.promise(needed)?;
-        if let Some(same) = same {
+        if let Some(same) = &same {
             let list = pieces.list.clone();
-            partial.copy_from(&mut pieces, &file, (&same, content), &list)?;
+            partial.copy_from(&mut pieces, &file, (same, content), &list)?;
         }
-        if let Some(OldVersion { file: old, row, content: there, list }) = old {
-            partial.copy_from(&mut pieces, &file, (&old, there), list.as_chunks().0)?;
+        if !pieces.missing.is_empty()
+            && let Some(OldVersion { file: old, row, content: there, list }) = &*old
+        {
+            partial.copy_from(&mut pieces, &file, (old, *there), list.as_chunks().0)?;
             if row.as_ref().is_none_or(|row| row.stray.is_none() && row.stamp.is_some()) {
-                let basis = (there, row.and_then(|row| row.stamp));
+                let basis = (*there, row.as_ref().and_then(|row| row.stamp));
                 pieces.delta = Delta::new(content, &pieces, basis, list.as_chunks().0);
             }
         }
