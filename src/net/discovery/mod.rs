@@ -198,6 +198,10 @@ fn shut_down<T>(patience: Duration, mut shutdown: impl FnMut() -> mdns_sd::Resul
     true
 }
 
+fn failed(error: impl ToString) -> DiscoveryError {
+    DiscoveryError::System(error.to_string())
+}
+
 impl Discovery {
     /// Starts to announce and to browse.
     pub fn start(
@@ -205,21 +209,26 @@ impl Discovery {
         cadence: Cadence,
     ) -> Result<(Discovery, DiscoveryGuard), DiscoveryError> {
         try_port(PORT)?;
-        let failed = |error: mdns_sd::Error| DiscoveryError::System(error.to_string());
-        let library = ServiceDaemon::new().map_err(failed)?;
+        Discovery::start_with(ServiceDaemon::new().map_err(failed)?, told, cadence)
+    }
+
+    fn start_with(
+        library: ServiceDaemon,
+        told: &Announcement,
+        cadence: Cadence,
+    ) -> Result<(Discovery, DiscoveryGuard), DiscoveryError> {
         let ending = Arc::new(AtomicBool::new(false));
         let running = DiscoveryGuard { library: library.clone(), ending: ending.clone() };
         // Addresses that only this machine can reach are useless to others.
         let loopback = vec![IfKind::LoopbackV4, IfKind::LoopbackV6];
         library.disable_interface(loopback).map_err(failed)?;
         let news = library.monitor().map_err(failed)?;
-        let system = |error: std::io::Error| DiscoveryError::System(error.to_string());
         let (service, addresses) = match told.key.as_ref().filter(|_| told.is_private) {
             Some(key) => {
-                let addresses = interfaces::addresses().map_err(system)?;
+                let addresses = interfaces::addresses().map_err(failed)?;
                 let mut nonce = private::Nonce::default();
                 aws_lc_rs::rand::fill(&mut nonce)
-                    .map_err(|_| DiscoveryError::System("there are no random numbers".into()))?;
+                    .map_err(|_| failed("there are no random numbers"))?;
                 (private_announcement(told, key, &nonce, &addresses), Some(addresses))
             }
             None => (announcement(told), None),

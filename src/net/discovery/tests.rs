@@ -120,25 +120,8 @@ fn watch_of_nothing() -> (Discovery, DiscoveryGuard) {
     let port = UdpSocket::bind("[::]:0").and_then(|socket| socket.local_addr());
     let library = ServiceDaemon::new_with_port(port.expect("a free port").port()).expect("starts");
     library.disable_interface(IfKind::All).expect("it has just begun");
-    let news = library.monitor().expect("it has just begun");
-    let seen = library.browse(SERVICE).expect("it has just begun");
-    let ending = Arc::new(AtomicBool::new(false));
-    let running = DiscoveryGuard { library: library.clone(), ending: ending.clone() };
     let told = Announcement::of(id(1), "home", "[::]:8100".parse().unwrap(), &[]).unwrap();
-    let cadence = Cadence::new(Clock::new(), false);
-    (
-        Discovery {
-            library,
-            seen,
-            next_browse: None,
-            library_events: news,
-            told,
-            addresses: None,
-            cadence,
-            ending,
-        },
-        running,
-    )
+    Discovery::start_with(library, &told, Cadence::new(Clock::new(), false)).expect("starts")
 }
 
 fn wait_until(what: &str, done: impl Fn() -> bool) {
