@@ -32,12 +32,22 @@ impl FolderLookupError {
 
 /// Finds a folder by its name, its absolute path, or the absolute path of anything in it.
 pub fn find<'a>(folders: &'a [Folder], text: &str) -> Result<&'a Folder, FolderLookupError> {
+    find_by(folders, text, |folder| (&folder.name, Path::new(&folder.path)))
+}
+
+/// The same for any form of folders. `keys` returns the name and the path of one.
+pub(super) fn find_by<'a, T>(
+    folders: &'a [T],
+    text: &str,
+    keys: impl Fn(&T) -> (&str, &Path),
+) -> Result<&'a T, FolderLookupError> {
     let path = Path::new(text);
     if path.is_absolute() {
-        let around = folders.iter().filter(|folder| path.starts_with(&folder.path));
-        return around.max_by_key(|folder| folder.path.len()).ok_or(FolderLookupError::Unknown);
+        let around = folders.iter().filter(|folder| path.starts_with(keys(folder).1));
+        let innermost = around.max_by_key(|folder| keys(folder).1.as_os_str().len());
+        return innermost.ok_or(FolderLookupError::Unknown);
     }
-    let mut named = folders.iter().filter(|folder| folder.name == text);
+    let mut named = folders.iter().filter(|folder| keys(folder).0 == text);
     let first = named.next().ok_or(FolderLookupError::Unknown)?;
     if named.next().is_some() { Err(FolderLookupError::Ambiguous) } else { Ok(first) }
 }

@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::list::{described, labelled};
-use super::{Folder, FolderAccess, FolderMember, MemberPresence, find};
+use super::lookup::find_by;
+use super::{Folder, FolderAccess, FolderMember, MemberPresence};
 use crate::actors::messages::FoldersWanted;
 use crate::api::answers::{Answer, answer, ask};
 use crate::api::context::ApiContext;
@@ -93,13 +94,11 @@ async fn folder_members(
 ) -> Answer<FolderParticipants> {
     let rows = ask("folders", &context.services.folders, FoldersWanted).await?;
     let view = context.view();
-    let folders: Vec<Folder> = rows.iter().map(|shown| described(shown.clone(), &view)).collect();
-    let folder = find(&folders, &expand_home(&query.folder)?)
+    let shown = find_by(&rows, &expand_home(&query.folder)?, |row| (&row.name, &row.path))
         .map_err(|error| error.failure(format!("cannot find the folder {}", query.folder)))?;
-    let found = folders.iter().zip(&rows).filter(|(other, _)| other.path == folder.path);
-    let shares = found.flat_map(|(_, shown)| &shown.shares);
-    let members = participants(folder, shares.map(|row| (labelled(row.node, &view), row)));
-    answer(FolderParticipants { name: folder.name.clone(), members })
+    let shares = shown.shares.iter().map(|row| (labelled(row.node, &view), row));
+    let members = participants(&described(shown.clone(), &view), shares);
+    answer(FolderParticipants { name: shown.name.clone(), members })
 }
 
 fn participants<'a>(
