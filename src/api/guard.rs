@@ -43,7 +43,8 @@ pub async fn guard(
     req: ServiceRequest,
     next: Next<BoxBody>,
 ) -> Result<ServiceResponse<BoxBody>, Error> {
-    let shown = match admit(&context, &req) {
+    let limits = limits_of(req.method(), req.path());
+    let shown = match admit(&context, &req, limits.body_max) {
         Ok(Admitted::Here(shown)) => shown,
         Ok(Admitted::Remote(node)) => {
             let (request, payload) = req.into_parts();
@@ -61,7 +62,7 @@ pub async fn guard(
     };
     let stranger = !shown.token && shown.session.is_none();
     req.extensions_mut().insert(shown);
-    let mut response = if limits_of(req.method(), req.path()).is_patient {
+    let mut response = if limits.is_patient {
         next.call(req).await?
     } else {
         let remote = grant_of(req.request()).is_some();
@@ -78,7 +79,7 @@ pub async fn guard(
 }
 
 /// Checks the host and origin of a request, and then the rest if it is for this node.
-fn admit(context: &ApiContext, req: &ServiceRequest) -> Result<Admitted, Failure> {
+fn admit(context: &ApiContext, req: &ServiceRequest, body_max: usize) -> Result<Admitted, Failure> {
     let host = only(req.headers(), HOST).and_then(Authority::parse).ok_or_else(misdirected)?;
     let remote = if context.hosts.has_host(&host) {
         None
@@ -95,13 +96,17 @@ fn admit(context: &ApiContext, req: &ServiceRequest) -> Result<Admitted, Failure
     match remote {
         Some(_) if context.drain.has_begun() => Err(Failure::stopping()),
         Some(node) => Ok(Admitted::Remote(node)),
-        None => admit_here(context, req).map(Admitted::Here),
+        None => admit_here(context, req, body_max).map(Admitted::Here),
     }
 }
 
 /// Checks the credentials and length of a request, and whether the daemon is shutting down. Returns the credentials, or
 /// the first error.
-fn admit_here(context: &ApiContext, req: &ServiceRequest) -> Result<Credentials, Failure> {
+fn admit_here(
+    context: &ApiContext,
+    req: &ServiceRequest,
+    limit: usize,
+) -> Result<Credentials, Failure> {
     let local = grant_of(req.request()).is_none();
     if (local && OPEN.contains(&req.path())) || page::is_page(req.method(), req.path()) {
         return Ok(Credentials::default());
@@ -124,7 +129,6 @@ fn admit_here(context: &ApiContext, req: &ServiceRequest) -> Result<Credentials,
         return Err(Failure::stopping());
     }
     let length = only(req.headers(), CONTENT_LENGTH).and_then(|l| l.parse::<u64>().ok());
-    let limit = limits_of(req.method(), req.path()).body_max;
     if length.is_some_and(|bytes| bytes > limit as u64) {
         return Err(Failure::body(&actix_web::error::JsonPayloadError::Overflow { limit }));
     }

@@ -16,13 +16,13 @@ use super::shapes::HexFile;
 /// Maximum number of texts in a request.
 pub const TEXTS_MAX: usize = 1000;
 /// Maximum length of the request body in bytes: room for the longest message, even if JSON escapes double it.
-pub(super) const BODY_BYTES_MAX: usize = 4 << 20;
+pub(super) const TICKETS_BODY_BYTES_MAX: usize = 4 << 20;
 
 operations! {
     /// Finds the file and folder tickets in texts
     ///
     /// A ticket must be a whole word. Damaged tickets stay in the text. Nothing is downloaded or joined.
-    parse_tickets: post "/api/v1/tickets/parse" (AskParseTickets) -> ParsedTickets, body_max(BODY_BYTES_MAX);
+    parse_tickets: post "/api/v1/tickets/parse" (AskParseTickets) -> ParsedTickets, body_max(TICKETS_BODY_BYTES_MAX);
         [tag = "files"] 200 "one result per text";
 }
 
