@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::client::Client;
 use super::error::CliError;
 use super::receive::unreceived;
-use crate::api::folders::{Folders, quantity};
+use crate::api::folders::{Folder, Folders, quantity};
 use crate::api::op;
 use crate::api::shapes::{Deliveries, Delivery, DeliveryState, NodeState, Peer};
 use crate::store::unix_ms;
@@ -71,7 +71,7 @@ fn folders(all: &Folders) -> String {
     let mut parts: Vec<String> = counts
         .iter()
         .map(|(state, count)| match *state {
-            "no peers connected" => format!("{count} with {state}"),
+            Folder::NO_PEERS => format!("{count} with {state}"),
             _ => format!("{count} {state}"),
         })
         .collect();

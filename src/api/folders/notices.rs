@@ -131,6 +131,9 @@ impl FolderNotice {
 }
 
 impl Folder {
+    /// The label of a folder that is connected to no other member.
+    pub const NO_PEERS: &str = "no peers connected";
+
     /// Its state in words. The web UI uses the same ones; both are tested with `web/test/folder-states.json`.
     pub fn label(&self) -> &'static str {
         match self.state {
@@ -144,7 +147,7 @@ impl Folder {
             FolderState::Syncing => "syncing",
             FolderState::UpToDate => "up to date",
             FolderState::Alone if self.restriction == Some(FolderAccess::Excluded) => "unshared",
-            FolderState::Alone => "no peers connected",
+            FolderState::Alone => Folder::NO_PEERS,
         }
     }
 

@@ -3,8 +3,8 @@
 use super::folder_sharing::offers;
 use super::{Cell, Column, SENTENCE_COLUMNS_MAX, Table, ago, sentence};
 use crate::api::folders::{
-    Folder, FolderAccess, FolderNotice, Folders, LostVersion, MemberPresence, NoticeKind, Reverted,
-    quantity,
+    Folder, FolderAccess, FolderNotice, FolderState, Folders, LostVersion, MemberPresence,
+    NoticeKind, Reverted, quantity,
 };
 use crate::cli::terminal_style::TerminalStyle;
 use crate::text::program::KITH;
@@ -208,9 +208,9 @@ pub fn folder(folder: &Folder) -> String {
 
 fn state(folder: &Folder, for_terminal: bool) -> String {
     match folder.label() {
-        "syncing" => format!("{} to sync", folder.wanted),
+        _ if folder.state == FolderState::Syncing => format!("{} to sync", folder.wanted),
         // Scripts match the released words.
-        "no peers connected" if !for_terminal => "no other linked".into(),
+        Folder::NO_PEERS if !for_terminal => "no other linked".into(),
         label => label.into(),
     }
 }
@@ -228,7 +228,6 @@ fn notes(folder: &Folder, problem: Option<&str>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::folders::FolderState;
     use crate::api::samples::described_folder;
     use crate::folders::status::{Action, Hold, HoldReason, Polling, Presence, Stop};
 
