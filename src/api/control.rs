@@ -10,12 +10,17 @@ use actix::{
 };
 use tokio::sync::watch;
 
-use super::server::{Endpoint, serve_at};
+use super::ApiError;
+use super::DaemonInfo;
+use super::Drain;
+use super::RunningApi;
 use super::shapes::{self, Shaped};
-use super::{ApiError, DaemonInfo, Drain, RunningApi, export, remote_ui};
 use crate::actors::boot::{ControlHandle, ControlParts, StartControl};
 use crate::actors::messages::{Answers, Stop};
 use crate::actors::{Lifeline, send_unbounded, to};
+use crate::api::http::server::{Endpoint, serve_at};
+use crate::api::peers::export;
+use crate::api::ui::remote_ui;
 use crate::mesh::view::View;
 use crate::net::cadence::{self, Cadence};
 use crate::store::runtime;

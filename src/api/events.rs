@@ -29,13 +29,13 @@ use serde::Serialize;
 use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio::time::Instant;
 
-use super::access::Credentials;
-use super::context::ApiContext;
-use super::failure::{Code, Failure};
 use super::operation::operations;
-use super::read::{folders_now, status_now};
 use super::shapes::{FolderEvent, Shaped, Whole};
 use crate::actors::messages::{MailView, PiecesView};
+use crate::api::common::context::ApiContext;
+use crate::api::common::failure::{Code, Failure};
+use crate::api::http::access::Credentials;
+use crate::api::peers::read::{folders_now, status_now};
 use crate::logs::{self, Lines};
 use crate::mesh::view::View;
 use folders::write_folder_events;

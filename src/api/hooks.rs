@@ -7,12 +7,12 @@ use actix_web::{HttpMessage, HttpRequest, HttpResponse, web};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::access::Credentials;
-use super::answers::{Answer, answer};
-use super::context::ApiContext;
 use super::events::hook_events;
-use super::failure::{Code, Failure};
 use super::operation::operations;
+use crate::api::common::answers::{Answer, answer};
+use crate::api::common::context::ApiContext;
+use crate::api::common::failure::{Code, Failure};
+use crate::api::http::access::Credentials;
 use crate::hooks::{EventKind, HookStatus, Outcome, Run, TestRun};
 use crate::text::program::KITH;
 

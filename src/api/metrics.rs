@@ -20,15 +20,15 @@ use std::sync::Arc;
 use actix_web::{HttpResponse, web};
 
 use self::sheet::MetricSheet;
-use super::answers::ask;
-use super::context::ApiContext;
 use super::folders::Folder;
 use super::operation::operations;
-use super::read::folders_now;
 use crate::actors::messages::{
     ConfigWanted, FiguresWanted, ForwardsReport, ForwardsWanted, MailFigures, MailView, PeerRow,
     PeersWanted, PiecesView, RegistryStatus, SettingRow, StatusWanted,
 };
+use crate::api::common::answers::ask;
+use crate::api::common::context::ApiContext;
+use crate::api::peers::read::folders_now;
 use crate::mesh::view::View;
 
 /// The media type of OpenMetrics 1.0.

@@ -7,9 +7,9 @@ use actix_web::{FromRequest, Handler, HttpResponse, Responder, Route};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Serialize;
 
-use super::answers::Answer;
-use super::bodies::BODY_BYTES_MAX;
-use super::failure::Failure;
+use crate::api::common::answers::Answer;
+use crate::api::common::failure::Failure;
+use crate::api::http::bodies::BODY_BYTES_MAX;
 
 /// The characters that are encoded in a path or query. They include the dot, because `..` would change a path.
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'~');

@@ -7,9 +7,9 @@ use actix_web::http::Method;
 use actix_web::http::header::{ALLOW, HeaderValue};
 use actix_web::{HttpResponse, ResponseError, Route, web};
 
-use super::bodies;
-use super::failure::Failure;
 use super::operation::{Group, Operation};
+use crate::api::common::failure::Failure;
+use crate::api::http::bodies;
 
 /// Path parameters that match the rest of the path including slashes, because labels may contain slashes.
 const TAILS: [&str; 1] = ["who"];
@@ -30,10 +30,11 @@ macro_rules! modules {
 }
 
 modules! {
-    browse, commands, conversations, deliveries, events, forwards, hooks, invitation, leftovers, letters, members,
-    members::invitations, metrics, openapi, pieces, read, remote_ui, save, session, settings, tickets, uploads,
-    folders::conflicts, folders::control, folders::discarding, folders::files, folders::history, folders::list,
-    folders::membership, folders::offers, folders::roster, folders::sharing, folders::wait
+    events, files::browse, files::deliveries, files::pieces, files::save, files::tickets, files::uploads,
+    folders::conflicts, folders::control, folders::discarding, folders::files, folders::history, folders::leftovers,
+    folders::list, folders::membership, folders::offers, folders::roster, folders::sharing, folders::wait, forwards,
+    hooks, members, members::invitation, members::invitations, messages::conversations, messages::letters, metrics,
+    openapi, peers::commands, peers::read, settings, ui::remote_ui, ui::session
 }
 
 /// The limits of a request, before it is routed. Paths with parameters, and unknown ones, have the usual limits.

@@ -6,12 +6,12 @@ use actix_web::web;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::answers::{Answer, answer, ask};
-use super::context::ApiContext;
-use super::failure::Failure;
 use super::operation::operations;
 use super::requests::Reload;
 use crate::actors::messages::{ChangeSetting, SettingsWanted};
+use crate::api::common::answers::{Answer, answer, ask};
+use crate::api::common::context::ApiContext;
+use crate::api::common::failure::Failure;
 
 operations! {
     /// Lists all settings with their explanations

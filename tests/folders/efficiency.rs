@@ -183,6 +183,7 @@ fn versions_and_copies_share_disk_blocks_where_the_file_system_can() {
     file.write_all_at(&vec![0; 300 * KIB], MIB as u64).expect("written");
     drop(file);
     converge(&[&desk, &nas]);
-    assert!(free.saturating_sub(disk.free_bytes()) < 4 * MIB as u64);
+    let taken = free.saturating_sub(disk.free_bytes());
+    assert!(taken < 4 * MIB as u64, "the copy and the new version take {taken} bytes");
     assert!(fs::read(nas.path("copy")).expect("there") == old);
 }

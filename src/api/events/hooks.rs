@@ -10,10 +10,10 @@ use futures_util::stream;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::sync::broadcast::{self, error::RecvError};
 
-use super::super::context::ApiContext;
-use super::super::failure::Failure;
 use super::super::shapes::Missed;
 use super::{event, session_of, take_slot};
+use crate::api::common::context::ApiContext;
+use crate::api::common::failure::Failure;
 use crate::hooks::Event;
 
 /// Maximum silence. A write also shows whether the client is still there.

@@ -7,15 +7,15 @@ use actix_web::web;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use super::leftovers::FoundFile;
 use super::merge::{difference, has_content, merge, rebuild};
 use crate::actors::messages::{
     ConflictWanted, Refused, ResolveConflict, RestoreFile, VersionsWanted,
 };
-use crate::api::answers::{Answer, answer, ask_patiently, on_disk};
-use crate::api::context::ApiContext;
-use crate::api::failure::{Code, Failure};
-use crate::api::leftovers::FoundFile;
-use crate::api::local_path::{absolute, portable};
+use crate::api::common::answers::{Answer, answer, ask_patiently, on_disk};
+use crate::api::common::context::ApiContext;
+use crate::api::common::failure::{Code, Failure};
+use crate::api::common::local_path::{absolute, portable};
 use crate::api::operation::operations;
 use crate::folders::entry::Content;
 use crate::folders::restore::{RestoreOptions, Select, Versions};

@@ -10,9 +10,9 @@ use super::shapes::{
     MemberProgress, PathAction, PollingReason,
 };
 use crate::actors::messages::{FoldersWanted, ShownFolder};
-use crate::api::answers::{Answer, answer, ask};
-use crate::api::context::ApiContext;
-use crate::api::failure::Failure;
+use crate::api::common::answers::{Answer, answer, ask};
+use crate::api::common::context::ApiContext;
+use crate::api::common::failure::Failure;
 use crate::api::operation::operations;
 use crate::api::shapes::HexId;
 use crate::folders::FolderRow;

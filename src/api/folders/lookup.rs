@@ -5,7 +5,7 @@ use std::path::Path;
 use actix_web::http::StatusCode;
 
 use super::Folder;
-use crate::api::failure::{Code, Failure};
+use crate::api::common::failure::{Code, Failure};
 use crate::text::program::KITH;
 
 /// Why a text does not name exactly one folder.

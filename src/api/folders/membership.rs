@@ -5,10 +5,10 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::actors::messages::{AddFolder, LeaveFolder};
-use crate::api::answers::{Answer, answer, ask_patiently};
-use crate::api::context::ApiContext;
-use crate::api::failure::Failure;
-use crate::api::local_path::{absolute, expand_home};
+use crate::api::common::answers::{Answer, answer, ask_patiently};
+use crate::api::common::context::ApiContext;
+use crate::api::common::failure::Failure;
+use crate::api::common::local_path::{absolute, expand_home};
 use crate::api::operation::operations;
 use crate::folders::ticket::FolderTicket;
 use crate::mesh::invitation::is_invitation;

@@ -5,6 +5,7 @@ pub(super) mod control;
 pub(super) mod discarding;
 pub(super) mod files;
 pub(super) mod history;
+pub(super) mod leftovers;
 pub(super) mod list;
 mod lookup;
 pub(super) mod membership;
@@ -17,7 +18,7 @@ mod shapes;
 pub(super) mod sharing;
 pub(super) mod wait;
 
-pub use super::leftovers::{FoundFile, Leftovers, LostVersion};
+pub use self::leftovers::{FoundFile, Leftovers, LostVersion};
 pub use conflicts::{AskResolve, ConflictSides, Keep, Resolved};
 pub use control::{
     AskAboutFolder, AskFolderOptions, AskFolderPath, AskMoveFolder, AskRescan, FolderResult,

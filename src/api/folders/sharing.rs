@@ -6,12 +6,12 @@ use utoipa::ToSchema;
 
 use super::list::labelled;
 use crate::actors::messages::{ChangeMembers, ChangeSharing, PlanSharing, Refused, SharingPlan};
-use crate::api::answers::{Answer, answer, ask_patiently};
-use crate::api::commands::named;
-use crate::api::context::ApiContext;
-use crate::api::failure::Failure;
-use crate::api::local_path::expand_home;
+use crate::api::common::answers::{Answer, answer, ask_patiently};
+use crate::api::common::context::ApiContext;
+use crate::api::common::failure::Failure;
+use crate::api::common::local_path::expand_home;
 use crate::api::operation::operations;
+use crate::api::peers::commands::named;
 use crate::api::shapes::HexId;
 use crate::folders::FolderId;
 use crate::folders::frame::MEMBERS_MAX;

@@ -12,12 +12,12 @@ use super::control::act;
 use super::progress::{Obstacle, check_running, pending, warnings};
 use super::{Folder, FolderMember, current, find};
 use crate::actors::messages::FolderAction;
-use crate::api::answers::{Answer, answer};
-use crate::api::commands::named;
-use crate::api::context::ApiContext;
-use crate::api::failure::{Code, Failure};
-use crate::api::local_path::expand_home;
+use crate::api::common::answers::{Answer, answer};
+use crate::api::common::context::ApiContext;
+use crate::api::common::failure::{Code, Failure};
+use crate::api::common::local_path::expand_home;
 use crate::api::operation::operations;
+use crate::api::peers::commands::named;
 use crate::api::shapes::HexId;
 use crate::text::program::KITH;
 

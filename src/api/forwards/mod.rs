@@ -1,6 +1,7 @@
 //! The routes for ports of this machine that lead to other nodes, and for ports that this node offers.
 
 pub(super) mod shapes;
+pub mod tunnel;
 
 use std::time::Duration;
 
@@ -11,15 +12,15 @@ use self::shapes::{
     ForwardChecked, Forwarded, Forwards, OfferClient, OfferStopped, Offered, OfferedPort,
     StdioForward,
 };
-use super::answers::{Answer, answer, ask};
-use super::commands::{named, other};
-use super::context::ApiContext;
-use super::failure::Failure;
 use super::operation::operations;
 use crate::actors::messages::{
     AddOffer, CloseForward, ForwardRow, ForwardSource, ForwardsWanted, OfferRow, OpenForward,
     OpenPort, StopOffer,
 };
+use crate::api::common::answers::{Answer, answer, ask};
+use crate::api::common::context::ApiContext;
+use crate::api::common::failure::Failure;
+use crate::api::peers::commands::{named, other};
 use crate::mesh::view::View;
 use crate::streams::forward_spec::ForwardSpec;
 use crate::streams::forwarder::NOT_OFFERED;

@@ -5,9 +5,9 @@ use actix_web::web;
 use super::{
     AskInvitation, AskRevoke, Invitations, IssuedInvitation, change, internal, listed, name, report,
 };
-use crate::api::answers::{Answer, answer};
-use crate::api::context::ApiContext;
-use crate::api::failure::Failure;
+use crate::api::common::answers::{Answer, answer};
+use crate::api::common::context::ApiContext;
+use crate::api::common::failure::Failure;
 use crate::api::operation::operations;
 use crate::members::invitation::{Issued, MemberInvitation, Terms, Token};
 use crate::members::{Command, Outcome};

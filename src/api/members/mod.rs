@@ -1,6 +1,9 @@
 //! The routes of the member list.
 
+pub mod invitation;
 pub(super) mod invitations;
+pub mod join_info;
+pub(super) mod rejoin;
 mod requests;
 mod shapes;
 
@@ -19,13 +22,13 @@ pub use self::shapes::{
     InvitationState, Invitations, IssuedInvitation, ListState, Member, MemberRole, Members,
     OfferedList, RemovedMember,
 };
-use super::answers::{Answer, answer, ask, ask_patiently};
-use super::context::ApiContext;
-use super::failure::{Code, Failure};
 use super::operation::operations;
-use super::resolve_node::{self, KnownNode};
 use super::shapes::HexId;
 use crate::actors::messages::{ChangeMembers, MembersWanted, PeersWanted, PinsWanted, Refused};
+use crate::api::common::answers::{Answer, answer, ask, ask_patiently};
+use crate::api::common::context::ApiContext;
+use crate::api::common::failure::{Code, Failure};
+use crate::api::common::resolve_node::{self, KnownNode};
 use crate::members::statement::Name;
 use crate::members::{self, Command, MemberRow, Outcome, OwnerKey, Report, Role};
 use crate::mesh::NodeId;

@@ -11,12 +11,12 @@ use utoipa::openapi::{
     ResponseBuilder, ServerBuilder,
 };
 
-use super::super::failure::Refusal;
 use super::super::routes::all;
-use super::super::sessions::PAGE_HEADER;
 use super::super::shapes::{
     CameEvent, DeletedEvent, FolderEvent, Gone, LogLine, Missed, OutboxEvent, Whole,
 };
+use crate::api::common::failure::Refusal;
+use crate::api::ui::sessions::PAGE_HEADER;
 
 const ABOUT: &str = "The control API of one kith daemon, served on loopback only. The address and token are in `control.addr` \
      and `control.token` in the state directory. Every JSON response has `\"schema\": 1`; fields may be \

@@ -7,9 +7,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use super::super::guard::REQUEST_TIMEOUT;
-use super::super::server::{CONNECTIONS_MAX, serve};
 use super::*;
+use crate::api::http::guard::REQUEST_TIMEOUT;
+use crate::api::http::server::{CONNECTIONS_MAX, serve};
 
 /// A timeout that is only reached when a test fails.
 const LONG: Duration = Duration::from_secs(15);

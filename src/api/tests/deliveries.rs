@@ -1,7 +1,7 @@
 //! Tests of the search for tickets in received messages.
 
 use super::*;
-use crate::api::deliveries::TicketCache;
+use crate::api::files::deliveries::TicketCache;
 use crate::pieces::ticket::Ticket;
 
 #[actix::test]

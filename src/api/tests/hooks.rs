@@ -6,8 +6,8 @@ use std::time::Duration;
 use actix_web::body::MessageBody;
 use serde_json::json;
 
-use super::super::sessions::PAGE_HEADER;
 use super::*;
+use crate::api::ui::sessions::PAGE_HEADER;
 use crate::folders::FolderRow;
 use crate::folders::status::{Hold, HoldReason, Stop};
 use crate::hooks::Event;

@@ -6,7 +6,7 @@ use data_encoding::BASE64;
 use serde_json::json;
 
 use super::*;
-use crate::api::letters::TEXT_BYTES_MAX;
+use crate::api::messages::letters::TEXT_BYTES_MAX;
 use crate::api::samples::letter_id;
 use crate::mail::rows::LetterState;
 

@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use super::super::sessions::PAGE_HEADER;
 use super::*;
+use crate::api::ui::sessions::PAGE_HEADER;
 
 /// A request from a browser, without the token.
 fn browser(method: Method, path: &str) -> TestRequest {

@@ -1,0 +1,60 @@
+//! Functions for handlers: they ask an actor, wait for the disk, or make the answer to a request.
+
+use std::io;
+
+use actix::{Message, Recipient};
+use actix_web::web;
+use serde::Serialize;
+
+use super::context::ApiContext;
+use super::failure::Failure;
+use crate::api::shapes::Shaped;
+
+/// Timeout for the answer of an actor; shorter than the timeout of the whole request.
+const ASK_TIMEOUT: std::time::Duration = std::time::Duration::from_millis(4500);
+
+/// The result of a route.
+pub(in crate::api) type Answer<T> = Result<web::Json<Shaped<T>>, Failure>;
+
+/// A successful answer.
+pub(in crate::api) fn answer<T: Serialize>(body: T) -> Answer<T> {
+    Ok(web::Json(Shaped::new(body)))
+}
+
+/// Runs a call that may wait for the disk, on a thread for blocking calls.
+pub(in crate::api) async fn on_disk<T: Send + 'static>(
+    call: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
+    web::block(call).await.map_err(io::Error::other)?
+}
+
+/// Sends a message to an actor, and waits for the answer. `service` is the name of the actor in errors.
+pub(in crate::api) async fn ask<M>(
+    service: &'static str,
+    to: &Recipient<M>,
+    message: M,
+) -> Result<M::Result, Failure>
+where
+    M: Message + Send + 'static,
+    M::Result: Send,
+{
+    let asked = to.send(message).timeout(ASK_TIMEOUT).await;
+    asked.map_err(|error| Failure::mailbox(service, error))
+}
+
+/// Like [`ask`], but waits until the answer comes or the daemon shuts down. For routes without a timeout.
+pub(in crate::api) async fn ask_patiently<M>(
+    context: &ApiContext,
+    service: &'static str,
+    to: &Recipient<M>,
+    message: M,
+) -> Result<M::Result, Failure>
+where
+    M: Message + Send + 'static,
+    M::Result: Send,
+{
+    tokio::select! {
+        asked = to.send(message) => asked.map_err(|error| Failure::mailbox(service, error)),
+        () = context.drain.wait() => Err(Failure::stopping()),
+    }
+}

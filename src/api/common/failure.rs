@@ -1,0 +1,295 @@
+//! Error answers of the API: an HTTP status, and a message that says what to do.
+
+use std::fmt;
+
+use actix::MailboxError;
+use actix_web::http::StatusCode;
+use actix_web::http::header::{
+    CACHE_CONTROL, CONTENT_SECURITY_POLICY, HeaderMap, HeaderName, HeaderValue, REFERRER_POLICY,
+    WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS,
+};
+use actix_web::{HttpResponse, ResponseError, error::JsonPayloadError};
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::resolve_node::NodeLookupError;
+use crate::actors::messages::Refused;
+use crate::api::files::resolve_file::FileLookupError;
+use crate::api::shapes::Shaped;
+use crate::pieces::FileId;
+use crate::text::program::KITH;
+
+/// Maximum number of candidates listed for an ambiguous letter.
+const CANDIDATES_MAX: usize = 8;
+
+/// The kind of an error, for programs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum Code {
+    /// The request itself is wrong.
+    Usage,
+    /// The request has no valid token, names another host, or comes from a web page of another origin.
+    Denied,
+    /// There is no such node, file, letter or route.
+    NotFound,
+    /// Several nodes, files or letters match.
+    Ambiguous,
+    /// The request is valid, but was refused.
+    Refused,
+    /// The daemon is not ready, or is shutting down.
+    Unavailable,
+    /// There was no answer in time. The action may still happen.
+    Timeout,
+    /// A bug in the daemon. Clients also use this code for codes that they do not know.
+    #[serde(other)]
+    Internal,
+}
+
+/// An error: what has failed, why, and what to do.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Problem {
+    /// The kind of error, for programs.
+    pub code: Code,
+    /// What has failed.
+    pub what: String,
+    /// The reason; may contain text of peers, hostile until escaped.
+    pub why: String,
+    /// What to do instead.
+    #[serde(rename = "try")]
+    pub remedy: String,
+    /// The nodes, files or messages that match, if there are several.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub candidates: Vec<Candidate>,
+}
+
+/// A node, file or message that matches.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Candidate {
+    /// Its id in hex digits.
+    pub id: String,
+    /// The label of a node, the name of a file, or the sender or recipient of a message. Hostile text until escaped.
+    pub label: String,
+}
+
+/// The body of every error response.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ErrorBody {
+    /// The error.
+    pub error: Problem,
+}
+
+/// The body of every error response.
+#[derive(ToSchema)]
+#[expect(dead_code, reason = "it is shown, never made: a Failure writes the same")]
+pub struct Refusal {
+    /// The version of the shape, always 1.
+    #[schema(minimum = 1, maximum = 1)]
+    schema: u32,
+    /// What went wrong, and what to do.
+    error: Problem,
+}
+
+/// A [`Problem`] with its HTTP status.
+#[derive(Clone, Debug)]
+pub struct Failure {
+    status: StatusCode,
+    problem: Problem,
+}
+
+impl Failure {
+    /// Makes a failure without candidates.
+    pub fn new(
+        status: StatusCode,
+        code: Code,
+        what: impl Into<String>,
+        why: impl Into<String>,
+        remedy: impl Into<String>,
+    ) -> Failure {
+        let (what, why, remedy) = (what.into(), why.into(), remedy.into());
+        Failure { status, problem: Problem { code, what, why, remedy, candidates: Vec::new() } }
+    }
+
+    /// The error as lines of text, for a browser that expects a page.
+    pub fn in_words(&self) -> String {
+        let Problem { what, why, remedy, .. } = &self.problem;
+        format!("error: {what}\nbecause: {why}\ntry: {remedy}\n")
+    }
+
+    /// Replaces the remedy.
+    pub fn trying(mut self, remedy: impl Into<String>) -> Failure {
+        self.problem.remedy = remedy.into();
+        self
+    }
+
+    /// 400: the request is invalid.
+    pub fn usage(why: impl Into<String>, remedy: &str) -> Failure {
+        Failure::new(StatusCode::BAD_REQUEST, Code::Usage, "invalid request", why, remedy)
+    }
+
+    /// 404 or 409: the text does not name exactly one node.
+    pub fn who(text: &str, error: NodeLookupError) -> Failure {
+        let what = format!("cannot identify the node \"{text}\"");
+        let mut failure = match &error {
+            NodeLookupError::Nobody | NodeLookupError::TooFew(_) => Failure::new(
+                StatusCode::NOT_FOUND,
+                Code::NotFound,
+                what,
+                error.to_string(),
+                format!("{KITH} peers lists all known nodes"),
+            ),
+            NodeLookupError::Ambiguous(_) => Failure::new(
+                StatusCode::CONFLICT,
+                Code::Ambiguous,
+                what,
+                error.to_string(),
+                "use its id; the first 8 digits are enough if they are unique",
+            ),
+        };
+        failure.problem.candidates = error
+            .candidates()
+            .into_iter()
+            .map(|(label, id)| Candidate { id: id.to_string(), label })
+            .collect();
+        failure
+    }
+
+    /// 404 or 409: the text does not name exactly one file.
+    pub fn which(text: &str, error: FileLookupError) -> Failure {
+        let what = format!("cannot identify the file \"{text}\"");
+        let why = error.to_string();
+        match error {
+            FileLookupError::None | FileLookupError::TooFew(_) => {
+                let remedy = &format!("{KITH} pieces lists all known files");
+                Failure::new(StatusCode::NOT_FOUND, Code::NotFound, what, why, remedy)
+            }
+            FileLookupError::Ambiguous { fits, .. } => {
+                let remedy = "use its id; the first 8 digits are enough if they are unique";
+                let mut failure =
+                    Failure::new(StatusCode::CONFLICT, Code::Ambiguous, what, why, remedy);
+                let candidate =
+                    |(label, file): (String, FileId)| Candidate { id: file.to_string(), label };
+                failure.problem.candidates = fits.into_iter().map(candidate).collect();
+                failure
+            }
+        }
+    }
+
+    /// 409: the ids of several letters start with these digits. `fits` has the id of each letter, and its sender or
+    /// reader.
+    pub fn which_letter(text: &str, fits: Vec<(String, String)>) -> Failure {
+        let what = format!("cannot identify the message \"{text}\"");
+        let (status, why) = (StatusCode::CONFLICT, format!("{} messages match", fits.len()));
+        let mut failure =
+            Failure::new(status, Code::Ambiguous, what, why, "use more digits of its id");
+        let fits = fits.into_iter().take(CANDIDATES_MAX);
+        failure.problem.candidates = fits.map(|(id, label)| Candidate { id, label }).collect();
+        failure
+    }
+
+    /// 409: a service refused the request.
+    pub fn refused(what: &str, refused: Refused) -> Failure {
+        Failure::new(StatusCode::CONFLICT, Code::Refused, what, refused.why, "")
+    }
+
+    /// 503: an actor did not answer.
+    pub fn mailbox(service: &str, error: MailboxError) -> Failure {
+        let (code, why) = match error {
+            MailboxError::Closed => (Code::Unavailable, format!("the {service} is restarting")),
+            MailboxError::Timeout => {
+                (Code::Timeout, format!("the {service} did not respond in time"))
+            }
+        };
+        let status = StatusCode::SERVICE_UNAVAILABLE;
+        Failure::new(
+            status,
+            code,
+            "no response from inside the daemon",
+            why,
+            "try again in a moment",
+        )
+    }
+
+    /// 503: the request took too long.
+    pub fn slow(timeout: std::time::Duration) -> Failure {
+        Failure::new(
+            StatusCode::SERVICE_UNAVAILABLE,
+            Code::Timeout,
+            "timed out",
+            format!(
+                "the request did not complete within {} seconds; it may still take effect",
+                timeout.as_secs()
+            ),
+            format!("{KITH} status and {KITH} peers show the result"),
+        )
+    }
+
+    /// 503: the daemon is shutting down.
+    pub fn stopping() -> Failure {
+        Failure::new(
+            StatusCode::SERVICE_UNAVAILABLE,
+            Code::Unavailable,
+            "no longer accepting requests",
+            "the daemon is shutting down",
+            "start it again",
+        )
+    }
+
+    /// 405: wrong method. `allowed` lists the right ones.
+    pub fn method(allowed: &str) -> Failure {
+        let (status, why) = (StatusCode::METHOD_NOT_ALLOWED, "method not allowed");
+        Failure::new(status, Code::Usage, "the request failed", why, format!("use {allowed}"))
+    }
+
+    /// 400, 413 or 415: the body is invalid.
+    pub fn body(error: &JsonPayloadError) -> Failure {
+        let remedy = "send one JSON object that is within the size limit";
+        let mut failure = Failure::usage(error.to_string(), remedy);
+        failure.status = match error {
+            JsonPayloadError::Overflow { .. } | JsonPayloadError::OverflowKnownLength { .. } => {
+                StatusCode::PAYLOAD_TOO_LARGE
+            }
+            JsonPayloadError::ContentType => StatusCode::UNSUPPORTED_MEDIA_TYPE,
+            _ => StatusCode::BAD_REQUEST,
+        };
+        failure
+    }
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.problem.what, self.problem.why)
+    }
+}
+
+impl ResponseError for Failure {
+    fn status_code(&self) -> StatusCode {
+        self.status
+    }
+
+    fn error_response(&self) -> HttpResponse {
+        let body = Shaped::new(ErrorBody { error: self.problem.clone() });
+        let mut response = HttpResponse::build(self.status).json(body);
+        set_security_headers(response.headers_mut());
+        if self.status == StatusCode::UNAUTHORIZED {
+            response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
+        }
+        response
+    }
+}
+
+/// Sets the security headers of every answer: no sniffing, caching, framing, scripts or embedding. Headers that are
+/// already set stay, because the page needs its own scripts and styles.
+pub fn set_security_headers(headers: &mut HeaderMap) {
+    let set: [(HeaderName, &str); 5] = [
+        (X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        (CACHE_CONTROL, "no-store"),
+        (CONTENT_SECURITY_POLICY, "default-src 'none'; frame-ancestors 'none'"),
+        (REFERRER_POLICY, "no-referrer"),
+        (HeaderName::from_static("cross-origin-resource-policy"), "same-origin"),
+    ];
+    for (name, value) in set {
+        if !headers.contains_key(&name) {
+            headers.insert(name, HeaderValue::from_static(value));
+        }
+    }
+}

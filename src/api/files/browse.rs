@@ -1,0 +1,81 @@
+//! Lists directories of the daemon's machine, so that people can choose what to share.
+
+use std::path::Path;
+
+use actix_web::web;
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use crate::actors::messages::Refused;
+use crate::api::common::answers::{Answer, answer, on_disk};
+use crate::api::common::failure::Failure;
+use crate::api::common::local_path::{absolute, home, portable};
+use crate::api::operation::operations;
+use crate::store::local_files;
+
+operations! {
+    /// Lists a directory on the daemon's machine
+    ///
+    /// Every directory that the daemon can read is allowed, because the daemon could share its files anyway.
+    browse: get "/api/v1/browse" -> Directory;
+        [tag = "files", params(BrowseQuery)] 200 "files and directories", 409 "the directory cannot be read";
+}
+
+/// Response to `GET browse`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Directory {
+    /// Its path.
+    pub path: String,
+    /// The directory above it; none at the root.
+    pub parent: Option<String>,
+    /// Directories, sorted by name, and then files, sorted by name.
+    pub entries: Vec<DirectoryEntry>,
+    /// Whether there are more entries than the 10,000 that are listed.
+    pub more: bool,
+}
+
+/// A file or directory.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct DirectoryEntry {
+    /// Its name.
+    pub name: String,
+    /// Its path.
+    pub path: String,
+    /// Whether it is a directory.
+    pub directory: bool,
+    /// The length in bytes; 0 for a directory.
+    pub bytes: u64,
+    /// When it was last modified, Unix milliseconds.
+    pub modified_ms: u64,
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct BrowseQuery {
+    /// The directory's path, absolute or starting with `~`; the daemon's home directory by default.
+    path: Option<String>,
+}
+
+async fn browse(query: web::Query<BrowseQuery>) -> Answer<Directory> {
+    let dir = match &query.path {
+        Some(path) => absolute(path)?,
+        None => home().unwrap_or_else(|| "/".into()),
+    };
+    let (path, parent) = (portable(&dir), dir.parent().map(portable));
+    let listed = on_disk(move || local_files::list(&dir)).await;
+    let listing = listed.map_err(|error| {
+        Failure::refused(&format!("cannot open {path}"), Refused { why: error.to_string() })
+    })?;
+    let name = |path: &Path| path.file_name().map(|name| portable(Path::new(name)));
+    let entry = |entry: local_files::DirEntry| DirectoryEntry {
+        name: name(&entry.path).unwrap_or_default(),
+        path: portable(&entry.path),
+        directory: entry.directory,
+        bytes: entry.bytes,
+        modified_ms: entry.modified_ms,
+    };
+    let mut entries: Vec<DirectoryEntry> = listing.entries.into_iter().map(entry).collect();
+    entries.sort_by_cached_key(|entry| (!entry.directory, entry.name.to_lowercase()));
+    answer(Directory { path, parent, entries, more: listing.more })
+}

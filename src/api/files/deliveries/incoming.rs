@@ -1,0 +1,114 @@
+//! The files that were sent to this node: the tickets in its messages, with the state of each delivery.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::OtherEnds;
+use super::tickets::{CONVERSATIONS_MAX, SentTicket, UNREADABLE};
+use crate::actors::messages::{DeliveryFilter, LettersWanted};
+use crate::api::common::answers::ask;
+use crate::api::common::context::ApiContext;
+use crate::api::common::failure::Failure;
+use crate::api::messages::letters::done;
+use crate::api::shapes::{Delivery, DeliveryState, HexFile, HexId, HexLetter};
+use crate::mail::order::in_written_order;
+use crate::pieces::deliveries::{DeliveryKey, DeliveryRecord, DeliveryRow, Direction, Outcome};
+use crate::pieces::rows::Bottleneck;
+use crate::pieces::ticket::Ticket;
+use crate::store::unix_ms;
+
+/// How long an incoming file is listed.
+const LISTED_MS: u64 = 30 * 24 * 3600 * 1000;
+
+pub(super) async fn list(
+    context: &ApiContext,
+    which: DeliveryFilter,
+    rows: &[(DeliveryRow, u64)],
+) -> Result<Vec<Delivery>, Failure> {
+    let tickets = recent_tickets(context, which).await?;
+    let senders = OtherEnds::of(context, tickets.iter().map(|sent| sent.from)).await?;
+    let rows: BTreeMap<_, _> = rows.iter().map(|(row, _)| (row.key, row)).collect();
+    let pieces = context.pieces();
+    let complete = pieces.files.iter().filter(|file| !file.unfinished);
+    let complete: BTreeSet<_> = complete.map(|file| file.row.file).collect();
+    let running = pieces.transfers.iter().map(|transfer| &transfer.row);
+    let running = running.filter(|row| !row.share && !row.phase.is_over());
+    let running: BTreeMap<_, _> = running.map(|row| (row.file, row)).collect();
+    let mut files = Vec::new();
+    for sent in tickets {
+        let from = senders.get(&sent.from);
+        let Ticket { file, bytes, .. } = sent.ticket;
+        let direction = Direction::Incoming;
+        let key = DeliveryKey { direction, peer: sent.from, file, message: sent.message.0 };
+        let row = rows.get(&key);
+        let download = running.get(&Some(file));
+        let state = match row {
+            Some(row) => row.state.into(),
+            // Without an offer from the sender, only the list of files tells.
+            None if complete.contains(&file) => DeliveryState::Received,
+            None if download.is_some_and(|row| row.bottleneck != Bottleneck::Holders) => {
+                DeliveryState::Transferring
+            }
+            None => DeliveryState::Waiting,
+        };
+        let (state, why) = match (state, row) {
+            (DeliveryState::Waiting | DeliveryState::Failed, _) if from.removed => {
+                (DeliveryState::Failed, from.was_removed())
+            }
+            (DeliveryState::Failed, Some(row)) => (state, why_failed(&row.record)),
+            (DeliveryState::Waiting, _) if !from.online => {
+                (state, format!("{} is offline", from.name))
+            }
+            _ => (state, String::new()),
+        };
+        let bytes_done = match state {
+            DeliveryState::Received => bytes,
+            _ => download.map_or(0, |row| row.bytes_done),
+        };
+        files.push(Delivery {
+            with: HexId(sent.from),
+            label: from.label,
+            online: from.online,
+            removed: from.removed,
+            message: HexLetter(sent.message),
+            at_ms: sent.received_ms,
+            file_id: HexFile(file),
+            name: sent.name,
+            bytes,
+            bytes_done,
+            state,
+            why,
+            refused: row.is_some_and(|row| row.record.refused),
+            ticket: Some(sent.ticket.to_string()),
+        });
+    }
+    Ok(files)
+}
+
+fn why_failed(record: &DeliveryRecord) -> String {
+    match (record.obstacle, record.outcome) {
+        (Some(obstacle), _) => obstacle.as_str().into(),
+        (None, Some(Outcome::Failed)) => record.problem.clone(),
+        (None, _) => "the download was stopped".into(),
+    }
+}
+
+/// The tickets in recent messages, oldest first. Those of one sender are in the order in which they were sent.
+async fn recent_tickets(
+    context: &ApiContext,
+    DeliveryFilter { with, message }: DeliveryFilter,
+) -> Result<Vec<SentTicket>, Failure> {
+    let services = &context.services;
+    let since_ms = unix_ms().saturating_sub(LISTED_MS);
+    let listed = ask("courier", &services.letters, LettersWanted { with, limit: 1 }).await?;
+    let conversations = done(UNREADABLE, listed)?.conversations;
+    let recent = conversations.iter().filter(|with| with.received > 0 && with.last_ms >= since_ms);
+    let mut tickets = Vec::new();
+    for talk in recent.take(CONVERSATIONS_MAX) {
+        tickets.extend(context.tickets.tickets_from(services, talk.with, talk.received).await?);
+    }
+    tickets.retain(|sent| {
+        sent.received_ms >= since_ms && message.is_none_or(|message| message == sent.message)
+    });
+    tickets.sort_by_key(|sent| sent.received_ms);
+    Ok(in_written_order(tickets, |sent| Some((sent.from, sent.order))))
+}

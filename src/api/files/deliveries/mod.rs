@@ -1,0 +1,181 @@
+//! The routes for files that were sent in messages: their states, and receiving them.
+
+mod incoming;
+mod sent;
+mod tickets;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use actix_web::{HttpResponse, web};
+use serde::Deserialize;
+use tokio::time::timeout;
+use utoipa::IntoParams;
+
+pub(in crate::api) use self::sent::{note_sent, recently_sent, ticketed_files};
+pub(in crate::api) use self::tickets::TicketCache;
+use super::pieces::{check_wait, download, parse_ticket};
+use crate::actors::messages::{
+    DeclineFiles, Deleting, DeliveriesWanted, DeliveryFilter, GetFile, Refused,
+};
+use crate::api::common::answers::{Answer, answer, ask};
+use crate::api::common::context::ApiContext;
+use crate::api::common::failure::Failure;
+use crate::api::common::local_path::{absolute, portable};
+use crate::api::members;
+use crate::api::messages::correspondents;
+use crate::api::operation::operations;
+use crate::api::requests::Begun;
+use crate::api::shapes::{AskReceive, Deliveries, HexLetter};
+use crate::mesh::NodeId;
+use crate::mesh::access::Access;
+use crate::mesh::view::View;
+use crate::pieces::deliveries::SentBy;
+
+operations! {
+    /// Lists the files that were sent to and from this node, with their states
+    ///
+    /// Sent files that are not received yet are checked on the disk first.
+    deliveries: get "/api/v1/deliveries" -> Deliveries;
+        [tag = "files", params(DeliveriesQuery)] 200 "the files", 404 "no node matches",
+        409 "several match, or the messages cannot be read";
+    /// Downloads a file that was sent to this node
+    ///
+    /// Unlike `POST get`, it chooses another name if the file's name is taken, and it fails if the sender no longer has
+    /// the file. `GET transfers/{transfer}` shows the progress.
+    receive_file: post "/api/v1/deliveries/receive" (AskReceive) -> Begun;
+        [tag = "files"] 202 "the transfer has started", 409 "the request was refused";
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct DeliveriesQuery {
+    /// The id, id prefix, label, IP or `IP:port` of a node. Only files to and from that node are listed.
+    #[param(max_length = 256)]
+    with: Option<String>,
+    /// The full id of a message. Only its files are listed. A received message is found only together with `with`.
+    #[param(value_type = Option<String>, pattern = "^[0-9a-f]{32}$")]
+    message: Option<HexLetter>,
+    /// How long to wait for a change while a sent file is waiting or transferring, milliseconds.
+    #[serde(default)]
+    #[param(maximum = 4000)]
+    wait_ms: u64,
+}
+
+async fn deliveries(
+    context: web::Data<ApiContext>,
+    query: web::Query<DeliveriesQuery>,
+) -> Answer<Deliveries> {
+    check_wait(query.wait_ms)?;
+    let until = tokio::time::Instant::now() + Duration::from_millis(query.wait_ms) / 2;
+    let with = match &query.with {
+        Some(who) => Some(correspondents::with(&context, who).await?),
+        None => None,
+    };
+    let which = DeliveryFilter { with, message: query.message.map(|id| id.0) };
+    let mut changes = context.pieces.clone();
+    changes.mark_unchanged();
+    let before = list(&context, which).await?;
+    if query.wait_ms == 0 || before.sent.iter().all(|file| file.state.is_over()) {
+        return answer(before);
+    }
+    // Half of the time is left for the second listing, which may wait for the disk.
+    let left = until.saturating_duration_since(tokio::time::Instant::now());
+    tokio::select! {
+        changed = timeout(left, changes.changed()) => match changed {
+            Ok(Ok(())) => answer(list(&context, which).await?),
+            _ => answer(before),
+        },
+        () = context.drain.wait() => answer(before),
+    }
+}
+
+async fn list(context: &ApiContext, which: DeliveryFilter) -> Result<Deliveries, Failure> {
+    let report = ask("exchange", &context.services.deliveries, DeliveriesWanted(which)).await?;
+    let sent = sent::list(context, &report.rows).await?;
+    let incoming = match which {
+        // An id is unique only among the messages of one sender.
+        DeliveryFilter { with: None, message: Some(_) } => Vec::new(),
+        _ => incoming::list(context, which, &report.rows).await?,
+    };
+    Ok(Deliveries { sent, incoming, download_dir: report.download_dir.as_deref().map(portable) })
+}
+
+/// What is known about the other ends of some deliveries.
+struct OtherEnds {
+    view: Arc<View>,
+    access: Arc<Access>,
+}
+
+impl OtherEnds {
+    async fn of(
+        context: &ApiContext,
+        mut peers: impl Iterator<Item = NodeId>,
+    ) -> Result<OtherEnds, Failure> {
+        let view = context.view();
+        // The view has every member, so only a node that it lacks can be removed.
+        let access = match peers.all(|peer| view.node(&peer).is_some()) {
+            true => Arc::default(),
+            false => members::report(context).await?.access,
+        };
+        Ok(OtherEnds { view, access })
+    }
+
+    fn get(&self, id: &NodeId) -> OtherEnd {
+        OtherEnd {
+            label: self.view.label(id).to_owned(),
+            name: self.view.name(id),
+            online: self.view.node(id).is_some_and(|node| node.state.is_online()),
+            removed: self.access.is_removed(id),
+        }
+    }
+}
+
+/// The other end of a delivery.
+struct OtherEnd {
+    label: String,
+    /// Its name, or its short id.
+    name: String,
+    online: bool,
+    removed: bool,
+}
+
+impl OtherEnd {
+    fn was_removed(&self) -> String {
+        format!("{} was removed from the network", self.name)
+    }
+}
+
+async fn receive_file(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskReceive>,
+) -> Result<HttpResponse, Failure> {
+    let AskReceive { from, message, ticket, out, force } = body.into_inner();
+    let ticket = parse_ticket(&ticket)?;
+    let out = out.as_deref().map(absolute).transpose()?;
+    let sender = OtherEnds::of(&context, [from.0].into_iter()).await?.get(&from.0);
+    if sender.removed {
+        let refused = Refused { why: sender.was_removed() };
+        return Err(Failure::refused("cannot receive the file", refused));
+    }
+    let sent_by = Some(SentBy { peer: from.0, message: message.0.0 });
+    download(&context, GetFile { ticket, out, force, sent_by }).await
+}
+
+/// Tells the senders of deleted messages that their files are declined.
+pub(in crate::api) async fn note_deleted(
+    context: &ApiContext,
+    which: &Deleting,
+) -> Result<(), Failure> {
+    let declined: Vec<DeclineFiles> = match which {
+        Deleting::Conversation(from) => vec![DeclineFiles { from: *from, message: None }],
+        Deleting::Letters(letters) => (letters.iter())
+            .filter_map(|found| Some(DeclineFiles { from: found.from?, message: Some(found.id) }))
+            .collect(),
+    };
+    for message in declined {
+        ask("exchange", &context.services.decline_files, message).await?;
+    }
+    Ok(())
+}

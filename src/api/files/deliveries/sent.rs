@@ -1,0 +1,138 @@
+//! The files that this node has sent.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+
+use super::{OtherEnd, OtherEnds};
+use crate::actors::messages::{DeliveriesWanted, DeliveryFilter, FilesSent, LetterWanted};
+use crate::api::common::answers::ask;
+use crate::api::common::context::ApiContext;
+use crate::api::common::failure::Failure;
+use crate::api::messages::letters::done;
+use crate::api::shapes::{Delivery, DeliveryState, HexFile, HexId, HexLetter};
+use crate::mail::LetterId;
+use crate::mail::rows::{LetterState, OutLetter};
+use crate::mesh::record::DELIVERIES;
+use crate::pieces::FileId;
+use crate::pieces::deliveries::{DeliveryRow, Direction, Outcome};
+use crate::pieces::ticket::Ticket;
+
+/// Maximum number of received and failed files in `GET transfers`.
+const RECENT_MAX: usize = 64;
+
+/// The files whose tickets are in the body of a message.
+pub(in crate::api) fn ticketed_files(body: &[u8]) -> Vec<FileId> {
+    let text = std::str::from_utf8(body).unwrap_or_default();
+    Ticket::all_in(text).into_iter().map(|ticket| ticket.file).collect()
+}
+
+/// Begins the deliveries of a message's files. The message is sent anyway, so a failure is only a warning.
+pub(in crate::api) async fn note_sent(
+    context: &ApiContext,
+    letter: &OutLetter,
+    files: Vec<FileId>,
+) -> Option<String> {
+    if files.is_empty() {
+        return None;
+    }
+    let sent = FilesSent { to: letter.reader, message: letter.id, files };
+    let why = match ask("exchange", &context.services.files_sent, sent).await {
+        Ok(saved) => saved.err()?.why,
+        Err(_) => "the daemon is busy or restarting".into(),
+    };
+    Some(format!("the state of the files may be lost: {why}"))
+}
+
+/// The sent files that are waiting or transferring, and the latest others.
+pub(in crate::api) async fn recently_sent(context: &ApiContext) -> Result<Vec<Delivery>, Failure> {
+    let wanted = DeliveriesWanted(DeliveryFilter::default());
+    let report = ask("exchange", &context.services.deliveries, wanted).await?;
+    let mut sent = list(context, &report.rows).await?;
+    let mut over = sent.iter().filter(|file| file.state.is_over()).count();
+    sent.retain(|file| {
+        let surplus = file.state.is_over() && over > RECENT_MAX;
+        over -= usize::from(surplus);
+        !surplus
+    });
+    Ok(sent)
+}
+
+/// The outgoing deliveries among these rows, each of which comes with the bytes that were sent.
+pub(super) async fn list(
+    context: &ApiContext,
+    rows: &[(DeliveryRow, u64)],
+) -> Result<Vec<Delivery>, Failure> {
+    let rows = rows.iter().filter(|(row, _)| row.key.direction == Direction::Outgoing);
+    let recipients = OtherEnds::of(context, rows.clone().map(|(row, _)| row.key.peer)).await?;
+    let mut letters = BTreeMap::new();
+    let mut files = Vec::new();
+    for (DeliveryRow { key, record, state }, bytes_sent) in rows {
+        let to = recipients.get(&key.peer);
+        let message = LetterId(key.message);
+        let (state, why) = match DeliveryState::from(*state) {
+            DeliveryState::Waiting if to.removed => (DeliveryState::Failed, to.was_removed()),
+            DeliveryState::Waiting => {
+                if let Entry::Vacant(entry) = letters.entry(message) {
+                    let found = ask("courier", &context.services.letter, LetterWanted(message));
+                    entry.insert(done("cannot read a sent message", found.await?)?);
+                }
+                let node = recipients.view.node(&key.peer);
+                let confirms = node.is_none_or(|node| node.card.speaks(DELIVERIES));
+                why_waiting(letters.get(&message).and_then(Option::as_ref), &to, confirms)
+            }
+            DeliveryState::Failed => {
+                let why = match (record.outcome, record.obstacle) {
+                    (Some(Outcome::Declined), _) => format!("{} has deleted the message", to.name),
+                    (_, Some(obstacle)) => obstacle.as_str().into(),
+                    (Some(Outcome::Stopped), _) => format!("{} has stopped the download", to.name),
+                    _ => format!("the download has failed on {}", to.name),
+                };
+                (DeliveryState::Failed, why)
+            }
+            state => (state, String::new()),
+        };
+        let received = state == DeliveryState::Received;
+        files.push(Delivery {
+            with: HexId(key.peer),
+            label: to.label,
+            online: to.online,
+            removed: to.removed,
+            message: HexLetter(message),
+            at_ms: record.at_ms,
+            file_id: HexFile(key.file),
+            name: record.name.clone(),
+            bytes: record.bytes,
+            bytes_done: if received { record.bytes } else { record.bytes.min(*bytes_sent) },
+            state,
+            why,
+            refused: false,
+            ticket: None,
+        });
+    }
+    files.sort_by_key(|file| file.at_ms);
+    Ok(files)
+}
+
+/// The state of a file that nobody has asked for. It has failed if its message never arrives. `confirms`: whether the
+/// recipient's version sends receipts.
+fn why_waiting(
+    letter: Option<&OutLetter>,
+    to: &OtherEnd,
+    confirms: bool,
+) -> (DeliveryState, String) {
+    let name = &to.name;
+    let why = match letter.map(|letter| letter.state) {
+        Some(LetterState::Expired) => {
+            return (DeliveryState::Failed, "no receipt for the message has come in time".into());
+        }
+        Some(LetterState::Failed) => {
+            let why = letter.map_or("", |letter| &letter.why);
+            return (DeliveryState::Failed, format!("the message to {name} has failed: {why}"));
+        }
+        _ if !to.online => format!("{name} is offline"),
+        _ if !confirms => format!("{name} has an older version, which sends no receipts for files"),
+        Some(state) if !state.is_over() => "the message is on its way".into(),
+        _ => format!("{name} has not accepted the file yet"),
+    };
+    (DeliveryState::Waiting, why)
+}

@@ -1,0 +1,304 @@
+//! The routes for files: share, get, progress, list, forget.
+
+use std::fs;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use actix_web::http::StatusCode;
+use actix_web::{HttpResponse, web};
+use serde::Deserialize;
+use tokio::time::timeout;
+use utoipa::IntoParams;
+
+use super::deliveries;
+use super::resolve_file;
+use crate::actors::messages::{
+    self, ClearTransfers, FoldersWanted, Forget, GetFile, PiecesView, Refused, Share, StopTransfer,
+};
+use crate::api::common::answers::{Answer, answer, ask, on_disk};
+use crate::api::common::context::ApiContext;
+use crate::api::common::failure::{Code, Failure};
+use crate::api::common::local_path::{absolute, portable};
+use crate::api::messages::correspondents;
+use crate::api::operation::operations;
+use crate::api::requests::{AskFile, AskGet, AskShare, Begun, Forgotten, ShareBegun, UploadedCopy};
+use crate::api::shapes::{File, HexFile, HexId, Pieces, Shaped, Transfer, Transfers};
+use crate::mesh::NodeId;
+use crate::pieces::FileId;
+use crate::pieces::event::TransferId;
+use crate::pieces::ticket::Ticket;
+use crate::store::local_files;
+use crate::text::program::KITH;
+
+/// Maximum wait for the progress of a transfer, in milliseconds; shorter than the timeout of a request.
+pub const WAIT_MS_MAX: u64 = 4000;
+/// A new transfer appears in the view after a moment. If it is still missing after this time, it does not exist.
+const SHOWN_WITHIN: Duration = Duration::from_millis(500);
+
+operations! {
+    /// Shares a file or directory with one recipient, or with every node that has its ticket
+    ///
+    /// The daemon hashes the file after this response. `GET transfers/{transfer}` shows the progress, and then the ticket.
+    share: post "/api/v1/share" (AskShare) -> ShareBegun;
+        [tag = "files"] 202 "the transfer has started", 404 "no node matches the recipient",
+        409 "the request was refused";
+    /// Downloads a file from all nodes that hold it
+    ///
+    /// The download continues after this response. `GET transfers/{transfer}` shows the progress.
+    get_file: post "/api/v1/get" (AskGet) -> Begun;
+        [tag = "files"] 202 "the transfer has started", 409 "the request was refused";
+    /// Lists shares, downloads and sent files
+    transfers: get "/api/v1/transfers" -> Transfers;
+        [tag = "files"] 200 "running transfers, and the last 64 that have ended";
+    /// Shows one transfer
+    ///
+    /// With `wait_ms`, the response waits until the transfer changes. A finished transfer is returned at once.
+    transfer: get "/api/v1/transfers/{transfer}" at transfer -> Transfer;
+        [tag = "files", params(Numbered, Wait)] 200 "its progress", 404 "there is no such transfer";
+    /// Stops a transfer
+    ///
+    /// Received data stays on the disk. A new download of the same file continues with this data.
+    stop_transfer: post "/api/v1/transfers/{transfer}/stop" at transfer -> Begun;
+        [tag = "files", params(Numbered)] 200 "the transfer was stopped", 409 "the transfer is not running";
+    /// Removes ended transfers from the list
+    ///
+    /// The files stay on the disk.
+    clear_transfers: post "/api/v1/transfers/clear";
+        [tag = "files"] 204 "done";
+    /// Lists the files that this node knows
+    pieces: get "/api/v1/pieces" -> Pieces;
+        [tag = "files"] 200 "the files, by name";
+    /// Finds the copy of a file that a browser uploaded
+    ///
+    /// `POST forget` with `delete` removes this copy.
+    uploaded: get "/api/v1/pieces/{file}/upload" at file -> UploadedCopy;
+        [tag = "files", params(Named)] 200 "the copy, if there is one", 404 "no file matches",
+        409 "several match";
+    /// Stops sharing a file
+    ///
+    /// Shared files and finished downloads stay on the disk; the data of an unfinished download is removed. With `delete`,
+    /// the copy that a browser uploaded is removed, too.
+    forget: post "/api/v1/forget" (AskFile) -> Forgotten;
+        [tag = "files"] 200 "done", 404 "no file matches", 409 "several match, or it was refused";
+}
+
+/// 202: the transfer has started and goes on after the answer.
+fn begun(transfer: TransferId) -> HttpResponse {
+    HttpResponse::Accepted().json(Shaped::new(Begun { transfer }))
+}
+
+/// Resolves the recipient of a file, if there is one. Also returns a warning for the sender.
+pub(in crate::api) async fn recipient(
+    context: &ApiContext,
+    to: Option<&str>,
+) -> Result<(Option<NodeId>, Option<String>), Failure> {
+    let Some(to) = to else { return Ok((None, None)) };
+    let (id, warning) = correspondents::reader(context, to).await?;
+    if id == context.facts.id {
+        let remedy = format!("choose another node; {KITH} peers lists them");
+        return Err(Failure::usage("the recipient is this node itself", &remedy));
+    }
+    Ok((Some(id), warning))
+}
+
+async fn share(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskShare>,
+) -> Result<HttpResponse, Failure> {
+    let path = absolute(&body.path)?;
+    let (to, warning) = recipient(&context, body.to.as_deref()).await?;
+    let refused = ask("exchange", &context.services.share, Share { path, to }).await?;
+    let what = format!("cannot share {}", body.path);
+    let transfer = refused.map_err(|refused| Failure::refused(&what, refused))?;
+    let begun = ShareBegun { transfer, recipient: to.map(HexId), warning };
+    Ok(HttpResponse::Accepted().json(Shaped::new(begun)))
+}
+
+async fn get_file(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskGet>,
+) -> Result<HttpResponse, Failure> {
+    let AskGet { ticket, out, force } = body.into_inner();
+    let ticket = parse_ticket(&ticket)?;
+    let out = out.as_deref().map(absolute).transpose()?;
+    download(&context, GetFile { ticket, out, force, sent_by: None }).await
+}
+
+pub(in crate::api) fn parse_ticket(text: &str) -> Result<Ticket, Failure> {
+    Ticket::pasted(text).map_err(|error| {
+        Failure::usage(error.to_string(), "copy the whole ticket again, as share printed it")
+    })
+}
+
+/// Starts a download, and makes the response.
+pub(in crate::api) async fn download(
+    context: &ApiContext,
+    message: GetFile,
+) -> Result<HttpResponse, Failure> {
+    let what = format!("cannot get {}", message.ticket.file.short());
+    let refused = ask("exchange", &context.services.get_file, message).await?;
+    refused.map(begun).map_err(|refused| Failure::refused(&what, refused))
+}
+
+async fn transfers(context: web::Data<ApiContext>) -> Answer<Transfers> {
+    let sent = deliveries::recently_sent(&context).await?;
+    let view = context.pieces();
+    answer(Transfers { transfers: view.transfers.iter().map(Transfer::from).collect(), sent })
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct Wait {
+    /// How long to wait for a change of the transfer, milliseconds.
+    #[serde(default)]
+    #[param(maximum = 4000)]
+    wait_ms: u64,
+}
+
+/// The path parameter that selects a transfer.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Path)]
+struct Numbered {
+    /// The number of the transfer.
+    transfer: TransferId,
+}
+
+async fn transfer(
+    context: web::Data<ApiContext>,
+    numbered: web::Path<Numbered>,
+    query: web::Query<Wait>,
+) -> Answer<Transfer> {
+    check_wait(query.wait_ms)?;
+    let number = numbered.transfer;
+    let find =
+        |view: &PiecesView| view.transfers.iter().find(|t| t.row.transfer == number).cloned();
+    let mut now = find(&context.pieces());
+    if now.is_none() {
+        now = changed(&context, SHOWN_WITHIN, |view| find(view).is_some())
+            .await
+            .and_then(|v| find(&v));
+    } else if query.wait_ms > 0 && now.as_ref().is_some_and(|t| !is_over(t)) {
+        let wait = Duration::from_millis(query.wait_ms);
+        let news = changed(&context, wait, |view| find(view) != now).await;
+        // If the transfer is gone from the view, the answer has its last state.
+        now = news.and_then(|view| find(&view)).or(now);
+    }
+    match now {
+        Some(now) => answer(Transfer::from(&now)),
+        None => Err(Failure::new(
+            StatusCode::NOT_FOUND,
+            Code::NotFound,
+            format!("there is no transfer {number}"),
+            "it never existed, predates the last restart, or ended long ago",
+            format!("run {KITH} transfers"),
+        )),
+    }
+}
+
+pub(in crate::api) fn check_wait(wait_ms: u64) -> Result<(), Failure> {
+    if wait_ms > WAIT_MS_MAX {
+        let why = format!("wait_ms is at most {WAIT_MS_MAX}, this is {wait_ms}");
+        return Err(Failure::usage(why, "use a shorter wait and repeat the request"));
+    }
+    Ok(())
+}
+
+fn is_over(transfer: &messages::Transfer) -> bool {
+    crate::api::shapes::Phase::from(transfer.row.phase).is_over()
+}
+
+/// Waits for a view that matches `wanted`; `None` on timeout or shutdown.
+async fn changed(
+    context: &ApiContext,
+    within: Duration,
+    wanted: impl Fn(&PiecesView) -> bool,
+) -> Option<Arc<PiecesView>> {
+    let mut pieces = context.pieces.clone();
+    let news = async { pieces.wait_for(|view| wanted(view)).await.ok().map(|view| view.clone()) };
+    tokio::select! {
+        news = timeout(within, news) => news.ok().flatten(),
+        () = context.drain.wait() => None,
+    }
+}
+
+async fn stop_transfer(
+    context: web::Data<ApiContext>,
+    numbered: web::Path<Numbered>,
+) -> Answer<Begun> {
+    let transfer = numbered.transfer;
+    let result =
+        ask("exchange", &context.services.stop_transfer, StopTransfer { transfer }).await?;
+    let what = format!("cannot stop transfer {transfer}");
+    result.map_err(|refused| Failure::refused(&what, refused))?;
+    answer(Begun { transfer })
+}
+
+async fn clear_transfers(context: web::Data<ApiContext>) -> Result<HttpResponse, Failure> {
+    ask("exchange", &context.services.clear_transfers, ClearTransfers).await?;
+    Ok(HttpResponse::NoContent().finish())
+}
+
+async fn pieces(context: web::Data<ApiContext>) -> Answer<Pieces> {
+    let view = context.pieces();
+    answer(Pieces { pieces: view.files.iter().map(File::from).collect() })
+}
+
+/// The copy of a file that a browser uploaded. `None` if the copy was changed, or if another share or a folder uses it.
+async fn uploaded_copy(context: &ApiContext, file: FileId) -> Result<Option<PathBuf>, Failure> {
+    let view = context.pieces();
+    let Some(found) = view.files.iter().find(|known| known.row.file == file) else {
+        return Ok(None);
+    };
+    let (path, uploads) = (found.path.clone(), Arc::clone(&context.uploads));
+    let others = view.files.iter().filter(|other| other.row.file != file);
+    let mut others: Vec<PathBuf> = others.map(|other| other.path.clone()).collect();
+    let folders = ask("folders", &context.services.folders, FoldersWanted).await?;
+    others.extend(folders.into_iter().map(|folder| folder.path));
+    let found = on_disk(move || {
+        let alone = uploads.is_untouched(&path) && local_files::find_below(&others, &path).is_err();
+        Ok(alone.then_some(path))
+    });
+    Ok(found.await.unwrap_or(None))
+}
+
+/// The path parameter that selects a file.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Path)]
+struct Named {
+    /// File id, its first 8 or more digits, or the exact name.
+    file: String,
+}
+
+async fn uploaded(context: web::Data<ApiContext>, named: web::Path<Named>) -> Answer<UploadedCopy> {
+    let found = resolve_file::resolve(&named.file, &context.pieces().files);
+    let file = found.map_err(|error| Failure::which(&named.file, error))?;
+    let path = uploaded_copy(&context, file).await?;
+    answer(UploadedCopy { path: path.as_deref().map(portable) })
+}
+
+async fn forget(context: web::Data<ApiContext>, body: web::Json<AskFile>) -> Answer<Forgotten> {
+    let view = context.pieces();
+    let found = resolve_file::resolve(&body.file, &view.files);
+    let file = found.map_err(|error| Failure::which(&body.file, error))?;
+    let name = view.files.iter().find(|f| f.row.file == file).map(|f| f.row.name.clone());
+    let what = format!("cannot forget {}", file.short());
+    let copy = if body.delete { uploaded_copy(&context, file).await? } else { None };
+    if body.delete && copy.is_none() {
+        let why =
+            "it was not uploaded from a browser, or the copy is in use; forget it without deleting";
+        return Err(Failure::refused(&what, Refused { why: why.into() }));
+    }
+    let result = ask("exchange", &context.services.forget, Forget { file }).await?;
+    result.map_err(|why| Failure::refused(&what, why))?;
+    if let Some(path) = copy {
+        let shown = path.display().to_string();
+        let removed = on_disk(move || fs::remove_file(path)).await;
+        removed.map_err(|error| {
+            let why = format!("it is no longer shared, but its copy remains: {error}");
+            Failure::refused(&format!("cannot delete {shown}"), Refused { why })
+        })?;
+    }
+    answer(Forgotten { file_id: HexFile(file), name: name.unwrap_or_default() })
+}

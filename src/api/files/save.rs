@@ -1,0 +1,320 @@
+//! "Save to this computer": the browser downloads a file from the daemon's machine, or a directory as a zip archive.
+//!
+//! The page requests a link, and the browser then downloads from this link. For a download the browser sends the
+//! session's cookie but no page key, so the link contains a secret of its own.
+
+use std::collections::VecDeque;
+use std::io;
+use std::ops::Range;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use actix_web::body::SizedStream;
+use actix_web::http::header::{
+    ACCEPT_RANGES, CONTENT_RANGE, Charset, ContentDisposition, DispositionParam, DispositionType,
+    ETAG, ExtendedValue, HeaderMap, IF_RANGE, RANGE,
+};
+use actix_web::http::{Method, StatusCode};
+use actix_web::{HttpRequest, HttpResponse, web};
+use bytes::Bytes;
+use futures_util::{Stream, stream};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
+
+use crate::actors::messages::{FoldersWanted, Refused};
+use crate::api::common::answers::{Answer, answer, ask, on_disk};
+use crate::api::common::context::ApiContext;
+use crate::api::common::failure::{Code, Failure};
+use crate::api::common::local_path::absolute;
+use crate::api::http::access::only;
+use crate::api::operation::operations;
+use crate::api::ui::sessions::{fits, random_text};
+use crate::os::File;
+use crate::store::archive::Archive;
+use crate::store::local_files;
+use crate::store::local_files::range::{self, BehindEnd};
+
+/// The beginning of the paths of links.
+const LINKS: &str = "/api/v1/saved/";
+/// Maximum number of links. If there are more, the link that was unused for longest is removed.
+const LINKS_MAX: usize = 256;
+/// How long a link works after its last use. A browser may continue a download after a pause.
+const LINK_LIFE: Duration = Duration::from_secs(3_600);
+/// Maximum number of bytes that are read from a file at once.
+const CHUNK_BYTES: u64 = 256 * 1024;
+/// Maximum number of archives that are made at once.
+const ARCHIVES_MAX: usize = 8;
+
+/// The links that were made.
+#[derive(Default)]
+pub struct SaveLinks {
+    links: Mutex<VecDeque<SaveLink>>,
+    /// Counts the archives that are being made: each archive holds a clone of this `Arc`.
+    archives: Arc<()>,
+}
+
+struct SaveLink {
+    key: String,
+    path: PathBuf,
+    used: Instant,
+}
+
+impl SaveLinks {
+    fn make(&self, path: PathBuf, now: Instant) -> Result<String, Failure> {
+        let key = random_text()?;
+        let mut links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
+        if links.len() >= LINKS_MAX {
+            links.pop_front();
+        }
+        links.push_back(SaveLink { key: key.clone(), path, used: now });
+        Ok(key)
+    }
+
+    /// The file of a link. Renews the link's lifetime.
+    fn find(&self, key: &str, now: Instant) -> Option<PathBuf> {
+        let mut links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
+        links.retain(|link| now.duration_since(link.used) < LINK_LIFE);
+        let at = links.iter().position(|link| fits(&link.key, key).into())?;
+        let link = links.remove(at)?;
+        let path = link.path.clone();
+        links.push_back(SaveLink { used: now, ..link });
+        Some(path)
+    }
+}
+
+/// Whether a request downloads from a link. The browser sends no page key with such a request.
+pub(in crate::api) fn follows_link(method: &Method, path: &str) -> bool {
+    method == Method::GET && path.starts_with(LINKS)
+}
+
+operations! {
+    /// Makes a link with which a browser saves a file
+    ///
+    /// The file or directory must be shared, downloaded, or in a synced folder. The link
+    /// expires an hour after its last use.
+    save: post "/api/v1/save" (AskSave) -> FileLink;
+        [tag = "files"] 200 "the link", 409 "the request was refused";
+    /// Downloads the file or directory of a link
+    ///
+    /// The header Range can request one range of a file. A directory comes as a zip archive, which has no ranges. The
+    /// download of an archive is aborted if one of its files changes. A browser needs no page key here.
+    saved: get "/api/v1/saved/{key}" at key;
+        [tag = "files", params(Linked)]
+        200 "the file" [content_type = "application/octet-stream", body = Vec<u8>],
+        206 "the requested range" [content_type = "application/octet-stream", body = Vec<u8>],
+        404 "there is no such link", 409 "the file cannot be read",
+        416 "the range starts beyond the end of the file";
+}
+
+/// Body of `POST save`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AskSave {
+    /// The absolute path of the file or directory.
+    pub path: String,
+    /// Whether a directory gets a link, too. The link of a directory leads to a zip archive.
+    #[serde(default)]
+    pub archive: bool,
+}
+
+/// Response to `POST save`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FileLink {
+    /// The path of the link on this server; none if `path` is a directory and `archive` is false.
+    pub url: Option<String>,
+}
+
+async fn save(context: web::Data<ApiContext>, body: web::Json<AskSave>) -> Answer<FileLink> {
+    let (path, archive) = (absolute(&body.path)?, body.archive);
+    let folders = ask("folders", &context.services.folders, FoldersWanted).await?;
+    let mut roots: Vec<PathBuf> = folders.into_iter().map(|folder| folder.path).collect();
+    roots.extend(context.pieces().files.iter().map(|file| file.path.clone()));
+    let found = on_disk(move || {
+        let path = local_files::find_below(&roots, &path)?;
+        let directory = path.is_dir();
+        if directory && archive {
+            // A browser does not say why a download fails, so errors are found before the link is made.
+            Archive::of(&path)?;
+        }
+        Ok((!directory || archive, path))
+    });
+    let (linked, path) = found.await.map_err(|error| cannot_read(&body.path, &error))?;
+    let link = || Ok(format!("{LINKS}{}", context.links.make(path, Instant::now())?));
+    answer(FileLink { url: linked.then(link).transpose()? })
+}
+
+fn cannot_read(path: &str, error: &io::Error) -> Failure {
+    Failure::refused(&format!("cannot save {path}"), Refused { why: error.to_string() })
+}
+
+/// The path parameter that selects a link.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Path)]
+struct Linked {
+    /// The last part of the link that `POST save` made.
+    key: String,
+}
+
+async fn saved(
+    context: web::Data<ApiContext>,
+    linked: web::Path<Linked>,
+    request: HttpRequest,
+) -> Result<HttpResponse, Failure> {
+    let Some(path) = context.links.find(&linked.key, Instant::now()) else {
+        let why = "it expired after an hour without use, or kith has restarted";
+        let (status, remedy) = (StatusCode::NOT_FOUND, "download the file again from the web UI");
+        return Err(Failure::new(status, Code::NotFound, "this link does not work", why, remedy));
+    };
+    if path.is_dir() {
+        return saved_directory(&context.links, path).await;
+    }
+    let opened = path.clone();
+    let opened = on_disk(move || local_files::open(&opened)).await;
+    let shown = path.display().to_string();
+    let (file, bytes, mark) = opened.map_err(|error| cannot_read(&shown, &error))?;
+    let mark = format!("\"{mark}\"");
+    let Ok(part) = wanted_part(request.headers(), &mark, bytes) else {
+        let why = format!("the file has {bytes} bytes");
+        let status = StatusCode::RANGE_NOT_SATISFIABLE;
+        return Err(Failure::new(
+            status,
+            Code::Usage,
+            "invalid range",
+            why,
+            "request the whole file",
+        ));
+    };
+    let mut answer = HttpResponse::Ok();
+    if let Some(Range { start, end }) = &part {
+        answer.status(StatusCode::PARTIAL_CONTENT);
+        answer.insert_header((CONTENT_RANGE, format!("bytes {start}-{}/{bytes}", end - 1)));
+    }
+    answer.insert_header((ACCEPT_RANGES, "bytes")).insert_header((ETAG, mark));
+    let name = path.file_name().unwrap_or_default();
+    answer
+        .insert_header(attachment(name.as_encoded_bytes().to_vec()))
+        .content_type("application/octet-stream");
+    let part = part.unwrap_or(0..bytes);
+    Ok(answer.body(SizedStream::new(part.end - part.start, read(file.into(), part))))
+}
+
+/// Answers with a directory as a zip archive.
+async fn saved_directory(links: &SaveLinks, path: PathBuf) -> Result<HttpResponse, Failure> {
+    let (shown, one) = (path.display().to_string(), Arc::clone(&links.archives));
+    if Arc::strong_count(&one) > ARCHIVES_MAX + 1 {
+        let why =
+            format!("{ARCHIVES_MAX} archives are already being downloaded; wait for one to finish");
+        return Err(cannot_read(&shown, &io::Error::other(why)));
+    }
+    let name = [path.file_name().unwrap_or_default().as_encoded_bytes(), b".zip"].concat();
+    let archive = on_disk(move || Archive::of(&path)).await;
+    let archive = archive.map_err(|error| cannot_read(&shown, &error))?;
+    let bytes = archive.bytes();
+    let chunks = stream::unfold(Some((archive, one)), move |archive| {
+        let shown = shown.clone();
+        async move {
+            let (mut archive, one) = archive?;
+            let read = on_disk(move || archive.read().map(|chunk| (chunk, archive))).await;
+            match read {
+                Ok((chunk, archive)) => Some((Ok(Bytes::from(chunk?)), Some((archive, one)))),
+                Err(error) => {
+                    log::warn!("the download of {shown} was aborted: {error}");
+                    Some((Err(error), None))
+                }
+            }
+        }
+    });
+    let mut answer = HttpResponse::Ok();
+    answer.insert_header(attachment(name)).content_type("application/zip");
+    Ok(answer.body(SizedStream::new(bytes, chunks)))
+}
+
+/// The header that makes the browser save the file under this name instead of showing it.
+fn attachment(name: Vec<u8>) -> ContentDisposition {
+    let name =
+        ExtendedValue { charset: Charset::Ext("UTF-8".into()), language_tag: None, value: name };
+    ContentDisposition {
+        disposition: DispositionType::Attachment,
+        parameters: vec![DispositionParam::FilenameExt(name)],
+    }
+}
+
+/// The part that a request asks for; `None` means the whole file. A range for another version of the file is ignored,
+/// and so is a list of several ranges (RFC 9110, 14.2).
+fn wanted_part(
+    headers: &HeaderMap,
+    mark: &str,
+    bytes: u64,
+) -> Result<Option<Range<u64>>, BehindEnd> {
+    let same = !headers.contains_key(IF_RANGE) || only(headers, IF_RANGE) == Some(mark);
+    only(headers, RANGE).filter(|_| same).map_or(Ok(None), |header| range::parse(header, bytes))
+}
+
+/// Reads a part of a file. The connection ends if the file becomes shorter meanwhile.
+fn read(file: File, part: Range<u64>) -> impl Stream<Item = io::Result<Bytes>> {
+    stream::unfold((Arc::new(file), part), |(file, Range { start, end })| async move {
+        if start >= end {
+            return None;
+        }
+        let next = (start + CHUNK_BYTES).min(end);
+        let (reader, size) = (Arc::clone(&file), usize::try_from(next - start).unwrap_or(0));
+        let read = on_disk(move || {
+            let mut chunk = vec![0; size];
+            reader.read_at(&mut chunk, start).map(|()| Bytes::from(chunk))
+        });
+        let read = read.await;
+        let next = if read.is_ok() { next } else { end };
+        Some((read, (file, next..end)))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use actix_web::http::header::HeaderValue;
+
+    use super::*;
+
+    #[test]
+    fn one_range_of_the_same_version_is_answered() {
+        let part = |range: &'static str, version: Option<&'static str>| {
+            let mut headers = HeaderMap::new();
+            headers.insert(RANGE, HeaderValue::from_static(range));
+            if let Some(version) = version {
+                headers.insert(IF_RANGE, HeaderValue::from_static(version));
+            }
+            wanted_part(&headers, "\"a\"", 100)
+        };
+        assert_eq!(part("bytes=0-9", None), Ok(Some(0..10)));
+        assert_eq!(part("bytes=90-", Some("\"a\"")), Ok(Some(90..100)));
+        assert_eq!(part("bytes=-5", None), Ok(Some(95..100)));
+        assert_eq!(part("bytes=-500", None), Ok(Some(0..100)));
+        assert_eq!(part("bytes=99-18446744073709551615", None), Ok(Some(99..100)));
+        assert_eq!(part("bytes=90-", Some("\"b\"")), Ok(None), "of another version");
+        for nonsense in
+            ["bytes=0-1,5-6", "bytes=9-2", "bytes=", "bytes=-", "lines=1-2", "bytes=a-b"]
+        {
+            assert_eq!(part(nonsense, None), Ok(None), "{nonsense}");
+        }
+        for behind in ["bytes=100-", "bytes=100-200", "bytes=-0"] {
+            assert_eq!(part(behind, None), Err(BehindEnd), "{behind}");
+        }
+    }
+
+    #[test]
+    fn links_are_bounded_and_end() {
+        let (links, now) = (SaveLinks::default(), Instant::now());
+        let first = links.make("/a".into(), now).unwrap();
+        assert_eq!(links.find(&first, now), Some("/a".into()));
+        assert_eq!(links.find("", now), None);
+        let half = now + LINK_LIFE / 2;
+        assert!(links.find(&first, half).is_some(), "its life begins anew");
+        assert!(links.find(&first, now + LINK_LIFE).is_some());
+        assert!(links.find(&first, now + LINK_LIFE * 3).is_none());
+        let first = links.make("/a".into(), now).unwrap();
+        for _ in 0..LINKS_MAX {
+            links.make("/b".into(), now).unwrap();
+        }
+        assert!(links.find(&first, now).is_none(), "it made room");
+    }
+}

@@ -1,0 +1,6 @@
+//! The routes of this node and its mesh: status, peers, the graph and the commands that steer them.
+
+pub(super) mod commands;
+pub mod export;
+pub mod path;
+pub(super) mod read;

@@ -1,0 +1,269 @@
+//! The routes that only read.
+
+use actix_web::http::StatusCode;
+use actix_web::{HttpResponse, web};
+use serde::Deserialize;
+use utoipa::openapi::{ObjectBuilder, RefOr, Schema, Type};
+use utoipa::{IntoParams, PartialSchema, ToSchema};
+
+use super::export::ExportFormat;
+use crate::actors::messages::{ConfigWanted, PeersWanted, StatusWanted, Trace, WhyWanted};
+use crate::alarms::Topic;
+use crate::api::common::answers::{Answer, answer, ask};
+use crate::api::common::context::ApiContext;
+use crate::api::common::failure::{Code, Failure};
+use crate::api::common::resolve_node;
+use crate::api::folders::{self, Folder};
+use crate::api::operation::operations;
+use crate::api::requests::{Config, Ready};
+use crate::api::shapes::{Graph, Health, HexId, Path, Peers, Router, Shaped, Status, Why};
+use crate::mesh::NodeId;
+use crate::mesh::low_power::PowerMode;
+use crate::text::program::KITH;
+
+/// How long the status waits for the folders.
+const FOLDERS_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
+
+operations! {
+    /// Liveness check
+    ///
+    /// Needs no token. The response is the text `ok`.
+    healthz: get "/healthz";
+        [tag = "health", security(())]
+        200 "the daemon is running" [body = String, content_type = "text/plain"];
+    /// Readiness check
+    ///
+    /// The daemon is ready if it is listening for peers and, if any are configured, is connected to one. Needs no token.
+    readyz: get "/readyz" -> Ready;
+        [tag = "health", security(())] 200 "the daemon is ready";
+    /// Returns this node's status and problems
+    status: get "/api/v1/status" -> Status;
+        [tag = "see"] 200 "the status";
+    /// Lists the other nodes and this node's connections to them
+    peers: get "/api/v1/peers" -> Peers;
+        [tag = "see"] 200 "all other known nodes";
+    /// Returns the graph: all nodes and all links
+    ///
+    /// The format is JSON, text for d2, dot or mermaid, or an image (svg).
+    graph: get "/api/v1/graph" -> Graph;
+        [tag = "see", params(GraphQuery)]
+        200 "the network as this node sees it" [content(
+            (Shaped<Graph> = "application/json"), (String = "text/plain"), (String = "image/svg+xml"))];
+    /// Returns the fastest route to a node
+    path: get "/api/v1/path/{who}" at who -> Path;
+        [tag = "see", params(Named, PathQuery)] 200 "the nodes on the route, and its round-trip time",
+        404 "no node matches, or there is no route", 409 "several match";
+    /// Returns the events behind a node's state
+    why: get "/api/v1/why/{who}" at who -> Why;
+        [tag = "see", params(Named)] 200 "the observations, oldest first", 404 "no node matches",
+        409 "several match";
+    /// Returns the effective configuration, with secrets redacted
+    config: get "/api/v1/config" -> Config;
+        [tag = "see", params(ConfigQuery)] 200 "in the order of default.toml";
+}
+
+async fn healthz() -> HttpResponse {
+    HttpResponse::Ok().content_type("text/plain").body("ok\n")
+}
+
+async fn readyz(context: web::Data<ApiContext>) -> Answer<Ready> {
+    if context.drain.has_begun() {
+        return Err(Failure::stopping());
+    }
+    let status = ask("registry", &context.services.status, StatusWanted).await?;
+    let why = if context.facts.listen.is_empty() {
+        "it is not listening for peers"
+    } else if !status.joined {
+        "no peers are connected yet"
+    } else {
+        return answer(Ready { ready: true, impaired: context.facts.alarms.topics() });
+    };
+    let unready = StatusCode::SERVICE_UNAVAILABLE;
+    Err(Failure::new(
+        unready,
+        Code::Unavailable,
+        "not ready",
+        why,
+        format!("{KITH} status has the details"),
+    ))
+}
+
+async fn status(context: web::Data<ApiContext>) -> Answer<Status> {
+    let folders = folders_now(&context).await;
+    answer(status_now(&context, folders.as_deref()).await?)
+}
+
+/// The folders for the status; none if their actor does not answer quickly. A busy actor must not hide the rest.
+pub(in crate::api) async fn folders_now(context: &ApiContext) -> Option<Vec<Folder>> {
+    tokio::time::timeout(FOLDERS_TIMEOUT, folders::current(context)).await.ok()?.ok()
+}
+
+/// The current status, with the problems of these folders.
+pub(in crate::api) async fn status_now(
+    context: &ApiContext,
+    folders: Option<&[Folder]>,
+) -> Result<Status, Failure> {
+    let registry = ask("registry", &context.services.status, StatusWanted).await?;
+    let facts = &context.facts;
+    let listed_name = context.view().node(&facts.id).map(|node| node.card.label.to_string());
+    let mut problems = facts.alarms.all();
+    problems.extend(registry.problems);
+    match folders {
+        Some(folders) => problems.extend(folders.iter().flat_map(Folder::problem_summaries)),
+        None => problems.push("the status of synced folders is unavailable; try again".into()),
+    }
+    Ok(Status {
+        id: HexId(facts.id),
+        label: listed_name.unwrap_or_else(|| facts.label.clone()),
+        version: env!("CARGO_PKG_VERSION").into(),
+        uptime_s: facts.started.elapsed().as_secs(),
+        listen: facts.listen.clone(),
+        state_dir: facts.state_dir.as_ref().map(|dir| dir.display().to_string()),
+        nodes_alive: context.view().alive().count(),
+        links: registry.links,
+        handshakes: registry.handshakes,
+        joined: registry.joined,
+        health: if problems.is_empty() { Health::Ok } else { Health::Degraded },
+        problems,
+        clock: facts.alarms.text(Topic::Clock),
+        counters: registry.counters.into_iter().map(|(name, n)| (name.into(), n)).collect(),
+        router: registry.router.as_ref().map(Router::from),
+        nat: registry.nat.into(),
+        low_power: context.view().power_mode(&facts.id) == PowerMode::Low,
+    })
+}
+
+async fn peers(context: web::Data<ApiContext>) -> Answer<Peers> {
+    let rows = ask("registry", &context.services.peers, PeersWanted).await?;
+    answer(Peers::merge(&rows, &context.view()))
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct GraphQuery {
+    /// The format of the response; JSON by default.
+    #[param(inline)]
+    #[serde(default)]
+    format: GraphFormat,
+}
+
+#[derive(Default, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+enum GraphFormat {
+    #[default]
+    Json,
+    D2,
+    Dot,
+    Mermaid,
+    Svg,
+}
+
+async fn graph(context: web::Data<ApiContext>, query: web::Query<GraphQuery>) -> HttpResponse {
+    let view = context.view();
+    let format = match query.format {
+        GraphFormat::Json => {
+            return HttpResponse::Ok().json(Shaped::new(Graph::from(&*view)));
+        }
+        GraphFormat::D2 => ExportFormat::D2,
+        GraphFormat::Dot => ExportFormat::Dot,
+        GraphFormat::Mermaid => ExportFormat::Mermaid,
+        GraphFormat::Svg => ExportFormat::Svg,
+    };
+    HttpResponse::Ok().content_type(format.content_type()).body(format.render(&view))
+}
+
+/// The path parameter that selects a node.
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Path)]
+pub(in crate::api) struct Named {
+    /// Id, beginning of an id (8 digits or more), label or `IP:port`.
+    pub who: String,
+}
+
+/// Finds the node in the graph that `text` names.
+fn seen(context: &ApiContext, text: &str) -> Result<NodeId, Failure> {
+    let known = resolve_node::known(&context.view(), &[]);
+    resolve_node::resolve(text, &known).map_err(|error| Failure::who(text, error))
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct PathQuery {
+    /// Whether to also send a probe, which shows the actual path. This takes at most 3 seconds.
+    #[param(inline)]
+    walk: Option<Flag>,
+}
+
+async fn path(
+    context: web::Data<ApiContext>,
+    named: web::Path<Named>,
+    query: web::Query<PathQuery>,
+) -> Answer<Path> {
+    let to = seen(&context, &named.who)?;
+    let Some(mut way) = super::path::cheapest(&context.view(), to) else {
+        return Err(Failure::new(
+            StatusCode::NOT_FOUND,
+            Code::NotFound,
+            format!("no path to {}", to.short()),
+            "there is no route over links that both ends confirm",
+            format!("{KITH} why {} shows what is known about it", to.short()),
+        ));
+    };
+    if query.walk == Some(Flag::Yes) && to != context.facts.id {
+        let asked = ask("topology", &context.services.trace, Trace { peer: to });
+        way.walk = Some(asked.await?.into());
+    }
+    answer(way)
+}
+
+async fn why(context: web::Data<ApiContext>, named: web::Path<Named>) -> Answer<Why> {
+    let peer = match seen(&context, &named.who) {
+        Ok(peer) => peer,
+        // The node may have left the graph, or was never admitted. There may be evidence about such nodes, too.
+        Err(_) => super::commands::named(&context, &named.who).await?,
+    };
+    let evidence = ask("registry", &context.services.why, WhyWanted { peer }).await?;
+    let view = context.view();
+    let node = view.node(&peer);
+    answer(Why {
+        id: HexId(peer),
+        label: view.label(&peer).to_owned(),
+        state: node.map_or(crate::api::shapes::NodeState::Unknown, |n| n.state.into()),
+        evidence: evidence.into_iter().map(Into::into).collect(),
+    })
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+struct ConfigQuery {
+    /// Whether to include where each value comes from: the defaults, a file, the environment or a flag.
+    #[param(inline)]
+    origin: Option<Flag>,
+}
+
+/// Yes or no, in any usual spelling. An empty value means yes: `?origin`.
+#[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
+enum Flag {
+    #[serde(rename = "true", alias = "1", alias = "")]
+    Yes,
+    #[serde(rename = "false", alias = "0")]
+    No,
+}
+
+impl ToSchema for Flag {}
+
+impl PartialSchema for Flag {
+    fn schema() -> RefOr<Schema> {
+        let words = ["true", "false", "1", "0", ""];
+        ObjectBuilder::new().schema_type(Type::String).enum_values(Some(words)).into()
+    }
+}
+
+async fn config(context: web::Data<ApiContext>, query: web::Query<ConfigQuery>) -> Answer<Config> {
+    let with_origin = query.origin == Some(Flag::Yes);
+    let rows = ask("supervisor", &context.services.config, ConfigWanted).await?;
+    answer(Config::of(rows, with_origin))
+}

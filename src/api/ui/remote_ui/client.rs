@@ -1,0 +1,117 @@
+//! Sends one HTTP request through a tunnel to the web UI of another node.
+
+use std::error::Error;
+use std::fmt::Display;
+
+use actix_web::http::StatusCode;
+use bytes::Bytes;
+use hyper::body::{Body, Incoming};
+use hyper::header::{CONNECTION, HOST};
+use hyper::http::request::Builder;
+use hyper_util::rt::TokioIo;
+
+use crate::actors::messages::OpenPort;
+use crate::api::common::answers::ask;
+use crate::api::common::context::ApiContext;
+use crate::api::common::failure::{Code, Failure};
+use crate::mesh::NodeId;
+use crate::net::tunnel::pipe::byte_stream;
+use crate::streams::forwarder::{NOT_GRANTED, NOT_OFFERED, WEB_UI_PORT};
+use crate::text::program::{KITH, PROGRAM};
+
+/// Why version 0.1.0 cannot be reached, in the words of the forwarder.
+const NO_STREAMS: &str = "does not support forwarded ports";
+
+/// Why a request to another node's web UI failed.
+#[derive(Debug)]
+pub(super) enum RemoteError {
+    NotGranted,
+    TooOld,
+    Unreachable(String),
+    /// The exchange broke off, or was not valid HTTP.
+    Http(String),
+    /// This daemon could not make the request.
+    Local(Failure),
+}
+
+impl RemoteError {
+    pub(super) fn http(error: impl Display) -> RemoteError {
+        RemoteError::Http(error.to_string())
+    }
+
+    fn of_tunnel(why: String) -> RemoteError {
+        if why.contains(NOT_GRANTED) {
+            RemoteError::NotGranted
+        } else if why.contains(NOT_OFFERED) || why.contains(NO_STREAMS) {
+            RemoteError::TooOld
+        } else {
+            RemoteError::Unreachable(why)
+        }
+    }
+
+    /// Says what to run, and where.
+    pub(super) fn explain(self, context: &ApiContext, node: NodeId, status: StatusCode) -> Failure {
+        let view = context.view();
+        let name = view.name(&node);
+        let me = context.facts.id;
+        let grant = format!("{PROGRAM} open --grant {}", argument(&view.name(&me), me));
+        let (why, remedy) = match self {
+            RemoteError::NotGranted => (
+                format!("{name} has not granted access to this node"),
+                format!("on {name}, run: {grant}"),
+            ),
+            RemoteError::TooOld => (
+                format!("{name} runs a version of kith without the remote web UI"),
+                format!("upgrade kith on {name}, then run there: {grant}"),
+            ),
+            RemoteError::Unreachable(why) => (
+                why,
+                format!(
+                    "run {PROGRAM} status on {name}, and {KITH} why {} here",
+                    argument(&name, node)
+                ),
+            ),
+            RemoteError::Http(why) => (format!("the request failed: {why}"), "try again".into()),
+            RemoteError::Local(failure) => return failure,
+        };
+        let code = if status == StatusCode::UNAUTHORIZED { Code::Denied } else { Code::Refused };
+        Failure::new(status, code, format!("cannot open the web UI of {name}"), why, remedy)
+    }
+}
+
+/// Names a node in a suggested command: by its label if a shell reads that as one plain word.
+fn argument(label: &str, id: NodeId) -> String {
+    let plain = label.starts_with(char::is_alphanumeric)
+        && label.chars().all(|c| c.is_alphanumeric() || "-_.".contains(c));
+    if plain { label.to_owned() } else { id.to_string() }
+}
+
+/// Opens a tunnel and sends the request. The tunnel ends with the response's body.
+pub(super) async fn send<B>(
+    context: &ApiContext,
+    node: NodeId,
+    request: Builder,
+    body: B,
+) -> Result<hyper::Response<Incoming>, RemoteError>
+where
+    B: Body<Data = Bytes> + 'static,
+    B::Error: Into<Box<dyn Error + Send + Sync>>,
+{
+    let request = request.header(HOST, "localhost").header(CONNECTION, "close").body(body);
+    let request = request.map_err(RemoteError::http)?;
+    let open = OpenPort { to: node, port: WEB_UI_PORT, probe: false };
+    let opened = ask("forwarder", &context.services.open_port, open).await;
+    let (sender, mut receiver) =
+        opened.map_err(RemoteError::Local)?.map_err(|refused| RemoteError::Http(refused.why))?;
+    receiver.established().await.map_err(RemoteError::of_tunnel)?;
+    let (stream, moving) = byte_stream(&sender, receiver);
+    actix_web::rt::spawn(moving);
+    let handshake = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await;
+    let (mut requests, connection) = handshake.map_err(RemoteError::http)?;
+    actix_web::rt::spawn(async move {
+        if let Err(error) = connection.await {
+            log::debug!("a connection to the web UI of {} failed: {error}", node.short());
+        }
+    });
+    requests.send_request(request).await.map_err(RemoteError::http)
+}

@@ -1,0 +1,121 @@
+//! The routes that begin and end sessions of browsers.
+
+use actix_web::cookie::time::Duration;
+use actix_web::cookie::{Cookie, SameSite};
+use actix_web::http::StatusCode;
+use actix_web::http::header::HOST;
+use actix_web::{HttpRequest, HttpResponse, web};
+
+use super::remote_ui::{is_link_request, local_only};
+use super::sessions::{KEY_LIFE, SESSION_LIFE, cookies};
+use crate::actors::messages::Refused;
+use crate::api::common::answers::{Answer, answer, on_disk};
+use crate::api::common::context::ApiContext;
+use crate::api::common::failure::{Code, Failure};
+use crate::api::http::access::{Authority, grant_of, only};
+use crate::api::operation::operations;
+use crate::api::requests::{AskSession, Link, Session};
+use crate::api::shapes::{HexId, Shaped};
+use crate::mesh::NodeId;
+use crate::store::unix_ms;
+use crate::text::program::KITH;
+
+operations! {
+    /// Creates a sign-in link for the web UI
+    session_link: post "/api/v1/session/link" -> Link;
+        [tag = "page"] 200 "the link";
+    /// Signs in with the key of a link
+    ///
+    /// Needs no token. The key is the text after the `#` of the link, and works once. The response sets a cookie and
+    /// contains the page key. Every later request must send both. The session lasts 30 days, also across restarts.
+    begin_session: post "/api/v1/session" (AskSession) -> Session;
+        [tag = "page", security(())] 200 "the session";
+    /// Signs out of the session whose cookie the request sends
+    end_session: delete "/api/v1/session";
+        [tag = "page"] 204 "the session and its streams have ended";
+}
+
+async fn session_link(context: web::Data<ApiContext>, request: HttpRequest) -> Answer<Link> {
+    if !is_link_request(&request) {
+        local_only(&request)?;
+    }
+    let key = context.sessions.key(grant_of(&request), unix_ms())?;
+    save_or_warn(&context).await;
+    let url = format!("http://{}/#{key}", context.addr);
+    answer(Link { url, expires_s: KEY_LIFE.as_secs() })
+}
+
+async fn begin_session(
+    context: web::Data<ApiContext>,
+    request: HttpRequest,
+    ask: web::Json<AskSession>,
+) -> Result<HttpResponse, Failure> {
+    let grant = grant_of(&request);
+    let Some((cookie, page_key)) = context.sessions.begin(&ask.key, grant, unix_ms())? else {
+        return Err(Failure::new(
+            StatusCode::UNAUTHORIZED,
+            Code::Denied,
+            "cannot sign in",
+            "this link was already used, or is older than ten minutes",
+            format!("{KITH} open prints a new one"),
+        ));
+    };
+    if let Some(grant) = grant {
+        log::info!("{} signed in to the web UI through the mesh", grant.node.short());
+    }
+    save_or_warn(&context).await;
+    let cookie = session_cookie(cookie_name(&context, &request), cookie);
+    let facts = &context.facts;
+    let session = Session { page_key, id: HexId(facts.id), label: facts.label.clone() };
+    Ok(HttpResponse::Ok().cookie(cookie).json(Shaped::new(session)))
+}
+
+async fn end_session(
+    context: web::Data<ApiContext>,
+    request: HttpRequest,
+) -> Result<HttpResponse, Failure> {
+    for cookie in cookies(&request, &cookie_name(&context, &request)) {
+        context.sessions.end(&cookie);
+    }
+    save(&context).await.map_err(|error| {
+        let why = format!("the session will be valid again after a restart: {error}");
+        Failure::refused("cannot save the sign-out", Refused { why })
+    })?;
+    Ok(HttpResponse::NoContent().finish())
+}
+
+async fn save(context: &web::Data<ApiContext>) -> std::io::Result<()> {
+    let context = context.clone();
+    on_disk(move || context.sessions.save().map_err(std::io::Error::other)).await
+}
+
+/// Saves the sessions. Signing in must also work on a disk that accepts no writes.
+pub(in crate::api) async fn save_or_warn(context: &web::Data<ApiContext>) {
+    if let Err(error) = save(context).await {
+        log::warn!("cannot save web UI sign-ins: {error}");
+    }
+}
+
+/// The name of the session cookie. Cookies ignore the port, so the name contains the port that the browser uses, which
+/// differs from the control port behind `ssh -L`.
+pub(in crate::api) fn cookie_name(context: &ApiContext, request: &HttpRequest) -> String {
+    if grant_of(request).is_some() {
+        return remote_cookie_name(context.facts.id);
+    }
+    let host = only(request.headers(), HOST).and_then(Authority::parse);
+    format!("kith-{}", host.map_or(context.addr.port(), |host| host.port))
+}
+
+/// The name of the cookie of a node that is opened through the mesh.
+pub(in crate::api) fn remote_cookie_name(node: NodeId) -> String {
+    format!("kith-{}", node.short())
+}
+
+pub(in crate::api) fn session_cookie(name: String, value: String) -> Cookie<'static> {
+    Cookie::build(name, value)
+        .path("/api/")
+        .http_only(true)
+        .same_site(SameSite::Strict)
+        .max_age(Duration::try_from(SESSION_LIFE).unwrap_or(Duration::MAX))
+        .finish()
+}
