@@ -1,6 +1,6 @@
 // Files that were sent in messages: their states, and receiving them.
 
-import { post } from "./api";
+import { call } from "./operations";
 import { Polled } from "./poll";
 import type { Delivery } from "./shapes";
 import { attempt } from "./toast";
@@ -13,7 +13,7 @@ export function detailOf({ state, why, bytes, bytes_done }: Pick<Delivery, "stat
 
 /** Downloads a file of a received message into the download directory. */
 export const receive = (from: string, message: string, ticket: string): Promise<unknown> =>
-  attempt(post("deliveries/receive", { from, message, ticket }), () => "Download started");
+  attempt(call("deliveries/receive", { from, message, ticket }), () => "Download started");
 
 /** Polls a list for as long as it is visible and a file in it is not received, since no event reports these states. */
 export function followDeliveries<T>(path: string, filesOf: (value: T) => Delivery[], shown: () => boolean, done: () => void): Polled<T> {

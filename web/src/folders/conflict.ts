@@ -1,10 +1,10 @@
 // The dialog that compares the two sides of a conflict, and resolves it. It is loaded when it is opened.
 
-import { get, post } from "../api";
 import { sheet } from "../dialog";
 import { alertBox, button, h, muted } from "../dom";
 import { failureOf } from "../failure";
-import type { ConflictSides, FoundFile, Keep, Resolved } from "../shapes";
+import { call, read } from "../operations";
+import type { ConflictSides, FoundFile, Keep } from "../shapes";
 import { said } from "../toast";
 import { size, time, visible, visibleLines } from "../words";
 
@@ -37,7 +37,7 @@ export function openConflict(copy: string, name: string, changed: () => void): v
   async function resolve(keep: Keep, state: string): Promise<void> {
     choices.disabled = true;
     try {
-      const done = await post<Resolved>("folders/resolve", { path: copy, keep, if_unchanged: state });
+      const done = await call("folders/resolve", { path: copy, keep, if_unchanged: state });
       dialog.close();
       said(`Resolved ${visible(done.path, 200)}`);
       changed();
@@ -49,7 +49,7 @@ export function openConflict(copy: string, name: string, changed: () => void): v
 
   async function compare(): Promise<void> {
     try {
-      const found = await get<ConflictSides>(`folders/conflict?path=${encodeURIComponent(copy)}`);
+      const found = await read("folders/conflict", { path: copy });
       const choice = (keep: Keep, words: string): HTMLElement => button(words, "", () => resolve(keep, found.state), { name: keep });
       sides.replaceChildren(side("-", "Current file", found.current), side("+", "Conflict copy", found.copy), ...difference(found));
       choices.replaceChildren(h("div", { class: "buttons" },
