@@ -18,6 +18,7 @@ use std::time::{Duration, Instant};
 
 use clap::error::ErrorKind;
 use common::LONG;
+use common::ports::free_port;
 use tempfile::TempDir;
 
 /// Commands whose result depends on another daemon. They are repeated until they have printed the expected output.
@@ -176,10 +177,6 @@ impl Drop for Machine {
         let _ = writeln!(self.stdin, "exit");
         let _ = self.shell.wait();
     }
-}
-
-fn free_port() -> u16 {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
 }
 
 /// Starts a server that sends [`BANNER`] to each client, and returns its port.

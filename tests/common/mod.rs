@@ -7,6 +7,7 @@
 pub mod gateway;
 pub mod internet;
 pub mod namespace;
+pub mod ports;
 pub mod wine;
 
 use std::ffi::OsStr;
@@ -36,7 +37,8 @@ pub fn wait_or_say(what: &str, mut done: impl FnMut() -> bool, state: impl Fn() 
     let begun = Instant::now();
     while !done() {
         assert!(begun.elapsed() < LONG, "waited {LONG:?} in vain for: {what}\n{}", state());
-        thread::sleep(Duration::from_millis(25));
+        // Most checks start a process, which takes the processor from the daemons.
+        thread::sleep(Duration::from_millis(25).max(begun.elapsed() / 10).min(LONG / 100));
     }
 }
 
@@ -383,10 +385,16 @@ impl Node {
         status.expect("it has ended")
     }
 
-    /// Kills the daemon without warning, like a crash. Returns its home.
+    /// Kills the daemon without warning, like a crash. Returns its home. Its ports stay free for a successor.
     pub fn kill(mut self) -> Arc<TempDir> {
+        let control = fs::read_to_string(self.state.join("control.addr")).unwrap_or_default();
         self.child.kill().expect("our child");
         self.child.wait().expect("our child");
+        for addr in control.trim().parse().into_iter().chain([self.addr]) {
+            if let Err(error) = ports::reserve(addr.port()) {
+                eprintln!("the port of {addr} is not reserved: {error}");
+            }
+        }
         self.home.clone()
     }
 

@@ -9,13 +9,13 @@ mod service;
 mod up;
 
 use std::fs;
-use std::net::TcpListener;
 use std::path::PathBuf;
 use std::process::Command;
 
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::common::ports::free_port;
 use crate::common::{Done, program, wait_or_say};
 
 /// A user's home on a machine without a service manager. Its daemon is stopped on drop.
@@ -110,8 +110,4 @@ impl Drop for Home {
     fn drop(&mut self) {
         self.run(&["stop"]);
     }
-}
-
-fn free_port() -> u16 {
-    TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port()
 }

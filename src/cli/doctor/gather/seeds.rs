@@ -110,8 +110,10 @@ mod tests {
     fn each_is_dialled_and_none_of_them_is_this_node() {
         let there = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
         let there = there.local_addr().map(|addr| (there, addr)).expect("bound");
-        let gone = std::net::TcpListener::bind("127.0.0.1:0").and_then(|l| l.local_addr());
-        let gone = gone.expect("it was free");
+        // Bound, so that no other test listens there.
+        let deaf = tokio::net::TcpSocket::new_v4().expect("a socket");
+        deaf.bind(([127, 0, 0, 1], 0).into()).expect("a free port");
+        let gone = deaf.local_addr().expect("bound");
         let mine = "[::]:8100".parse().expect("an address");
         let targets = [
             there.1.to_string(),
