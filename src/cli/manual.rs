@@ -241,10 +241,12 @@ mod tests {
                 line.is_some_and(|line| line == verb || line.starts_with(&format!("{verb} ")))
             };
             assert!(page.lines().any(heading), "{verb} has no place on the page");
-            for shell in Shell::value_variants() {
-                let mut script = Vec::new();
-                clap_complete::generate(*shell, &mut command(), "node", &mut script);
-                let script = String::from_utf8(script).unwrap();
+        }
+        for shell in Shell::value_variants() {
+            let mut script = Vec::new();
+            clap_complete::generate(*shell, &mut command(), "node", &mut script);
+            let script = String::from_utf8(script).unwrap();
+            for verb in verbs() {
                 let last = verb.split(' ').next_back().unwrap();
                 assert!(script.contains(last), "{verb} is not completed by {shell}");
             }
