@@ -20,7 +20,6 @@ NEEDS=(cc:gcc openssl:openssl ip:iproute2 nft:nftables iptables:iptables curl:cu
 # Without these, some tests or steps are skipped.
 OPTIONAL_NEEDS=(busybox:busybox dpkg-deb:dpkg zip:zip)
 PLATFORM_NEEDS=("${MINGW_NEEDS[@]}" wine:wine /usr/lib/wine/wine64:wine64)
-PLATFORM_STEPS=('macOS' 'Windows build' 'Wine unit tests' 'Wine smoke test')
 
 has_browser() {
     local name
@@ -64,7 +63,7 @@ install_needs() {
 
 case ${1:-} in
 --quick) selected=('cargo fmt' 'cargo clippy' 'quick tests' "${@:2}") ;;
---platforms) selected=("${PLATFORM_STEPS[@]}" "${@:2}") ;;
+--platforms) selected=('macOS' 'Windows build' 'Wine unit tests' 'Wine smoke test' "${@:2}") ;;
 *) selected=("$@") ;;
 esac
 for_platforms=${KITH_PREBUILD_PLATFORMS:-} results=() left_out=''
@@ -153,8 +152,8 @@ browser() (
 
 # Most tests wait for daemons or the disk half of the time.
 export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$((2 * $(nproc)))}
-# CI builds everything once, so incremental data would only cost time.
-[[ -z ${CI:-} ]] || export CARGO_INCREMENTAL=0
+# An incremental build is slower the first time, and so are the simulators that it makes.
+[[ ${1:---platforms} != --platforms ]] || export CARGO_INCREMENTAL=0
 
 skip_reason=$(mktemp)
 trap 'rm -f "$skip_reason"; stop_cross_builds' EXIT
@@ -162,7 +161,8 @@ for name in "${selected[@]}"; do
     grep -qF "step '$name' " "$ROOT/scripts/test.sh" || die "there is no step '$name'"
     [[ $name != @(macOS|Win*) ]] || for_platforms=1
 done
-((${#selected[@]} == 0)) || selected+=('what tests need' 'rustup fmt' 'rustup clippy')
+((${#selected[@]} == 0)) || selected+=('rustup fmt' 'rustup clippy')
+((${#selected[@]} == 0)) || [[ $1 == --quick ]] || selected+=('what tests need')
 
 step 'what tests need' install_needs
 for component in fmt clippy; do
