@@ -141,6 +141,8 @@ pub struct Generation {
     pub(super) courier: Addr<Courier>,
     pub(super) forwarder: Addr<Forwarder>,
     pub(super) folders: Addr<Folders>,
+    /// Closes when the actors outside the mesh have ended, and the last call of their workers has returned.
+    running: watch::Sender<()>,
     #[cfg(test)]
     pub(super) files: Workers<PieceStore>,
     #[cfg(test)]
@@ -163,9 +165,10 @@ impl Generation {
         let directory_store = DirectoryStore(config.state.clone());
         let directory = directory_store.load();
         let labels = config.book.label_pins.clone();
+        let running = watch::Sender::new(());
         let lifelines = |child| {
-            let exited = supervisor.exited.clone();
-            move || Lifeline::new(exited.clone(), child, generation)
+            let (exited, channel) = (supervisor.exited.clone(), running.subscribe());
+            move || Lifeline::new(exited.clone(), child, generation).awaited(channel.clone())
         };
         let lifeline = |child| lifelines(child)();
         let exchange_ctx = Context::<Exchange>::new();
@@ -316,6 +319,7 @@ impl Generation {
             courier,
             forwarder,
             folders,
+            running,
             #[cfg(test)]
             files: quick,
             #[cfg(test)]
@@ -434,14 +438,16 @@ impl Generation {
         to(&self.disk)
     }
 
-    /// Ends all actors of the generation.
-    pub fn stop(&self) {
+    /// Ends all actors of the generation. The result is ready when they no longer use any database.
+    pub fn stop(self) -> impl Future<Output = ()> {
         self.mesh.stop();
         send_unbounded(&to(&self.exchange), Stop);
         send_unbounded(&to(&self.courier), Stop);
         send_unbounded(&to(&self.forwarder), Stop);
         send_unbounded(&to(&self.folders), Stop);
         send_unbounded(&to(&self.disk), Stop);
+        let running = self.running;
+        async move { running.closed().await }
     }
 }
 

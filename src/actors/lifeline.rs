@@ -1,6 +1,7 @@
 //! Reports the end of an actor to the Supervisor, also after a panic.
 
 use actix::Recipient;
+use tokio::sync::watch;
 
 use super::messages::{Child, Exited};
 use super::send::send_unbounded;
@@ -12,12 +13,19 @@ pub struct Lifeline {
     child: Child,
     generation: u64,
     crashed: bool,
+    awaited: Option<watch::Receiver<()>>,
 }
 
 impl Lifeline {
     /// Makes the lifeline of a child of this Supervisor.
     pub fn new(supervisor: Recipient<Exited>, child: Child, generation: u64) -> Lifeline {
-        Lifeline { supervisor, child, generation, crashed: true }
+        Lifeline { supervisor, child, generation, crashed: true, awaited: None }
+    }
+
+    /// Keeps a channel open, so that its sender can wait for the end of the child.
+    pub(super) fn awaited(mut self, channel: watch::Receiver<()>) -> Lifeline {
+        self.awaited = Some(channel);
+        self
     }
 
     /// Marks the end of the actor as planned, so that it does not count as a crash.

@@ -18,6 +18,8 @@ use actix::{
     Actor, ActorFutureExt, Addr, Arbiter, AsyncContext, Context, Handler, Message, System,
     WrapFuture,
 };
+use futures_util::future::OptionFuture;
+use tokio::time::{sleep, timeout};
 
 use super::boot::{Boot, ControlHandle, ControlParts};
 use super::connection::Connection;
@@ -52,6 +54,8 @@ const LEAF_WAIT: Duration = Duration::from_millis(200);
 const LEAF_WAIT_MAX: Duration = Duration::from_secs(10);
 /// The wait returns to [`LEAF_WAIT`] once no leaf actor has ended for this long.
 const LEAF_STABLE: Duration = Duration::from_secs(60);
+/// Maximum wait for the end of a failed generation. A call to a folder's disk may hang for ever.
+const GENERATION_END: Duration = Duration::from_secs(30);
 /// If this many generations fail within [`FAILURE_WINDOW`], the process ends.
 const FAILURES_MAX: usize = 3;
 const FAILURE_WINDOW: Duration = Duration::from_secs(60);
@@ -275,9 +279,7 @@ impl Supervisor {
         self.boot.store.halt();
         self.hang_up(CloseReason::Protocol);
         self.connections.clear();
-        if let Some(old) = self.actors.take() {
-            old.stop();
-        }
+        let stopped = self.actors.take().map(Generation::stop);
         if let Some(listener) = self.listener.take() {
             send_unbounded(&to(&listener), Stop);
         }
@@ -286,14 +288,19 @@ impl Supervisor {
         }
         self.stop_discovery();
         self.stop_port_mapper();
-        // The old actors must close the database first.
-        ctx.run_later(LEAF_WAIT, |supervisor, ctx| {
+        let ended = async {
+            sleep(LEAF_WAIT).await;
+            if timeout(GENERATION_END, OptionFuture::from(stopped)).await.is_err() {
+                log::warn!("some of the old actors still wait for a disk");
+            }
+        };
+        ctx.spawn(ended.into_actor(self).map(|(), supervisor, ctx| {
             if let Err(error) = supervisor.read_book() {
                 log::error!("{error}");
                 return exit(EXIT_INTERNAL);
             }
             supervisor.build(ctx);
-        });
+        }));
     }
 
     /// Reads what the last generation saved, and gives the next generation a new epoch, as a restart of the daemon

@@ -1,6 +1,6 @@
 //! Tests of failing actors, with several whole daemons in one process.
 
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 
 use actix::MessageResult;
 use tokio::sync::watch;
@@ -92,6 +92,40 @@ impl Handler<FailChild> for Supervisor {
     }
 }
 
+/// To the Supervisor or the Disk: keep this child busy, like a slow disk, until the sender is dropped.
+#[derive(Message)]
+#[rtype(result = "()")]
+struct Stall(Child, mpsc::Sender<()>, mpsc::Receiver<()>);
+
+impl Stall {
+    fn hold(self) {
+        self.1.send(()).expect("the test waits for it");
+        self.2.recv().expect_err("nothing is sent");
+    }
+}
+
+impl Handler<Stall> for Disk {
+    type Result = ();
+
+    fn handle(&mut self, stall: Stall, _: &mut Context<Self>) {
+        stall.hold();
+    }
+}
+
+impl Handler<Stall> for Supervisor {
+    type Result = ();
+
+    fn handle(&mut self, stall: Stall, _: &mut Context<Self>) {
+        let actors = self.actors.as_ref().expect("nothing failed");
+        match stall.0 {
+            Child::Disk => try_send(&to(&actors.disk), stall),
+            Child::Letterbox => drop(actix::spawn(actors.letters.call(|_| stall.hold()))),
+            Child::Shelf => drop(actix::spawn(actors.files.call(|_| stall.hold()))),
+            other => unreachable!("{other:?} uses no database"),
+        }
+    }
+}
+
 /// To the Supervisor: report the generation and the connections.
 #[derive(Message)]
 #[rtype(result = "(u64, Vec<ConnId>)")]
@@ -107,16 +141,16 @@ impl Handler<Look> for Supervisor {
     }
 }
 
-/// To the Supervisor: report whether Discovery runs.
+/// To the Supervisor: return the address of Discovery, if it runs.
 #[derive(Message)]
-#[rtype(result = "bool")]
+#[rtype(result = "Option<Addr<Discovery>>")]
 struct Looks;
 
 impl Handler<Looks> for Supervisor {
-    type Result = bool;
+    type Result = Option<Addr<Discovery>>;
 
-    fn handle(&mut self, _: Looks, _: &mut Context<Self>) -> bool {
-        self.discovery.as_ref().is_some_and(|(actor, _)| actor.connected())
+    fn handle(&mut self, _: Looks, _: &mut Context<Self>) -> Self::Result {
+        self.discovery.as_ref().map(|(actor, _)| actor.clone()).filter(Addr::connected)
     }
 }
 
@@ -187,6 +221,14 @@ impl Daemon {
         self.supervisor.send(FailChild(child)).await.expect("it lives");
     }
 
+    /// Keeps a child busy until the result is dropped.
+    async fn stall(&self, child: Child) -> mpsc::Sender<()> {
+        let ((begins, begun), (end, ends)) = (mpsc::channel(), mpsc::channel());
+        self.supervisor.send(Stall(child, begins, ends)).await.expect("it lives");
+        wait("the slow call", async || begun.try_recv().is_ok()).await;
+        end
+    }
+
     fn links(&self) -> usize {
         self.view.borrow().links.iter().filter(|l| l.confirmed).count()
     }
@@ -205,7 +247,7 @@ async fn wait(what: &str, done: impl AsyncFn() -> bool) {
     let begun = Instant::now();
     while !done().await {
         assert!(begun.elapsed() < Duration::from_secs(40), "waited in vain for {what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
+        sleep(Duration::from_millis(20)).await;
     }
 }
 
@@ -234,6 +276,22 @@ fn when_an_actor_that_others_build_on_fails_all_are_built_again_and_the_links_co
             seed.wait_for_links(1).await;
             other.wait_for_links(1).await;
             assert_eq!(other.look().await.0, 0, "{child:?}: the other one has nothing to mend");
+        });
+    }
+}
+
+#[test]
+fn the_next_generation_waits_for_the_last_write_of_the_old_one() {
+    for slow in [Child::Disk, Child::Letterbox, Child::Shelf] {
+        System::new().block_on(async {
+            let daemon = Daemon::start("slow", None);
+            let stalled = daemon.stall(slow).await;
+            daemon.fail(Child::Heartbeat).await;
+            daemon.wait_for_generation(u64::MAX).await;
+            sleep(3 * LEAF_WAIT).await;
+            assert_eq!(daemon.look().await.0, u64::MAX, "{slow:?} is still busy");
+            drop(stalled);
+            daemon.wait_for_generation(1).await;
         });
     }
 }
@@ -298,18 +356,19 @@ fn a_discovery_that_fails_looks_again_and_one_that_is_of_no_use_never_begins() {
     System::new().block_on(async {
         let looking = Daemon::start_with("looking", None, &[every, on]);
         let looks = async |daemon: &Daemon| daemon.supervisor.send(Looks).await.expect("it lives");
-        wait("the first look", async || looks(&looking).await).await;
+        wait("the first look", async || looks(&looking).await.is_some()).await;
+        let first = looks(&looking).await.expect("it runs");
         looking.fail(Child::Discovery).await;
-        wait("the end of it", async || !looks(&looking).await).await;
-        wait("another look", async || looks(&looking).await).await;
+        wait("the end of it", async || !first.connected()).await;
+        wait("another look", async || looks(&looking).await.is_some()).await;
         assert_eq!(looking.look().await.0, 0, "a leaf takes nobody with it");
         looking.fail(Child::Topology).await;
         looking.wait_for_generation(1).await;
-        wait("the next generation's look", async || looks(&looking).await).await;
+        wait("the next generation's look", async || looks(&looking).await.is_some()).await;
         for sets in [&[on][..], &[every]] {
             let not = Daemon::start_with("not", None, sets);
             wait("the first generation", async || not.look().await.0 == 0).await;
-            assert!(!looks(&not).await, "{sets:?}");
+            assert!(looks(&not).await.is_none(), "{sets:?}");
         }
     });
 }
@@ -344,6 +403,7 @@ fn a_daemon_told_to_stop_ends_with_0_also_between_two_generations() {
     let store = system.block_on(async {
         let daemon = Daemon::start("stopped", None);
         wait("the first generation", async || daemon.look().await.0 == 0).await;
+        let _stalled = daemon.stall(Child::Disk).await;
         daemon.fail(Child::Heartbeat).await;
         wait("the end of the generation", async || daemon.look().await.0 == u64::MAX).await;
         send_unbounded(&to(&daemon.supervisor), Shutdown { leave: false, why: "a test" });
