@@ -116,19 +116,25 @@ all_can_be_tested() {
     ((EUID == 0)) && unshare --net --mount mount -t tmpfs tmpfs /tmp 2>/dev/null
 }
 
-# If everything can be tested, a skipped test is a failure.
-tests() {
-    if all_can_be_tested; then
-        KITH_TESTS_COMPLETE=1 cargo test --quiet --locked --no-fail-fast
+# nextest runs the tests of all binaries side by side, and prints only the output of those that fail.
+rust_tests() { # ARGUMENT...
+    if has cargo-nextest; then
+        cargo nextest run --cargo-quiet --locked --no-fail-fast --config-file .cargo/nextest.toml \
+            --test-threads "$RUST_TEST_THREADS" "$@"
     else
-        left_out='Left out: tests that need root and the right to make networks (unshare) and mounts.'
-        say "$left_out"
-        cargo test --quiet --locked --no-fail-fast
+        cargo test --quiet --locked --no-fail-fast "$@"
     fi
 }
 
-quick_tests() {
-    cargo test --quiet --locked --lib && cargo test --quiet --locked --test tidy --test cli --test mail
+# If everything can be tested, a skipped test is a failure.
+tests() {
+    if all_can_be_tested; then
+        KITH_TESTS_COMPLETE=1 rust_tests --workspace
+    else
+        left_out='Left out: tests that need root and the right to make networks (unshare) and mounts.'
+        say "$left_out"
+        rust_tests --workspace
+    fi
 }
 
 # In a function that is a step, only the last command's status counts, so all are chained with &&.
@@ -153,7 +159,7 @@ browser() (
 # Most tests wait for daemons or the disk half of the time.
 export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$((2 * $(nproc)))}
 # An incremental build is slower the first time, and so are the simulators that it makes.
-[[ ${1:---platforms} != --platforms ]] || export CARGO_INCREMENTAL=0
+[[ $# != 0 && $1 != --platforms ]] || export CARGO_INCREMENTAL=0
 
 skip_reason=$(mktemp)
 trap 'rm -f "$skip_reason"; stop_cross_builds' EXIT
@@ -184,7 +190,7 @@ step 'browser' browser
 step 'five nodes' scripts/start.sh --fresh --for 5
 [[ -z $cross_builds ]] || step 'cross builds' await_cross_builds
 if ((${#selected[@]})); then
-    step 'quick tests' quick_tests
+    step 'quick tests' rust_tests --lib --test tidy --test cli --test mail
     step 'macOS' check_macos
     step 'Windows build' build_windows
     step 'Wine unit tests' test_under_wine
