@@ -156,6 +156,7 @@ impl Flags {
             sets: self.set.clone(),
             chosen: None,
             draft: None,
+            working_dir: std::env::current_dir().ok(),
         }
         .at_home()
     }

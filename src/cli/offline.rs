@@ -281,7 +281,7 @@ mod tests {
         let write = |profile, dir: &Path, state| write_profile(&flags(profile), dir, false, state);
         let read = |profile: &str, dir: &Path| {
             let flags = Flags { config: Some(dir.to_path_buf()), ..flags(profile) };
-            load(&Sources { env: Vec::new(), ..flags.sources() }).unwrap()
+            load(&Sources { env: Vec::new(), working_dir: None, ..flags.sources() }).unwrap()
         };
         let told = write("alice", &config, None).unwrap();
         let real = config.canonicalize().unwrap();

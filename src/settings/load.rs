@@ -44,6 +44,8 @@ pub struct Sources {
     pub chosen: Option<String>,
     /// A configuration file and the text that is read in its place, to validate a change before it is written.
     pub draft: Option<(PathBuf, String)>,
+    /// The working directory, in which version 0.1.0 kept state and files. If `None`, they are not looked for.
+    pub working_dir: Option<PathBuf>,
 }
 
 /// Checked settings.

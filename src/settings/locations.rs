@@ -139,8 +139,8 @@ struct Start {
 
 impl Start {
     fn of(sources: &Sources) -> Start {
-        let here = std::env::current_dir().unwrap_or_default();
-        Start { base: base(sources).unwrap_or_else(|| here.clone()), here }
+        let base = base(sources).or_else(|| std::env::current_dir().ok()).unwrap_or_default();
+        Start { here: sources.working_dir.clone().unwrap_or_else(|| base.clone()), base }
     }
 
     /// Resolves a path against the base. Uses the working directory if the path exists only there.
@@ -207,8 +207,8 @@ pub fn ports(config: &Path) -> BTreeSet<u16> {
     let plain = network.join("default.toml").exists().then_some(None);
     let all = profiles(&network).into_iter().map(Some).chain(plain);
     let port = |profile| {
-        let config_dir = Some(config.to_path_buf());
-        let loaded = load(&Sources { config_dir, profile, ..Sources::default() });
+        let (config_dir, working_dir) = (Some(config.to_path_buf()), std::env::current_dir().ok());
+        let loaded = load(&Sources { config_dir, profile, working_dir, ..Sources::default() });
         Some(loaded.ok()?.settings.network.controller.listen.port)
     };
     all.filter_map(port).collect()

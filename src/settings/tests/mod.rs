@@ -141,10 +141,10 @@ fn the_five_profiles_load_with_their_edges() {
         ("dave", 8100, vec!["[::1]:8090"]),
         ("erin", 8105, vec!["[::1]:8100"]),
     ] {
-        let profile = Some(name.to_string());
-        let loaded =
-            load(&Sources { config_dir: Some("config".into()), profile, ..Sources::default() });
-        let loaded = loaded.unwrap();
+        // Settings that were changed in the web UI of a local cluster do not count.
+        let (profile, chosen) = (Some(name.to_string()), Some(String::new()));
+        let config_dir = Some("config".into());
+        let loaded = load(&Sources { config_dir, profile, chosen, ..Sources::default() }).unwrap();
         let listen = &loaded.settings.network.controller.listen;
         assert_eq!((listen.addr.to_string(), listen.port), ("::1".to_string(), port));
         assert_eq!(loaded.settings.label, name);
