@@ -1,7 +1,8 @@
-// npm run e2e [-- WORD]: the browser tests whose files have WORD in their name, one file after the other, because
-// they measure times. KITH_NODE names the program, CHROMIUM the browser.
+// npm run e2e [-- WORD]: the browser tests whose files have WORD in their name. KITH_NODE names the program,
+// CHROMIUM the browser.
 
 import { readdirSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
 import { run } from "node:test";
 import { spec } from "node:test/reporters";
@@ -9,6 +10,8 @@ import { chromiumPath } from "./harness/browser.mjs";
 import { nodePath } from "./harness/daemons.mjs";
 
 const FILE_MS = 900_000;
+/** These files measure times, so nothing runs beside them. */
+const TIMED = /\/(measures|network)\.test\.mjs$/;
 
 for (const missing of [nodePath, chromiumPath]) {
   try {
@@ -25,8 +28,14 @@ if (files.length === 0) {
   console.error(`no test file has "${word}" in its name`);
   process.exit(2);
 }
-const tests = run({ files, concurrency: 1, timeout: FILE_MS });
-tests.on("test:fail", () => {
-  process.exitCode = 1;
-});
-tests.compose(spec).pipe(process.stdout);
+await runFiles(files.filter((file) => !TIMED.test(file)), availableParallelism());
+await runFiles(files.filter((file) => TIMED.test(file)), 1);
+
+async function runFiles(files, concurrency) {
+  if (files.length === 0) return;
+  const tests = run({ files, concurrency, timeout: FILE_MS });
+  tests.on("test:fail", () => {
+    process.exitCode = 1;
+  });
+  for await (const text of tests.compose(spec)) process.stdout.write(text);
+}

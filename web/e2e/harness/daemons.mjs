@@ -2,10 +2,10 @@
 
 import { execFile, spawn, spawnSync } from "node:child_process";
 import { closeSync, cpSync, existsSync, mkdirSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { reservePort } from "./ports.mjs";
 import { until } from "./wait.mjs";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
@@ -23,15 +23,6 @@ const ANSWER_MS = 30_000;
 
 // Linux ends a child with its parent, even when that is killed with -9; elsewhere the exit handler must do.
 const TETHER = spawnSync("setpriv", ["--pdeathsig", "KILL", "true"]).status === 0 ? ["setpriv", "--pdeathsig", "KILL"] : [];
-
-/** So many ports that are free now: all are held until the last is drawn, or one could be drawn twice. */
-async function freePorts(host, count) {
-  const servers = Array.from({ length: count }, () => createServer());
-  await Promise.all(servers.map((server) => new Promise((done, failed) => server.once("error", failed).listen(0, host, done))));
-  const ports = servers.map((server) => server.address().port);
-  await Promise.all(servers.map((server) => new Promise((done) => server.close(done))));
-  return ports;
-}
 
 export class Daemon {
   #process = null;
@@ -108,12 +99,10 @@ export class Five {
     cpSync(join(ROOT, "config/network"), join(home, "config/network"), { recursive: true });
     mkdirSync(join(home, "profiles"));
     const moved = new Map();
-    const ports = await freePorts("::1", FIVE.length);
-    const controls = await freePorts("127.0.0.1", FIVE.length);
-    for (const [i, name] of FIVE.entries()) {
+    for (const name of FIVE) {
       const file = join(home, "config/network", `${name}.toml`);
       const text = readFileSync(file, "utf8");
-      const port = ports[i];
+      const port = await reservePort("::1");
       moved.set(text.match(/^port = (\d+)$/m)[1], port);
       writeFileSync(file, text.replace(/^port = \d+$/m, `port = ${port}`).replace(/^label = .*$/m, `label = ${JSON.stringify(labels[name] ?? name)}`));
     }
@@ -121,8 +110,8 @@ export class Five {
       const text = readFileSync(join(ROOT, "profiles", file), "utf8");
       writeFileSync(join(home, "profiles", file), text.replace(/:(\d+)"/g, (_, port) => `:${moved.get(port)}"`));
     }
-    for (const [i, name] of FIVE.entries()) {
-      five[name] = new Daemon(home, name, `127.0.0.1:${controls[i]}`, { ...settings, ...of[name] });
+    for (const name of FIVE) {
+      five[name] = new Daemon(home, name, `127.0.0.1:${await reservePort("127.0.0.1")}`, { ...settings, ...of[name] });
     }
     try {
       await Promise.all(five.all.map((node) => node.start()));

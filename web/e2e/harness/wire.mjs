@@ -1,14 +1,16 @@
 // What lies between browser and daemon, so that it can be cut: a proxy that hands every request on.
 
 import { createServer, request } from "node:http";
+import { reservePort } from "./ports.mjs";
 
 export class Wire {
   #server;
   #sockets = new Set();
-  #port = 0;
+  #port;
 
   static async open() {
     const wire = new Wire();
+    wire.#port = await reservePort("127.0.0.1");
     await wire.mend();
     return wire;
   }
@@ -40,6 +42,5 @@ export class Wire {
       socket.on("close", () => this.#sockets.delete(socket));
     });
     await new Promise((done, failed) => this.#server.once("error", failed).listen(this.#port, "127.0.0.1", done));
-    this.#port = this.#server.address().port;
   }
 }
