@@ -21,7 +21,7 @@ fn until_own_files_fit(machine: &Machine, bytes: usize) {
 #[test]
 fn a_file_that_grows_in_small_steps_leaves_only_a_few_versions() {
     let [desk, nas] = sharing(["desk", "nas"]);
-    desk.write("mbox", noise(0, 2 * MIB));
+    desk.write_atomically("mbox", noise(0, 2 * MIB));
     for n in 0..20 {
         let mut file = File::options().append(true).open(desk.path("mbox")).expect("there");
         writeln!(file, "message {n}").expect("written");
@@ -37,11 +37,11 @@ fn a_file_that_grows_in_small_steps_leaves_only_a_few_versions() {
 fn the_cap_removes_intermediate_versions_and_spares_a_deleted_file() {
     let [desk, nas] = sharing(["desk", "nas"]);
     nas.folder(&["set", "notes", "--history-max", "1MiB"]);
-    desk.write("thesis", noise(99, MIB));
+    desk.write_atomically("thesis", noise(99, MIB));
     desk.wait_for(&[&nas]);
     desk.sh("rm notes/thesis");
     for n in 0..8 {
-        desk.write("scratch", noise(n, MIB / 4));
+        desk.write_atomically("scratch", noise(n, MIB / 4));
         desk.wait_for(&[&nas]);
     }
     until_own_files_fit(&nas, MIB + MIB / 4 + 4096);
@@ -72,14 +72,14 @@ fn old_versions_make_room_on_a_small_disk_and_protected_ones_ask_for_a_purge() {
     share(&[&desk, &nas]);
     nas.folder(&["set", "notes", "--history-max", "1GiB"]);
     for n in 0..5 {
-        desk.write("backup", noise(n, 6 * MIB));
+        desk.write_atomically("backup", noise(n, 6 * MIB));
         desk.wait_for(&[&nas]);
     }
     desk.sh("rm notes/backup");
     desk.wait_for(&[&nas]);
 
     // This file would fit beside the deleted one, but not with the reserve.
-    desk.write("film", noise(9, 14 * MIB - MIB / 4));
+    desk.write_atomically("film", noise(9, 14 * MIB - MIB / 4));
     let status = nas.until("it says so", |status| status["history"]["fills_disk"] == true);
     assert!(mentions(&status["notices"], "folder purge"), "{status:#}");
     assert!(disk.free_bytes() > MIB as u64 / 2 && !nas.path("film").exists());
@@ -143,7 +143,7 @@ fn downloads_that_are_overtaken_or_cancelled_leave_no_partial_files() {
     nas.start();
     share(&[&desk, &nas]);
     for n in 0..3 {
-        desk.write("image", noise(n, 8 * MIB));
+        desk.write_atomically("image", noise(n, 8 * MIB));
         desk.folder(&["rescan", "notes"]);
         nas.until_downloading();
     }

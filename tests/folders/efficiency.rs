@@ -91,7 +91,7 @@ fn insertions_appends_and_rewritten_pages_send_little_to_every_member() {
     desk.write("data", &old);
     converge(&all);
     let open = |append| File::options().write(true).append(append).open(desk.path("data"));
-    let insert = || desk.write("data", with_insertion(&old));
+    let insert = || desk.write_atomically("data", with_insertion(&old));
     let append = || open(true).and_then(|mut file| file.write_all(b"more\n")).expect("written");
     let rewrite = || {
         let file = open(false).expect("there");
@@ -177,7 +177,7 @@ fn versions_and_copies_share_disk_blocks_where_the_file_system_can() {
     desk.write("image", &old);
     share(&[&desk, &nas]);
     let free = disk.free_bytes();
-    desk.write("copy", &old);
+    desk.write_atomically("copy", &old);
     converge(&[&desk, &nas]);
     let file = File::options().write(true).open(desk.path("image")).expect("there");
     file.write_all_at(&vec![0; 300 * KIB], MIB as u64).expect("written");

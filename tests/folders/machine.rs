@@ -186,6 +186,15 @@ impl Machine {
         fs::write(path, content).expect("written");
     }
 
+    /// Replaces a file in one step, for tests that count bytes. If [`Machine::write`] is delayed halfway, the part that it
+    /// has written is synced as a version of its own.
+    #[track_caller]
+    pub fn write_atomically(&self, path: &str, content: impl AsRef<[u8]>) {
+        let draft = self.at("draft");
+        fs::write(&draft, content).expect("written");
+        fs::rename(draft, self.path(path)).expect("renamed");
+    }
+
     /// Writes files with different contents into a directory of the folder.
     pub fn fill(&self, dir: &str, count: usize) {
         for n in 0..count {
