@@ -158,6 +158,8 @@ browser() (
 
 # Most tests wait for daemons or the disk half of the time.
 export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$((2 * $(nproc)))}
+# Property tests try the same cases in every run.
+export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-1}
 # An incremental build is slower the first time, and so are the simulators that it makes.
 [[ $# != 0 && $1 != --platforms ]] || export CARGO_INCREMENTAL=0
 

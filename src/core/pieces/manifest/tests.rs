@@ -2,6 +2,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::pieces::FileId;
+use crate::pieces::names::check_name;
 
 fn file(path: &str, bytes: u64) -> Entry {
     Entry { path: path.into(), bytes, executable: false, directory: false }
@@ -31,7 +32,8 @@ fn sizes() -> impl Strategy<Value = u64> {
 prop_compose! {
     fn manifests()(
         paths in proptest::collection::btree_map("[a-c-]{1,2}(/[a-c]{1,2}){0,2}", (sizes(), 0..4), 0..12),
-        name in "[a-zé]{1,9}", single in 0..4, fill in any::<u8>(),
+        name in "[a-zé]{1,9}".prop_filter("a device name", |name| check_name(name).is_ok()),
+        single in 0..4, fill in any::<u8>(),
     ) -> Manifest {
         let mut entries: Vec<Entry> = Vec::new();
         for (path, (bytes, kind)) in paths {
