@@ -376,7 +376,7 @@ fn tests_are_not_silently_left_out_and_name_no_machine() {
     let ignore = ["#[", "ignore]"].concat();
     let homes = [["/ho", "me/"].concat(), ["/wo", "rk/"].concat(), ["/ro", "ot/"].concat()];
     let excused = "/home/bob";
-    for source in sources("src").iter().chain(&sources("tests")) {
+    for source in ["src", "tests", "examples"].into_iter().flat_map(sources) {
         for (number, line) in source.lines.iter().enumerate() {
             let at = format!("{}:{}", source.path, number + 1);
             if line.contains(&ignore) {

@@ -13,6 +13,8 @@ mod program;
 mod report;
 mod run;
 mod table;
+#[cfg(test)]
+mod tests;
 
 use std::process::ExitCode;
 

@@ -17,6 +17,8 @@ mod report;
 mod run;
 mod scenario;
 mod table;
+#[cfg(test)]
+mod tests;
 
 use std::process::ExitCode;
 

@@ -1,34 +1,13 @@
 //! The simulator as a program: one seed gives one report, and a broken law is reported.
 
-#[path = "../examples/swarm/args.rs"]
-mod args;
-#[path = "sim/engine/mod.rs"]
-#[allow(dead_code, reason = "the tests of tests/sim use more of it")]
-mod engine;
-#[path = "../examples/swarm/measure.rs"]
-mod measure;
-#[path = "../examples/swarm/plot.rs"]
-mod plot;
-#[path = "../examples/swarm/program.rs"]
-mod program;
-#[path = "../examples/swarm/progress.rs"]
-mod progress;
-#[path = "../examples/swarm/report.rs"]
-mod report;
-#[path = "../examples/swarm/run.rs"]
-mod run;
-#[path = "../examples/swarm/scenario.rs"]
-mod scenario;
-#[path = "../examples/swarm/table.rs"]
-mod table;
-
 use std::fs;
 use std::path::Path;
 
 use clap::Parser;
 
-use args::Args;
-use scenario::{KNOWN, Scenario, Share, Span};
+use crate::args::{self, Args};
+use crate::program;
+use crate::scenario::{KNOWN, Scenario, Share, Span};
 
 /// A scenario with every kind of step, in a network of a dozen nodes.
 const SMALL: &str = r#"

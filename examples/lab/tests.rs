@@ -1,25 +1,9 @@
 //! Runs the lab with a few real nodes in this process.
 
-#[path = "../examples/lab/args.rs"]
-mod args;
-#[path = "../examples/lab/host.rs"]
-mod host;
-#[path = "../examples/lab/look.rs"]
-mod look;
-#[path = "../examples/lab/machine.rs"]
-mod machine;
-#[path = "../examples/lab/program.rs"]
-mod program;
-#[path = "../examples/lab/report.rs"]
-mod report;
-#[path = "../examples/lab/run.rs"]
-mod run;
-#[path = "../examples/lab/table.rs"]
-mod table;
-
 use clap::Parser;
 
-use args::Args;
+use crate::args::Args;
+use crate::{machine, program};
 
 /// Runs the lab. Returns its status, output and errors.
 fn lab(flags: &[&str]) -> (u8, String, String) {
