@@ -188,6 +188,15 @@ fn wait_does_not_succeed_before_a_transfer_ends_so_the_original_can_be_deleted_a
 }
 
 #[test]
+fn wait_times_out_when_the_daemon_hangs() {
+    let [desk] = running(["desk"]);
+    desk.node().signal("STOP");
+    let done = desk.try_wait_for(&[], 1);
+    assert_eq!(done.code, TIMED_OUT, "{done:?}");
+    assert!(done.stderr.contains("did not answer within 7 seconds"), "{done:?}");
+}
+
+#[test]
 fn local_changes_on_a_receive_only_copy_are_shown_on_both_sides_until_they_are_reverted() {
     let [desk, mirror] = running(["desk", "mirror"]);
     desk.fill("site", 3);

@@ -1,13 +1,14 @@
 //! `folder wait`.
 
 use std::io::Write;
+use std::time::Duration;
 
 use super::call_and_print;
 use super::naming::around;
 use crate::api::folders::{AskFolderWait, FolderWaited};
 use crate::api::op;
 use crate::cli::args::WaitArgs;
-use crate::cli::client::Client;
+use crate::cli::client::{ASK_TIMEOUT, Client};
 use crate::cli::error::{CliError, Exit};
 use crate::cli::table::sentence;
 use crate::text::program::KITH;
@@ -19,7 +20,9 @@ pub fn wait(client: &Client, args: &WaitArgs) -> Result<(), CliError> {
         members: args.members.clone(),
         timeout_ms: Some(args.timeout_ms),
     };
-    let waited = call_and_print(client, &op::wait_for_folders(&ask), args.json, synced_lines)?;
+    // A daemon that hangs cannot keep the timeout.
+    let client = client.within(Duration::from_millis(args.timeout_ms) + ASK_TIMEOUT);
+    let waited = call_and_print(&client, &op::wait_for_folders(&ask), args.json, synced_lines)?;
     let mut pending = Vec::new();
     for folder in &waited.folders {
         for warning in folder.warnings.iter().filter(|_| !args.json) {
