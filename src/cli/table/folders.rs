@@ -188,8 +188,10 @@ fn files(folder: &Folder, most: usize) -> String {
     let waiting = waiting.map(|file| line("waiting", file));
     let left_out = folder.left_out.iter().map(|file| line("not shared", file));
     let lines: Vec<String> = waiting.chain(left_out).collect();
-    let more = lines.len().saturating_sub(most);
-    let more = (more > 0).then(|| format!("  ! {name}: {more} more: {KITH} folders NAME\n"));
+    let cut = lines.len().saturating_sub(most) as u64;
+    let more = cut + folder.failing.saturating_sub(folder.waiting.len() as u64);
+    let hint = if cut > 0 { format!(": {KITH} folders NAME") } else { String::new() };
+    let more = (more > 0).then(|| format!("  ! {name}: {more} more{hint}\n"));
     lines.into_iter().take(most).chain(more).collect()
 }
 
@@ -279,6 +281,13 @@ mod tests {
           ! photos: not shared: x\n4: its name cannot be shared
         "#);
         assert!(crate::cli::folders::lookup(&all.folders, "music").is_err());
+    }
+
+    #[test]
+    fn failing_changes_that_the_daemon_does_not_list_are_counted() {
+        let many = Folder { failing: 350, ..folder("notes") };
+        assert!(files(&many, FILES_SHOWN).ends_with("  ! notes: 350 more: kith folders NAME\n"));
+        assert!(files(&many, usize::MAX).ends_with("  ! notes: 348 more\n"));
     }
 
     #[test]
