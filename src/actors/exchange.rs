@@ -3,6 +3,7 @@
 
 mod deliveries;
 mod disk;
+mod queue;
 mod reading;
 mod requests;
 mod store_pieces;
@@ -14,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, fut};
-use tokio::sync::watch;
+use tokio::sync::{oneshot, watch};
 
 use self::deliveries::{DeliveryWork, is_held};
 pub use self::disk::FileWorkers;
@@ -39,6 +40,7 @@ use crate::pieces::deliveries::Deliveries;
 use crate::pieces::event::{Effect, Event, TransferId};
 use crate::pieces::exchange::Exchange as ExchangeCore;
 use crate::pieces::frame::{PieceFrame, Reject};
+use crate::pieces::ticket::Ticket;
 use crate::settings::{DownloadDir, Settings};
 use crate::store::pieces::{Download, PieceStore, Target};
 use crate::store::unix_ms;
@@ -97,6 +99,8 @@ struct Get {
     attributes: Option<AttributesId>,
     /// The sender of a private file.
     sender: Option<NodeId>,
+    /// The ticket with which a restart begins the download again, until the target is prepared.
+    queued: Option<Ticket>,
 }
 
 /// A `share` that was requested.
@@ -123,6 +127,9 @@ pub struct ExchangeDriver {
     limited: bool,
     gathering: Gathering<ReceivedPiece>,
     gets: BTreeMap<TransferId, Get>,
+    saved_queue: queue::SavedQueue,
+    /// Dropping one of these releases an answer that waits for the queue to be saved.
+    queue_waiters: Vec<oneshot::Sender<()>>,
     shares: BTreeMap<TransferId, Share>,
     next_transfer: TransferId,
     graph: Option<Arc<View>>,
@@ -150,6 +157,8 @@ impl ExchangeDriver {
             limited: Limits::of(&settings.pieces.exchange).any(),
             gathering: Gathering::default(),
             gets: BTreeMap::new(),
+            saved_queue: queue::SavedQueue::Busy,
+            queue_waiters: Vec::new(),
             shares: BTreeMap::new(),
             next_transfer: 1,
             graph: None,

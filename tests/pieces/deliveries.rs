@@ -129,6 +129,39 @@ fn states_survive_restarts_and_an_offline_sender_is_called_offline() {
 }
 
 #[test]
+fn a_download_that_waits_for_its_sender_survives_crashes_until_it_is_stopped_or_done() {
+    let (laptop, mut desk) = pair();
+    send(&laptop, "stopped.txt", b"1");
+    send(&laptop, "wanted.txt", b"2");
+    let home = laptop.kill();
+    fs::create_dir(path(&desk, "Downloads")).unwrap();
+    let listed: Value = serde_json::from_str(&desk.tell(&["receive", "--list", "--json"])).unwrap();
+    for (file, out) in [(0, "Downloads"), (1, "Downloads"), (1, "Downloads/copy.txt")] {
+        let ticket = text(&listed["files"][file]["ticket"]);
+        let late = desk.ask(&["get", &ticket, "--out", out, "--force", "--timeout", "1"]);
+        assert_eq!(late.code, Some(4), "{late:?}");
+    }
+    desk.tell(&["transfers", "--stop", "1"]);
+    let transfers = |at: &Node| at.json("transfers")["transfers"].as_array().unwrap().clone();
+    for _ in 0..2 {
+        desk = node("desk").at(desk.kill()).start();
+        wait_until("two waiting downloads", || transfers(&desk).len() == 2);
+    }
+
+    let laptop = node("laptop").at(home).joins(desk.addr).start();
+    wait_sent(&laptop, &["", "received"]);
+    wait_until("both copies", || transfers(&desk).iter().all(|one| one["phase"] == "done"));
+    assert_eq!(downloads(&desk), ["copy.txt=2", "wanted.txt=2"]);
+
+    // A request is answered once the queue is saved.
+    desk.tell(&["get", &text(&listed["files"][0]["ticket"])]);
+    let desk = node("desk").at(desk.kill()).start();
+    wait_until("the list of files", || desk.tell(&["pieces"]).contains("wanted.txt"));
+    let again = transfers(&desk);
+    assert!(again.iter().all(|one| !text(&one["path"]).contains("Downloads")), "{again:?}");
+}
+
+#[test]
 fn a_taken_name_gets_a_number_and_a_file_that_is_sent_again_arrives_again() {
     let (laptop, desk) = pair();
     fs::create_dir(path(&desk, "Downloads")).unwrap();

@@ -148,7 +148,8 @@ fn is_pinned(row: &crate::actors::messages::PeerRow, letter: &InLetter) -> bool 
 /// Downloads one file, and gives up if the file is larger than its ticket says.
 async fn get(mut ports: ParcelPorts, ticket: Ticket, sent_by: SentBy, out: PathBuf) {
     let (file, bytes) = (ticket.file, ticket.bytes);
-    let message = GetFile { ticket, out: Some(out), force: false, sent_by: Some(sent_by) };
+    let message =
+        GetFile { ticket, out: Some(out), force: false, sent_by: Some(sent_by), durable: false };
     let transfer = match ports.get_file.send(message).await {
         Ok(Ok(transfer)) => transfer,
         Ok(Err(refused)) => {

@@ -59,8 +59,12 @@ impl Progress {
 impl Exchange {
     /// Loads the files of earlier runs.
     pub(super) fn recall(&mut self, ctx: &mut Context<Self>) {
-        self.ports.files.sync.run(ctx, PieceStore::recall, |exchange, answer, ctx| match answer {
-            Ok((whole, unfinished)) => exchange.recalled(whole, unfinished, ctx),
+        let call = |store: &PieceStore| store.recall().and_then(|all| Ok((all, store.queue()?)));
+        self.ports.files.sync.run(ctx, call, |exchange, answer, ctx| match answer {
+            Ok(((whole, unfinished), queue)) => {
+                exchange.recalled(whole, unfinished, ctx);
+                exchange.requeue(queue, ctx);
+            }
             Err(error) => log::error!("cannot read the list of shares and downloads: {error}"),
         });
     }
@@ -281,6 +285,7 @@ impl Exchange {
                     get.left_out.push(NO_ATTRIBUTES.into());
                 }
                 get.download = Some(download);
+                get.queued = None;
                 Event::Prepared { transfer, file }
             }
             Err(PrepareError::Forged) => Event::Forged { transfer },
@@ -465,6 +470,7 @@ impl Get {
             left_out: Vec::new(),
             attributes: None,
             sender: None,
+            queued: None,
         }
     }
 

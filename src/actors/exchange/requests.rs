@@ -55,36 +55,53 @@ impl Handler<ShareMessage> for Exchange {
 }
 
 impl Handler<GetFile> for Exchange {
-    type Result = Result<TransferId, Refused>;
+    type Result = ResponseFuture<Result<TransferId, Refused>>;
 
     fn handle(&mut self, message: GetFile, ctx: &mut Context<Self>) -> Self::Result {
-        let GetFile { mut ticket, out, force, sent_by } = message;
-        let before = self.place.store.audience_of(&ticket.file);
-        ticket.hints.sender = Audience::after_get(before.as_ref(), ticket.hints.sender).sender();
+        let GetFile { ticket, out, force, sent_by, durable } = message;
         let directory = out.is_none() || sent_by.is_some();
-        let Some(path) = out.or_else(|| self.place.downloads.path()) else {
-            return Err(refused(
-                "a destination is required, because this daemon has no state directory",
-            ));
-        };
-        if !path.is_absolute() {
-            return Err(refused("the destination path is not absolute"));
-        }
-        // A file that was shared from here and is sent back has no sender, but is private all the same.
-        let private = before.is_some_and(|audience| !audience.is_public());
-        let owner = ticket.hints.sender.or(private.then_some(self.place.me));
-        let file = ticket.file;
-        let target = Target { path, directory, force, rename: directory && !force };
-        let transfer = self.get(ticket, target, ctx)?;
         let origin = sent_by.map_or(DownloadOrigin::Ticket, DownloadOrigin::Message);
-        self.with_deliveries(ctx, |all, _| {
-            all.download_begun(unix_ms(), transfer, (file, owner), origin);
-        });
-        Ok(transfer)
+        let begun = match out.or_else(|| self.place.downloads.path()) {
+            Some(path) if path.is_absolute() => {
+                let target = Target { path, directory, force, rename: directory && !force };
+                self.begin(ticket, target, origin, durable, ctx)
+            }
+            Some(_) => Err(refused("the destination path is not absolute")),
+            None => Err(refused(
+                "a destination is required, because this daemon has no state directory",
+            )),
+        };
+        self.once_saved(begun, ctx)
     }
 }
 
 impl Exchange {
+    /// Gets a file, and notes that in the deliveries and, if it is [`GetFile::durable`], in the queue.
+    pub(super) fn begin(
+        &mut self,
+        mut ticket: Ticket,
+        target: Target,
+        origin: DownloadOrigin,
+        durable: bool,
+        ctx: &mut Context<Self>,
+    ) -> Result<TransferId, Refused> {
+        let before = self.place.store.audience_of(&ticket.file);
+        ticket.hints.sender = Audience::after_get(before.as_ref(), ticket.hints.sender).sender();
+        // A file that was shared from here and is sent back has no sender, but is private all the same.
+        let private = before.is_some_and(|audience| !audience.is_public());
+        let owner = ticket.hints.sender.or(private.then_some(self.place.me));
+        let transfer = self.get(ticket.clone(), target, ctx)?;
+        self.with_deliveries(ctx, |all, _| {
+            all.download_begun(unix_ms(), transfer, (ticket.file, owner), origin);
+        });
+        if let Some(get) =
+            self.gets.get_mut(&transfer).filter(|get| durable && get.download.is_none())
+        {
+            get.queued.get_or_insert(ticket);
+        }
+        Ok(transfer)
+    }
+
     /// Begins a download or a copy, unless the same one is running.
     fn get(
         &mut self,
@@ -147,11 +164,13 @@ fn goes_to(get: &Get, target: &Target) -> bool {
 }
 
 impl Handler<StopTransfer> for Exchange {
-    type Result = Result<(), Refused>;
+    type Result = ResponseFuture<Result<(), Refused>>;
 
     fn handle(&mut self, message: StopTransfer, ctx: &mut Context<Self>) -> Self::Result {
         let StopTransfer { transfer } = message;
-        self.core.refuses_stop(transfer).map_or(Ok(()), |why| Err(refused(why)))?;
+        if let Some(why) = self.core.refuses_stop(transfer) {
+            return Box::pin(async { Err(refused(why)) });
+        }
         if let Some(share) = self.shares.get(&transfer) {
             share.progress.stop.store(true, Ordering::Relaxed);
         }
@@ -162,7 +181,7 @@ impl Handler<StopTransfer> for Exchange {
             self.set_aside(file, ctx);
         }
         self.put_away(transfer, ctx);
-        Ok(())
+        self.once_saved(Ok(()), ctx)
     }
 }
 
@@ -186,6 +205,7 @@ impl Handler<Forget> for Exchange {
         for transfer in of_it.map(|(transfer, _)| *transfer).collect::<Vec<_>>() {
             self.put_away(transfer, ctx);
         }
+        self.save_queue(ctx);
         let (tell, told) = oneshot::channel();
         let call = move |store: &PieceStore| store.forget(&file);
         self.ports.files.sync.run(ctx, call, move |exchange, answer, ctx| {

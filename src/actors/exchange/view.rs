@@ -102,6 +102,7 @@ impl Exchange {
         {
             self.put_away(row.transfer, ctx);
         }
+        self.save_queue(ctx);
         let now = self.now();
         let local = self.core.local_rows(now);
         let shown: BTreeSet<TransferId> =

@@ -107,6 +107,8 @@ pub struct GetFile {
     pub force: bool,
     /// The message in which the file was sent. Then `out` is a directory, and the file is renamed if its name is taken.
     pub sent_by: Option<SentBy>,
+    /// Whether the request outlasts a restart. That of an automatic download must not, because its caller checks the size.
+    pub durable: bool,
 }
 
 /// To the Exchange: a message with tickets was sent. The answer comes once its deliveries are saved.

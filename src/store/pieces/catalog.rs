@@ -25,9 +25,9 @@ use crate::store::database::{
 pub const PIECES_FILE: &str = "pieces.redb";
 const FILES: Table = TableDefinition::new("pieces.files.1");
 /// Key: a file id. Value: the raw manifest. The table also has the encoded [`Attributes`] of files. Their key is the
-/// file id followed by [`ATTRIBUTES`]. Likewise, it has the [`Audience`] of each private file under [`AUDIENCE`], and
-/// the records of deliveries under [`DELIVERY`]. Older versions never look up such keys, whereas a new table would
-/// make them set the database aside.
+/// file id followed by [`ATTRIBUTES`]. Likewise, it has the [`Audience`] of each private file under [`AUDIENCE`],
+/// the records of deliveries under [`DELIVERY`], and the [`QUEUE`]. Older versions never look up such keys, whereas a
+/// new table would make them set the database aside.
 const MANIFESTS: Table = TableDefinition::new("pieces.manifests.1");
 /// Raw bytes of a [`Bitmap`]; only for unfinished downloads.
 const BITMAPS: Table = TableDefinition::new("pieces.bitmaps.1");
@@ -50,6 +50,8 @@ const ATTRIBUTES: u8 = 1;
 const AUDIENCE: u8 = 2;
 /// The beginning of each key in [`MANIFESTS`] that has a [`DeliveryRecord`] as its value. A [`DeliveryKey`] follows.
 const DELIVERY: &[u8] = b"deliveries.1/";
+/// The key in [`MANIFESTS`] of the queue of downloads.
+const QUEUE: &[u8] = b"queue.1";
 
 /// The origin of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -360,6 +362,14 @@ impl Catalog {
             }
             Ok(records)
         })
+    }
+
+    pub fn queue(&self) -> Result<Option<Vec<u8>>, DbError> {
+        self.get_at(MANIFESTS, QUEUE)
+    }
+
+    pub fn put_queue(&self, queue: Vec<u8>) -> Result<(), DbError> {
+        self.write(&[RowChange { table: MANIFESTS, key: QUEUE.to_vec(), value: Some(queue) }])
     }
 
     fn get(&self, table: Table, file: &FileId) -> Result<Option<Vec<u8>>, DbError> {

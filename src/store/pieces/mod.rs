@@ -23,6 +23,7 @@ mod items;
 mod layout;
 pub(super) mod place;
 mod prepare;
+mod queue;
 mod read;
 mod resume;
 mod share;

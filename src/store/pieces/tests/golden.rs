@@ -9,9 +9,11 @@ use serde_json::json;
 use crate::mesh::NodeId;
 use crate::pieces::attributes::{Attribute, Attributes};
 use crate::pieces::manifest::{Entry, Manifest};
+use crate::pieces::ticket::{Hints, Ticket};
 use crate::pieces::{Audience, Bitmap, FileId};
 use crate::store::pieces::catalog::{Catalog, Kind, Loaded, Row};
 use crate::store::pieces::place::{FileIdentity, Stamp};
+use crate::store::pieces::{Limits, PieceStore, Target};
 use crate::store::tests::golden::{assert_rows, restore};
 
 const RELEASED: &str = include_str!("golden.txt");
@@ -119,4 +121,23 @@ fn the_audience_of_a_sent_file_is_read_and_written_as_released() {
     restore(&new.path().join("pieces.redb"), RELEASED);
     Catalog::open(Some(new.path())).unwrap().0.put_row(&id, &row).unwrap();
     assert_rows(&new.path().join("pieces.redb"), &released);
+}
+
+#[test]
+fn the_queue_of_downloads_keeps_its_format() {
+    let next = "pieces.manifests.1 | aeb4";
+    let row = "pieces.manifests.1 | 71756575652e31 | 01 b0*32 0700022fff010001";
+    let ticket = Ticket { file: FileId([0xb0; 32]), bytes: 7, hints: Hints::default() };
+    let path = OsStr::from_bytes(b"/\xff").into();
+    let queue = vec![(ticket, Target { path, directory: true, force: false, rename: true })];
+    let tmp = tempfile::tempdir().unwrap();
+    let open = || PieceStore::open(Some(tmp.path()), Limits::default()).unwrap().0;
+    restore(&tmp.path().join("pieces.redb"), RELEASED);
+    assert_eq!(open().queue().unwrap(), []);
+    open().save_queue(queue.clone()).unwrap();
+    assert_rows(
+        &tmp.path().join("pieces.redb"),
+        &RELEASED.replace(next, &format!("{row}\n{next}")),
+    );
+    assert_eq!(open().queue().unwrap(), queue);
 }
