@@ -5,6 +5,7 @@ mod stream;
 use std::io::{BufReader, ErrorKind, Read, Write};
 use std::marker::PhantomData;
 use std::net::TcpStream;
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use serde::de::DeserializeOwned;
@@ -25,7 +26,7 @@ use crate::store::lock_holder::lock_holder;
 /// Timeout of a request; a little longer than the daemon's own timeout.
 pub const ASK_TIMEOUT: Duration = Duration::from_secs(REQUEST_TIMEOUT.as_secs() + 1);
 const JSON: &str = "application/json";
-/// Maximum pause in an event stream. The daemon sends its status every two seconds.
+/// A daemon that is silent for this long hangs. In an event stream, it sends its status every two seconds.
 const SILENCE_MAX: Duration = Duration::from_secs(25);
 /// Maximum size of an answer in bytes; ten times the size of a graph with ten thousand nodes.
 const ANSWER_BYTES_MAX: u64 = 64 << 20;
@@ -91,7 +92,34 @@ impl Client {
     }
 
     fn send(&self, operation: Operation, target: &str, body: &str) -> Result<String, CliError> {
-        let timeout = self.timeout.or((!operation.is_patient).then_some(ASK_TIMEOUT));
+        if self.timeout.is_some() || !operation.is_patient {
+            return self.exchange(operation, target, body, self.timeout.or(Some(ASK_TIMEOUT)));
+        }
+        // A patient operation may take any time, as long as the daemon answers other requests.
+        let (client, target, body) = (self.clone(), target.to_owned(), body.to_owned());
+        let (running, ended) = mpsc::channel::<()>();
+        let request = std::thread::spawn(move || {
+            let _running = running;
+            client.exchange(operation, &target, &body, None)
+        });
+        while ended.recv_timeout(ASK_TIMEOUT) == Err(RecvTimeoutError::Timeout) {
+            let probe = self.within(SILENCE_MAX).reply(&op::healthz());
+            if let Some(error) = probe.err().filter(|error| error.exit() == Exit::TimedOut)
+                && !request.is_finished()
+            {
+                return Err(error);
+            }
+        }
+        request.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    }
+
+    fn exchange(
+        &self,
+        operation: Operation,
+        target: &str,
+        body: &str,
+        timeout: Option<Duration>,
+    ) -> Result<String, CliError> {
         let (agent, url) = (&self.agent, self.url(target));
         let answer = match operation.method {
             "get" => self.prepare(agent.get(url), timeout).call(),
