@@ -197,6 +197,30 @@ fn wait_times_out_when_the_daemon_hangs() {
 }
 
 #[test]
+fn a_command_without_a_timeout_ends_when_the_daemon_hangs() {
+    let [desk] = running(["desk"]);
+    desk.node().signal("STOP");
+    let done = desk.node().ask(&["folder", "add", "."]);
+    assert_eq!(done.code, TIMED_OUT, "{done:?}");
+    assert!(done.stderr.contains("did not answer within 25 seconds"), "{done:?}");
+}
+
+#[test]
+fn a_paused_folder_shows_its_options_and_nothing_that_it_cannot_know() {
+    let [desk, laptop] = running(["desk", "laptop"]);
+    desk.fill("site", 1);
+    desk.add(&[]);
+    laptop.join(&desk, &[]);
+    converge(&[&desk, &laptop]);
+    desk.folder(&["pause", "notes"]);
+    desk.folder(&["set", "notes", "--history-max", "5MiB"]);
+    assert_eq!(desk.status()["history"]["max_bytes"], 5 << 20);
+    let shown = desk.node().tell(&["folders", "notes"]);
+    assert!(shown.contains("not measured while paused"), "{shown}");
+    assert!(!shown.contains("offline") && !shown.contains("has not reported"), "{shown}");
+}
+
+#[test]
 fn local_changes_on_a_receive_only_copy_are_shown_on_both_sides_until_they_are_reverted() {
     let [desk, mirror] = running(["desk", "mirror"]);
     desk.fill("site", 3);

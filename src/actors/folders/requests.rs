@@ -184,6 +184,9 @@ impl Handler<FoldersWanted> for Folders {
             row.scanning |= row.scanned && self.store.has_notices(&folder);
             row.stopped = self.unreadable.get(&id).cloned().map(Stop::Disk).or(row.stopped);
             let options = self.store.options(&id);
+            if options.history_max_bytes > 0 {
+                row.history.max_bytes = options.history_max_bytes;
+            }
             let LeftOut { skipped, withheld } = self.store.left_out(&id);
             ShownFolder {
                 path: folder.root(),

@@ -190,7 +190,8 @@ pub(super) fn notices(folder: &Folder, problems: &[FolderProblem]) -> Vec<Folder
         let fixes = vec![revert(folder, "discard local changes")];
         all.push(FolderNotice::info(NoticeKind::LocalChanges, text, fixes));
     }
-    let lags = folder.members.iter().filter_map(lag);
+    // A paused folder has no contact with its members.
+    let lags = folder.members.iter().filter(|_| !folder.paused).filter_map(lag);
     all.extend(lags.map(|text| FolderNotice::info(NoticeKind::Member, text, Vec::new())));
     coverage(folder, &mut all);
     all

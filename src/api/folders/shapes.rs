@@ -45,7 +45,8 @@ impl FolderAccess {
     }
 }
 
-/// The state of a folder on this node. Whether other members are behind is in `members`.
+/// The state of a folder on this node. Whether other members are behind is in `members`. `alone` means that no
+/// member is connected, `missing` that it has stopped, and `held` that changes wait to be confirmed or reverted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum FolderState {
@@ -353,14 +354,14 @@ pub enum PollingReason {
     WatchLimit,
 }
 
-/// Disk use of a folder's history.
+/// Disk use of a folder's history. It is not measured while the folder is paused.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct FolderHistory {
     /// Number of stored versions.
     pub versions: u64,
     /// Their size in bytes.
     pub bytes: u64,
-    /// The size cap in bytes.
+    /// The size cap in bytes; 0 if it is automatic and the disk was not measured.
     pub max_bytes: u64,
     /// Whether protected versions fill the disk. `POST folders/purge` removes them.
     pub fills_disk: bool,

@@ -7,6 +7,7 @@ use crate::api::folders::{
     NoticeKind, Reverted, quantity,
 };
 use crate::cli::terminal_style::TerminalStyle;
+use crate::store::folders::SKIPPED_MAX;
 use crate::text::program::KITH;
 use crate::text::{escape, size, tame};
 
@@ -57,7 +58,8 @@ pub fn folder_details(
     let mut table = Table::pairs(style);
     let history = &folder.history;
     let versions = quantity(history.versions, "version");
-    table.pair("history", format!("{versions}, {}", size(history.bytes)));
+    let usage = format!("{versions}, {}", size(history.bytes));
+    table.pair("history", if folder.paused { "not measured while paused".into() } else { usage });
     table.pair("options", folder_options(folder));
     for change in &folder.local_paths {
         table.pair(&format!("{} here", change.action.as_str()), sentence(&change.path));
@@ -108,7 +110,7 @@ pub fn reverted(done: &Reverted, dry_run: bool) -> String {
 /// The options of a folder, with the names of their flags.
 pub fn folder_options(folder: &Folder) -> String {
     let mode = if folder.receive_only { "receive-only, " } else { "" };
-    let cap = size(folder.history.max_bytes);
+    let cap = Some(folder.history.max_bytes).filter(|max| *max > 0).map_or("auto".into(), size);
     let Folder { confirm_deletes, gitignore, ignore_litter, .. } = folder;
     format!(
         "{mode}confirm-deletes {confirm_deletes}, history-max {cap}, gitignore {gitignore}, \
@@ -170,7 +172,7 @@ fn members(folder: &Folder, now_ms: u64, style: TerminalStyle) -> String {
         table.row([
             escape(&member.label).into(),
             member.id.0.short().into(),
-            member.presence.as_str().into(),
+            if folder.paused { "unknown" } else { member.presence.as_str() }.into(),
             FolderAccess::of(member.writer).as_str().into(),
             Cell::number(member.backlog.map_or("unknown".into(), |count| count.to_string())),
             contact.into(),
@@ -191,7 +193,12 @@ fn files(folder: &Folder, most: usize) -> String {
     let cut = lines.len().saturating_sub(most) as u64;
     let more = cut + folder.failing.saturating_sub(folder.waiting.len() as u64);
     let hint = if cut > 0 { format!(": {KITH} folders NAME") } else { String::new() };
-    let more = (more > 0).then(|| format!("  ! {name}: {more} more{hint}\n"));
+    let more = match (more, folder.left_out.len() >= SKIPPED_MAX) {
+        (0, false) => None,
+        (0, true) => Some(format!("  ! {name}: further files may not be shared\n")),
+        (_, false) => Some(format!("  ! {name}: {more} more{hint}\n")),
+        (_, true) => Some(format!("  ! {name}: at least {more} more{hint}\n")),
+    };
     lines.into_iter().take(most).chain(more).collect()
 }
 
@@ -361,11 +368,18 @@ mod tests {
         bob     22222222  offline  read-write        4  10 min ago
 
         history       0 versions, 0 B
-        options       confirm-deletes false, history-max 0 B, gitignore false, ignore-litter false
+        options       confirm-deletes false, history-max auto, gitignore false, ignore-litter false
         deleted here  a\u{1b}
         changed here  1 more
         busy          app.log
         excluded      videos
         "#);
+    }
+
+    #[test]
+    fn a_full_list_of_unshared_files_is_not_taken_for_their_number() {
+        let full = Folder { left_out: vec!["a: socket".into(); SKIPPED_MAX], ..Folder::default() };
+        assert!(files(&full, 3).contains("at least 97 more"));
+        assert!(files(&full, usize::MAX).ends_with("further files may not be shared\n"));
     }
 }

@@ -50,6 +50,7 @@ pub use self::offers::{OFFERS_FILE, OffersFile};
 use self::scanner::Scanner;
 pub use self::site::Options;
 use self::site::{Shared, Site, locked};
+pub use self::skipped::SKIPPED_MAX;
 use self::snapshots::Snapshots;
 use self::staging::Staging;
 pub use self::staging::{Stored, UncheckedPart};

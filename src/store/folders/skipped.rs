@@ -7,7 +7,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use crate::os::name;
 
 /// Maximum number of files in the list.
-const NAMED_MAX: usize = 100;
+pub const SKIPPED_MAX: usize = 100;
 
 #[derive(Debug, Default)]
 struct Table {
@@ -29,7 +29,7 @@ impl Skipped {
     /// Adds a file with the reason.
     pub fn add(&self, file: PathBuf, why: &impl ToString) {
         let mut table = self.table();
-        if table.files.len() < NAMED_MAX || table.files.contains_key(&file) {
+        if table.files.len() < SKIPPED_MAX || table.files.contains_key(&file) {
             let scan = table.scan;
             table.files.insert(file, (why.to_string(), scan));
         }

@@ -2,7 +2,7 @@
 
 import { button, h, keyed, setText } from "../dom";
 import type { Folder, FolderFix, FolderNotice } from "../shapes";
-import { capitalized, count, size, visible } from "../words";
+import { capitalized, count, nameOf, size, visible } from "../words";
 import { type Action, actionOf, include } from "./actions";
 import { memberLine } from "./words";
 
@@ -28,14 +28,15 @@ export function fillNotices(list: HTMLElement, folder: Folder, run: Run): void {
 }
 
 export function fillMembers(list: HTMLElement, folder: Folder): void {
-  keyed(list, folder.members ?? [], (member) => member.id, () => h("li"), (item, member) => setText(item, memberLine(member)));
+  keyed(list, folder.members ?? [], (member) => member.id, () => h("li"),
+    (item, member) => setText(item, folder.paused ? `${nameOf(member)}: unknown while paused` : memberLine(member)));
 }
 
 /** Lists the history usage, the unpublished changes, and the paths that are not synced. */
 export function fillDetails(list: HTMLElement, folder: Folder, run: Run): void {
   const { history, local_paths: local = [], busy = [], excluded = [], withheld = [], repaired = [] } = folder;
   const lines: { text: string; path?: string }[] = [
-    ...(history ? [{ text: `History: ${count(history.versions, "version")}, ${size(history.bytes)} of ${size(history.max_bytes)}` }] : []),
+    ...(history && !folder.paused ? [{ text: `History: ${count(history.versions, "version")}, ${size(history.bytes)} of ${size(history.max_bytes)}` }] : []),
     ...local.map(({ action, path }) => ({ text: `${capitalized(action)} here, not published: ${path}` })),
     ...repaired.map((path) => ({ text: `Repaired: ${path}` })),
     ...busy.map((path) => ({ text: `Busy: ${path}` })),
