@@ -242,16 +242,18 @@ impl Failure {
 
     /// 400, 413 or 415: the body is invalid.
     pub fn body(error: &JsonPayloadError) -> Failure {
-        let remedy = "send one JSON object that is within the size limit";
-        let mut failure = Failure::usage(error.to_string(), remedy);
-        failure.status = match error {
+        let (status, remedy) = match error {
             JsonPayloadError::Overflow { .. } | JsonPayloadError::OverflowKnownLength { .. } => {
-                StatusCode::PAYLOAD_TOO_LARGE
+                (StatusCode::PAYLOAD_TOO_LARGE, "send a smaller body")
             }
-            JsonPayloadError::ContentType => StatusCode::UNSUPPORTED_MEDIA_TYPE,
-            _ => StatusCode::BAD_REQUEST,
+            JsonPayloadError::ContentType => {
+                (StatusCode::UNSUPPORTED_MEDIA_TYPE, "send Content-Type: application/json")
+            }
+            _ => {
+                (StatusCode::BAD_REQUEST, "send one JSON object as the OpenAPI document describes")
+            }
         };
-        failure
+        Failure { status, ..Failure::usage(error.to_string(), remedy) }
     }
 }
 

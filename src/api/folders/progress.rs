@@ -34,7 +34,9 @@ impl Obstacle {
         match self {
             Obstacle::Notice(notice) => notice.remedy(),
             Obstacle::NoMembers => {
-                format!("{KITH} folder ticket NAME prints the ticket to join it")
+                format!(
+                    "another device must first accept it, or join with {KITH} folder ticket NAME"
+                )
             }
             Obstacle::NotMember(_) => format!("{KITH} folders NAME lists the members"),
             Obstacle::Legacy(_) => "upgrade it, or choose other members with --for".into(),

@@ -8,6 +8,7 @@ use utoipa::ToSchema;
 #[serde(deny_unknown_fields)]
 pub struct AskForward {
     /// The port on 127.0.0.1 of this machine; 0 means any free port.
+    #[schema(maximum = 65535)]
     pub local: u16,
     /// The other node: id, prefix of an id, or label.
     pub to: String,

@@ -92,7 +92,7 @@ fn admit(context: &ApiContext, req: &ServiceRequest, body_max: usize) -> Result<
         && !only(req.headers(), ORIGIN).is_some_and(|page| context.hosts.has_origin(page, &host));
     if foreign {
         let why = "the request comes from a web page of another origin";
-        return Err(denied(StatusCode::FORBIDDEN, why));
+        return Err(denied(StatusCode::FORBIDDEN, why).trying("send no Origin header"));
     }
     match remote {
         Some(_) if context.drain.has_begun() => Err(Failure::stopping()),

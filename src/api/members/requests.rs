@@ -82,12 +82,14 @@ pub struct RecoveryCode {
 pub struct AskInvitation {
     /// How many machines may join with it; 1 by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(minimum = 1)]
     pub uses: Option<u32>,
     /// Any number of machines may join with it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unlimited: bool,
     /// How long it is valid, in seconds; 24 hours by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(minimum = 1)]
     pub lifetime_s: Option<u64>,
     /// It never expires.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

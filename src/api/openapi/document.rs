@@ -51,7 +51,7 @@ const REFUSALS: [(&str, &str, &str); 8] = [
     (
         "421",
         "Misdirected",
-        "The Host header does not name this daemon's loopback address and port.",
+        "The Host header names neither the loopback address nor a remote web UI.",
     ),
     ("503", "Unavailable", "Timed out, not ready, shutting down, or too many event streams."),
 ];

@@ -338,7 +338,7 @@ pub struct WaitArgs {
 
 /// Why a text is not a timeout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("expected seconds, or a duration such as 30s or 10m, of at most 7 days")]
+#[error("expected seconds, or a duration such as 30s or 10m, above 0 and of at most 7 days")]
 struct BadTimeout;
 
 fn timeout_ms(text: &str) -> Result<u64, BadTimeout> {
