@@ -1,11 +1,12 @@
 //! One generation of actors. When any of these actors fails, all are dropped and built again.
 
-use std::path::PathBuf;
+use std::mem::{replace, take};
 use std::sync::{Arc, mpsc};
 
 use actix::{Actor, Addr, Arbiter, ArbiterHandle, AsyncContext, Context};
 use tokio::sync::watch;
 
+use super::boot::Boot;
 use super::connection;
 use super::courier::{self, Courier, CourierDriver};
 use super::disk::Disk;
@@ -16,94 +17,32 @@ use super::lifeline::Lifeline;
 use super::mesh::{Mesh, MeshConfig, MeshOutputs};
 use super::messages::{
     Arrived, AskRouter, ChangeSetting, Child, Close, Closed, ConfigWanted, Configure, Exited,
-    Goodbye, MailView, Open, PendingRestartWanted, PiecesView, RefreshRouterPort, Reload,
-    SettingsWanted, Shutdown, Stop, Tell,
+    Goodbye, Open, PendingRestartWanted, RefreshRouterPort, Reload, SettingsWanted, Shutdown, Stop,
+    Tell,
 };
 use super::peer_registry::PeerRegistry;
 use super::policy;
 use super::send::{send_unbounded, to};
 use super::services::Services;
-use super::stdout_printer::StdoutPrinter;
 use super::topology::Topology;
 use super::worker::Workers;
-use crate::alarms::Alarms;
 use crate::folders as shared_folders;
 use crate::folders::event::Limits;
 use crate::hooks::Dispatcher;
 use crate::mail::courier as mail;
-use crate::mail::rows::Recalled;
 use crate::mail::work::RealSealer;
-use crate::mesh::address_book::AddressBook;
-use crate::mesh::peers::{LocalNode, Peers};
-use crate::mesh::record::Crypto;
-use crate::mesh::topology::Identity;
-use crate::mesh::view::View;
-use crate::net::session::LinkContext;
+use crate::mesh::peers::Peers;
 use crate::pieces::exchange as pieces;
 use crate::settings::{DownloadDir, Settings};
 use crate::store::book_db::BookDb;
 use crate::store::directory::DirectoryStore;
-use crate::store::folders::{FolderStore, OffersFile};
-use crate::store::letters::LetterStore;
-use crate::store::pieces::PieceStore;
+use crate::store::folders::OffersFile;
 use crate::streams::forwarder as streams;
 
 /// Number of threads in each pool that works on files: enough to keep two processors hashing.
 const FILE_THREADS: usize = 2;
 /// Maximum number of threads for the cryptography of letters.
 const CRYPTO_THREADS_MAX: usize = 8;
-
-/// Everything a generation is built from.
-pub struct GenerationConfig<'a> {
-    /// The number of this generation.
-    pub generation: u64,
-    /// The settings in force.
-    pub settings: &'a Settings,
-    /// The address book that the last run (or generation) left.
-    pub book: AddressBook,
-    /// The database of the address book.
-    pub book_db: BookDb,
-    /// The member list that the last run (or generation) left.
-    pub members: crate::members::Saved,
-    /// Where the member list is saved.
-    pub member_store: crate::store::members::MemberStore,
-    /// The state directory; none if state is in memory only.
-    pub state: Option<Arc<crate::store::state_dir::StateDir>>,
-    /// The addresses of this node, and the configured addresses to dial.
-    pub home: LocalNode,
-    /// What our card says.
-    pub identity: Identity,
-    /// Signs and checks records.
-    pub crypto: Arc<dyn Crypto + Send + Sync>,
-    /// What all connections share.
-    pub shared: Arc<LinkContext>,
-    /// Publishes the graph.
-    pub view: watch::Sender<Arc<View>>,
-    /// The shared files and the downloads.
-    pub store: PieceStore,
-    /// The folders that stay the same on all machines.
-    pub folders: FolderStore,
-    /// Where downloads go by default.
-    pub downloads: Option<PathBuf>,
-    /// Publishes files and transfers.
-    pub pieces: watch::Sender<Arc<PiecesView>>,
-    /// The letters on disk.
-    pub letters: LetterStore,
-    /// What the last run (or generation) saved about unfinished letters, mail keys and mailboxes.
-    pub recalled: Recalled,
-    /// Publishes events about letters.
-    pub mail: watch::Sender<Arc<MailView>>,
-    /// The alarms that `node status` shows.
-    pub alarms: Alarms,
-    /// Standard output.
-    pub voice: StdoutPrinter,
-    /// Seed for random numbers that need not be secret.
-    pub seed: u64,
-    /// The thread that copies the bytes of forwarded connections, and that the Courier runs on.
-    pub net: ArbiterHandle,
-    /// Seed for random numbers that must be secret.
-    pub secret: [u8; 32],
-}
 
 /// The Supervisor's recipients, one for each kind of message.
 pub struct SupervisorPorts {
@@ -144,9 +83,9 @@ pub struct Generation {
     /// Closes when the actors outside the mesh have ended, and the last call of their workers has returned.
     running: watch::Sender<()>,
     #[cfg(test)]
-    pub(super) files: Workers<PieceStore>,
+    pub(super) files: Workers<crate::store::pieces::PieceStore>,
     #[cfg(test)]
-    pub(super) letters: Workers<LetterStore>,
+    pub(super) letters: Workers<crate::store::letters::LetterStore>,
     #[cfg(test)]
     pub(super) crypto: Workers<Arc<RealSealer>>,
     /// What connections of this generation use.
@@ -155,16 +94,19 @@ pub struct Generation {
 
 impl Generation {
     /// Builds and starts the actors, when the daemon starts and after a failure. The Disk runs on `disk`, the Courier
-    /// on the thread of links, and the other actors on this thread.
+    /// on `net`, and the other actors on this thread. The state that was read from the disk is moved out of `boot`.
     pub fn build(
-        config: GenerationConfig<'_>,
+        boot: &mut Boot,
+        generation: u64,
         supervisor: &SupervisorPorts,
         disk: &Arbiter,
+        net: ArbiterHandle,
     ) -> Generation {
-        let GenerationConfig { generation, settings, shared, crypto, .. } = config;
-        let directory_store = DirectoryStore(config.state.clone());
+        let (settings, shared, crypto) = (&boot.loaded.settings, boot.shared.clone(), &boot.crypto);
+        let seed = boot.seed.wrapping_add(generation);
+        let directory_store = DirectoryStore(boot.state.clone());
         let directory = directory_store.load();
-        let labels = config.book.label_pins.clone();
+        let labels = boot.book.label_pins.clone();
         let running = watch::Sender::new(());
         let lifelines = |child| {
             let (exited, channel) = (supervisor.exited.clone(), running.subscribe());
@@ -177,40 +119,41 @@ impl Generation {
         // A relay passes packets from link to link. If the Courier shares their thread, no other thread has to wake up
         // for a packet.
         let (courier_built, built) = mpsc::channel();
-        let courier = Courier::start_in_arbiter(&config.net, move |_| {
+        let courier = Courier::start_in_arbiter(&net, move |_| {
             built.recv().expect("the actor is built in this function")
         });
         let folders_ctx = Context::<Folders>::new();
         let folders = folders_ctx.address();
-        let label = config.identity.card.label.clone();
-        let graph = config.view.subscribe();
-        let (me, start_ms) = (config.home.me, config.home.start_ms);
+        let label = boot.identity.card.label.clone();
+        let graph = boot.view.subscribe();
+        let (me, start_ms) = (boot.home.me, boot.home.start_ms);
         let disk = {
-            let (book_db, lifeline) = (config.book_db, lifeline(Child::Disk));
-            let alarms = config.alarms.clone();
+            let (book_db, lifeline) =
+                (replace(&mut boot.book_db, BookDb::memory()), lifeline(Child::Disk));
+            let alarms = boot.alarms.clone();
             let cadence = shared.cadence.clone();
             Disk::start_in_arbiter(&disk.handle(), |_| {
                 Disk::new(book_db, directory_store, alarms, cadence, lifeline)
             })
         };
-        let mut recalled = config.recalled;
-        recalled.acquaintances.extend(config.book.entries.keys());
+        let mut recalled = take(&mut boot.recalled);
+        recalled.acquaintances.extend(boot.book.entries.keys());
 
         let mesh = MeshConfig {
             generation,
             settings,
-            book: config.book,
+            book: take(&mut boot.book),
             directory,
-            members: config.members,
-            member_store: config.member_store,
-            home: config.home,
-            identity: config.identity,
+            members: take(&mut boot.members),
+            member_store: boot.member_store.clone(),
+            home: boot.home.clone(),
+            identity: boot.identity.clone(),
             crypto: crypto.clone(),
             shared: shared.clone(),
-            view: config.view,
-            voice: config.voice,
-            alarms: config.alarms.clone(),
-            seed: config.seed,
+            view: boot.view.clone(),
+            voice: boot.voice.clone(),
+            alarms: boot.alarms.clone(),
+            seed,
         };
         let outputs = MeshOutputs {
             open: supervisor.open.clone(),
@@ -230,30 +173,29 @@ impl Generation {
         };
         let mesh = Mesh::build(mesh, outputs);
 
-        let files = || Workers::new(FILE_THREADS, config.store.clone(), lifelines(Child::Shelf));
+        let files = || Workers::new(FILE_THREADS, boot.store.clone(), lifelines(Child::Shelf));
         let quick = files();
         let files = exchange::FileWorkers { quick: quick.clone(), sync: files(), long: files() };
         let home = pieces::LocalNode { me, start_ms };
-        let core =
-            pieces::Exchange::new(home, settings.pieces.exchange, config.seed ^ 2, crypto.clone());
-        let shown = config.pieces.subscribe();
+        let core = pieces::Exchange::new(home, settings.pieces.exchange, seed ^ 2, crypto.clone());
+        let shown = boot.pieces.subscribe();
         let ports = exchange::Ports {
             files,
             cores: mesh.cores.clone(),
-            view: config.pieces,
+            view: boot.pieces.clone(),
             hooks: supervisor.hooks.clone(),
         };
-        let downloads = DownloadDir::new(config.downloads, settings);
-        let place = exchange::Place { store: config.store.clone(), downloads, me };
+        let downloads = DownloadDir::new(boot.downloads.clone(), settings);
+        let place = exchange::Place { store: boot.store.clone(), downloads, me };
         let limits = Limits::of(&settings.pieces.exchange);
         let driver = ExchangeDriver::new(ports, place, settings);
         exchange_ctx.run(Exchange::new(core, driver, &shared, lifeline(Child::Exchange)));
 
-        let letters = || Workers::new(1, config.letters.clone(), lifelines(Child::Letterbox));
+        let letters = || Workers::new(1, boot.letters.clone(), lifelines(Child::Letterbox));
         let (writer, reader) = (letters(), letters());
         let sealer = Arc::new(RealSealer::new(crypto.clone()));
         let crypto = Workers::new(crypto_threads(), sealer.clone(), lifelines(Child::Sealers));
-        let home = mail::LocalNode { me, start_ms, seed: config.secret };
+        let home = mail::LocalNode { me, start_ms, seed: boot.secret_of(generation) };
         let core = mail::Courier::new(home, policy::mail(settings), recalled);
         let ports = courier::Ports {
             writer: writer.clone(),
@@ -268,30 +210,30 @@ impl Generation {
                 forget: to(&exchange),
                 pieces: shown,
             },
-            view: config.mail,
+            view: boot.mail.clone(),
             hooks: supervisor.hooks.clone(),
-            alarms: config.alarms.clone(),
+            alarms: boot.alarms.clone(),
         };
-        let driver = CourierDriver::new(ports, config.letters, settings);
+        let driver = CourierDriver::new(ports, boot.letters.clone(), settings);
         let actor = Courier::new(core, driver, &shared, lifeline(Child::Courier));
         courier_built.send(actor).expect("its thread waits for it");
 
         let ports = forwarder::Ports {
             cores: mesh.cores.clone(),
             arrived: mesh.carried_arrivals(),
-            net: config.net,
+            net,
             view: graph.clone(),
             counters: shared.counters.clone(),
-            state: config.state.clone(),
+            state: boot.state.clone(),
             labels,
-            alarms: config.alarms.clone(),
+            alarms: boot.alarms.clone(),
         };
         let core = streams::Forwarder::new(me, policy::forwarder(settings));
         let driver = ForwarderDriver::new(ports, shared.clock, settings);
         forwarder_ctx.run(Forwarder::new(core, driver, &shared, lifeline(Child::Forwarder)));
 
         let workers =
-            |threads| Workers::new(threads, config.folders.clone(), lifelines(Child::Shelf));
+            |threads| Workers::new(threads, boot.folders.clone(), lifelines(Child::Shelf));
         let ports = folders::Ports {
             quick: workers(FILE_THREADS),
             copying: workers(FILE_THREADS),
@@ -299,7 +241,7 @@ impl Generation {
             looks: workers(FILE_THREADS),
             long: workers(2 * FILE_THREADS),
             large: workers(FILE_THREADS),
-            offers: Workers::new(1, OffersFile(config.state.clone()), lifelines(Child::Shelf)),
+            offers: Workers::new(1, OffersFile(boot.state.clone()), lifelines(Child::Shelf)),
             cores: mesh.cores.clone(),
             graph,
             hooks: supervisor.hooks.clone(),
@@ -308,7 +250,7 @@ impl Generation {
         let seed = std::hash::BuildHasher::hash_one(&std::hash::RandomState::new(), start_ms);
         let home = shared_folders::LocalNode { me, label, start_ms, seed };
         let core = shared_folders::Folders::new(home, limits);
-        let driver = FoldersDriver::new(ports, config.folders.clone(), &limits);
+        let driver = FoldersDriver::new(ports, boot.folders.clone(), &limits);
         folders_ctx.run(Folders::new(core, driver, &shared, lifeline(Child::Folders)));
 
         let ports = mesh.ports_of_links(settings);

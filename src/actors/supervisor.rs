@@ -24,7 +24,7 @@ use tokio::time::{sleep, timeout};
 use super::boot::{Boot, ControlHandle, ControlParts};
 use super::connection::Connection;
 use super::discovery::Discovery;
-use super::generation::{Generation, GenerationConfig, SupervisorPorts};
+use super::generation::{Generation, SupervisorPorts};
 use super::lifeline::Lifeline;
 use super::listener::Listener;
 use super::messages::{Child, Close, Closed, Exited, Hangup, Open, Shutdown, Stop};
@@ -179,34 +179,14 @@ impl Supervisor {
     /// Builds all actors, at the start and after a failure.
     fn build(&mut self, ctx: &mut Context<Self>) {
         let ports = self.ports(ctx);
-        let boot = &mut self.boot;
-        let config = GenerationConfig {
-            generation: self.generation,
-            settings: &boot.loaded.settings,
-            book: std::mem::take(&mut boot.book),
-            book_db: std::mem::replace(&mut boot.book_db, BookDb::memory()),
-            members: std::mem::take(&mut boot.members),
-            member_store: boot.member_store.clone(),
-            state: boot.state.clone(),
-            home: boot.home.clone(),
-            identity: boot.identity.clone(),
-            crypto: boot.crypto.clone(),
-            shared: boot.shared.clone(),
-            view: boot.view.clone(),
-            store: boot.store.clone(),
-            folders: boot.folders.clone(),
-            downloads: boot.downloads.clone(),
-            pieces: boot.pieces.clone(),
-            letters: boot.letters.clone(),
-            recalled: std::mem::take(&mut boot.recalled),
-            mail: boot.mail.clone(),
-            alarms: boot.alarms.clone(),
-            voice: boot.voice.clone(),
-            net: self.threads.net[self.threads.net.len() - 1].handle(),
-            secret: boot.secret_of(self.generation),
-            seed: boot.seed.wrapping_add(self.generation),
-        };
-        self.actors = Some(Generation::build(config, &ports, &self.threads.disk));
+        let net = self.threads.net[self.threads.net.len() - 1].handle();
+        self.actors = Some(Generation::build(
+            &mut self.boot,
+            self.generation,
+            &ports,
+            &self.threads.disk,
+            net,
+        ));
         self.start_listener(ctx);
         self.start_control(ctx);
         self.settle_discovery(ctx);
