@@ -14,7 +14,7 @@ use crate::api::common::answers::{Answer, answer, ask};
 use crate::api::common::context::ApiContext;
 use crate::api::common::failure::Failure;
 use crate::api::operation::operations;
-use crate::api::shapes::HexId;
+use crate::api::shapes::{HexId, same_variants};
 use crate::folders::FolderRow;
 use crate::folders::problem::with_reason;
 use crate::folders::status::{
@@ -127,13 +127,7 @@ fn progress(member: &MemberStatus, view: &View) -> MemberProgress {
     MemberProgress {
         id,
         label,
-        presence: match member.presence {
-            Presence::Offline => MemberPresence::Offline,
-            Presence::Online => MemberPresence::Online,
-            Presence::Paused => MemberPresence::Paused,
-            Presence::Stopped => MemberPresence::Stopped,
-            Presence::Connecting => MemberPresence::Connecting,
-        },
+        presence: member.presence.into(),
         writer: member.writer,
         last_contact_ms: member.last_contact_ms,
         backlog: member.backlog,
@@ -143,6 +137,9 @@ fn progress(member: &MemberStatus, view: &View) -> MemberProgress {
         legacy: member.legacy,
     }
 }
+
+same_variants!(Presence => MemberPresence: Offline, Online, Paused, Stopped, Connecting);
+same_variants!(HoldReason => HoldCause: Replaced, Restored, Unmounted, MassChange, Damaged);
 
 impl From<&Stop> for FolderStop {
     fn from(stop: &Stop) -> FolderStop {
@@ -154,26 +151,11 @@ impl From<&Stop> for FolderStop {
     }
 }
 
-impl From<Action> for PathAction {
-    fn from(action: Action) -> PathAction {
-        match action {
-            Action::Added => PathAction::Added,
-            Action::Modified => PathAction::Modified,
-            Action::Deleted => PathAction::Deleted,
-        }
-    }
-}
+same_variants!(Action => PathAction: Added, Modified, Deleted);
 
 impl From<Hold> for FolderHold {
     fn from(hold: Hold) -> FolderHold {
-        let reason = match hold.reason {
-            HoldReason::Replaced => HoldCause::Replaced,
-            HoldReason::Restored => HoldCause::Restored,
-            HoldReason::Unmounted => HoldCause::Unmounted,
-            HoldReason::MassChange => HoldCause::MassChange,
-            HoldReason::Damaged => HoldCause::Damaged,
-        };
-        FolderHold { path: hold.path, reason }
+        FolderHold { path: hold.path, reason: hold.reason.into() }
     }
 }
 
@@ -192,15 +174,7 @@ impl From<AfterRemoval> for ChangesAfterRemoval {
     }
 }
 
-impl From<Polling> for PollingReason {
-    fn from(polling: Polling) -> PollingReason {
-        match polling {
-            Polling::HardLinks => PollingReason::HardLinks,
-            Polling::FileSystem => PollingReason::FileSystem,
-            Polling::WatchLimit => PollingReason::WatchLimit,
-        }
-    }
-}
+same_variants!(Polling => PollingReason: HardLinks, FileSystem, WatchLimit);
 
 impl From<HistoryUsage> for FolderHistory {
     fn from(usage: HistoryUsage) -> FolderHistory {

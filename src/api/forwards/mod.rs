@@ -21,6 +21,7 @@ use crate::api::common::answers::{Answer, answer, ask};
 use crate::api::common::context::ApiContext;
 use crate::api::common::failure::Failure;
 use crate::api::peers::commands::{named, other};
+use crate::api::shapes::same_variants;
 use crate::mesh::view::View;
 use crate::streams::forward_spec::ForwardSpec;
 use crate::streams::forwarder::NOT_OFFERED;
@@ -164,15 +165,7 @@ async fn stop_offer(
     answer(OfferStopped { port: body.port })
 }
 
-impl From<ForwardSource> for DefinedIn {
-    fn from(source: ForwardSource) -> DefinedIn {
-        match source {
-            ForwardSource::Temporary => DefinedIn::Temporary,
-            ForwardSource::Saved => DefinedIn::Saved,
-            ForwardSource::Settings => DefinedIn::Settings,
-        }
-    }
-}
+same_variants!(ForwardSource => DefinedIn: Temporary, Saved, Settings);
 
 fn forward_shape(row: ForwardRow, view: &View) -> Forward {
     Forward {

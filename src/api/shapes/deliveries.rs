@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{HexFile, HexId, HexLetter};
+use super::{HexFile, HexId, HexLetter, same_variants};
 use crate::pieces::deliveries;
 
 /// Response to `GET deliveries`.
@@ -81,16 +81,7 @@ impl DeliveryState {
     }
 }
 
-impl From<deliveries::DeliveryState> for DeliveryState {
-    fn from(state: deliveries::DeliveryState) -> DeliveryState {
-        match state {
-            deliveries::DeliveryState::Waiting => DeliveryState::Waiting,
-            deliveries::DeliveryState::Transferring => DeliveryState::Transferring,
-            deliveries::DeliveryState::Received => DeliveryState::Received,
-            deliveries::DeliveryState::Failed => DeliveryState::Failed,
-        }
-    }
-}
+same_variants!(deliveries::DeliveryState => DeliveryState: Waiting, Transferring, Received, Failed);
 
 /// Body of `POST deliveries/receive`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

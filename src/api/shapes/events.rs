@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{HexFile, HexId};
+use super::{HexFile, HexId, same_variants};
 use crate::api::folders::{Folder, FolderNotice, FolderState};
 use crate::logs;
 use crate::pieces::event::TransferId;
@@ -110,17 +110,7 @@ impl Level {
     }
 }
 
-impl From<log::Level> for Level {
-    fn from(level: log::Level) -> Level {
-        match level {
-            log::Level::Error => Level::Error,
-            log::Level::Warn => Level::Warn,
-            log::Level::Info => Level::Info,
-            log::Level::Debug => Level::Debug,
-            log::Level::Trace => Level::Trace,
-        }
-    }
-}
+same_variants!(log::Level => Level: Error, Warn, Info, Debug, Trace);
 
 impl From<&logs::Line> for LogLine {
     fn from(line: &logs::Line) -> LogLine {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::HexId;
+use super::{HexId, same_variants};
 use crate::actors::messages::{self, ConversationLetter};
 use crate::mail::rows::{self, InLetter, OutLetter};
 use crate::mail::{LetterId, ParseLetterIdError};
@@ -62,33 +62,9 @@ impl LetterState {
     }
 }
 
-impl From<rows::LetterState> for LetterState {
-    fn from(state: rows::LetterState) -> LetterState {
-        match state {
-            rows::LetterState::Queued => LetterState::Queued,
-            rows::LetterState::Sent => LetterState::Sent,
-            rows::LetterState::Stored => LetterState::Stored,
-            rows::LetterState::Delivered => LetterState::Delivered,
-            rows::LetterState::Read => LetterState::Read,
-            rows::LetterState::Expired => LetterState::Expired,
-            rows::LetterState::Failed => LetterState::Failed,
-        }
-    }
-}
+same_variants!(rows::LetterState => LetterState: Queued, Sent, Stored, Delivered, Read, Expired, Failed);
 
-impl From<LetterState> for rows::LetterState {
-    fn from(state: LetterState) -> rows::LetterState {
-        match state {
-            LetterState::Queued => rows::LetterState::Queued,
-            LetterState::Sent => rows::LetterState::Sent,
-            LetterState::Stored => rows::LetterState::Stored,
-            LetterState::Delivered => rows::LetterState::Delivered,
-            LetterState::Read => rows::LetterState::Read,
-            LetterState::Expired => rows::LetterState::Expired,
-            LetterState::Failed => rows::LetterState::Failed,
-        }
-    }
-}
+same_variants!(LetterState => rows::LetterState: Queued, Sent, Stored, Delivered, Read, Expired, Failed);
 
 /// A message sent from this node: the response to `GET letters/{letter}`, and a row of [`Letters`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -29,6 +29,19 @@ pub use pieces::{
 };
 pub use router::{NatWord, PortProblem, Router};
 
+/// Implements `From` between two enums whose variants have the same names. The API has its own enums, so that a change
+/// in a core cannot change it unnoticed: a new or renamed variant fails to compile.
+macro_rules! same_variants {
+    ($from:ty => $to:ty: $($variant:ident),+) => {
+        impl From<$from> for $to {
+            fn from(value: $from) -> $to {
+                match value { $(<$from>::$variant => <$to>::$variant),+ }
+            }
+        }
+    };
+}
+pub(super) use same_variants;
+
 /// The version of every shape.
 pub const SCHEMA: u32 = 1;
 
@@ -104,17 +117,7 @@ impl NodeState {
     }
 }
 
-impl From<view::NodeState> for NodeState {
-    fn from(state: view::NodeState) -> NodeState {
-        match state {
-            view::NodeState::Alive => NodeState::Alive,
-            view::NodeState::Suspect => NodeState::Suspect,
-            view::NodeState::Failed => NodeState::Failed,
-            view::NodeState::Unreachable => NodeState::Unreachable,
-            view::NodeState::Left => NodeState::Left,
-        }
-    }
-}
+same_variants!(view::NodeState => NodeState: Alive, Suspect, Failed, Unreachable, Left);
 
 /// Whether something needs attention.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 use utoipa::openapi::schema::SchemaType;
 use utoipa::openapi::{Object, ObjectBuilder, Type};
 
-use super::{HexId, NodeState};
+use super::{HexId, NodeState, same_variants};
 use crate::actors::messages::{LinkPhase, PeerRow};
 use crate::mesh::NodeId;
 use crate::mesh::low_power::PowerMode;
@@ -102,15 +102,7 @@ impl LinkWord {
     }
 }
 
-impl From<LinkPhase> for LinkWord {
-    fn from(phase: LinkPhase) -> LinkWord {
-        match phase {
-            LinkPhase::Up => LinkWord::Up,
-            LinkPhase::Connecting => LinkWord::Connecting,
-            LinkPhase::Down => LinkWord::Down,
-        }
-    }
-}
+same_variants!(LinkPhase => LinkWord: Up, Connecting, Down);
 
 impl Peers {
     /// Combines the rows of the PeerRegistry with the node states in the graph, and adds the nodes that only the graph

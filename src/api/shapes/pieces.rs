@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::{Delivery, HexId};
+use super::{Delivery, HexId, same_variants};
 use crate::actors::messages;
 use crate::mesh::ParseIdError;
 use crate::pieces::FileId;
@@ -153,21 +153,7 @@ impl Phase {
     }
 }
 
-impl From<rows::TransferPhase> for Phase {
-    fn from(phase: rows::TransferPhase) -> Phase {
-        match phase {
-            rows::TransferPhase::Waiting => Phase::Waiting,
-            rows::TransferPhase::Hashing => Phase::Hashing,
-            rows::TransferPhase::Seeking => Phase::Seeking,
-            rows::TransferPhase::Fetching => Phase::Fetching,
-            rows::TransferPhase::Full => Phase::Full,
-            rows::TransferPhase::Finishing => Phase::Finishing,
-            rows::TransferPhase::Done => Phase::Done,
-            rows::TransferPhase::Stopped => Phase::Stopped,
-            rows::TransferPhase::Failed => Phase::Failed,
-        }
-    }
-}
+same_variants!(rows::TransferPhase => Phase: Waiting, Hashing, Seeking, Fetching, Full, Finishing, Done, Stopped, Failed);
 
 fn in_words(bottleneck: Bottleneck) -> Option<String> {
     let words = match bottleneck {

@@ -7,6 +7,7 @@ use utoipa::ToSchema;
 use utoipa::openapi::schema::SchemaType;
 use utoipa::openapi::{Object, ObjectBuilder, Type};
 
+use super::same_variants;
 use crate::mesh::peers::{Nat, PortError, PortProtocol, RouterPort};
 
 /// The router in front of a node.
@@ -56,16 +57,7 @@ pub enum NatWord {
     ChangesPorts,
 }
 
-impl From<Nat> for NatWord {
-    fn from(nat: Nat) -> NatWord {
-        match nat {
-            Nat::Unknown => NatWord::Unknown,
-            Nat::None => NatWord::None,
-            Nat::KeepsPorts => NatWord::KeepsPorts,
-            Nat::ChangesPorts => NatWord::ChangesPorts,
-        }
-    }
-}
+same_variants!(Nat => NatWord: Unknown, None, KeepsPorts, ChangesPorts);
 
 /// Why a router forwards no port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
