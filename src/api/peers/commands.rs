@@ -138,7 +138,7 @@ async fn ping(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answer
     let known = resolve_node::known(&context.view(), &rows);
     let peer =
         resolve_node::resolve(&body.who, &known).map_err(|error| Failure::who(&body.who, error))?;
-    let what = format!("cannot ping {}", peer.short());
+    let what = format!("cannot ping {}", context.view().name(&peer));
     if peer == context.facts.id {
         return Err(itself("ping", peer));
     }
