@@ -190,8 +190,9 @@ pub(super) fn notices(folder: &Folder, problems: &[FolderProblem]) -> Vec<Folder
         let fixes = vec![revert(folder, "discard local changes")];
         all.push(FolderNotice::info(NoticeKind::LocalChanges, text, fixes));
     }
-    // A paused folder has no contact with its members.
-    let lags = folder.members.iter().filter(|_| !folder.paused).filter_map(lag);
+    // A paused folder gets no reports, so a missing one says nothing about a member.
+    let known = |member: &&MemberProgress| !folder.paused || member.backlog.is_some();
+    let lags = folder.members.iter().filter(known).filter_map(lag);
     all.extend(lags.map(|text| FolderNotice::info(NoticeKind::Member, text, Vec::new())));
     coverage(folder, &mut all);
     all
