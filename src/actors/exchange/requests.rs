@@ -71,7 +71,7 @@ impl Handler<GetFile> for Exchange {
                 "a destination is required, because this daemon has no state directory",
             )),
         };
-        self.once_saved(begun, ctx)
+        if durable { self.once_saved(begun, ctx) } else { Box::pin(async { begun }) }
     }
 }
 
