@@ -111,10 +111,14 @@ impl HolderSearch {
         self.sender.filter(|sender| self.hints.iter().all(|(hint, _)| hint != sender))
     }
 
+    /// The nodes that hold the file according to the ticket.
+    pub(super) fn ticket_holders(&self) -> impl Iterator<Item = NodeId> + '_ {
+        self.hints.iter().map(|(peer, _)| *peer).chain(self.sender_without_address())
+    }
+
     /// All nodes that hold the file according to the ticket or the index, and the nodes that keep its index.
     fn named(&self) -> impl Iterator<Item = NodeId> + '_ {
-        let hints = self.hints.iter().map(|(peer, _)| *peer);
-        let others = hints.chain(self.sender_without_address()).chain(self.keepers.iter().copied());
+        let others = self.ticket_holders().chain(self.keepers.iter().copied());
         others.filter(|id| !self.holders.contains_key(id)).chain(self.holders.keys().copied())
     }
 

@@ -38,6 +38,8 @@ const DOWNLOADS_MAX: usize = 1024;
 const ENDED_MAX: usize = 64;
 /// A download without any progress gives up its turn after this time if other downloads wait.
 const HOPE: Duration = Duration::from_secs(60);
+/// The same if none of its holders is linked, and a holder of a waiting download is.
+const HOPE_WITHOUT_LINK: Duration = Duration::from_secs(4);
 /// A download with this many sources has enough. If it loses a source and has fewer left, it searches for more within
 /// [`SOON`].
 const FEW: usize = 4;
@@ -77,6 +79,8 @@ pub(super) struct Downloads {
     buffer_bytes_max: u64,
     /// Maximum number of downloads that run at once.
     running_max: usize,
+    /// The waiting download for which another has just given up its turn.
+    successor: Option<TransferId>,
     counts: DownloadCounters,
 }
 
@@ -94,6 +98,7 @@ impl Downloads {
             buffered_peak: 0,
             buffer_bytes_max: policy.buffer_bytes_max,
             running_max: policy.transfers_max,
+            successor: None,
             counts: DownloadCounters::default(),
         }
     }
@@ -364,7 +369,7 @@ impl Downloads {
         true
     }
 
-    /// Starts the download that has waited longest, if one more may run.
+    /// Starts the successor, or else the download that has waited longest, if one more may run.
     pub(super) fn start_next(&mut self, now: Time) -> Option<TransferId> {
         // Downloads that wait for room on a disk do not count as running, because other downloads may write to another
         // disk.
@@ -374,7 +379,9 @@ impl Downloads {
             return None;
         }
         let waiting = self.running.iter_mut().filter(|(_, d)| d.phase == TransferPhase::Waiting);
-        let (transfer, download) = waiting.min_by_key(|(t, d)| (d.turn_at, **t))?;
+        let first = self.successor.take();
+        let (transfer, download) =
+            waiting.min_by_key(|(t, d)| (Some(**t) != first, d.turn_at, **t))?;
         download.turn_at = now;
         download.phase = match download.content {
             Some(_) => TransferPhase::Fetching,
@@ -399,9 +406,18 @@ impl Downloads {
         let storing = download.disk.committing
             || download.content.as_ref().is_some_and(|content| !content.received.is_empty());
         let quiet = now.since(download.turn_at.max(download.traffic.heard_at));
-        if !others_wait || !seeks || incoming || storing || quiet < HOPE {
+        let linked = |d: &Download| {
+            !d.sources.is_empty()
+                || d.search.ticket_holders().any(|id| self.links.get(&id).is_some())
+        };
+        let ready =
+            self.running.iter().filter(|(_, d)| d.phase == TransferPhase::Waiting && linked(d));
+        let ready = ready.min_by_key(|(_, d)| d.turn_at).filter(|_| !linked(download));
+        let hope = if ready.is_some() { HOPE_WITHOUT_LINK } else { HOPE };
+        if !others_wait || !seeks || incoming || storing || quiet < hope {
             return false;
         }
+        self.successor = ready.map(|(transfer, _)| *transfer);
         self.take_back_all(transfer, None, out);
         if let Some(download) = self.running.get_mut(&transfer) {
             download.phase = TransferPhase::Waiting;

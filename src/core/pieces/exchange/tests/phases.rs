@@ -62,6 +62,25 @@ fn whoever_promises_and_does_not_give_keeps_no_turn_from_others() {
 }
 
 #[test]
+fn downloads_from_an_offline_sender_give_way_to_one_from_a_linked_sender() {
+    let mut alone = Alone::new(1);
+    let linked = *alone.core.peers.keys().next().unwrap();
+    for n in 1..=40 {
+        let sender = Some(if n == 40 { linked } else { NodeId([0xee; 32]) });
+        let hints = Hints { sender, ..Hints::default() };
+        alone.tell(Event::Get { transfer: n.into(), file: FileId([n; 32]), hints });
+    }
+    assert_eq!(phase(&alone, 40), TransferPhase::Waiting);
+    for _ in 0..7 {
+        alone.wait(Duration::from_secs(1));
+    }
+    assert_eq!(
+        (phase(&alone, 39), phase(&alone, 40)),
+        (TransferPhase::Waiting, TransferPhase::Seeking)
+    );
+}
+
+#[test]
 fn a_full_disk_keeps_no_turn_from_what_goes_to_another() {
     let (mut alone, _) = Alone::fetching(1, 4);
     let mut policy = policy();
