@@ -25,6 +25,7 @@ use crate::store::lock_holder::lock_holder;
 
 /// Timeout of a request; a little longer than the daemon's own timeout.
 pub const ASK_TIMEOUT: Duration = Duration::from_secs(REQUEST_TIMEOUT.as_secs() + 1);
+const UNANSWERED: &str = "try again in a moment; the request may still take effect";
 const JSON: &str = "application/json";
 /// A daemon that is silent for this long hangs. In an event stream, it sends its status every two seconds.
 const SILENCE_MAX: Duration = Duration::from_secs(25);
@@ -92,25 +93,28 @@ impl Client {
     }
 
     fn send(&self, operation: Operation, target: &str, body: &str) -> Result<String, CliError> {
-        if self.timeout.is_some() || !operation.is_patient {
+        if !operation.is_patient {
             return self.exchange(operation, target, body, self.timeout.or(Some(ASK_TIMEOUT)));
         }
         // A patient operation may take any time, as long as the daemon answers other requests.
         let (client, target, body) = (self.clone(), target.to_owned(), body.to_owned());
-        let (running, ended) = mpsc::channel::<()>();
-        let request = std::thread::spawn(move || {
+        let ((answer, first), (running, ended)) = (mpsc::channel(), mpsc::channel::<()>());
+        let (prober, hung) = (self.within(SILENCE_MAX), answer.clone());
+        std::thread::spawn(move || {
             let _running = running;
-            client.exchange(operation, &target, &body, None)
+            answer.send(client.exchange(operation, &target, &body, client.timeout))
         });
-        while ended.recv_timeout(ASK_TIMEOUT) == Err(RecvTimeoutError::Timeout) {
-            let probe = self.within(SILENCE_MAX).reply(&op::healthz());
-            if let Some(error) = probe.err().filter(|error| error.exit() == Exit::TimedOut)
-                && !request.is_finished()
-            {
-                return Err(error);
+        std::thread::spawn(move || {
+            while ended.recv_timeout(ASK_TIMEOUT) == Err(RecvTimeoutError::Timeout) {
+                if let Err(error) = prober.reply(&op::healthz())
+                    && error.exit() == Exit::TimedOut
+                {
+                    return hung.send(Err(error));
+                }
             }
-        }
-        request.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+            Ok(())
+        });
+        first.recv().expect("the request's thread sends its result")
     }
 
     fn exchange(
@@ -248,11 +252,11 @@ impl Client {
                 let own = self.timeout.filter(|_| *which == Timeout::Global);
                 let seconds = own.unwrap_or(ASK_TIMEOUT).as_secs();
                 let why = format!("{addr} did not answer within {seconds} seconds");
-                CliError::new(Exit::TimedOut, "timed out", why, "try again in a moment")
+                CliError::new(Exit::TimedOut, "timed out", why, UNANSWERED)
             }
             Error::Io(io) if io.kind() == ErrorKind::TimedOut => {
                 let why = format!("{addr} did not answer");
-                CliError::new(Exit::TimedOut, "timed out", why, "try again in a moment")
+                CliError::new(Exit::TimedOut, "timed out", why, UNANSWERED)
             }
             Error::Io(_) | Error::ConnectionFailed => {
                 no_daemon(&format!("{addr}: {error}"), &self.daemon.start)
