@@ -3,6 +3,7 @@
 use super::notices::lag;
 use super::{Folder, FolderNotice, MemberPresence, MemberProgress, NoticeKind};
 use crate::api::shapes::HexId;
+use crate::store::folders::SKIPPED_MAX;
 use crate::text::program::KITH;
 use crate::text::{first_few, quantity};
 
@@ -38,7 +39,9 @@ impl Obstacle {
                     "another device must first accept it, or join with {KITH} folder ticket NAME"
                 )
             }
-            Obstacle::NotMember(_) => format!("{KITH} folders NAME lists the members"),
+            Obstacle::NotMember(_) => {
+                format!("{KITH} folder members NAME lists members and offers")
+            }
             Obstacle::Legacy(_) => "upgrade it, or choose other members with --for".into(),
         }
     }
@@ -106,7 +109,8 @@ pub(super) fn warnings(folder: &Folder, chosen: &[HexId]) -> Vec<String> {
     let notices = folder.notices.iter().filter(|notice| relevant.contains(&notice.kind));
     let mut warnings: Vec<String> = notices.map(|notice| notice.text.clone()).collect();
     if !folder.left_out.is_empty() {
-        warnings.push(format!("not synced: {}", first_few(&folder.left_out)));
+        let bound = if folder.left_out.len() >= SKIPPED_MAX { ", at least" } else { "" };
+        warnings.push(format!("not synced: {}{bound}", first_few(&folder.left_out)));
     }
     let confirmed = members(folder, chosen).into_iter().filter(|member| member.backlog == Some(0));
     warnings.extend(confirmed.filter_map(lag));

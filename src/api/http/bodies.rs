@@ -23,7 +23,7 @@ pub(in crate::api) fn extractors(config: &mut web::ServiceConfig) {
         Failure::usage(error.to_string(), "correct the query string").into()
     });
     let path = web::PathConfig::default()
-        .error_handler(|error, _| Failure::usage(error.to_string(), "name a node").into());
+        .error_handler(|error, _| Failure::usage(error.to_string(), "correct the path").into());
     let raw = web::PayloadConfig::new(BODY_BYTES_MAX);
     config.app_data(query).app_data(path).app_data(raw);
 }
