@@ -146,6 +146,7 @@ fn a_download_that_waits_for_its_sender_survives_crashes_until_it_is_stopped_or_
     for _ in 0..2 {
         desk = node("desk").at(desk.kill()).start();
         wait_until("two waiting downloads", || transfers(&desk).len() == 2);
+        assert_eq!(transfers(&desk)[0]["name"], "wanted.txt");
     }
 
     let laptop = node("laptop").at(home).joins(desk.addr).start();

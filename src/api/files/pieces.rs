@@ -143,8 +143,11 @@ pub(in crate::api) async fn download(
 
 async fn transfers(context: web::Data<ApiContext>) -> Answer<Transfers> {
     let sent = deliveries::recently_sent(&context).await?;
-    let view = context.pieces();
-    answer(Transfers { transfers: view.transfers.iter().map(Transfer::from).collect(), sent })
+    let mut transfers = Vec::from_iter(context.pieces().transfers.iter().map(Transfer::from));
+    if let Err(error) = deliveries::name_downloads(&context, &mut transfers).await {
+        log::warn!("waiting downloads are listed without names: {error}");
+    }
+    answer(Transfers { transfers, sent })
 }
 
 #[derive(Deserialize, IntoParams)]

@@ -93,7 +93,7 @@ fn why_failed(record: &DeliveryRecord) -> String {
 }
 
 /// The tickets in recent messages, oldest first. Those of one sender are in the order in which they were sent.
-async fn recent_tickets(
+pub(super) async fn recent_tickets(
     context: &ApiContext,
     DeliveryFilter { with, message }: DeliveryFilter,
 ) -> Result<Vec<SentTicket>, Failure> {

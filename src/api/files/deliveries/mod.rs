@@ -4,6 +4,7 @@ mod incoming;
 mod sent;
 mod tickets;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,7 +27,7 @@ use crate::api::members;
 use crate::api::messages::correspondents;
 use crate::api::operation::operations;
 use crate::api::requests::Begun;
-use crate::api::shapes::{AskReceive, Deliveries, HexLetter};
+use crate::api::shapes::{AskReceive, Deliveries, HexLetter, Transfer};
 use crate::mesh::NodeId;
 use crate::mesh::access::Access;
 use crate::mesh::view::View;
@@ -176,6 +177,23 @@ pub(in crate::api) async fn note_deleted(
     };
     for message in declined {
         ask("exchange", &context.services.decline_files, message).await?;
+    }
+    Ok(())
+}
+
+/// Gives downloads that have no manifest yet the names that their messages state.
+pub(super) async fn name_downloads(
+    context: &ApiContext,
+    transfers: &mut [Transfer],
+) -> Result<(), Failure> {
+    if transfers.iter().any(|one| one.name.is_empty()) {
+        let sent = incoming::recent_tickets(context, DeliveryFilter::default()).await?;
+        let names = BTreeMap::from_iter(sent.iter().map(|sent| (sent.ticket.file, &sent.name)));
+        for one in transfers.iter_mut().filter(|one| one.name.is_empty()) {
+            if let Some(name) = one.file_id.and_then(|file| names.get(&file.0)) {
+                one.name.clone_from(name);
+            }
+        }
     }
     Ok(())
 }
