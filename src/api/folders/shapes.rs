@@ -243,13 +243,7 @@ pub enum MemberPresence {
 impl MemberPresence {
     /// The word used in tables and JSON.
     pub fn as_str(self) -> &'static str {
-        match self {
-            MemberPresence::Offline => "offline",
-            MemberPresence::Online => "online",
-            MemberPresence::Paused => "paused",
-            MemberPresence::Stopped => "stopped",
-            MemberPresence::Connecting => "connecting",
-        }
+        serde_variant::to_variant_name(&self).expect("it is an enum")
     }
 }
 
@@ -268,11 +262,7 @@ pub enum PathAction {
 impl PathAction {
     /// The word used in tables and JSON.
     pub fn as_str(self) -> &'static str {
-        match self {
-            PathAction::Added => "added",
-            PathAction::Modified => "modified",
-            PathAction::Deleted => "deleted",
-        }
+        serde_variant::to_variant_name(&self).expect("it is an enum")
     }
 }
 

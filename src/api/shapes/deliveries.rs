@@ -67,12 +67,7 @@ pub enum DeliveryState {
 impl DeliveryState {
     /// The word used in tables and JSON.
     pub fn as_str(self) -> &'static str {
-        match self {
-            DeliveryState::Waiting => "waiting",
-            DeliveryState::Transferring => "transferring",
-            DeliveryState::Received => "received",
-            DeliveryState::Failed => "failed",
-        }
+        serde_variant::to_variant_name(&self).expect("it is an enum")
     }
 
     /// Whether the file is received or has failed.

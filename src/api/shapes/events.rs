@@ -100,13 +100,7 @@ pub enum Level {
 impl Level {
     /// The word in the log.
     pub fn as_str(self) -> &'static str {
-        match self {
-            Level::Error => "error",
-            Level::Warn => "warn",
-            Level::Info => "info",
-            Level::Debug => "debug",
-            Level::Trace => "trace",
-        }
+        serde_variant::to_variant_name(&self).expect("it is an enum")
     }
 }
 

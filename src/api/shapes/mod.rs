@@ -106,14 +106,7 @@ pub enum NodeState {
 impl NodeState {
     /// The word used in tables and JSON.
     pub fn as_str(self) -> &'static str {
-        match self {
-            NodeState::Alive => view::NodeState::Alive.as_str(),
-            NodeState::Suspect => view::NodeState::Suspect.as_str(),
-            NodeState::Failed => view::NodeState::Failed.as_str(),
-            NodeState::Unreachable => view::NodeState::Unreachable.as_str(),
-            NodeState::Left => view::NodeState::Left.as_str(),
-            NodeState::Unknown => "unknown",
-        }
+        serde_variant::to_variant_name(&self).expect("it is an enum")
     }
 }
 

@@ -94,11 +94,7 @@ pub enum LinkWord {
 impl LinkWord {
     /// The word used in tables and JSON.
     pub fn as_str(self) -> &'static str {
-        match self {
-            LinkWord::Up => "up",
-            LinkWord::Connecting => "connecting",
-            LinkWord::Down => "down",
-        }
+        serde_variant::to_variant_name(&self).expect("it is an enum")
     }
 }
 

@@ -134,17 +134,7 @@ pub enum Phase {
 impl Phase {
     /// The word used in tables and JSON.
     pub fn as_str(self) -> &'static str {
-        match self {
-            Phase::Waiting => "waiting",
-            Phase::Hashing => "hashing",
-            Phase::Seeking => "seeking",
-            Phase::Fetching => "fetching",
-            Phase::Full => "full",
-            Phase::Finishing => "finishing",
-            Phase::Done => "done",
-            Phase::Stopped => "stopped",
-            Phase::Failed => "failed",
-        }
+        serde_variant::to_variant_name(&self).expect("it is an enum")
     }
 
     /// Whether the transfer has ended.
