@@ -218,6 +218,8 @@ pub(super) struct Download {
     pub(super) begun_at: Time,
     /// When the download last began to run or to wait.
     pub(super) turn_at: Time,
+    /// Whether its last turn ended without progress although a holder was linked.
+    pub(super) stalled: bool,
     pub(super) problem: String,
     pub(super) manifest: ManifestProgress,
     /// Length of the attributes that the ticket names, bytes; 0 if the ticket names none.
@@ -239,6 +241,7 @@ impl Download {
             phase: TransferPhase::Waiting,
             begun_at: now,
             turn_at: now,
+            stalled: false,
             problem: String::new(),
             manifest: ManifestProgress::Wanted,
             attributes_bytes: hints.attributes.map_or(0, |id| id.bytes),

@@ -38,7 +38,7 @@ const DOWNLOADS_MAX: usize = 1024;
 const ENDED_MAX: usize = 64;
 /// A download without any progress gives up its turn after this time if other downloads wait.
 const HOPE: Duration = Duration::from_secs(60);
-/// The same if none of its holders is linked, and a holder of a waiting download is.
+/// The same if none of its holders is linked, while a waiting download has a linked holder and has not stalled.
 const HOPE_WITHOUT_LINK: Duration = Duration::from_secs(4);
 /// A download with this many sources has enough. If it loses a source and has fewer left, it searches for more within
 /// [`SOON`].
@@ -410,9 +410,10 @@ impl Downloads {
             !d.sources.is_empty()
                 || d.search.ticket_holders().any(|id| self.links.get(&id).is_some())
         };
-        let ready =
-            self.running.iter().filter(|(_, d)| d.phase == TransferPhase::Waiting && linked(d));
-        let ready = ready.min_by_key(|(_, d)| d.turn_at).filter(|_| !linked(download));
+        let has_link = linked(download);
+        let waiting = self.running.iter().filter(|(_, d)| d.phase == TransferPhase::Waiting);
+        let ready = waiting.filter(|(_, d)| !has_link && !d.stalled && linked(d));
+        let ready = ready.min_by_key(|(_, d)| d.turn_at);
         let hope = if ready.is_some() { HOPE_WITHOUT_LINK } else { HOPE };
         if !others_wait || !seeks || incoming || storing || quiet < hope {
             return false;
@@ -422,6 +423,7 @@ impl Downloads {
         if let Some(download) = self.running.get_mut(&transfer) {
             download.phase = TransferPhase::Waiting;
             download.turn_at = now;
+            download.stalled = has_link;
             download.search.stop();
         }
         true
