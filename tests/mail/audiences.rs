@@ -24,13 +24,17 @@ fn assert_gets(node: &Node, ticket: &str) {
     assert_eq!(fs::read(notes(node)).expect("it is there"), CONTENT);
 }
 
-/// The download gets not even the manifest. It is stopped afterwards.
-fn assert_gets_nothing(node: &Node, ticket: &str) {
+/// The download gets not even the manifest, so it has a name only if a message to this node stated one. It is
+/// stopped afterwards.
+fn assert_gets_nothing(node: &Node, ticket: &str, name_in_message: &str) {
     let waited = node.ask(&["get", ticket, "--out", &notes(node), "--timeout", "2"]);
     assert_eq!(waited.code, Some(4), "{waited:?}");
     let transfers = node.json("transfers");
     let last = transfers["transfers"].as_array().and_then(|all| all.last()).expect("a transfer");
-    assert_eq!((&last["bytes_received"], &last["name"]), (&0.into(), &"".into()), "{last:#}");
+    assert_eq!(last["name"], name_in_message, "{last:#}");
+    for field in ["bytes_received", "bytes", "pieces"] {
+        assert_eq!(last[field], 0, "{last:#}");
+    }
     node.tell(&["transfers", "--stop", &last["transfer"].to_string()]);
 }
 
@@ -61,8 +65,8 @@ fn others_get_a_sent_file_neither_from_its_sender_nor_from_its_recipient() {
     assert!(alice.tell(&["pieces"]).contains("private, served only to"));
     wait_until("links", || carol.linked(&alice.id) && carol.linked(&bob.id));
     let id = text(&alice.json("pieces")["pieces"][0]["file_id"]);
-    assert_gets_nothing(carol, &ticket);
-    assert_gets_nothing(carol, &id);
+    assert_gets_nothing(carol, &ticket, "");
+    assert_gets_nothing(carol, &id, "");
 
     bob.tell(&["share", &notes(&bob)]);
     assert_gets(carol, &id);
@@ -87,6 +91,6 @@ fn send_widens_an_audience_share_opens_it_and_forget_clears_it() {
     alice.tell(&["forget", "notes.txt"]);
     send(alice, "carol");
     wait_for_audience(alice, Some(&[carol]));
-    assert_gets_nothing(bob, &ticket);
+    assert_gets_nothing(bob, &ticket, "notes.txt");
     assert_gets(bob, &send(carol, "bob"));
 }
