@@ -184,7 +184,7 @@ fn a_removal_needs_confirmation_and_a_damaged_list_stops_the_start() {
 fn without_a_list_a_grant_stays_with_its_key_across_restarts() {
     let offer = format!("forward.offer=[\"22=localhost:{} for laptop\"]", service("nas"));
     let nas = node("nas").set(&offer).start();
-    assert!(nas.tell(&["status"]).contains("no known node has that name"));
+    assert!(nas.tell(&["status"]).contains("no known device has that name"));
     let laptop = node("laptop").joins(nas.addr).start();
     wait_until("a link", || laptop.linked(&nas.id));
     assert_eq!(line(&mut connect(forward(&laptop, "nas:22"))), "nas");

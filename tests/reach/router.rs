@@ -272,7 +272,7 @@ fn invite_and_join_both_report_that_private_addresses_lead_nowhere() {
     assert_eq!(invite(&first)["private_only"], true);
     let elsewhere = internet.host(Place::Home);
     let second = elsewhere.machine.node("second").joins_by(&done.stdout).start();
-    let warned = || second.stderr().contains("no peer responds (10.");
+    let warned = || second.stderr().contains("no device responds (10.");
     wait_or_say("a warning", warned, || second.stderr());
 }
 

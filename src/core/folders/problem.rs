@@ -85,7 +85,7 @@ impl fmt::Display for FolderProblem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             FolderProblem::Unshared => f.write_str(
-                "it is no longer shared with this machine, and its files stay here. \
+                "it is no longer shared with this device, and its files stay here. \
                  Ask an admin to share it again, or leave the folder",
             ),
             FolderProblem::Stopped(stop) => write!(f, "stopped, because {stop}"),

@@ -254,7 +254,7 @@ pub enum Refusal {
          starts a new list", .0.as_ref().map_or_else(String::new, |name| format!("run it on {name}, or ")))]
     NoOwnerKey(Option<String>),
     /// The owner key is elsewhere.
-    #[error("the owner key is not on this machine")]
+    #[error("the owner key is not on this device")]
     KeyNotHere,
     /// The recovery code is for another list.
     #[error("this recovery code belongs to another member list")]
@@ -285,14 +285,14 @@ pub enum Refusal {
     ReplacesAdmin,
     /// This node has replaced that list by another one.
     #[error(
-        "this node has replaced that list, and its removals would be lost; accept the current list on the other machines, or use --force"
+        "this node has replaced that list, and its removals would be lost; accept the current list on the other devices, or use --force"
     )]
     Retired,
     /// The node has a successor.
     #[error("it has already been replaced")]
     AlreadyReplaced,
     /// A name or a place can go to only one machine.
-    #[error("an invitation that sets a name or replaces a machine can be used only once")]
+    #[error("an invitation that sets a name or replaces a device can be used only once")]
     NotReusable,
     /// Another member has or had the name.
     #[error("that name belongs to the member {0}, now or formerly")]
@@ -306,11 +306,11 @@ pub enum Refusal {
     #[error("{0} invitations are open; revoke some ({KITH} invite --list)")]
     TooManyInvitations(usize),
     /// There is no such invitation.
-    #[error("no invitation created on this machine has that id ({KITH} invite --list)")]
+    #[error("no invitation created on this device has that id ({KITH} invite --list)")]
     UnknownInvitation,
     /// No peer has sent the list.
     #[error(
-        "no connected peer has that list; check the id, and that an admin is online and lists this node \
+        "no connected device has that list; check the id, and that an admin is online and lists this node \
          (there: {PROGRAM} members add ID NAME)"
     )]
     NotFound,

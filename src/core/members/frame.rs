@@ -48,7 +48,7 @@ pub struct Redemption {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Rejection {
     /// The inviter has no such invitation.
-    #[error("the inviting machine does not know this invitation")]
+    #[error("the inviting device does not know this invitation")]
     Unknown,
     /// Its time is over.
     #[error("the invitation has expired")]
@@ -60,28 +60,28 @@ pub enum Rejection {
     #[error("the invitation was revoked")]
     Revoked,
     /// The inviter was removed or demoted.
-    #[error("the inviting machine is no longer an admin")]
+    #[error("the inviting device is no longer an admin")]
     NotAdmin,
     /// The newcomer's key was removed from the list.
-    #[error("this machine was removed from the network, and its key cannot return")]
+    #[error("this device was removed from the network, and its key cannot return")]
     Removed,
     /// The node that answered uses another list, or none.
-    #[error("the machine at this address does not use the invitation's member list")]
+    #[error("the device at this address does not use the invitation's member list")]
     OtherList,
     /// The node that answered cannot reach the inviter.
-    #[error("the inviting machine is offline")]
+    #[error("the inviting device is offline")]
     Offline,
     /// The answer has to wait a few seconds.
-    #[error("the inviting machine is busy")]
+    #[error("the inviting device is busy")]
     Busy,
     /// The list has no room.
     #[error("the member list is full")]
     Full,
     /// The inviter's disk has failed.
-    #[error("the inviting machine cannot save its member list")]
+    #[error("the inviting device cannot save its member list")]
     NotSaved,
     /// The node that answered has banned the newcomer.
-    #[error("this machine is banned there")]
+    #[error("this device is banned there")]
     Banned,
     /// The invitation gives a name or a place to a new key, and the newcomer's key is a member. Members pass this on only
     /// if their card says [`INVITATIONS`](crate::mesh::record::INVITATIONS).

@@ -26,7 +26,7 @@ pub enum BadName {
     )]
     Character,
     /// It would be mistaken for a node id.
-    #[error("a name cannot look like a node id")]
+    #[error("a name cannot look like a device id")]
     Id,
 }
 

@@ -167,7 +167,7 @@ impl Members {
         };
         if self.is_removed(&self.me) {
             return vec![format!(
-                "this node was removed from the network; to join again, run {KITH} down, move its state directory and \
+                "this device was removed from the network; to join again, run {KITH} down, move its state directory and \
                  synced folders aside, and run {KITH} up with the result of {KITH} invite --replace NAME on an admin"
             )];
         }

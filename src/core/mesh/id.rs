@@ -32,7 +32,7 @@ impl PartialOrd for NodeId {
 
 /// Why a text is not a [`NodeId`].
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
-#[error("a node id is 64 hex digits; this has {0} characters or contains a non-hex character")]
+#[error("a device id is 64 hex digits; this has {0} characters or contains a non-hex character")]
 pub struct ParseIdError(usize);
 
 /// DER bytes before the 32 key bytes in the SPKI of every Ed25519 key (RFC 8410, section 4).

@@ -50,7 +50,7 @@ pub enum ProxyUrlError {
     #[error("only http:// and socks5:// proxies are supported")]
     Scheme,
     /// `socks5h://` promises that the proxy resolves host names.
-    #[error("host names are resolved on this machine, so write socks5:// instead of socks5h://")]
+    #[error("host names are resolved on this device, so write socks5:// instead of socks5h://")]
     RemoteDns,
     /// The host or port is invalid, or there is a path.
     #[error("the host or port is invalid")]

@@ -31,7 +31,7 @@ pub enum DenialReason {
     #[error("it is banned here")]
     Banned,
     /// The node is not on the allow list, or not pinned while `network.trust` is `pinned-only`.
-    #[error("this node accepts only pinned or allowed nodes")]
+    #[error("this node accepts only pinned or allowed devices")]
     NotNamed,
     /// The node was removed from the member list.
     #[error("it was removed from the network")]

@@ -151,8 +151,8 @@ impl View {
         let mut alike = if is_current { &self.nodes } else { &self.former }.iter().filter(is_named);
         match (alike.next(), alike.next()) {
             (Some(node), None) => Ok(node.id),
-            (Some(_), Some(_)) => Err(format!("several nodes are called {name:?}: use the id")),
-            (None, _) => Err(format!("no node is called {name:?}")),
+            (Some(_), Some(_)) => Err(format!("several devices are called {name:?}: use the id")),
+            (None, _) => Err(format!("no device is called {name:?}")),
         }
     }
 

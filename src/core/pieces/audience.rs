@@ -27,7 +27,7 @@ pub enum Audience {
 /// A private file has as many recipients as it may have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "it was sent to {RECIPIENTS_MAX} nodes, which is the limit; share it with everyone, or forget it and send it again"
+    "it was sent to {RECIPIENTS_MAX} devices, which is the limit; share it with everyone, or forget it and send it again"
 )]
 pub struct TooManyRecipients;
 

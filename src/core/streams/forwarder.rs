@@ -121,7 +121,7 @@ impl Forwarder {
         // next node must be direct, because a path over carried links could lead in a circle.
         let carries = self.peers.get(next).is_some_and(|peer| peer.streams && peer.direct);
         if !carries || *next == peer || *next == self.me {
-            return Err(format!("it has no direct link to {}", next.short()));
+            return Err(format!("it has no direct connection to {}", next.short()));
         }
         self.carried.insert(ticket, [peer, *next]);
         let rest = List::first_of(rest.iter().copied());

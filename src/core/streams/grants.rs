@@ -71,7 +71,7 @@ impl Grants {
                 let bound = self.0.get(name).map(|id| (*id, directory.access.successor(*id)));
                 match (bound, directory.find(name)) {
                     (None, _) => problems.push(format!(
-                        "port {port} is offered to {name:?}, but no known node has that name; the first one that \
+                        "port {port} is offered to {name:?}, but no known device has that name; the first one that \
                          takes it gets the port"
                     )),
                     (Some((key, holder)), Some(other)) if holder != other => problems.push(format!(

@@ -474,7 +474,7 @@ impl Multiplexer {
         let theirs = self.counts[parity(stream)];
         self.insert(stream, &to);
         if theirs >= STREAMS_MAX {
-            self.reset(stream, "too many streams are open on this link");
+            self.reset(stream, "too many streams are open on this connection");
             self.release(stream);
             return Ok(None);
         }

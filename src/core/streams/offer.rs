@@ -50,11 +50,11 @@ pub enum OfferError {
     #[error("{0:?} is not a host name or an IP address; write an IPv6 address in brackets")]
     Host(String),
     /// No node is named behind `for`.
-    #[error("no node is named after \"for\"")]
+    #[error("no device is named after \"for\"")]
     Nobody,
     /// Only a part of an id is given. Another node could have an id with the same part.
     #[error(
-        "{0} is part of an id, which another node could imitate: write all 64 digits, or its label"
+        "{0} is part of an id, which another device could imitate: write all 64 digits, or its name"
     )]
     ShortId(String),
 }

@@ -289,7 +289,7 @@ impl Tunnel {
     }
 
     fn violated(&mut self, violation: Violation) {
-        self.abort(&format!("the other node violated the tunnel protocol: {violation}"));
+        self.abort(&format!("the other device violated the tunnel protocol: {violation}"));
     }
 
     /// Decides the outcome, and whether the other end still needs this one.
@@ -305,7 +305,7 @@ impl Tunnel {
             // complete transfer into an error for the client.
             self.ours.closed |= self.role == Role::Opener || self.theirs.closed;
         } else if self.theirs.closed {
-            self.abort("the other node closed the connection early");
+            self.abort("the other device closed the connection early");
         }
     }
 }

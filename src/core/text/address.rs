@@ -106,7 +106,7 @@ pub enum AddressError {
     #[error("the address is too long; use IP:port or host:port")]
     TooLong,
     /// There is a port and nothing before it.
-    #[error("the host is missing; for this machine, use 127.0.0.1:{0}")]
+    #[error("the host is missing; for this device, use 127.0.0.1:{0}")]
     NoHost(u16),
     /// The text after the last colon is not a port.
     #[error("invalid port \"{0}\"; expected a number from 1 to 65535")]
@@ -277,8 +277,8 @@ mod tests {
             ("\" \"", "the address is empty"),
             ("::1:8100", "an IPv6 address with a port needs brackets: [::1]:8100"),
             ("fe80::1%eth0:80", "needs brackets: [fe80::1%eth0]:80"),
-            ("8100", "for this machine, use 127.0.0.1:8100"),
-            (":80", "for this machine, use 127.0.0.1:80"),
+            ("8100", "for this device, use 127.0.0.1:8100"),
+            (":80", "for this device, use 127.0.0.1:80"),
             ("localhost:0", "invalid port \"0\""),
             ("[::1]:0", "invalid port \"0\""),
             ("a:65536", "invalid port \"65536\""),

@@ -386,7 +386,7 @@ impl Folder {
             });
             let is_here = self.index.get(path).is_some_and(|row| row.kind().is_live());
             if existed && !is_here && !plan.items.contains_key(path) {
-                report.failed(path, &format!("it has not arrived on this machine: {why}"));
+                report.failed(path, &format!("it has not arrived on this device: {why}"));
             }
         }
     }

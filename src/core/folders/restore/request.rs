@@ -105,7 +105,7 @@ pub enum Refusal {
     #[error("the folder is paused or stopped")]
     NotRunning,
     /// No history has a matching version.
-    #[error("no earlier version is in the history of this machine or of a connected member")]
+    #[error("no earlier version is in the history of this device or of a connected member")]
     NoVersion,
     /// No history that could be read has a matching version.
     #[error(
@@ -122,7 +122,7 @@ pub enum Refusal {
     #[error("no history has a version of this path at that time")]
     NothingAtThatTime,
     /// The path is ignored or excluded on this machine.
-    #[error("this path is ignored or excluded on this machine")]
+    #[error("this path is ignored or excluded on this device")]
     Ignored,
     /// A receive-only folder publishes nothing.
     #[error("the folder is receive-only, so it publishes no changes")]

@@ -75,25 +75,25 @@ pub enum ShareError {
     #[error("too many offers are waiting; withdraw some, or try again later")]
     TooMany,
     /// The user has named this node.
-    #[error("that is this machine")]
+    #[error("that is this device")]
     Itself,
     /// The node is removed, banned or not a member.
-    #[error("that node is removed, banned or not a member of this network")]
+    #[error("that device is removed, banned or not a member of this network")]
     NotPermitted,
     /// The node cannot receive offers.
-    #[error("that node runs an older version that cannot receive offers")]
+    #[error("that device runs an older version that cannot receive offers")]
     OlderVersion,
     /// This node cannot pass on what it lacks.
-    #[error("this machine has read-only access, so it can share the folder only with --read-only")]
+    #[error("this device has read-only access, so it can share the folder only with --read-only")]
     ReadOnlyHere,
     /// This node is excluded.
-    #[error("this machine is excluded from the folder")]
+    #[error("this device is excluded from the folder")]
     ExcludedHere,
     /// The node has a key that only the member list can overrule.
-    #[error("that node already has the folder's key, and only a member list can restrict it")]
+    #[error("that device already has the folder's key, and only a member list can restrict it")]
     NeedsMemberList,
     /// There is nothing to withdraw.
-    #[error("the folder is not shared with that node")]
+    #[error("the folder is not shared with that device")]
     NotShared,
     /// There is nothing to accept or decline.
     #[error("there is no such offer; it may have been withdrawn")]

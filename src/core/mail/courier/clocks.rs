@@ -58,7 +58,7 @@ fn verdict(mut ahead: Vec<(i64, NodeId)>) -> Option<String> {
         _ => {
             let way = if middle > 0 { "behind" } else { "ahead of" };
             format!(
-                "this node's clock is {by} {way} those of {count} of its {all} connected peers; {remedy}"
+                "this node's clock is {by} {way} those of {count} of its {all} connected devices; {remedy}"
             )
         }
     })

@@ -302,7 +302,7 @@ impl MailMembers {
         let away = "the recipient is offline, and none of its mailboxes is online";
         match self.namesake(reader) {
             Some(other) => {
-                format!("{away}; another node with the same name is online: {}", other.short())
+                format!("{away}; another device with the same name is online: {}", other.short())
             }
             None => away.into(),
         }

@@ -53,7 +53,9 @@ fn a_stale_member_does_not_bring_a_removed_one_back() {
     assert_eq!(w.command(0, add(2)), Err(Refusal::Removed));
     let problems = w.hosts[2].core.problems();
     assert_eq!(problems.len(), 1, "{problems:?}");
-    assert!(problems[0].starts_with("this node was removed from the network; to join again, run"));
+    assert!(
+        problems[0].starts_with("this device was removed from the network; to join again, run")
+    );
 }
 
 #[test]

@@ -33,7 +33,7 @@ impl Peers {
         let reasons =
             if reasons.is_empty() { String::new() } else { format!(" ({})", reasons.join("; ")) };
         out.push(Effect::Notice(format!(
-            "no peer responds{reasons}; still trying. Check that kith runs on the other machine and that its \
+            "no device responds{reasons}; still trying. Check that kith runs on the other device and that its \
              port is open; a private address only works inside its own network"
         )));
     }

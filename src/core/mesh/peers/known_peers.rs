@@ -232,7 +232,7 @@ impl KnownPeers {
             let text = peer.problem.as_deref().unwrap_or_default();
             lines.push(match refusing.count() {
                 0 => format!("{} refuses this node: {text}", self.name(id)),
-                more => format!("{} nodes refuse this node: {text}", more + 1),
+                more => format!("{} devices refuse this node: {text}", more + 1),
             });
         }
         lines

@@ -262,7 +262,7 @@ impl Peers {
         out.push(Effect::Remember { urgent: pinned || !known });
         let how = if dir == Direction::Out { "connected to" } else { "accepted from" };
         self.conns.counts.link_up(dir);
-        self.known.note(now, id, format!("link up, {how} {addr}"));
+        self.known.note(now, id, format!("connected, {how} {addr}"));
         let speaks = card.speaks(STREAMS);
         out.push(Effect::Up { peer: id, conn, dir, rtt_us, addr, card: record });
         if speaks && dir == Direction::In && !met {
@@ -491,9 +491,9 @@ impl Peers {
         out: &mut Vec<Effect>,
     ) {
         let whose = if vouched {
-            "other nodes can reach it, so only this connection is affected"
+            "other devices can reach it, so only this connection is affected"
         } else {
-            "no other node can reach it either"
+            "no other device can reach it either"
         };
         self.known.note(now, id, format!("no response for {:.1} s; {whose}", silent.as_secs_f64()));
         let Some(peer) = self.known.get(&id) else { return };
@@ -532,7 +532,7 @@ impl Peers {
         if bye.is_on_purpose() && self.carries_streams(&id) {
             let why = match self.access.check(&id) {
                 Ok(()) | Err(trust::DenialReason::Banned) => {
-                    "one of the two nodes has banned or disconnected the other".into()
+                    "one of the two devices has banned or disconnected the other".into()
                 }
                 Err(reason) => format!("{} no longer has access: {reason}", self.known.name(&id)),
             };

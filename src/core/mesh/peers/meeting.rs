@@ -33,7 +33,7 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(5);
 const PORTS: (u64, u64) = (49_152, 65_535);
 /// What `node why` says if two nodes cannot meet.
 const IMPOSSIBLE: &str = "no direct connection is possible: a router uses symmetric NAT, one end has only IPv4 and the other only \
-     IPv6, or the peer uses a proxy";
+     IPv6, or the device uses a proxy";
 /// What `node why` says if this node uses a proxy. Hole punching would bypass it.
 const PROXIED: &str = "no hole punching, because outgoing connections use a proxy";
 

@@ -63,7 +63,7 @@ pub(super) fn in_words(how: &ConnectionEnd, addr: SocketAddr) -> String {
             CloseReason::Surplus => "the connection is no longer needed".into(),
             CloseReason::Banned => "this node is banned there".into(),
             CloseReason::NotNamed => {
-                "it accepts only pinned or allowed nodes, and this node is neither".into()
+                "it accepts only pinned or allowed devices, and this node is neither".into()
             }
             CloseReason::LabelTaken => "it knows this node's name under a different key".into(),
             CloseReason::WrongNetwork => {
@@ -96,22 +96,22 @@ pub(super) fn explain(
 ) -> String {
     let remedy = match how {
         ConnectionEnd::Said(CloseReason::NotNamed, _) if access.is_removed(me) => {
-            return "this node was removed from the network".into();
+            return "this device was removed from the network".into();
         }
         ConnectionEnd::Said(CloseReason::NotNamed, _) if access.roster.is_some() => {
             return "this node is not on its member list, or is not pinned there".into();
         }
         ConnectionEnd::Said(CloseReason::Banned, _) => {
-            format!("on that machine, run: {PROGRAM} unban {}", me.short())
+            format!("on that device, run: {PROGRAM} unban {}", me.short())
         }
         ConnectionEnd::Said(CloseReason::NotNamed, _) => {
             format!(
-                "on that machine, run: {PROGRAM} pin {me}; with a member list, ask an admin for an invitation"
+                "on that device, run: {PROGRAM} pin {me}; with a member list, ask an admin for an invitation"
             )
         }
         ConnectionEnd::Said(CloseReason::LabelTaken, _) => {
             format!(
-                "if this node was reinstalled, {PROGRAM} peers on that machine shows the command that admits it"
+                "if this device was reinstalled, {PROGRAM} devices on the other one shows the command that admits it"
             )
         }
         _ => return in_words(how, addr),
@@ -130,11 +130,11 @@ pub(super) fn refused_here(id: &NodeId, bye: CloseReason, access: &Access) -> St
         CloseReason::Banned => format!("{id} answered, but is banned here ({KITH} unban {id})"),
         CloseReason::NotNamed => {
             format!(
-                "{id} answered, but this node accepts only pinned or allowed nodes ({KITH} pin {id})"
+                "{id} answered, but this node accepts only pinned or allowed devices ({KITH} pin {id})"
             )
         }
         CloseReason::LabelTaken => format!(
-            "{id} answered, but its name belongs to a different key here (see {KITH} peers)"
+            "{id} answered, but its name belongs to a different key here (see {KITH} devices)"
         ),
         CloseReason::Full => {
             format!("{id} answered, but this node has reached its connection limit")

@@ -102,7 +102,7 @@ impl Refusals {
 
 fn foreign_text(from: SocketAddr) -> String {
     let ip = from.ip().to_canonical();
-    format!("a node at {ip} was refused: {}", in_words(&ConnectionEnd::WrongNetwork, from))
+    format!("a device at {ip} was refused: {}", in_words(&ConnectionEnd::WrongNetwork, from))
 }
 
 #[cfg(test)]

@@ -186,13 +186,13 @@ impl Peers {
             self.seeds.problems().collect()
         };
         if !self.joined() && !self.knows_members() {
-            problems.push("not connected to any configured peer yet".into());
+            problems.push("not connected to any configured device yet".into());
         }
         problems.extend(refused.chain(foreign));
         problems.extend(self.known.refusing());
         if self.status.health > 0 {
             problems.push(format!(
-                "this machine is overloaded (local health {} of 8, where 0 is best), so timeouts are extended",
+                "this device is overloaded (local health {} of 8, where 0 is best), so timeouts are extended",
                 self.status.health
             ));
         }

@@ -74,7 +74,7 @@ impl Peers {
             ip.is_some_and(|ip| !ip.is_loopback() && !addrs.contains(&ip))
         };
         for id in self.known.ids(is_stranded) {
-            self.known.note(now, id, "connection closed: this machine's address changed");
+            self.known.note(now, id, "connection closed: this device's address changed");
             self.close_dead_link(now, id, LinkDownReason::Closed, out);
         }
     }

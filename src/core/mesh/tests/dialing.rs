@@ -224,7 +224,7 @@ fn a_name_that_cannot_be_looked_up_is_a_problem_and_is_looked_up_again() {
     let out = tell(&mut peers, now, found(&[addr(2)]));
     let [(conn, to)] = dialled(&out)[..] else { panic!("dialled at once: {out:?}") };
     assert_eq!(to, addr(2));
-    assert_eq!(peers.problems(), ["not connected to any configured peer yet"]);
+    assert_eq!(peers.problems(), ["not connected to any configured device yet"]);
     tell(&mut peers, now, up(conn, card(2, 1)));
     assert!(peers.joined());
 }

@@ -60,7 +60,7 @@ fn a_node_warns_once_if_no_seed_answers() {
     let mut peers = registry(0, &[1], AddressBook::default());
     let told = notices(run(&mut peers, 600_000, &ConnectionEnd::TimedOut));
     let [warning] = &told[..] else { panic!("{told:?}") };
-    assert!(warning.starts_with("no peer responds (10.0.0.1:8100: timed out)"), "{warning}");
+    assert!(warning.starts_with("no device responds (10.0.0.1:8100: timed out)"), "{warning}");
 }
 
 #[test]
@@ -73,7 +73,7 @@ fn there_is_no_such_warning_without_seeds_with_a_link_or_after_a_refusal() {
         (registry(0, &[1], AddressBook::default()), ConnectionEnd::WrongNetwork),
     ] {
         let told = notices(run(&mut peers, 60_000, &how));
-        assert!(!told.iter().any(|text| text.contains("no peer responds")), "{told:?}");
+        assert!(!told.iter().any(|text| text.contains("no device responds")), "{told:?}");
     }
 }
 

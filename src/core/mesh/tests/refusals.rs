@@ -26,11 +26,11 @@ fn links(peers: &mut Peers, now: Time) -> ConnId {
 fn a_refused_node_says_why_in_its_peers_and_its_status() {
     let me = id(0).short();
     for (bye, why) in [
-        (CloseReason::Banned, format!("banned there (on that machine, run: kith unban {me})")),
+        (CloseReason::Banned, format!("banned there (on that device, run: kith unban {me})")),
         (
             CloseReason::NotNamed,
             format!(
-                "only pinned or allowed nodes, and this node is neither (on that machine, run: kith pin {}; with a member list, ask an admin for an invitation)",
+                "only pinned or allowed devices, and this node is neither (on that device, run: kith pin {}; with a member list, ask an admin for an invitation)",
                 id(0)
             ),
         ),

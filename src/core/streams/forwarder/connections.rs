@@ -145,7 +145,7 @@ impl Forwarder {
             .map_err(|reason| format!("this node has no access there: {reason}"))?;
         if self.access.is_held(&peer) {
             return Err(
-                "the other node is checking its member list; try again in a few seconds".into()
+                "the other device is checking its member list; try again in a few seconds".into()
             );
         }
         let epoch = self.peers.get(&peer).map_or(0, |known| known.epoch);
@@ -162,7 +162,7 @@ impl Forwarder {
             }
             if request.resume {
                 return Err(
-                    "cannot resume: the other node has restarted, or has closed the connection"
+                    "cannot resume: the other device has restarted, or has closed the connection"
                         .into(),
                 );
             }
@@ -219,7 +219,7 @@ impl Forwarder {
             return out.push(Effect::Refuse { ticket, why: "that is this node itself".into() });
         }
         if self.access.is_removed(&self.me) {
-            let why = "this node was removed from the network".into();
+            let why = "this device was removed from the network".into();
             return out.push(Effect::Refuse { ticket, why });
         }
         if let Err(reason) = self.access.check(&peer) {
@@ -261,7 +261,7 @@ impl Forwarder {
             let resume = connection.established;
             StreamTarget::Tunnel(TunnelRequest { id: ticket, port, attempt, resume })
         } else if connection.attempt > 0 {
-            return self.give_up(ticket, "the other node has restarted", out);
+            return self.give_up(ticket, "the other device has restarted", out);
         } else if known.streams {
             connection.tunnel = None;
             StreamTarget::Port(port)
@@ -334,12 +334,12 @@ impl Forwarder {
             let is_tunnel = |c: &Connection| c.peer == node.id && c.established && !c.is_plain();
             if node.state == NodeState::Left {
                 for ticket in self.connections.tickets(|c| is_tunnel(c) && c.epoch <= epoch) {
-                    self.give_up(ticket, "kith was stopped on the other node", out);
+                    self.give_up(ticket, "kith was stopped on the other device", out);
                 }
             }
             let outdated = |c: &Connection| is_tunnel(c) && c.is_interrupted() && c.epoch < epoch;
             for ticket in self.connections.tickets(outdated) {
-                self.give_up(ticket, "the other node has restarted", out);
+                self.give_up(ticket, "the other device has restarted", out);
             }
         }
     }
@@ -386,12 +386,12 @@ impl Forwarder {
             let age = now.since(connection.opened_at);
             if linked_at.is_none() && age >= LINK_WITHIN {
                 if let Some(why) = self.connections.denials.get(&peer) {
-                    return give_up(format!("no link since the last one was refused: {why}"));
+                    return give_up(format!("no connection since the last one was refused: {why}"));
                 }
                 let relay = self.connections.relay_failures.get(&peer).cloned();
                 return Some(Effect::NoLink { ticket, peer, relay });
             }
-            return give_up("the other node did not answer in time".into())
+            return give_up("the other device did not answer in time".into())
                 .filter(|_| age >= ESTABLISH_WITHIN);
         }
         let detached_at = connection.detached_at?;
@@ -402,6 +402,6 @@ impl Forwarder {
         }
         let abandoned = connection.role == Role::Acceptor
             && linked_at.is_some_and(|at| now.since(at.max(detached_at)) >= ABANDONED_AFTER);
-        give_up("the other node abandoned the connection".into()).filter(|_| abandoned)
+        give_up("the other device abandoned the connection".into()).filter(|_| abandoned)
     }
 }

@@ -163,7 +163,7 @@ fn people_are_told_whose_clock_is_wrong() {
         let way = if skew_ms > 0 { "ahead of" } else { "behind" };
         let by = if skew_ms.abs() < DAY_MS { "20 min" } else { "30 days" };
         assert!(
-            said.contains(&format!("{by} {way} those of 3 of its 3 connected peers")),
+            said.contains(&format!("{by} {way} those of 3 of its 3 connected devices")),
             "{said}"
         );
         for n in [0, 2, 3] {
