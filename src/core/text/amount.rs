@@ -1,4 +1,4 @@
-//! Durations and sizes as people write them: `5s`, `1h 30min`, `64 MiB`, `1.5GB`.
+//! Durations, sizes and rates as people write them: `5s`, `1h 30min`, `64 MiB`, `1.5GB`, `10Mbit`.
 
 use super::typed::{is_blank, word};
 
@@ -17,6 +17,11 @@ pub enum AmountError {
     /// An unknown unit.
     #[error("unknown unit \"{0}\"; valid units are {1}")]
     NotAUnit(String, &'static str),
+    /// The unit of a rate, such as `mb`, that some programs read as bits and others as bytes.
+    #[error(
+        "\"{0}\" could mean bits or bytes; write a unit such as Mbit for bits, or MB for bytes"
+    )]
+    BitsOrBytes(String),
 }
 
 /// The names of a unit, and its value.
@@ -46,6 +51,15 @@ const SIZES: [Unit; 9] = [
 ];
 const SIZE_UNITS: &str = "B, KiB, MiB, GiB, TiB, KB, MB, GB, TB";
 
+/// The units of rates in bits, with their values in bytes.
+const BITS: [Unit; 4] = [
+    (&["bit", "bits", "bps"], 0.125),
+    (&["kbit", "kbits", "kbps"], 125.0),
+    (&["mbit", "mbits", "mbps"], 125e3),
+    (&["gbit", "gbits", "gbps"], 125e6),
+];
+const RATE_UNITS: &str = "B, KB, MB, GB, KiB, MiB, GiB for bytes, and kbit, Mbit, Gbit for bits";
+
 /// Reads a duration such as `30s`, `10m`, `1.5h`, `1h 30min` or `7d`, and returns its seconds. Each number needs a
 /// unit.
 pub fn seconds(text: &str) -> Result<f64, AmountError> {
@@ -62,6 +76,24 @@ pub fn bytes(text: &str) -> Result<u64, AmountError> {
     }
     // A number that is too large for `u64` becomes `u64::MAX`, which is above every limit.
     sum(&text, &SIZES, SIZE_UNITS).map(|bytes| bytes as u64)
+}
+
+/// Reads a rate such as `2MB`, `2 MiB/s`, `10Mbit` or `10 Mbps`, and returns its bytes per second. Only zero gives 0,
+/// because 0 usually means no limit.
+pub fn bytes_per_second(text: &str) -> Result<u64, AmountError> {
+    let text = word(text);
+    let text = text.strip_suffix("/s").unwrap_or(&text);
+    let rate = sum(text, &[&SIZES[..], &BITS].concat(), RATE_UNITS)?;
+    let mut units = text.split(|c: char| !c.is_alphabetic()).filter(|unit| !unit.is_empty());
+    match units.find(|unit| !names_bits_or_bytes(unit)) {
+        Some(unit) => Err(AmountError::BitsOrBytes(unit.into())),
+        None => Ok((rate.round() as u64).max(u64::from(rate > 0.0))),
+    }
+}
+
+fn names_bits_or_bytes(unit: &str) -> bool {
+    let lower = unit.to_lowercase();
+    unit.ends_with('B') || unit.ends_with("bps") || lower.contains("bit") || lower.contains("byte")
 }
 
 fn sum(text: &str, units: &[Unit], names: &'static str) -> Result<f64, AmountError> {
@@ -133,6 +165,26 @@ mod tests {
     }
 
     #[test]
+    fn a_rate_must_say_whether_it_counts_bits_or_bytes() {
+        for (text, expected) in [
+            ("2MB", 2_000_000),
+            ("2 MiB/s", 2 << 20),
+            ("10Mbit", 1_250_000),
+            ("10 MBit/s", 1_250_000),
+            ("800kbps", 100_000),
+            ("1bit", 1),
+            ("0Mbit", 0),
+        ] {
+            assert_eq!(bytes_per_second(text), Ok(expected), "{text}");
+        }
+        for unit in ["M", "mb", "Mb", "Mib", "b", "MBps", "KBPS"] {
+            let read = bytes_per_second(&format!("10{unit}"));
+            assert_eq!(read, Err(AmountError::BitsOrBytes(unit.into())));
+        }
+        assert!(bytes("10Mbit").is_err(), "a size has no bits");
+    }
+
+    #[test]
     fn what_is_no_amount_says_why() {
         for (text, why) in [
             ("", "it is not a number"),
@@ -153,13 +205,14 @@ mod tests {
     proptest! {
         #[test]
         fn no_text_makes_it_panic(text in "[0-9.]{0,4} ?\\PC{0,3}[0-9a-zA-Z ]{0,6}") {
-            let _ = (seconds(&text), bytes(&text));
+            let _ = (seconds(&text), bytes(&text), bytes_per_second(&text));
         }
 
         #[test]
         fn whole_numbers_are_exact(number in 0..1_000_000_u32) {
             prop_assert_eq!(seconds(&format!("{number}s")), Ok(f64::from(number)));
             prop_assert_eq!(bytes(&format!("{number} KiB")), Ok(u64::from(number) * 1024));
+            prop_assert_eq!(bytes_per_second(&format!("{number}kbit")), Ok(u64::from(number) * 125));
         }
     }
 }
