@@ -42,15 +42,40 @@ pub struct AddressBook {
 }
 
 impl AddressBook {
-    /// Removes nodes until at most `nodes_max` are left, beginning with the node whose `seen_ms` is the oldest. Linked
-    /// nodes and nodes pinned by hand stay.
-    pub fn trim(&mut self, nodes_max: usize, is_linked: impl Fn(&NodeId) -> bool) {
-        while self.entries.len() > nodes_max {
-            let kept = |id: &NodeId| is_linked(id) || self.trusted.contains(id);
-            let others = self.entries.iter().filter(|(id, _)| !kept(id));
-            let oldest = others.min_by_key(|(_, entry)| entry.seen_ms).map(|(id, _)| *id);
-            let Some(oldest) = oldest else { return };
+    /// Removes idle nodes until at most `idle_max` are left, beginning with the node whose `seen_ms` is the oldest. Linked
+    /// nodes and nodes pinned by hand stay, and do not count.
+    pub fn trim(&mut self, idle_max: usize, is_linked: impl Fn(&NodeId) -> bool) {
+        if self.entries.len() <= idle_max {
+            return;
+        }
+        let idle =
+            self.entries.iter().filter(|(id, _)| !is_linked(id) && !self.trusted.contains(id));
+        let mut idle: Vec<_> = idle.map(|(id, entry)| (entry.seen_ms, *id)).collect();
+        idle.sort_unstable();
+        for (_, oldest) in idle.into_iter().rev().skip(idle_max) {
             self.entries.remove(&oldest);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_idle_nodes_count_towards_the_limit() {
+        let mut book = AddressBook::default();
+        for n in 1..=6 {
+            let entry = AddressBookEntry {
+                label: String::new(),
+                addrs: Vec::new(),
+                seen_ms: n.into(),
+                anchor: false,
+            };
+            book.entries.insert(NodeId([n; 32]), entry);
+        }
+        book.trusted.insert(NodeId([2; 32]));
+        book.trim(2, |id| id.0[0] == 1);
+        assert_eq!(book.entries.keys().map(|id| id.0[0]).collect::<Vec<_>>(), [1, 2, 5, 6]);
     }
 }

@@ -125,6 +125,7 @@ impl Peers {
             peer.was_online |= alive;
             if peer.alive != alive {
                 peer.alive = alive;
+                peer.dials.forget_full();
                 let text = format!("now {} in the graph", node.state.as_str());
                 self.known.note(now, node.id, text);
             }
@@ -166,6 +167,9 @@ impl Peers {
         }
         peer.addrs.suggest(&addrs);
         peer.demand.request(now, peer.up().is_some());
+        if now < peer.dials.full_until {
+            peer.demand.dial_failed();
+        }
         let has_gone = peer.left && self.access.roster.is_none();
         if peer.is_idle() && !peer.held && !has_gone && !peer.dials.rebuffed {
             peer.dials.next = Some(now);
@@ -471,7 +475,7 @@ impl Peers {
 
     fn dial_peers(&mut self, now: Time, limits: DialLimits, out: &mut Vec<Effect>) {
         let mut ids = self.known.ids(|peer| {
-            let due = peer.dials.next.is_some_and(|at| now >= at);
+            let due = peer.dials.due_at().is_some_and(|at| now >= at);
             due && peer.up().is_none() && peer.dials.race.is_over()
         });
         self.rng.shuffle(&mut ids);
@@ -481,6 +485,11 @@ impl Peers {
             if trust::admit(&self.access, &self.book, &id, &peer.label).is_err() {
                 // A link to this peer would be refused after the handshake.
                 peer.dials.next = None;
+                continue;
+            }
+            if peer.dials.times_full > 0 && self.carried.link(&id).is_some() {
+                // The new link would replace the carried one before the peer refuses it.
+                self.retry_later(now, id, self.policy.peers.delay_max);
                 continue;
             }
             let again = peer.dials.backoff.fails() > 0;
@@ -629,8 +638,8 @@ impl Peers {
         let place = self.conns.next_dial_at(now, limits)?;
         let retry = self.conns.next_dial_at(now, limits.for_retries());
         let next = |peer: &KnownPeer| match peer.dials.backoff.fails() {
-            0 => peer.dials.next,
-            _ => peer.dials.next.zip(retry).map(|(at, place)| at.max(place)),
+            0 => peer.dials.due_at(),
+            _ => peer.dials.due_at().zip(retry).map(|(at, place)| at.max(place)),
         };
         let idle = |peer: &KnownPeer| peer.up().is_none() && peer.dials.race.is_over();
         let peers = self.known.iter().filter(|(_, peer)| idle(peer));

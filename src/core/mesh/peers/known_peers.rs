@@ -13,6 +13,9 @@ use crate::mesh::{Calendar, ConnId, NodeId, Time};
 
 /// Maximum number of unknown nodes that are sought in the graph. If there are more, the oldest one is forgotten.
 const SOUGHT_MAX: usize = 64;
+/// This many peers can be known, however small the address book is. A forgotten peer loses its backoff, so a small table
+/// would make this node dial the same peers again and again.
+const CAPACITY_MIN: usize = 4096;
 /// Maximum number of observations kept for each node.
 const EVIDENCE_MAX: usize = 32;
 
@@ -87,6 +90,23 @@ pub(super) struct RedialPlan {
     pub(super) rebuffed: bool,
     /// Until this time, the peer is avoided when more links are wanted.
     pub(super) rests_until: Option<Time>,
+    /// How many links in a row the peer has closed because it had no room.
+    pub(super) times_full: u32,
+    /// The peer had no room, so a planned dial waits until this time.
+    pub(super) full_until: Time,
+}
+
+impl RedialPlan {
+    /// When the planned dial may begin.
+    pub(super) fn due_at(&self) -> Option<Time> {
+        self.next.map(|next| next.max(self.full_until))
+    }
+
+    /// Forgets that the peer had no room.
+    pub(super) fn forget_full(&mut self) {
+        self.times_full = 0;
+        self.full_until = Time(0);
+    }
 }
 
 /// All known peers.
@@ -137,7 +157,7 @@ impl KnownPeers {
         partial: bool,
     ) -> Option<&mut KnownPeer> {
         if !self.by_id.contains_key(&id) {
-            if self.by_id.len() >= policy.peers.book_max {
+            if self.by_id.len() >= policy.peers.book_max.max(CAPACITY_MIN) {
                 let idle = |peer: &KnownPeer| peer.is_idle() && !peer.alive;
                 let idle = self.by_id.iter().filter(|(_, peer)| idle(peer));
                 let oldest = idle.min_by_key(|(_, peer)| peer.since).map(|(id, _)| *id)?;
@@ -255,6 +275,8 @@ impl KnownPeer {
                 backoff: Backoff::new(policy.peers.delay),
                 rebuffed: false,
                 rests_until: None,
+                times_full: 0,
+                full_until: Time(0),
             },
             demand: LinkDemand::default(),
             alive: false,

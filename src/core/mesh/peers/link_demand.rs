@@ -21,8 +21,8 @@ const ANSWER_EVERY: Duration = Duration::from_secs(2);
 #[derive(Debug, Default)]
 pub(super) struct LinkDemand {
     request: Option<LinkRequest>,
-    /// Until this time a service is assumed to use the link.
-    used_until: Option<Time>,
+    /// When a service last asked for the link.
+    asked_at: Option<Time>,
     /// When the node was last asked to dial us.
     dial_back_at: Option<Time>,
     /// When the node was last dialled at its own request.
@@ -45,7 +45,7 @@ struct LinkRequest {
 impl LinkDemand {
     /// Records that a service needs the link.
     pub(super) fn request(&mut self, now: Time, is_up: bool) {
-        self.used_until = Some(now + USED_FOR);
+        self.asked_at = Some(now);
         if !is_up {
             // If the last request has failed, this one counts as failed, too. So other ways to the node are tried at
             // once, and not only after another failed dial.
@@ -63,6 +63,14 @@ impl LinkDemand {
         }
     }
 
+    /// Records that the node has refused a link that seemed to be up. A recent request is open again, and has failed.
+    pub(super) fn refused(&mut self, now: Time) {
+        if let Some(since) = self.asked_at.filter(|at| now.since(*at) < NEEDED_FOR) {
+            self.request =
+                Some(LinkRequest { since, begun: since, failed: true, dial_back: false });
+        }
+    }
+
     /// Forgets the request for the link, because the link is up or must not be made.
     pub(super) fn end_request(&mut self) {
         self.request = None;
@@ -75,7 +83,7 @@ impl LinkDemand {
 
     /// Whether a service is assumed to use the link.
     pub(super) fn is_used(&self, now: Time) -> bool {
-        self.used_until.is_some_and(|until| now < until)
+        self.asked_at.is_some_and(|at| now < at + USED_FOR)
     }
 
     /// When the node is to be asked to dial us. `dialing_since` is when the oldest dial under way began.

@@ -205,7 +205,10 @@ impl Peers {
                 }
             }
             CloseReason::Banned | CloseReason::NotNamed => self.refuse_denied(now, card, out),
-            CloseReason::Full => self.conns.counts.add("links_refused_full"),
+            CloseReason::Full => {
+                self.conns.counts.add("links_refused_full");
+                self.dial_refused_newcomer(now, card, addr);
+            }
             _ => {}
         }
     }
@@ -374,6 +377,9 @@ impl Peers {
         if now.since(up.since) >= STABLE {
             peer.dials.backoff.shorten(shortest);
         }
+        if !matches!(how, ConnectionEnd::Said(CloseReason::Full, _)) {
+            peer.dials.forget_full();
+        }
         match how {
             ConnectionEnd::Said(CloseReason::Leaving, _) => {
                 // If a newer boot of the peer is known, this is a late goodbye of the earlier one.
@@ -419,6 +425,9 @@ impl Peers {
                 }
                 self.retry_later(now, id, if on_purpose { LEFT_ALONE } else { shortest });
                 self.down(id, LinkDownReason::Closed, out);
+                if bye == CloseReason::Full {
+                    self.peer_was_full(now, id, out);
+                }
             }
             _ => {
                 self.retry_later(now, id, shortest);

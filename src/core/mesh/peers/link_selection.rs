@@ -121,14 +121,21 @@ impl Peers {
     /// [`HANGING`] do not count.
     pub(super) fn dials_begun(&self, now: Time) -> usize {
         let fresh = |conn| self.conns.get(conn).is_some_and(|c| now.since(c.since) < HANGING);
-        let due =
-            |peer: &KnownPeer| peer.dials.next.is_some_and(|at| at <= now) && peer.up().is_none();
+        let due = |peer: &KnownPeer| {
+            peer.dials.due_at().is_some_and(|at| at <= now) && peer.up().is_none()
+        };
         let begun = |peer: &KnownPeer| peer.dials.race.dialing().is_some_and(fresh) || due(peer);
         self.known.iter().filter(|(_, peer)| begun(peer)).count()
     }
 
     /// Closes links to these nodes, but no more than `most`. Links to pinned nodes and links that a service uses stay.
-    fn give_up_links(&mut self, now: Time, ids: &[NodeId], most: usize, out: &mut Vec<Effect>) {
+    pub(super) fn give_up_links(
+        &mut self,
+        now: Time,
+        ids: &[NodeId],
+        most: usize,
+        out: &mut Vec<Effect>,
+    ) {
         let mut closed = 0;
         for id in ids {
             let free = |peer: &KnownPeer| peer.up().is_some() && !peer.demand.is_used(now);

@@ -17,6 +17,7 @@ mod duplicate_identity;
 mod events;
 mod first_contact;
 mod host_names;
+mod incoming_limit;
 mod known_peers;
 mod lan;
 mod link_demand;

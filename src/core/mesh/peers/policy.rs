@@ -77,7 +77,7 @@ pub struct PeerPolicy {
     /// Maximum wait before a peer is dialled again.
     #[serde(rename = "conn_attempt_delay_max", with = "crate::seconds")]
     pub delay_max: Duration,
-    /// Maximum number of nodes remembered.
+    /// Maximum number of idle nodes in the address book.
     #[serde(rename = "max_idle_count")]
     pub book_max: usize,
     /// Maximum number of banned ids.

@@ -8,6 +8,7 @@ mod carried;
 mod engine;
 mod failing;
 mod joining;
+mod limits;
 mod low_power;
 mod meeting;
 mod partial;
