@@ -31,3 +31,13 @@ pub fn is_stdout_ansi() -> bool {
 pub fn stdout_columns() -> Option<usize> {
     sys::stdout_columns().filter(|columns| *columns > 0)
 }
+
+/// Whether more lines wait on the terminal at standard input, as they do during a paste.
+pub fn has_typed_input() -> io::Result<bool> {
+    sys::has_typed_input()
+}
+
+/// Discards what was typed or pasted on the terminal at standard input, and has not been read.
+pub fn discard_typed_input() -> io::Result<()> {
+    sys::discard_typed_input()
+}

@@ -43,3 +43,11 @@ pub(crate) fn understands_escapes() -> bool {
 pub(crate) fn stdout_columns() -> Option<usize> {
     rustix::termios::tcgetwinsize(io::stdout()).ok().map(|size| size.ws_col.into())
 }
+
+pub(crate) fn has_typed_input() -> io::Result<bool> {
+    Ok(rustix::io::ioctl_fionread(io::stdin())? > 0)
+}
+
+pub(crate) fn discard_typed_input() -> io::Result<()> {
+    Ok(rustix::termios::tcflush(io::stdin(), rustix::termios::QueueSelector::IFlush)?)
+}

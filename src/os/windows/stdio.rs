@@ -4,10 +4,12 @@ use std::fs::File;
 use std::io;
 use std::os::windows::io::{AsHandle, AsRawHandle, IntoRawHandle, RawHandle};
 
+use windows_sys::Win32::Foundation::ERROR_INVALID_HANDLE;
 use windows_sys::Win32::Storage::FileSystem::{FILE_TYPE_DISK, GetFileType};
 use windows_sys::Win32::System::Console::{
     CONSOLE_SCREEN_BUFFER_INFO, ENABLE_PROCESSED_OUTPUT, ENABLE_VIRTUAL_TERMINAL_PROCESSING,
-    GetConsoleMode, GetConsoleScreenBufferInfo, STD_OUTPUT_HANDLE, SetConsoleMode, SetStdHandle,
+    FlushConsoleInputBuffer, GetConsoleMode, GetConsoleScreenBufferInfo,
+    GetNumberOfConsoleInputEvents, STD_OUTPUT_HANDLE, SetConsoleMode, SetStdHandle,
 };
 
 use super::calls::{check, owned};
@@ -23,6 +25,29 @@ pub(crate) fn close_stdout() -> io::Result<()> {
         drop(unsafe { owned(old) }?);
     }
     Ok(())
+}
+
+pub(crate) fn has_typed_input() -> io::Result<bool> {
+    /// The console also reports the release of the keys that have started the paste or ended the line.
+    const RELEASES_MAX: u32 = 3;
+    let mut events = 0;
+    // SAFETY: the count is valid for writing, and the call checks the handle.
+    let result =
+        unsafe { GetNumberOfConsoleInputEvents(io::stdin().as_raw_handle(), &raw mut events) };
+    unless_emulated(check(result)).map(|()| events > RELEASES_MAX)
+}
+
+pub(crate) fn discard_typed_input() -> io::Result<()> {
+    // SAFETY: the call checks the handle.
+    unless_emulated(check(unsafe { FlushConsoleInputBuffer(io::stdin().as_raw_handle()) }))
+}
+
+/// The terminals of MSYS and Cygwin are pipes, for which console calls fail.
+fn unless_emulated(result: io::Result<()>) -> io::Result<()> {
+    match result {
+        Err(error) if error.raw_os_error() == Some(ERROR_INVALID_HANDLE.cast_signed()) => Ok(()),
+        result => result,
+    }
 }
 
 /// `File::metadata` fails for a console, and takes a pipe for a file.
