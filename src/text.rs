@@ -1,5 +1,7 @@
 //! Text for people: that of the core, adapted to the shell and the paths of this system.
 
+pub mod pasted;
+
 pub use kith_core::text::*;
 
 use crate::os::shell;

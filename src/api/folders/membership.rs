@@ -96,7 +96,7 @@ async fn add_folder(
 
 /// Parses a folder ticket. The error for another kind of ticket says what it is.
 fn parse_ticket(text: &str) -> Result<FolderTicket, Failure> {
-    text.parse::<FolderTicket>().map_err(|error| {
+    crate::text::pasted::find(text).map_err(|error| {
         if is_invitation(text.trim()) {
             let why = "this is an invitation to a network, not a folder ticket";
             Failure::usage(why, &format!("run {PROGRAM} join INVITATION"))

@@ -131,9 +131,8 @@ fn new_key() -> Result<OwnerKey, Failure> {
 }
 
 fn owner_key(code: &str) -> Result<OwnerKey, Failure> {
-    code.parse().map_err(|error: members::BadRecoveryCode| {
-        Failure::usage(error.to_string(), "enter the whole recovery code")
-    })
+    crate::text::pasted::find(code)
+        .map_err(|error| Failure::usage(error.to_string(), "enter the whole recovery code"))
 }
 
 fn name(text: &str) -> Result<Name, Failure> {
