@@ -20,6 +20,7 @@ use crate::folders::FolderId;
 use crate::folders::sharing::{ShareCommand, directory_name};
 use crate::store::folders::{AcceptMode, Destination};
 use crate::text::program::KITH;
+use crate::text::typed::folded;
 
 /// Minimum length of the beginning of an id that names an offer.
 const ID_PREFIX_MIN: usize = 8;
@@ -205,6 +206,14 @@ async fn with_ids(context: &ApiContext) -> Result<Vec<(FolderId, FolderOffer)>, 
     Ok(offers.collect())
 }
 
+impl FolderOffer {
+    /// Whether a text is this offer's name, in upper or lower case, or the beginning of its id.
+    pub fn answers_to(&self, text: &str) -> bool {
+        folded(&self.name) == folded(text)
+            || text.len() >= ID_PREFIX_MIN && self.id.starts_with(text)
+    }
+}
+
 /// The one offer that a text names. A full id wins, so that no sender can shadow another's offer with a name.
 fn find(
     mut offers: Vec<(FolderId, FolderOffer)>,
@@ -213,8 +222,10 @@ fn find(
     if let Some(at) = offers.iter().position(|(_, offer)| offer.id == text) {
         return Ok(offers.swap_remove(at));
     }
+    let has_exact_name = offers.iter().any(|(_, offer)| offer.name == text);
     offers.retain(|(_, offer)| {
-        offer.name == text || text.len() >= ID_PREFIX_MIN && offer.id.starts_with(text)
+        offer.answers_to(text)
+            && (!has_exact_name || offer.name == text || offer.id.starts_with(text))
     });
     let what = format!("cannot find the offer {text}");
     if offers.len() > 1 {
