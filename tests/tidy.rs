@@ -578,7 +578,14 @@ fn help_texts(command: &mut Command, found: &mut Vec<(String, String)>) {
 
 #[test]
 fn the_help_uses_standard_terms() {
-    const PARAPHRASES: [(&str, &str); 15] = [
+    const PARAPHRASES: [(&str, &str); 22] = [
+        ("machine", "device"),
+        ("machines", "devices"),
+        ("peer", "device"),
+        ("peers", "devices"),
+        ("label", "name"),
+        ("alive", "online"),
+        ("trash", "history"),
         ("verb", "command"),
         ("verbs", "commands"),
         ("letter", "message"),
@@ -603,9 +610,9 @@ fn the_help_uses_standard_terms() {
     let mut wrong = Vec::new();
     for (name, help) in helps {
         for line in help.lines() {
-            // `letters` is the name of a released command.
-            let prose = line.trim_start().trim_start_matches("letters ");
-            let prose = prose.replace("kith letters", "").to_lowercase();
+            // `letters` and `peers` are the names of released commands.
+            let prose =
+                line.replace("[alias: letters]", "").replace("[alias: peers]", "").to_lowercase();
             for (word, instead) in PARAPHRASES.iter().filter(|(word, _)| says(&prose, word)) {
                 wrong
                     .push(format!("{name} --help says \"{word}\"; instead: {instead}; in: {line}"));

@@ -8,8 +8,11 @@ mod letters;
 pub mod link;
 mod members;
 pub mod open;
+mod overview;
 mod receive;
 mod setup;
+mod spellings;
+mod timeout;
 
 use std::any::TypeId;
 use std::ffi::{OsStr, OsString};
@@ -23,7 +26,7 @@ pub use self::forwards::{ForwardArgs, OfferArgs};
 pub use self::hooks::{EventsArgs, HooksArgs};
 pub use self::link::LinkArgs;
 pub use self::members::{
-    AdminArgs, InviteArgs, Limit, MembersArgs, MembersVerb, RemoveArgs, RenameArgs,
+    AdminArgs, InviteArgs, LeaveArgs, Limit, MembersArgs, MembersVerb, RemoveArgs, RenameArgs,
 };
 pub use self::open::OpenArgs;
 pub use self::receive::{MsgArgs, ReceiveArgs};
@@ -41,10 +44,10 @@ use crate::settings::{Sources, process_environment};
 use crate::text::in_shell;
 use crate::text::typed::{bare, word};
 
-/// Joins your machines into one private, encrypted network without a server.
+/// Joins your devices into one private, encrypted network without a server.
 ///
-/// Without a command, kith runs the daemon in the foreground. A command talks to a daemon on this machine: the one
-/// selected by -c and -p, otherwise by KITH_CONTROL (with KITH_TOKEN) or KITH_STATE, otherwise your own node or the only
+/// With options but no command, kith runs a daemon in the foreground. A command talks to a daemon on this device: the
+/// one selected by -c and -p, otherwise by KITH_CONTROL (with KITH_TOKEN) or KITH_STATE, otherwise your own or the only
 /// one running.
 #[derive(Debug, Parser)]
 #[command(name = "kith", version, verbatim_doc_comment, after_help = EXITS)]
@@ -57,8 +60,8 @@ pub struct Cli {
     pub verb: Option<Verb>,
 }
 
-const EXITS: &str = "Exit status: 0 success, 1 failure, 2 invalid usage or configuration, 3 kith is not running, 4 timeout, \
-     70 internal error.";
+const EXITS: &str = "Exit status: 0 success, 1 failure, 2 invalid usage or configuration,\n\
+     3 kith is not running, 4 timeout, 70 internal error.";
 
 /// Flags that may appear before or after the command.
 #[derive(Clone, Debug, Default, Args)]
@@ -87,16 +90,16 @@ pub struct Flags {
 #[derive(Clone, Debug, Default, PartialEq, Args)]
 #[command(next_help_heading = "Daemon options")]
 pub struct RunFlags {
-    /// Seconds between pings to each connected peer, or auto
+    /// Seconds between pings to each connected device, or auto
     #[arg(long, value_name = "SECONDS", allow_negative_numbers = true)]
     pub period: Option<String>,
     /// Port to listen on; 0 picks a free port
     #[arg(long, value_name = "PORT", value_parser = port)]
     pub port: Option<u16>,
-    /// Join the network of the node at this address: IP:port or host:port (repeatable)
+    /// Join the network of the device at this address: IP:port or host:port (repeatable)
     #[arg(long, value_name = "ADDR", value_delimiter = ',')]
     pub connect: Vec<String>,
-    /// This node's private key: a PEM file with an Ed25519 key
+    /// This device's private key: a PEM file with an Ed25519, RSA or ECDSA key
     #[arg(long, value_name = "FILE", value_parser = utf8_path())]
     pub key: Option<String>,
     /// Certificate for that key: a PEM file
@@ -253,9 +256,8 @@ pub struct Follow {
     /// Print the transfer number and return immediately
     #[arg(long)]
     pub no_wait: bool,
-    /// Stop waiting after this time, with exit status 4; the transfer continues in the background
-    #[arg(long, value_name = "SECONDS", conflicts_with = "no_wait",
-        value_parser = clap::value_parser!(u32).range(1..))]
+    /// Stop waiting after this time, such as 10m, with exit status 4; the transfer continues in the background
+    #[arg(long, value_name = "DURATION", conflicts_with = "no_wait", value_parser = timeout::seconds)]
     pub timeout: Option<u32>,
     /// Print JSON
     #[arg(long)]
@@ -273,21 +275,21 @@ pub enum Verb {
     /// Restart kith, to apply settings or an upgrade
     #[command(after_help = setup::RESTART)]
     Restart,
-    /// Show this node's status and problems
+    /// Show this device's status and problems
     #[command(after_help = help::STATUS)]
     Status {
         /// Output options.
         #[command(flatten)]
         show: ShowLive,
     },
-    /// List the other devices with their state, connection and round-trip time
-    #[command(visible_alias = "devices", after_help = help::PEERS)]
+    /// List the other devices, and whether they are online
+    #[command(name = "devices", visible_alias = "peers", after_help = help::PEERS)]
     Peers {
         /// Output options.
         #[command(flatten)]
         show: ShowLive,
     },
-    /// Print an invitation that lets another machine join this network
+    /// Print an invitation with which another device can join
     #[command(after_help = members::INVITE)]
     Invite(InviteArgs),
     /// Join a network with an invitation, and run the daemon in the foreground
@@ -301,16 +303,16 @@ pub enum Verb {
         #[command(flatten)]
         show: ShowLive,
     },
-    /// Manage synced folders and restore earlier versions
+    /// Sync folders, resolve conflicts and restore earlier versions
     #[command(after_help = help::FOLDER)]
     Folder {
         /// The folder command
         #[command(subcommand)]
         verb: FolderVerb,
     },
-    /// Send files or directories to a node
+    /// Send files or directories to a device
     Send(SendArgs),
-    /// Download the files that were sent to this node
+    /// Download the files that were sent to this device
     #[command(after_help = receive::RECEIVE)]
     Receive(ReceiveArgs),
     /// Share files or directories, and print a ticket for each
@@ -343,7 +345,7 @@ pub enum Verb {
         #[command(flatten)]
         follow: Follow,
     },
-    /// List shares and downloads with their progress, speed and bottleneck
+    /// List sent and downloaded files with their progress
     #[command(after_help = help::TRANSFERS)]
     Transfers {
         /// Stop this transfer; get resumes it later
@@ -353,7 +355,7 @@ pub enum Verb {
         #[command(flatten)]
         show: ShowLive,
     },
-    /// Send an encrypted message to a node, even if it is offline
+    /// Send an encrypted message to a device, even if it is offline
     Msg(MsgArgs),
     /// Print unread messages
     #[command(after_help = receive::INBOX)]
@@ -363,12 +365,19 @@ pub enum Verb {
     /// The same as inbox
     Pull(PullArgs),
     /// List conversations, and sent messages that are pending or have failed
-    #[command(visible_alias = "messages")]
+    #[command(name = "messages", visible_alias = "letters")]
     Letters(LettersArgs),
-    /// Forward a local TCP port to a port on another node
+    /// Log in to a device that offers port 22
+    #[command(after_help = help::SSH)]
+    Ssh {
+        /// The arguments of ssh: its options, WHO or USER@WHO, and a command
+        #[arg(required = true, value_name = "ARGUMENT", allow_hyphen_values = true)]
+        arguments: Vec<OsString>,
+    },
+    /// Forward a local TCP port to a port on another device
     #[command(after_help = help::FORWARD)]
     Forward(ForwardArgs),
-    /// Allow other nodes to reach a TCP port on this machine or its LAN
+    /// Let other devices reach a TCP port here, such as 22 for ssh
     #[command(after_help = help::OFFER)]
     Offer(OfferArgs),
     /// List forwarded and offered ports with their connections
@@ -377,24 +386,24 @@ pub enum Verb {
         #[arg(long)]
         json: bool,
     },
-    /// Print a sign-in link for the web UI of this node or another one
+    /// Print a sign-in link for the web UI of this or another device
     Open(OpenArgs),
-    /// Open the terminal UI: live peers, transfers, messages and log
+    /// Open the terminal UI: live devices, transfers, messages and log
     Top,
-    /// List the members of the network, and manage the signed member list
+    /// Show or change the member list: admins and the recovery code
     #[command(after_help = members::MEMBERS)]
     Members(MembersArgs),
-    /// Remove a machine from the whole network, permanently
+    /// Remove a device from the whole network, permanently
     #[command(after_help = members::REMOVE)]
     Remove(RemoveArgs),
-    /// Rename a member
+    /// Rename a device
     #[command(after_help = members::RENAME)]
     Rename(RenameArgs),
     /// Print events as they happen
     Events(EventsArgs),
     /// List or test the commands that run on events
     Hooks(HooksArgs),
-    /// Diagnose problems with this node and machine, and suggest fixes
+    /// Diagnose problems, and suggest fixes
     #[command(after_help = help::DOCTOR)]
     Doctor(DoctorArgs),
     /// Print the daemon's log
@@ -437,9 +446,9 @@ pub enum Verb {
     Reload,
     /// Stop the daemon
     Stop(StopArgs),
-    /// Measure the round-trip time to a node
+    /// Measure the round-trip time to a device
     Ping {
-        /// Node name, id (at least 8 digits), or IP:port
+        /// Device name, id (at least 8 digits), or IP:port
         who: String,
         /// Print JSON (with --watch: one object per line)
         #[arg(long)]
@@ -448,25 +457,25 @@ pub enum Verb {
         #[arg(short, long)]
         watch: bool,
     },
-    /// Show the route to a node, with the latency of each hop
+    /// Show the route to a device, with the latency of each hop
     #[command(after_help = help::PATH)]
     Path {
-        /// Node name, id (at least 8 digits), or IP:port
+        /// Device name, id (at least 8 digits), or IP:port
         who: String,
         /// Output options.
         #[command(flatten)]
         show: ShowLive,
     },
-    /// Explain why a node is shown as alive or failed
+    /// Explain why a device is shown as online or offline
     #[command(after_help = help::WHY)]
     Why {
-        /// Node name, id (at least 8 digits), or IP:port
+        /// Device name, id (at least 8 digits), or IP:port
         who: String,
         /// Output options.
         #[command(flatten)]
         show: ShowLive,
     },
-    /// Show all nodes and links of the network
+    /// Show all nodes and connections of the network
     #[command(after_help = help::GRAPH)]
     Graph {
         /// Export the graph in this format
@@ -476,7 +485,7 @@ pub enum Verb {
         #[command(flatten)]
         show: ShowLive,
     },
-    /// List the files that this node shares or downloads, and who else has them
+    /// List the files that this device shares or downloads, and who else has them
     Pieces {
         /// Output options.
         #[command(flatten)]
@@ -488,53 +497,54 @@ pub enum Verb {
         /// File name, id (at least 8 digits), or ticket
         file: String,
     },
-    /// List the nodes that relay messages or store them for offline nodes
+    /// List the devices that relay messages or store them for offline devices
     Relays {
         /// Output options.
         #[command(flatten)]
         show: ShowLive,
     },
-    /// Broadcast a short message to all online nodes
+    /// Broadcast a short message to all online devices
     #[command(after_help = help::SHOUT)]
     Shout {
         /// The message, at most 16 KiB
         #[arg(required = true)]
         text: Vec<String>,
     },
-    /// Connect to the node at an address
+    /// Connect to the device at an address
     #[command(after_help = help::CONNECT)]
     Connect {
         /// IP:port or host:port
         addr: String,
     },
-    /// Disconnect from a node and do not reconnect
+    /// Disconnect from a device and do not reconnect
     Disconnect {
-        /// Node name, id (at least 8 digits), or IP:port
+        /// Device name, id (at least 8 digits), or IP:port
         who: String,
     },
-    /// Trust a node
+    /// Trust a device
     #[command(after_help = help::PIN)]
     Pin {
-        /// Node name, id (at least 8 digits), or IP:port
+        /// Device name, id (at least 8 digits), or IP:port
         who: String,
     },
-    /// Stop trusting a node, or release its name for another node
+    /// Stop trusting a device, or release its name for another device
     Unpin {
-        /// Node name, id (at least 8 digits), or IP:port
+        /// Device name, id (at least 8 digits), or IP:port
         who: String,
     },
-    /// Block a node on this machine only
+    /// Block a device, only here
     Ban {
-        /// Node name, id (at least 8 digits), or IP:port
+        /// Device name, id (at least 8 digits), or IP:port
         who: String,
     },
-    /// Unblock a banned node
+    /// Unblock a banned device
     Unban {
-        /// Node name, id (at least 8 digits), or IP:port
+        /// Device name, id (at least 8 digits), or IP:port
         who: String,
     },
-    /// Leave the network: forget all peers and stop the daemon
-    Leave,
+    /// Remove this device from the network, and stop kith
+    #[command(after_help = members::LEAVE)]
+    Leave(LeaveArgs),
     /// Create the configuration files for a new profile
     #[command(after_help = help::INIT)]
     Init {
@@ -552,6 +562,8 @@ pub enum Verb {
     },
     /// Print the man page; view it with man -l -
     Man,
+    /// Print the version
+    Version,
 }
 
 /// The command line, under the name by which the program was called.
@@ -566,8 +578,20 @@ pub(super) fn under(name: &'static str) -> Command {
 
 /// Parses the command line.
 pub fn read(words: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Error> {
-    let said = expanding_home(command()).try_get_matches_from(words)?;
-    Cli::from_arg_matches(&said).map_err(|error| error.format(&mut command()))
+    let mut words = spellings::standardize(&command(), &Vec::from_iter(words));
+    let with_help = match &words[..] {
+        [_, help, all] if (help == "help" || help == "--help") && all == "--all" => {
+            words.pop();
+            overview::complete(command())
+        }
+        _ => overview::everyday(command()),
+    };
+    let said = expanding_home(with_help).try_get_matches_from(words)?;
+    let mut cli = Cli::from_arg_matches(&said).map_err(|error| error.format(&mut command()))?;
+    if let Some(Verb::Msg(msg)) = &mut cli.verb {
+        msg.take_recipients_from_flag();
+    }
+    Ok(cli)
 }
 
 /// Applies [`expand_home`] to every path argument of a command and its subcommands.
@@ -586,11 +610,12 @@ fn expanding_home(command: Command) -> Command {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub struct JoinArgs {
     /// The invitation; - reads it from standard input [default: prompt, which keeps it out of the process list]
-    pub line: Option<String>,
+    #[arg(value_name = "INVITATION")]
+    pub line: Vec<String>,
     /// Write the configuration without starting the daemon
     #[arg(long)]
     pub no_run: bool,
-    /// Leave this node's current network
+    /// Leave this device's current network
     #[arg(long)]
     pub replace: bool,
 }
@@ -656,7 +681,7 @@ pub(super) fn fits(cli: &Cli) -> Result<(), CliError> {
     }
     Err(CliError::usage(
         "this command does not start a daemon",
-        "--period, --port, --connect, --key and --cert apply only when starting a daemon",
+        "addresses, -S, --period, --port, --connect, --key and --cert apply only when starting a daemon",
         &format!("omit them; to connect a running daemon, run {} connect ADDR", called()),
     ))
 }
@@ -746,7 +771,22 @@ mod tests {
 
     #[test]
     fn standard_terms_are_aliases() {
-        for (alias, command) in [("messages read bob", "letters read bob"), ("devices", "peers")] {
+        for (alias, command) in [
+            ("messages read bob", "letters read bob"),
+            ("devices", "peers"),
+            ("folder remove notes", "folder leave notes"),
+            ("folder status notes", "folder list notes"),
+            ("folder share notes --to desk,nas", "folder share notes --with desk --with nas"),
+            ("folder wait --to desk,nas", "folder wait --for desk --for nas"),
+            ("offer 22 --with desk,nas", "offer 22 --to desk --to nas"),
+            ("send f --with desk,nas", "send f --to desk,nas"),
+            ("msg hi there --to desk", "msg desk hi there"),
+            ("msg --to desk --to nas hi", "msg desk,nas hi"),
+            ("inbox --from desk", "inbox --with desk"),
+            ("invite --expires 7d", "invite --for 1w"),
+            ("get T --timeout 10m", "get T --timeout 600"),
+            ("send f --to a -w --timeout 1h", "send f --to a -w --timeout 3600"),
+        ] {
             let verb = |words: &str| read(&format!("kith {words}")).expect(words).verb;
             assert_eq!(verb(alias), verb(command));
         }

@@ -6,10 +6,8 @@ use super::error::CliError;
 use super::terminal_style::print;
 use crate::api::op;
 use crate::api::operation::Request;
-use crate::api::requests::{
-    AskConnect, AskFile, AskShout, AskWho, Overridden, Rejoin, Reload, Steered,
-};
-use crate::text::program::{KITH, PROGRAM};
+use crate::api::requests::{AskConnect, AskFile, AskShout, AskWho, Overridden, Reload, Steered};
+use crate::text::program::KITH;
 use crate::text::typed::name_part;
 use crate::text::{escape, escape_to};
 
@@ -21,7 +19,7 @@ pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
     let done = match verb {
         Verb::Connect { addr } => {
             let made = client.call(&op::connect(&AskConnect { addr: addr.clone() }))?;
-            format!("linked with {} at {}", made.id.0.short(), made.addr)
+            format!("connected to {} at {}", made.id.0.short(), made.addr)
         }
         Verb::Disconnect { who } => change_node(client, op::disconnect, who, "disconnected")?,
         Verb::Pin { who } => change_node(client, op::pin, who, "pinned")?,
@@ -32,8 +30,8 @@ pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
         Verb::Unban { who } => change_node(client, op::unban, who, "unbanned")?,
         Verb::Shout { text } => {
             let told = client.call(&op::shout(&AskShout { text: text.join(" ") }))?;
-            let plural = if told.links == 1 { "link" } else { "links" };
-            format!("sent on {} {plural}, to be relayed to all nodes", told.links)
+            let plural = if told.links == 1 { "connection" } else { "connections" };
+            format!("sent on {} {plural}, to be relayed to all devices", told.links)
         }
         Verb::Transfers { stop: Some(transfer), .. } => {
             let done = client.call(&op::stop_transfer(transfer))?;
@@ -44,11 +42,6 @@ pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
             format!("forgot {} ({})", escape(&done.name), done.file_id.0.short())
         }
         Verb::Reload => reload(&client.call(&op::reload())?),
-        Verb::Leave => {
-            super::members::last_admin::confirm_running(client)?;
-            let leaving = client.stop(&op::leave())?.body()?;
-            format!("left the network and stopped\n{}", rejoin(leaving.rejoin.as_ref()))
-        }
         Verb::Status { .. }
         | Verb::Peers { .. }
         | Verb::Top
@@ -89,6 +82,9 @@ pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
         | Verb::Init { .. }
         | Verb::Completions { .. }
         | Verb::Man
+        | Verb::Version
+        | Verb::Ssh { .. }
+        | Verb::Leave(_)
         | Verb::Forward(_)
         | Verb::Offer(_)
         | Verb::Forwards { .. }
@@ -102,7 +98,7 @@ pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
 /// What a ban does not do.
 fn ban_is_local() -> String {
     format!(
-        "This ban applies only to this machine. Other members still let the banned machine in, and pass on folder changes to and from it.\n\
+        "This ban applies only to this device. Other members still let the banned device in, and pass on folder changes to and from it.\n\
          To remove it everywhere, run {KITH} remove WHO (this needs a member list: {KITH} members enable)."
     )
 }
@@ -116,42 +112,8 @@ fn change_node(
     let steered = client.call(&op(&AskWho { who: who.into() }))?;
     Ok(match steered.id {
         Some(id) => format!("{done} {} ({})", escape(name_part(who)), id.0.short()),
-        None => format!("{done} the label {}", escape(who)),
+        None => format!("{done} the name {}", escape(who)),
     })
-}
-
-/// Whether a node that has left will be back in the network after its next start, and how to prevent that.
-fn rejoin(rejoin: Option<&Rejoin>) -> String {
-    let Some(Rejoin { dials, secret_origin }) = rejoin else {
-        return "This node may rejoin at its next start. To prevent that, set network.secret to a new value.".into();
-    };
-    let mut lines = Vec::new();
-    if dials.is_empty() {
-        lines.push(
-            "At its next start this node dials nobody, but it rejoins if a former peer dials it."
-                .into(),
-        );
-    } else {
-        lines.push(
-            "This node will rejoin at its next start, because it finds peers through:".into(),
-        );
-        for setting in dials {
-            let origin = escape_to(&setting.origin, COLUMNS_MAX);
-            lines.push(format!("  {} (from {origin})", escape(&setting.key)));
-        }
-        lines.push("Without these settings, it still rejoins if a former peer dials it.".into());
-    }
-    lines.push(match secret_origin {
-        Some(origin) => format!(
-            "It still has the network's secret. To prevent rejoining, set network.secret (from {}) to a new value.",
-            escape_to(origin, COLUMNS_MAX)
-        ),
-        None => "The network has no secret. To prevent rejoining, set network.secret to a value of your own.".into(),
-    });
-    lines.push(format!(
-        "With a member list, it stays a member until an admin runs {PROGRAM} remove WHO."
-    ));
-    lines.join("\n")
 }
 
 fn reload(done: &Reload) -> String {

@@ -56,9 +56,7 @@ fn manage(client: &Client, args: &InviteArgs, style: TerminalStyle) -> Result<()
     };
     print(&match args.revoke {
         _ if args.json => reply.pretty()?,
-        Some(_) => {
-            "revoked the invitation; machines that have joined with it stay members\n".into()
-        }
+        Some(_) => "revoked the invitation; devices that have joined with it stay members\n".into(),
         None => table::invitations(&reply.body()?, unix_ms(), style),
     })
 }
@@ -92,7 +90,7 @@ fn reach_warning(invitation: &Invitation) -> Option<String> {
     };
     let mut text = if invitation.private_only {
         format!(
-            "Warning: this invitation only has private addresses ({}), so machines outside this local network or VPN cannot dial this one.\n",
+            "Warning: this invitation only has private addresses ({}), so devices outside this local network or VPN cannot dial this one.\n",
             escape(&invitation.addrs.join(", "))
         )
     } else if problem.is_some() && !invitation.addrs.iter().any(needs_no_router) {
@@ -106,7 +104,7 @@ fn reach_warning(invitation: &Invitation) -> Option<String> {
             escape(why).trim_end_matches('.')
         );
     }
-    text += "A machine with a public address can still join: it prints a command to run here. For others, enable UPnP or \
+    text += "A device with a public address can still join: it prints a command to run here. For others, enable UPnP or \
              PCP on the router, or forward the port and set network.controller.listen.advertise.\n";
     Some(text)
 }
@@ -115,13 +113,13 @@ fn reach_warning(invitation: &Invitation) -> Option<String> {
 fn limits(terms: &IssuedInvitation) -> String {
     let machines = terms
         .uses
-        .map_or_else(|| "any number of machines".into(), |uses| quantity(uses.into(), "machine"));
+        .map_or_else(|| "any number of devices".into(), |uses| quantity(uses.into(), "device"));
     let expires = table::validity(terms, terms.created_ms);
     let replaces = terms.replaces.as_ref().map(|old| {
-        format!("The new machine replaces {}, whose key is removed then.\n", escape(old))
+        format!("The new device replaces {}, whose key is removed then.\n", escape(old))
     });
     format!(
-        "It admits {machines} (expires: {expires}), so send it privately. This node must be running when it is used.\n\
+        "It admits {machines} (expires: {expires}), so send it privately. This device must be running when it is used.\n\
          {}To revoke it: {KITH} invite --revoke {}\n",
         replaces.unwrap_or_default(),
         terms.id
@@ -131,19 +129,19 @@ fn limits(terms: &IssuedInvitation) -> String {
 /// Explains the invitation.
 fn about(invitation: &Invitation) -> String {
     let mut text =
-        format!("On the other machine, run {PROGRAM} up followed by the invitation below.\n");
+        format!("On the other device, run {PROGRAM} up followed by the invitation below.\n");
     let limits = invitation.terms.as_ref().map(limits);
     text += match invitation.has_secret {
         _ if limits.is_some() => limits.as_deref().unwrap_or_default(),
         true => "Anyone who has it can join your network, so send it privately.\n",
         false => {
             "This network has no secret: anyone who can reach it can join, even without an invitation.\n\
-             To close it, set the same network.secret on each machine and restart kith there.\n"
+             To close it, set the same network.secret on each device and restart kith there.\n"
         }
     };
     if !invitation.reachable {
         text += &format!(
-            "It works on this machine only: others cannot dial {}. The settings network.controller.listen.addr and \
+            "It works on this device only: others cannot dial {}. The settings network.controller.listen.addr and \
              advertise set the addresses at which others reach it.\n",
             escape(&invitation.addrs.join(", "))
         );
@@ -152,7 +150,7 @@ fn about(invitation: &Invitation) -> String {
     }
     if invitation.known_only {
         text += &format!(
-            "This node accepts only known nodes: also add the new node's id here, to network.allow or with \
+            "This device accepts only known nodes: also add the new node's id here, to network.allow or with \
              {KITH} pin ID.\n"
         );
     }
@@ -206,17 +204,17 @@ mod tests {
     #[test]
     fn it_is_said_who_can_join() {
         insta::assert_snapshot!(about(&invitation()), @"
-        On the other machine, run kith up followed by the invitation below.
+        On the other device, run kith up followed by the invitation below.
         Anyone who has it can join your network, so send it privately.
         ");
         let open =
             Invitation { has_secret: false, reachable: false, known_only: true, ..invitation() };
         insta::assert_snapshot!(about(&open), @"
-        On the other machine, run kith up followed by the invitation below.
+        On the other device, run kith up followed by the invitation below.
         This network has no secret: anyone who can reach it can join, even without an invitation.
-        To close it, set the same network.secret on each machine and restart kith there.
-        It works on this machine only: others cannot dial 127.0.0.1:8100. The settings network.controller.listen.addr and advertise set the addresses at which others reach it.
-        This node accepts only known nodes: also add the new node's id here, to network.allow or with kith pin ID.
+        To close it, set the same network.secret on each device and restart kith there.
+        It works on this device only: others cannot dial 127.0.0.1:8100. The settings network.controller.listen.addr and advertise set the addresses at which others reach it.
+        This device accepts only known nodes: also add the new node's id here, to network.allow or with kith pin ID.
         ");
     }
 

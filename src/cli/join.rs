@@ -10,7 +10,7 @@ mod redeem;
 mod waiting;
 
 use std::fs;
-use std::io::{self, BufRead, ErrorKind, IsTerminal, Read, Write};
+use std::io::{self, ErrorKind};
 use std::path::PathBuf;
 use std::process::Command;
 
@@ -37,16 +37,14 @@ use crate::settings::{Loaded, Sources, load};
 use crate::store::book_db::{BOOK_FILE, BookDb};
 use crate::store::members::MEMBERS_FILE;
 use crate::store::state_dir::StateDir;
+use crate::text::pasted::{Code, PasteError, find};
 use crate::text::program::PROGRAM;
-use crate::text::typed::decode;
 use crate::text::{escape, in_shell};
 use crate::wire::bounded::{List, Text};
 
-/// Maximum number of bytes of input, including text around the invitation.
-const INPUT_BYTES_MAX: u64 = 64 << 10;
 /// What a new settings file contains below the label.
 const NEW: &str = "\
-# Settings of this node. Anything that is not set here has its default.
+# Settings of this device. Anything that is not set here has its default.
 
 [network]
 # Only nodes with the same name and secret connect. Keep this file private.
@@ -60,7 +58,7 @@ connect = []
 
 /// `node join`
 pub fn join(flags: &Flags, args: &JoinArgs) -> Result<(), CliError> {
-    let line = read_invitation(args.line.as_deref())?;
+    let line = read_invitation(&args.line)?;
     let node = OwnNode::of(flags)?;
     let Entered { before, invitation, list } = node.enter(&line, args.replace, "join")?;
     let same = is_of(&before, &invitation);
@@ -103,7 +101,7 @@ pub fn join(flags: &Flags, args: &JoinArgs) -> Result<(), CliError> {
         None if args.no_run => print(&format!("start it with: {start}\n")),
         None => {
             print(&format!(
-                "this node runs until Ctrl-C; start it again with: {start}, or as a service with: {start} up\n"
+                "this device runs until Ctrl-C; start it again with: {start}, or as a service with: {start} up\n"
             ))?;
             Err(node.run())
         }
@@ -126,6 +124,10 @@ impl Line {
             Line::Member(line) => Some(line.list),
         }
     }
+}
+
+impl Code for Line {
+    const PREFIX: &str = "kithjoin";
 }
 
 impl std::str::FromStr for Line {
@@ -153,22 +155,20 @@ fn runs_with(client: &Client, list: ListSetting) -> bool {
     client.call(&op::list_members()).is_ok_and(|members| members.list == Some(list.into()))
 }
 
-/// Reads the invitation from the argument, else from standard input.
-pub fn read_invitation(line: Option<&str>) -> Result<Line, CliError> {
-    let read = match line {
-        Some(line) if line != "-" => line.parse(),
-        _ if io::stdin().is_terminal() => read_pasted(&mut io::stdin().lock())?,
-        _ => {
-            let mut bytes = Vec::new();
-            let read = io::stdin().lock().take(INPUT_BYTES_MAX).read_to_end(&mut bytes);
-            read.map_err(|error| unread(&error))?;
-            decode(&bytes).map_err(|error| unread(&error))?.parse()
-        }
+/// Finds the invitation in the arguments, else in standard input.
+pub fn read_invitation(words: &[String]) -> Result<Line, CliError> {
+    let text = if words.is_empty() || words == ["-"] {
+        let prompt =
+            format!("Paste the invitation that {PROGRAM} invite printed on the other device:\n");
+        super::paste::read::<Line>(&prompt)?
+    } else {
+        words.join(" ")
     };
-    let invitation = read.map_err(|why| {
+    let invitation = find(&text).map_err(|why| {
         let remedy = match why {
-            BadInvitation::Ticket | BadInvitation::Folder => String::new(),
-            BadInvitation::Newer => "upgrade kith on this machine".into(),
+            PasteError::Several
+            | PasteError::Invalid(BadInvitation::Ticket | BadInvitation::Folder) => String::new(),
+            PasteError::Invalid(BadInvitation::Newer) => "upgrade kith on this device".into(),
             _ => format!(
                 "copy the whole line that {PROGRAM} invite prints on a member; a network without a secret needs only \
                  an address: {PROGRAM} --connect ADDRESS"
@@ -181,34 +181,6 @@ pub fn read_invitation(line: Option<&str>) -> Result<Line, CliError> {
         Line::Member(line) => check_values(&with_secret(line, ""))?,
     }
     Ok(invitation)
-}
-
-fn unread(why: &dyn std::fmt::Display) -> CliError {
-    CliError::new(Exit::Failed, "cannot read the invitation", why.to_string(), "")
-}
-
-/// Reads the invitation from the terminal, because arguments appear in process lists. The invitation may be pasted in
-/// several lines. Lines are read until it is complete.
-fn read_pasted(input: &mut impl BufRead) -> Result<Result<Line, BadInvitation>, CliError> {
-    let say = |text: &str| {
-        // If stderr is closed, the line may still arrive on stdin.
-        let _ = io::stderr().write_all(text.as_bytes());
-    };
-    say(&format!("Paste the invitation that {PROGRAM} invite printed on the other machine:\n"));
-    let mut text = String::new();
-    loop {
-        let before = text.len();
-        let line = input.by_ref().take(INPUT_BYTES_MAX).read_line(&mut text);
-        line.map_err(|error| unread(&error))?;
-        match text.parse() {
-            Err(BadInvitation::Checksum)
-                if !text[before..].trim().is_empty() && (text.len() as u64) < INPUT_BYTES_MAX =>
-            {
-                say("The invitation is incomplete. Paste the rest, or press Enter to stop:\n");
-            }
-            read => return Ok(read),
-        }
-    }
 }
 
 /// Checks that the settings accept the values of the invitation.
@@ -260,7 +232,7 @@ impl OwnNode {
         if replace && !stays {
             departure.check()?;
             last_admin::confirm(standing.as_ref(), false)?;
-            super::ssh::confirm_departure(&self.flags)?;
+            super::ssh::confirm_departure(&self.flags, false)?;
         }
         let may_leave = || match stays || replace {
             true => Ok(()),
@@ -352,7 +324,7 @@ impl OwnNode {
         });
         let refuse_needless = || {
             needless.map_or(Ok(()), |Standing { name, .. }| {
-                let why = format!("this machine has the key of the member {}", escape(name));
+                let why = format!("this device has the key of the member {}", escape(name));
                 Err(key.already_member(&why, line))
             })
         };
@@ -377,7 +349,7 @@ impl OwnNode {
             }
             // A container runs the same command at every start, also while the other members are offline.
             Err(Failure::Unreachable { .. }) if has_joined => {
-                print("no member answers, but this node has joined before\n")?;
+                print("no member answers, but this device has joined before\n")?;
                 Ok(with_secret(line, network.secret.expose()))
             }
             Err(failure) => Err(failure.into()),
@@ -394,9 +366,9 @@ impl OwnNode {
     ) -> Result<(), CliError> {
         let known = match known {
             Some(0) => return Ok(()),
-            Some(1) => "1 other node".into(),
-            Some(many) => format!("{many} other nodes"),
-            None => "perhaps other nodes".into(),
+            Some(1) => "1 other device".into(),
+            Some(many) => format!("{many} other devices"),
+            None => "perhaps other devices".into(),
         };
         let name = escape(&settings.settings.network.name);
         let mut why = vec![format!("it belongs to a network \"{name}\" and knows {known}")];
@@ -405,7 +377,7 @@ impl OwnNode {
             "to leave that network: {} {command} --replace INVITATION; to be in both, run a second node: {PROGRAM} -p NAME {command} INVITATION",
             start_line(&self.flags)
         );
-        let what = "this node is in another network";
+        let what = "this device is in another network";
         Err(CliError::new(Exit::Failed, what, String::new(), &remedy).because(why))
     }
 
@@ -579,7 +551,11 @@ mod tests {
         let ours = invitation("ours");
         let line = ours.to_string();
         let (half, rest) = line.split_at(20);
-        let read = |typed: String| read_pasted(&mut typed.as_bytes()).unwrap();
+        let read = |typed: String| {
+            let mut lines = typed.split_inclusive('\n').map(String::from);
+            let next = || Ok(lines.next().unwrap_or_default());
+            crate::cli::paste::until_complete::<Line>(next).unwrap().parse()
+        };
         assert_eq!(read(format!("{line}\nls\n")), Ok(Line::Secret(ours.clone())));
         assert_eq!(read(format!("{half}\r\n  {rest}\n")), Ok(Line::Secret(ours)));
         assert_eq!(read(format!("{half}\n\n{rest}\n")), Err(BadInvitation::Checksum));

@@ -120,7 +120,7 @@ impl Addresses {
         let mut others = lan_addresses().map_err(|why| failed(what, why, remedy))?;
         others.retain(|ip| ip.is_ipv4() || wanted.ip.is_none_or(|all| all.is_ipv6()));
         if others.is_empty() {
-            return Err(failed(what, "this machine has no private IP address", remedy));
+            return Err(failed(what, "this device has no private IP address", remedy));
         }
         let host = others.remove(0);
         Ok(Addresses { listen: (wanted.ip.unwrap_or(host), wanted.port).into(), host, others })

@@ -54,7 +54,7 @@ const SECTIONS: [Section; 4] = [
                 "profiles/PROFILE/, $XDG_DATA_HOME/kith/PROFILE/",
                 "The state directory: next to DIR with -c DIR, regardless of the working directory; by \
                  default ~/.local/share/kith/PROFILE with only -p. It holds identity.key (the node's private \
-                 key: back it up and keep it secret), known peers, messages, control.addr and control.token \
+                 key: back it up and keep it secret), known devices, messages, control.addr and control.token \
                  (used by commands), peers.json and peers.d2. state.dir overrides the location. Without \
                  -c and -p, no state is stored.",
             ),
@@ -95,15 +95,15 @@ const SECTIONS: [Section; 4] = [
 /// Commands with their explanations.
 const EXAMPLES: [(&str, &str); 5] = [
     ("kith --period 5 --port 8080", "Run a temporary node that stores no state."),
-    ("kith --connect 192.0.2.7:8080", "Join its network from another machine."),
+    ("kith --connect 192.0.2.7:8080", "Join its network from another device."),
     (
         "kith init my-net -p alice",
         "Create a profile; kith -c my-net -p alice runs it with persistent state.",
     ),
-    ("kith -c my-net -p alice peers --watch", "Watch its peers."),
+    ("kith -c my-net -p alice devices --watch", "Watch the other devices."),
     (
         "kith share film.mkv",
-        "Print a ticket; kith get TICKET downloads the file on any node of the network.",
+        "Print a ticket; kith get TICKET downloads the file on any device of the network.",
     ),
 ];
 

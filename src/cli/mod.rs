@@ -30,6 +30,7 @@ mod notify;
 pub mod offline;
 mod open;
 mod own_node;
+mod paste;
 mod program_name;
 mod progress;
 mod queries;
@@ -43,6 +44,8 @@ mod terminal_style;
 mod top;
 mod watch;
 
+use std::io::IsTerminal;
+
 pub use args::{Cli, Flags, Verb};
 use args::{LettersArgs, OneLetter};
 pub use daemon::{start_line, state_dir};
@@ -52,6 +55,10 @@ pub use program_name::{called, name_program};
 
 /// Parses the command line. If this returns `Err`, the help, the version or the error is already printed.
 pub fn parse(words: impl IntoIterator<Item = std::ffi::OsString>) -> Result<Cli, Exit> {
+    let mut words = Vec::from_iter(words);
+    if words.len() == 1 && wants_help() {
+        words.push("--help".into());
+    }
     let cli = args::read(words).map_err(|said| {
         // stdout or stderr may be closed.
         let _ = said.print();
@@ -59,6 +66,15 @@ pub fn parse(words: impl IntoIterator<Item = std::ffi::OsString>) -> Result<Cli,
     })?;
     args::fits(&cli).map_err(|trouble| trouble.report())?;
     Ok(cli)
+}
+
+/// Whether a command line without arguments comes from a person who looks for the help. `node`, scripts, services and
+/// containers, whose settings are in the environment, run a daemon that way.
+fn wants_help() -> bool {
+    let mut variables = std::env::vars_os().map(|(name, _)| name.to_ascii_uppercase());
+    called() == program_name::KITH
+        && std::io::stdout().is_terminal()
+        && !variables.any(|name| name.as_encoded_bytes().starts_with(b"KITH__"))
 }
 
 /// Performs a verb, prints its result, and returns the exit status. `effective` loads the settings for the
@@ -87,6 +103,7 @@ fn perform(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Result<(), Cl
         }
         Verb::Init { dir, state } => offline::init(flags, dir.as_deref(), state.as_deref()),
         Verb::Completions { shell } => manual::completions(*shell),
+        Verb::Version => terminal_style::print(&args::command().render_version()),
         Verb::Man => manual::man(),
         Verb::Doctor(args) => doctor::doctor(&daemon::or_own_node(flags), args, style),
         Verb::Share { paths, follow, link } if link.link => link::share(paths, link, follow.json),
@@ -103,6 +120,7 @@ fn perform(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Result<(), Cl
         Verb::Invite(args) => invite::invite(flags, args, style),
         Verb::Members(args) => members::members(flags, args, style),
         Verb::Remove(args) => members::remove(flags, args),
+        Verb::Leave(args) => members::leave(flags, *args),
         Verb::Rename(args) => members::rename(flags, args),
         Verb::Join(args) => join::join(flags, args),
         Verb::Top => top::run(flags, style),
@@ -117,15 +135,12 @@ fn perform(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Result<(), Cl
         }
         Verb::Folder { verb } => folders::folder(flags, verb, style),
         Verb::Forward(args) => forward::forward(flags, args),
+        Verb::Ssh { arguments } => forward::ssh(flags, arguments),
         Verb::Offer(args) => forward::offer(flags, args, style),
         verb => {
             let client = client::Client::to(daemon::find(flags)?);
-            match verb {
-                Verb::Leave => ssh::confirm_departure(flags)?,
-                Verb::Status { show } if !show.json => {
-                    setup::warn_of_listen_address(&daemon::or_own_node(flags));
-                }
-                _ => {}
+            if matches!(verb, Verb::Status { show } if !show.json) {
+                setup::warn_of_listen_address(&daemon::or_own_node(flags));
             }
             match queries::show(&client, verb, style) {
                 Some(result) => result,

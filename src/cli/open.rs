@@ -21,15 +21,18 @@ pub fn open(flags: &Flags, args: &OpenArgs) -> Result<(), CliError> {
     let daemon = daemon::find(flags)?;
     let control = daemon.addr;
     let client = Client::to(daemon);
-    if let Some(who) = &args.grant {
+    for who in &args.grant {
         let answer = client.reply(&op::grant_web_ui(&AskRemoteUi { who: who.clone() }));
-        return once(answer, args.json, |changed| Ok(granted(&changed)));
+        once(answer, args.json, |changed| Ok(granted(&changed)))?;
     }
-    if let Some(who) = &args.revoke {
+    for who in &args.revoke {
         let answer = client.reply(&op::revoke_web_ui(&AskRemoteUi { who: who.clone() }));
-        return once(answer, args.json, |changed| {
+        once(answer, args.json, |changed| {
             Ok(format!("revoked the web UI access of {}\n", describe(&changed.grant)))
-        });
+        })?;
+    }
+    if !args.grant.is_empty() || !args.revoke.is_empty() {
+        return Ok(());
     }
     if args.grants {
         return once(client.reply(&op::web_grants()), args.json, |all| Ok(list(&all)));
@@ -47,7 +50,7 @@ pub fn open(flags: &Flags, args: &OpenArgs) -> Result<(), CliError> {
         answer.text = json.to_string();
         if !args.json {
             let ssh = format!("ssh -N -L {port}:{control} THIS_MACHINE");
-            writeln!(std::io::stderr(), "on the machine with the browser, run: {ssh}")
+            writeln!(std::io::stderr(), "on the device with the browser, run: {ssh}")
                 .map_err(|error| CliError::output(&error))?;
         }
     }
@@ -69,7 +72,7 @@ fn describe(grant: &WebUiGrant) -> String {
 fn granted(changed: &WebUiGrantChanged) -> String {
     let until = if changed.saved { "" } else { " until kith stops (no state directory)" };
     format!(
-        "{} may now open this node's web UI, with full control{until}\non {}, run: {PROGRAM} open {}\n",
+        "{} may now open this device's web UI, with full control{until}\non {}, run: {PROGRAM} open {}\n",
         describe(&changed.grant),
         escape(&changed.grant.name),
         escape(&changed.node),
@@ -79,7 +82,7 @@ fn granted(changed: &WebUiGrantChanged) -> String {
 fn list(all: &WebUiGrants) -> String {
     if all.grants.is_empty() {
         return format!(
-            "no other node may open this web UI; allow one with: {KITH} open --grant WHO\n"
+            "no other device may open this web UI; allow one with: {KITH} open --grant WHO\n"
         );
     }
     all.grants.iter().map(|grant| describe(grant) + "\n").collect()

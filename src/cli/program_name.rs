@@ -11,7 +11,7 @@ use super::own_node::default_profile;
 /// The name in a checkout.
 const NODE: &str = "node";
 /// The installed name.
-const KITH: &str = "kith";
+pub(super) const KITH: &str = "kith";
 
 /// The program's name: `kith` if it was called so, else `node`.
 pub fn called() -> &'static str {

@@ -14,30 +14,30 @@ use crate::api::requests::Forwards;
 use crate::store::departure::DEPARTURE_FILE;
 use crate::text::program::KITH;
 
-const SSH_PORT: u16 = 22;
+pub const SSH_PORT: u16 = 22;
 /// How long a warning gets to pass through the connection that is about to end.
 const DELIVERY: Duration = Duration::from_millis(500);
 
 /// Warns if stopping the daemon ends the user's ssh connection. On a terminal it also asks, unless `yes` is set.
 pub fn confirm_stop(flags: &Flags, yes: bool) -> Result<(), CliError> {
     let consequence = format!(
-        "Stopping it disconnects you, and you cannot connect this way until it is started on this machine. To apply \
+        "Stopping it disconnects you, and you cannot connect this way until it is started on this device. To apply \
          settings or an upgrade instead: {KITH} restart"
     );
     confirm(flags, &consequence, yes)
 }
 
 /// Like [`confirm_stop`], before the node leaves its network.
-pub fn confirm_departure(flags: &Flags) -> Result<(), CliError> {
+pub fn confirm_departure(flags: &Flags, yes: bool) -> Result<(), CliError> {
     let consequence =
-        "Leaving this network disconnects you, and you need another way to reach this machine";
-    confirm(flags, consequence, false)
+        "Leaving this network disconnects you, and you need another way to reach this device";
+    confirm(flags, consequence, yes)
 }
 
 fn confirm(flags: &Flags, consequence: &str, yes: bool) -> Result<(), CliError> {
     let Some(forwards) = forwards(flags) else { return Ok(()) };
     if has_outgoing_session(&forwards) {
-        print_note("warning: this ends the ssh connections that kith forwards from this machine");
+        print_note("warning: this ends the ssh connections that kith forwards from this device");
     }
     if carries_this_session(&forwards) {
         prompt::warn(&format!("kith forwards your ssh connection. {consequence}"), yes)?;

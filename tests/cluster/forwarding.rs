@@ -84,7 +84,7 @@ fn a_port_that_is_not_offered_is_refused_with_the_setting_that_would_offer_it() 
     });
     for (args, why) in [
         (["forward", "x", "alice:1"], "is not a valid local port"),
-        (["forward", "0", "alice"], "does not name a node and its port"),
+        (["forward", "0", "alice"], "does not name a device and its port"),
         (["forward", "0", "nobody:1"], "nobody"),
     ] {
         let refused = bob.ask(&args);

@@ -11,7 +11,7 @@ fn invitation(node: &Node) -> String {
     assert_eq!((done.code, done.stdout.lines().count()), (Some(0), 1), "{done:?}");
     assert!(done.stdout.starts_with("kithjoin1"), "{done:?}");
     assert!(done.stderr.contains("so send it privately"), "{done:?}");
-    assert!(done.stderr.contains("works on this machine only"), "{done:?}");
+    assert!(done.stderr.contains("works on this device only"), "{done:?}");
     done.stdout.trim().into()
 }
 
@@ -52,7 +52,7 @@ fn a_second_machine_needs_the_line_and_nothing_else() {
     };
     let done = join(&invitation(&other), &[]);
     assert_eq!((done.code, done.errors().len()), (Some(1), 1), "{done:?}");
-    assert!(done.stderr.contains("knows 1 other node") && done.stderr.contains("--replace"));
+    assert!(done.stderr.contains("knows 1 other device") && done.stderr.contains("--replace"));
     assert_eq!(fs::read_to_string(&settings).expect("written"), before);
 
     // Joining the same network again succeeds without `--replace`.

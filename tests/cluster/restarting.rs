@@ -85,7 +85,7 @@ fn leave_says_how_a_node_rejoins_and_a_new_secret_prevents_it() {
     assert_eq!(outside.ask(&["connect", &alice.addr.to_string()]).code, Some(1));
 
     let said = alice.tell(&["leave"]);
-    assert!(said.contains("dials nobody") && said.contains("a former peer dials it"), "{said}");
+    assert!(said.contains("dials nobody") && said.contains("another device dials it"), "{said}");
     alice.end();
 }
 

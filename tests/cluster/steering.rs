@@ -15,7 +15,7 @@ fn pair() -> (Node, Node) {
 fn a_banned_node_is_out_until_it_is_unbanned() {
     let (first, second) = pair();
     let said = first.tell(&["ban", "bob"]);
-    for part in ["only to this machine", "Other members", "remove WHO", "members enable"] {
+    for part in ["only to this device", "Other members", "remove WHO", "members enable"] {
         assert!(said.contains(part), "{said}");
     }
     wait_until("no link", || !first.linked(&second.id) && !second.linked(&first.id));

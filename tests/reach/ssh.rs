@@ -10,7 +10,7 @@ use std::thread;
 use tempfile::TempDir;
 
 use crate::common::namespace::Machine;
-use crate::common::{LONG, skipped, wait_or_say};
+use crate::common::{LONG, skipped, wait_or_say, wait_until};
 
 /// The port of each server.
 pub const PORT: u16 = 22;
@@ -114,4 +114,40 @@ impl Session {
         self.send(line)?;
         self.expect(line)
     }
+}
+
+#[test]
+fn kith_ssh_keeps_the_options_the_configuration_and_the_exit_status_of_ssh() {
+    if !Machine::allowed() || !installed() {
+        return;
+    }
+    let machine = Machine::new();
+    let server = Server::start(&machine);
+    let nas = machine.node("nas").start();
+    let laptop = machine.node("laptop").joins(nas.addr).start();
+    wait_until("a connection", || laptop.linked(&nas.id));
+    let file = server.home.path().join("ssh.conf");
+    let own = "Host nas\nHostName nas.invalid\nRemoteCommand echo configured\n";
+    fs::write(&file, fs::read_to_string(&file).unwrap() + own).unwrap();
+    let ssh = |args: &[&str]| laptop.ask(&[&["ssh", "-F", file.to_str().unwrap()], args].concat());
+
+    let refused = ssh(&["nas"]);
+    assert!(refused.code == Some(255) && refused.stderr.contains("offer 22"), "{refused:?}");
+    assert!(nas.tell(&["offer", "22", "--to", "laptop"]).contains("ssh nas"));
+    assert_eq!(ssh(&["root@nas"]).stdout, "configured\n");
+
+    nas.tell(&["offer", "2200=127.0.0.1:22"]);
+    assert_eq!(nas.json("offer")["offers"].as_array().unwrap().len(), 2);
+    let done = ssh(&[
+        "-p",
+        "2200",
+        "-l",
+        "root",
+        "-oRemoteCommand=none",
+        "nas",
+        "echo",
+        "--help;",
+        "exit 7",
+    ]);
+    assert_eq!((done.code, done.stdout.as_str(), done.stderr.as_str()), (Some(7), "--help\n", ""));
 }

@@ -4,19 +4,23 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use crate::api::folders::{LOG_LIMIT_MAX, WAIT_TIMEOUT_MS_MAX};
+use crate::api::folders::LOG_LIMIT_MAX;
 use crate::text::amount::{self, AmountError};
 
 /// What to do with a folder.
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub enum FolderVerb {
     /// List synced folders and offers
+    #[command(visible_alias = "status", alias = "ls")]
     List {
+        /// Show one folder in detail, by name or path
+        #[arg(value_name = "NAME")]
+        name: Option<String>,
         /// Output options.
         #[command(flatten)]
         show: super::ShowLive,
     },
-    /// Start syncing an existing directory, and print a ticket for other machines
+    /// Start syncing an existing directory
     Add {
         /// The directory
         dir: PathBuf,
@@ -34,7 +38,7 @@ pub enum FolderVerb {
         #[command(flatten)]
         mode: FolderMode,
     },
-    /// Print a folder's ticket
+    /// Print a folder's ticket, with which any device of the network can join it
     Ticket {
         /// The folder's name or directory
         folder: String,
@@ -42,7 +46,7 @@ pub enum FolderVerb {
         #[arg(long)]
         read_only: bool,
     },
-    /// Offer a folder to other machines, or change their access
+    /// Offer a folder to other devices, or change their access
     Share {
         /// The folder and the machines.
         #[command(flatten)]
@@ -51,11 +55,11 @@ pub enum FolderVerb {
         #[arg(long)]
         read_only: bool,
     },
-    /// Withdraw an offer, or exclude a machine from a folder; its copy of the files stays
+    /// Withdraw an offer, or exclude a device from a folder; its copy of the files stays
     Unshare(ShareArgs),
-    /// List a folder's members, pending offers and excluded machines
+    /// List the devices that have a folder, are offered it, or are excluded
     Members(OneFolder),
-    /// Join a folder that another machine offers
+    /// Join a folder that another device offers
     Accept(AcceptArgs),
     /// Decline an offered folder; it can be offered again
     Decline {
@@ -67,6 +71,7 @@ pub enum FolderVerb {
         json: bool,
     },
     /// Stop syncing a folder; its files stay
+    #[command(visible_alias = "remove", alias = "rm")]
     Leave {
         /// The folder's name or directory
         folder: String,
@@ -79,7 +84,7 @@ pub enum FolderVerb {
         #[arg(long)]
         json: bool,
     },
-    /// Restore a file, a directory or a whole folder from the history of all members
+    /// Restore a file, a directory or a whole folder from the history of all devices
     Restore(RestoreArgs),
     /// List who changed what, newest first
     Log {
@@ -105,7 +110,7 @@ pub enum FolderVerb {
     },
     /// Show the two sides of a conflict, keep one, or merge them
     Resolve(ResolveArgs),
-    /// Scan, then wait until the changes are on the other members' disks
+    /// Scan, then wait until the changes are on the other devices' disks
     Wait(WaitArgs),
     /// Pause syncing, also across restarts
     Pause(OneFolder),
@@ -120,9 +125,9 @@ pub enum FolderVerb {
         #[arg(long)]
         verify: bool,
     },
-    /// Apply held changes, including deletions, on all members
+    /// Apply held changes, including deletions, on all devices
     Confirm(OneFolder),
-    /// Discard held or receive-only changes, and fetch the members' files
+    /// Discard held or receive-only changes, and fetch the other devices' files
     Revert {
         /// The folder.
         #[command(flatten)]
@@ -144,11 +149,11 @@ pub enum FolderVerb {
         /// The new directory
         dir: PathBuf,
     },
-    /// Stop syncing a path on this machine; its local files stay
+    /// Stop syncing a path on this device; its local files stay
     Exclude(OnePath),
     /// Sync an excluded or withheld path again
     Include(OnePath),
-    /// Delete stored versions from this machine's history; this cannot be undone
+    /// Delete stored versions from this device's history; this cannot be undone
     Purge {
         /// A folder, or a path in it
         #[arg(value_name = "NAME|PATH")]
@@ -229,14 +234,14 @@ pub struct ShareArgs {
     /// The folder's name or directory
     #[arg(value_name = "NAME", required_unless_present = "all")]
     pub folder: Option<String>,
-    /// All folders of this node
+    /// All folders of this device
     #[arg(long, conflicts_with = "folder")]
     pub all: bool,
     /// Print JSON (with --all: one object for each folder)
     #[arg(long)]
     pub json: bool,
-    /// The machine, by name or id; may be repeated
-    #[arg(long, value_name = "WHO", required = true)]
+    /// The device, or several: desk,nas
+    #[arg(long, aliases = ["to", "for"], value_name = "WHO", value_delimiter = ',', required = true)]
     pub with: Vec<String>,
 }
 
@@ -251,7 +256,7 @@ pub struct AcceptArgs {
     /// Accept all offers, each into a new directory in the current directory
     #[arg(long, conflicts_with = "offer")]
     pub all: bool,
-    /// Allow a non-empty directory; its files are sent to all members
+    /// Allow a non-empty directory; its files are sent to all devices that have the folder
     #[arg(long, requires = "dir")]
     pub merge: bool,
     /// Do not publish changes made here
@@ -325,26 +330,16 @@ pub struct WaitArgs {
     /// The folder's name or directory [default: all folders]
     #[arg(value_name = "NAME")]
     pub folder: Option<String>,
-    /// Wait only for this member; may be repeated [default: all members]
-    #[arg(long = "for", value_name = "WHO")]
+    /// Wait only for these devices: desk,nas [default: all that have the folder]
+    #[arg(long = "for", aliases = ["to", "with"], value_name = "WHO", value_delimiter = ',')]
     pub members: Vec<String>,
     /// Give up after this time, with exit status 4: seconds, or a duration such as 10m
-    #[arg(long = "timeout", value_name = "TIME", default_value = "5m", value_parser = timeout_ms)]
+    #[arg(long = "timeout", value_name = "DURATION", default_value = "5m",
+        value_parser = super::timeout::of_folder_wait)]
     pub timeout_ms: u64,
     /// Print JSON
     #[arg(long)]
     pub json: bool,
-}
-
-/// Why a text is not a timeout.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("expected seconds, or a duration such as 30s or 10m, above 0 and of at most 7 days")]
-struct BadTimeout;
-
-fn timeout_ms(text: &str) -> Result<u64, BadTimeout> {
-    let seconds = text.parse().or_else(|_| amount::seconds(text)).map_err(|_| BadTimeout)?;
-    let ms = (seconds * 1000.0).round();
-    if (1.0..=WAIT_TIMEOUT_MS_MAX as f64).contains(&ms) { Ok(ms as u64) } else { Err(BadTimeout) }
 }
 
 fn history_max(text: &str) -> Result<u64, AmountError> {
@@ -354,16 +349,6 @@ fn history_max(text: &str) -> Result<u64, AmountError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_timeout_is_seconds_or_a_duration() {
-        for (text, ms) in [("30", 30_000), ("0.5", 500), ("10m", 600_000), ("7d", 604_800_000)] {
-            assert_eq!(timeout_ms(text), Ok(ms));
-        }
-        for text in ["", "0", "-1", "8d", "inf", "NaN", "soon"] {
-            assert_eq!(timeout_ms(text), Err(BadTimeout), "{text}");
-        }
-    }
 
     #[test]
     fn a_history_cap_needs_a_unit_unless_it_is_zero() {

@@ -8,7 +8,7 @@ pub struct ForwardArgs {
     /// The local port; 0 takes any free one, - connects standard input and output
     #[arg(value_name = "PORT")]
     pub local: String,
-    /// The other node and its port: nas:22
+    /// The other device and its port: nas:22
     #[arg(value_name = "WHO:PORT", required_unless_present = "stop")]
     pub to: Option<String>,
     /// Open this forward again after each restart
@@ -22,13 +22,16 @@ pub struct ForwardArgs {
 /// The arguments of `kith offer`.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub struct OfferArgs {
-    /// A port of this machine (22), or of a host on its network (printer.lan:631); without it, list the offers
+    /// A port of this device (22), or of a host on its network (printer.lan:631); without it, list the offers
     #[arg(value_name = "[HOST:]PORT")]
     pub service: Option<String>,
-    /// Allow only these nodes [default: all members]
-    #[arg(long, value_name = "WHO", value_delimiter = ',', requires = "service")]
+    /// Allow only these devices [default: all devices]
+    #[arg(long, aliases = ["with", "for"], value_name = "WHO", value_delimiter = ',', requires = "service")]
     pub to: Vec<String>,
     /// Withdraw the offer, and reset its connections
     #[arg(long, conflicts_with = "to", requires = "service")]
     pub stop: bool,
+    /// Print the list as JSON
+    #[arg(long, conflicts_with = "service")]
+    pub json: bool,
 }

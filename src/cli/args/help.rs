@@ -5,12 +5,11 @@ Example:
   kith status --watch";
 
 pub const PEERS: &str = "\
-STATE is the network's view of a node. LINK is this node's own connection to it: \"via others\" means that the node
-is online and reached through other nodes, which is normal in a large network.
+In a large network, it is normal that an online device has no connection to this one.
 
 Examples:
-  kith peers
-  kith peers --watch";
+  kith devices
+  kith devices --watch";
 
 pub const GRAPH: &str = "\
 Examples:
@@ -22,13 +21,13 @@ Example:
   kith path bob";
 
 pub const WHY: &str = "\
-Lists the connection events recorded for that node, oldest first: disconnects, failed attempts and rejections.
+Lists the connection events recorded for that device, oldest first: disconnects, failed attempts and rejections.
 
 Example:
   kith why bob";
 
 pub const SHARE: &str = "\
-The files stay in place, and the daemon serves them to any node in this network that has the ticket. If a file changes,
+The files stay in place, and the daemon serves them to any device in this network that has the ticket. If a file changes,
 share it again.
 
 Examples:
@@ -54,18 +53,18 @@ Example:
   kith forget film.mkv";
 
 pub const PUSH: &str = "\
-The message is end-to-end encrypted and relayed through other nodes. If the recipient is offline, it is delivered later.
+The message is end-to-end encrypted and relayed through other devices. If the recipient is offline, it is delivered later.
 
 Examples:
   kith push --to erin --msg 'lunch at twelve?'
   kith push --to 3f2a91bc --file notes.txt --wait
   date | kith push --to 192.0.2.7:8090 -
 
-WHO is a node name, an id (at least 8 digits), an IP address, or IP:port. If several nodes match, nothing is sent.";
+WHO is a device name, an id (at least 8 digits), an IP address, or IP:port. If several devices match, nothing is sent.";
 
 pub const SEND: &str = "\
 The files stay in place, and the recipient gets a message with their tickets. The recipient downloads them with the
-receive command or in the web UI. They are downloaded automatically if it has set mail.files_dir and pinned this node.
+receive command or in the web UI. They are downloaded automatically if it has set mail.files_dir and pinned this device.
 kith transfers shows whether each file is waiting, transferring, received or failed.
 
 Examples:
@@ -92,13 +91,13 @@ Examples:
   kith messages delete --with erin --everywhere";
 
 pub const CONNECT: &str = "\
-Connecting to one node is enough to join its network: the others are discovered through it.
+Connecting to one device is enough to join its network: the others are discovered through it.
 
 Example:
   kith connect 192.0.2.7:8090";
 
 pub const PIN: &str = "\
-A pinned node can connect even if network.trust is \"pinned-only\", and this node never stops trying to reach it.
+A pinned device can connect even if network.trust is \"pinned-only\", and this device never stops trying to reach it.
 
 Example:
   kith pin 3f2a91bc";
@@ -106,7 +105,9 @@ Example:
 pub const CONFIG: &str = "\
 Examples:
   kith config set listen.port 9000
-  kith config get label
+  kith config set download_dir ~/Incoming
+  kith config set upload_limit 10Mbit
+  kith config get device_name
   kith config --origin
   kith config --running";
 
@@ -126,7 +127,7 @@ Examples:
   kith doctor --bundle report.json";
 
 pub const SHOUT: &str = "\
-Each daemon prints the message on its standard output, or in its log if up started it. It is not stored, so offline nodes never see it.
+Each daemon prints the message on its standard output, or in its log if up started it. It is not stored, so offline devices never see it.
 
 Example:
   kith shout 'the file server is out of disk space'";
@@ -142,8 +143,8 @@ Examples:
   kith offer --stop 22";
 
 pub const FORWARD: &str = "\
-The other node must offer the port first. Connections survive outages, sleep and address changes for up to an hour
-(forward.resume_timeout). Without --save, the forward lasts until this node stops. With -, ssh needs no local port:
+The other device must offer the port first. Connections survive outages, sleep and address changes for up to an hour
+(forward.resume_timeout). Without --save, the forward lasts until kith stops. With -, ssh needs no local port:
 use the command as its ProxyCommand.
 
 Examples:
@@ -152,13 +153,21 @@ Examples:
   kith forward --stop 2222";
 
 pub const FOLDER: &str = "\
-Changes reach the other members immediately, or when they reconnect. If a file was changed on two machines, one version wins
-and the other is kept next to it as NAME.conflict-WHO-WHEN. Replaced and deleted files go to the history in .kith/trash. Files
-that match .kithignore (.gitignore syntax) are not synced. Anyone with the ticket can join.
+If a file was changed on two devices, one version wins, and the other is kept next to it as NAME.conflict-WHO-WHEN.
+Replaced and deleted files go to the history. Files that match .kithignore (.gitignore syntax) are not synced.
 
 Examples:
   kith folder add ~/notes
-  kith folder join TICKET ~/notes
-  kith folder wait notes --for nas
-  kith folder versions ~/notes/todo.txt
+  kith folder share notes --with desk,nas
+  kith folder accept notes ~/notes
+  kith folder resolve ~/notes/todo.txt --keep copy
   kith folder restore ~/notes --at '2h ago' --dry-run";
+
+pub const SSH: &str = "\
+The other device needs an ssh server, and must offer it first: kith offer 22 --to WHO. Your ssh keys and configuration
+apply, and the exit status is that of ssh. Write the options of kith itself before the word ssh.
+
+Examples:
+  kith ssh nas
+  kith ssh -p 2200 backup@nas df
+  rsync -a -e 'kith ssh' photos nas:";

@@ -14,8 +14,8 @@ use crate::text::amount;
 #[command(group(ArgGroup::new("what").required(true).args(["msg", "file", "stdin"])))]
 #[command(after_help = help::PUSH)]
 pub struct PushArgs {
-    /// The recipient
-    #[arg(long, value_name = "WHO")]
+    /// The recipient, or several: desk,nas
+    #[arg(long, aliases = ["with", "for"], value_name = "WHO")]
     pub to: String,
     /// The message text
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
@@ -33,7 +33,7 @@ pub struct PushArgs {
     #[arg(long, value_name = "K/N", value_parser = whole_shards)]
     pub shards: Option<String>,
     /// Give up after this time: 30s, 10m, 12h, 7d [default: mail.ttl]
-    #[arg(long, value_name = "TIME", value_parser = ttl_s)]
+    #[arg(long, alias = "expires", value_name = "DURATION", value_parser = ttl_s)]
     pub ttl: Option<u32>,
     /// Idempotency key: a message with the same key is sent only once
     #[arg(long, value_name = "KEY", value_parser = key)]
@@ -41,9 +41,8 @@ pub struct PushArgs {
     /// Wait until the message is delivered
     #[arg(short, long)]
     pub wait: bool,
-    /// Stop waiting after this time, with exit status 4; delivery continues in the background
-    #[arg(long, value_name = "SECONDS", requires = "wait",
-        value_parser = clap::value_parser!(u32).range(1..))]
+    /// Stop waiting after this time, such as 10m, with exit status 4; delivery continues in the background
+    #[arg(long, value_name = "DURATION", requires = "wait", value_parser = super::timeout::seconds)]
     pub timeout: Option<u32>,
     /// Print JSON
     #[arg(long)]
@@ -60,8 +59,8 @@ pub struct SendArgs {
     /// Files or directories
     #[arg(required = true, value_name = "FILE")]
     pub paths: Vec<PathBuf>,
-    /// The recipient
-    #[arg(long, value_name = "WHO")]
+    /// The recipient, or several: desk,nas
+    #[arg(long, aliases = ["with", "for"], value_name = "WHO")]
     pub to: String,
     /// A message to send with the files
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
@@ -69,9 +68,8 @@ pub struct SendArgs {
     /// Wait until the recipient has the files; exit with status 1 if one fails
     #[arg(short, long)]
     pub wait: bool,
-    /// Stop waiting after this time, with exit status 4; the recipient can still receive the files
-    #[arg(long, value_name = "SECONDS", requires = "wait",
-        value_parser = clap::value_parser!(u32).range(1..))]
+    /// Stop waiting after this time, such as 10m, with exit status 4; the recipient can still receive the files
+    #[arg(long, value_name = "DURATION", requires = "wait", value_parser = super::timeout::seconds)]
     pub timeout: Option<u32>,
     /// How to show progress on standard error
     #[arg(long, value_name = "HOW", value_enum, default_value_t)]
@@ -85,8 +83,8 @@ pub struct SendArgs {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 #[command(after_help = help::PULL)]
 pub struct PullArgs {
-    /// Only messages from this node
-    #[arg(long, value_name = "WHO")]
+    /// Only messages from WHO
+    #[arg(long, visible_alias = "from", value_name = "WHO")]
     pub with: Option<String>,
     /// Include messages already read, and mark none as read
     #[arg(long)]
@@ -115,7 +113,7 @@ pub struct LettersArgs {
     /// One letter or conversation.
     #[command(subcommand)]
     pub one: Option<OneLetter>,
-    /// Only messages to and from this node
+    /// Only messages to and from WHO
     #[arg(long, value_name = "WHO")]
     pub with: Option<String>,
     /// Number of recently sent messages to check [default: 100]
@@ -150,7 +148,7 @@ pub struct DeleteArgs {
     /// Message ids (at least 8 digits each)
     #[arg(value_name = "ID")]
     pub ids: Vec<String>,
-    /// All messages to and from this node
+    /// All messages to and from WHO
     #[arg(long, value_name = "WHO")]
     pub with: Option<String>,
     /// Also ask the recipient to delete the messages that are still unread
@@ -164,7 +162,7 @@ pub struct DeleteArgs {
 /// `letters read`
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub struct ReadArgs {
-    /// The other node
+    /// The other device
     pub who: String,
     /// Do not mark messages as read
     #[arg(long)]

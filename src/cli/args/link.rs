@@ -19,7 +19,7 @@ pub struct LinkArgs {
     /// How long the link works, up to 24h; a transfer in progress may finish [default: 10m]
     #[arg(long, value_name = "DURATION", requires = "link", value_parser = expires)]
     pub expires: Option<Duration>,
-    /// The link's address: IP, IP:PORT or PORT [default: this machine's LAN address, any free port]
+    /// The link's address: IP, IP:PORT or PORT [default: this device's LAN address, any free port]
     #[arg(long, value_name = "ADDRESS", requires = "link", value_parser = listen)]
     pub listen: Option<Listen>,
     /// The total size of the files that the link may carry [default: 10GiB for uploads, unlimited for downloads]

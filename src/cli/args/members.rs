@@ -6,7 +6,7 @@ use crate::text::amount;
 
 pub const MEMBERS: &str = "\
 Without a member list, whoever knows the network's secret belongs to the network. With one, only listed keys do,
-invitations expire, and one command removes a lost machine everywhere.
+invitations expire, and one command removes a lost device everywhere.
 
 Examples:
   kith members enable
@@ -14,12 +14,16 @@ Examples:
   kith members promote nas";
 
 pub const REMOVE: &str = "\
-The removal is permanent for that key, and revokes all open invitations. Files on the removed machine are not erased.
+The removal is permanent for that key, and revokes all open invitations. Files on the removed device are not erased.
 Removing an admin needs the owner key: run this where the list was created, or add --recovery-code.
 
 Examples:
   kith remove laptop
   kith remove desk --recovery-code --since '2d ago'";
+
+pub const LEAVE: &str = "\
+The removal is permanent, and needs another device to be online. Your files stay. In a network without a member list,
+and in a script without --yes, kith only forgets the other devices and stops. To pause instead, use kith down.";
 
 pub const RENAME: &str = "\
 Run this on an admin. Offers and forwards that use the old name keep working.
@@ -28,7 +32,7 @@ Example:
   kith rename raspberrypi garage";
 
 pub const INVITE: &str = "\
-With a member list, an invitation admits one machine within 24 hours, and this node must be running when it is used.
+With a member list, an invitation admits one device within 24 hours, and this device must be running when it is used.
 Without a list, it contains the network's secret and never expires.
 
 Examples:
@@ -39,10 +43,10 @@ Examples:
 /// The arguments of `kith members`.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub struct MembersArgs {
-    /// The command; without one, list the members
+    /// The command; without one, list the devices
     #[command(subcommand)]
     pub verb: Option<MembersVerb>,
-    /// Also list removed machines
+    /// Also list removed devices
     #[arg(long)]
     pub all: bool,
     /// Print JSON
@@ -53,36 +57,36 @@ pub struct MembersArgs {
 /// Changes of the member list.
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
 pub enum MembersVerb {
-    /// Create a member list of all known nodes, with this node as its admin
+    /// Create a member list of all known devices, with this device as its admin
     Enable,
     /// Enforce a list that an admin has created
     Accept {
-        /// The id of the list, as shown on an admin's machine
+        /// The id of the list, as shown on an admin's device
         list: String,
-        /// Return to a list that this node has replaced
+        /// Return to a list that this device has replaced
         #[arg(long)]
         force: bool,
     },
-    /// Admit a node that has the network's secret, such as one running an older version
+    /// Admit a device that has the network's secret, such as one running an older version
     Add {
-        /// Its full node id
+        /// Its full device id
         id: String,
         /// Its name
         name: String,
     },
-    /// Make a member an admin
+    /// Make a device an admin
     Promote(AdminArgs),
     /// Make an admin an ordinary member
     Demote(AdminArgs),
     /// Print the recovery code, which replaces lost admins
     RecoveryCode {
-        /// Then delete the owner key from this machine, without asking
+        /// Then delete the owner key from this device, without asking
         #[arg(long)]
         delete_key: bool,
     },
-    /// Make this node an admin with the recovery code, read from standard input
+    /// Make this device an admin with the recovery code, read from standard input
     Recover,
-    /// Start a new list with the same members, after the owner key was stolen or lost
+    /// Start a new list with the same devices, after the owner key was stolen or lost
     Reset {
         /// Do not ask for confirmation
         #[arg(short, long)]
@@ -93,9 +97,9 @@ pub enum MembersVerb {
 /// The arguments of `promote` and `demote`.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub struct AdminArgs {
-    /// The member's name or id
+    /// The device's name or id
     pub who: String,
-    /// Read the recovery code from standard input, because the owner key is not on this machine
+    /// Read the recovery code from standard input, because the owner key is not on this device
     #[arg(long)]
     pub recovery_code: bool,
 }
@@ -103,12 +107,12 @@ pub struct AdminArgs {
 /// The arguments of `kith remove`.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub struct RemoveArgs {
-    /// The member's name or id
+    /// The device's name or id
     pub who: String,
     /// Do not ask for confirmation
     #[arg(short, long)]
     pub yes: bool,
-    /// Read the recovery code from standard input, because the owner key is not on this machine
+    /// Read the recovery code from standard input, because the owner key is not on this device
     #[arg(long)]
     pub recovery_code: bool,
     /// Undo what a lost admin has changed since this time, such as '2d ago' or 2026-05-01
@@ -122,11 +126,22 @@ pub struct RemoveArgs {
     pub json: bool,
 }
 
+/// The arguments of `kith leave`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Args)]
+pub struct LeaveArgs {
+    /// Do not ask for confirmation
+    #[arg(short, long)]
+    pub yes: bool,
+    /// Read the recovery code from standard input; an admin without the owner key needs it
+    #[arg(long)]
+    pub recovery_code: bool,
+}
+
 /// The arguments of `kith rename`.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 #[command(allow_missing_positional = true)]
 pub struct RenameArgs {
-    /// The member's name or id [default: this node]
+    /// The device's name or id [default: this device]
     pub who: Option<String>,
     /// The new name
     pub name: String,
@@ -154,19 +169,19 @@ impl<T> Limit<T> {
 /// The arguments of `kith invite`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub struct InviteArgs {
-    /// How many machines can join with it: a number, or unlimited [default: 1]
+    /// How many devices can join with it: a number, or unlimited [default: 1]
     #[arg(long, value_name = "N", value_parser = uses)]
     pub uses: Option<Limit<u32>>,
     /// How long it is valid: 30m, 7d, or forever [default: 24h]
-    #[arg(long = "for", value_name = "DURATION", value_parser = lifetime)]
+    #[arg(long = "for", alias = "expires", value_name = "DURATION", value_parser = lifetime)]
     pub lifetime: Option<Limit<u64>>,
-    /// The new machine's name [default: its label or host name]
+    /// The new device's name [default: the name in its settings, or its host name]
     #[arg(long)]
     pub name: Option<String>,
-    /// The new machine takes over the name, offers and forwards of this one, whose key is removed
+    /// The new device takes over the name, offered ports and forwards of WHO, whose key is removed
     #[arg(long, value_name = "WHO")]
     pub replace: Option<String>,
-    /// List the invitations created on this node
+    /// List the invitations created on this device
     #[arg(long, conflicts_with_all = ["uses", "lifetime", "name", "replace", "revoke", "qr"])]
     pub list: bool,
     /// Revoke the invitation with this id

@@ -5,19 +5,19 @@ use clap::Args;
 /// Arguments of `open`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub struct OpenArgs {
-    /// The node whose web UI to open; it must have granted access to this one [default: this node]
+    /// The device whose web UI to open; it must have granted access to this one [default: this device]
     #[arg(value_name = "WHO", group = "action")]
     pub who: Option<String>,
-    /// Allow a node to open this node's web UI, which gives it full control
-    #[arg(long, value_name = "WHO", group = "action")]
-    pub grant: Option<String>,
-    /// Revoke a node's access, and end its sessions
-    #[arg(long, value_name = "WHO", group = "action")]
-    pub revoke: Option<String>,
-    /// List the nodes that may open this node's web UI
+    /// Allow a device to open this device's web UI, which gives it full control
+    #[arg(long, value_name = "WHO", group = "action", value_delimiter = ',')]
+    pub grant: Vec<String>,
+    /// Revoke a device's access, and end its sessions
+    #[arg(long, value_name = "WHO", group = "action", value_delimiter = ',')]
+    pub revoke: Vec<String>,
+    /// List the devices that may open this device's web UI
     #[arg(long, group = "action")]
     pub grants: bool,
-    /// Print the link for the local port of an ssh -L tunnel to this machine
+    /// Print the link for the local port of an ssh -L tunnel to this device
     #[arg(
         long,
         value_name = "PORT",

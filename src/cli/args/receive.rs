@@ -7,7 +7,7 @@ use clap::Args;
 use super::{LinkArgs, Progress};
 
 pub(super) const RECEIVE: &str = "\
-Downloads the files that members sent with send in the last 30 days, and that this node does not have yet. In your home directory,
+Downloads the files that others sent with send in the last 30 days, and that this device does not have yet. In your home directory,
 they go to the download directory, so that a sender cannot plant a dotfile. A file whose name is taken gets a number.
 
 Examples:
@@ -27,21 +27,33 @@ Examples:
 /// Arguments of `msg`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub struct MsgArgs {
-    /// The recipient: a name, or an id
+    /// The recipient, or several: desk,nas
     pub who: String,
     /// The message; - reads it from standard input
-    #[arg(required = true)]
+    #[arg(required_unless_present = "to")]
     pub text: Vec<String>,
+    /// The recipients, instead of the first argument
+    #[arg(long, aliases = ["with", "for"], value_name = "WHO")]
+    to: Vec<String>,
     /// Wait until it is delivered
     #[arg(short, long)]
     pub wait: bool,
-    /// Stop waiting after this time, with exit status 4; delivery continues in the background
-    #[arg(long, value_name = "SECONDS", requires = "wait",
-        value_parser = clap::value_parser!(u32).range(1..))]
+    /// Stop waiting after this time, such as 10m, with exit status 4; delivery continues in the background
+    #[arg(long, value_name = "DURATION", requires = "wait", value_parser = super::timeout::seconds)]
     pub timeout: Option<u32>,
     /// Print JSON
     #[arg(long)]
     pub json: bool,
+}
+
+impl MsgArgs {
+    /// With `--to`, the first argument is part of the text.
+    pub(super) fn take_recipients_from_flag(&mut self) {
+        if !self.to.is_empty() {
+            let recipients = std::mem::take(&mut self.to).join(",");
+            self.text.insert(0, std::mem::replace(&mut self.who, recipients));
+        }
+    }
 }
 
 /// Arguments of `receive`.
@@ -50,8 +62,8 @@ pub struct ReceiveArgs {
     /// Directory for the files [default: the current directory; without --link, the download directory if that is your home]
     #[arg(short, long, value_name = "DIR")]
     pub out: Option<PathBuf>,
-    /// Only files from this node
-    #[arg(long, value_name = "WHO", conflicts_with = "link")]
+    /// Only files from WHO
+    #[arg(long, alias = "with", value_name = "WHO", conflicts_with = "link")]
     pub from: Option<String>,
     /// List the waiting files without downloading them
     #[arg(long, conflicts_with_all = ["link", "out"])]

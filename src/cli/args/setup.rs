@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 
 pub(super) const UP: &str = "\
-Without an invitation, it creates a private network, or starts the node that you already have. It installs a systemd user service,
+Without an invitation, it creates a private network, or starts kith in the one that you have. It installs a systemd user service,
 or runs kith in the background if there is no systemd user manager. On Windows and macOS, it makes kith start at login.
 It is safe to repeat: it restarts kith only after an upgrade,
 or to apply a setting that needs a restart. Settings given with --port or -s are saved.
@@ -13,7 +13,7 @@ or to apply a setting that needs a restart. Settings given with --port or -s are
 Examples:
   kith up
   kith up kithjoin2...
-  kith up --port 9000 -s label=garage";
+  kith up --port 9000 -s device_name=garage";
 
 pub(super) const RESTART: &str = "\
 It checks the settings first, and leaves kith running if it could not start with them. The restart completes even if it
@@ -22,9 +22,9 @@ ends the ssh connection over which you typed it. A service stays a service; any 
 /// Arguments of `up`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub struct UpArgs {
-    /// The invitation that invite printed on another machine; - reads it from standard input
-    pub invitation: Option<String>,
-    /// Leave the network that this node is in
+    /// The invitation that invite printed on another device; - reads it from standard input
+    pub invitation: Option<Vec<String>>,
+    /// Leave the network that this device is in
     #[arg(long, requires = "invitation")]
     pub replace: bool,
     /// Port to listen on [default: 8100, or the next free one]

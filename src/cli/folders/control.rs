@@ -96,7 +96,7 @@ pub fn exclude(client: &Client, one: &OnePath) -> Result<(), CliError> {
         } else {
             format!("; except for ignored ones, its files are also on {}", members.join(", "))
         };
-        format!("{}\n", sentence(&format!("excluded {} on this machine{files}", ask.path)))
+        format!("{}\n", sentence(&format!("excluded {} on this device{files}", ask.path)))
     })?;
     Ok(())
 }
@@ -124,7 +124,7 @@ fn confirm_purge(folder: &str) -> Result<(), CliError> {
         return Err(CliError::usage(what, why, "add --yes"));
     }
     let question = format!(
-        "Delete all stored versions of {} on this machine? This cannot be undone. [y/N] ",
+        "Delete all stored versions of {} on this device? This cannot be undone. [y/N] ",
         sentence(folder)
     );
     let mut reply = String::new();

@@ -1,5 +1,6 @@
 //! `folder add`, `join`, `ticket` and `leave`.
 
+use std::io::{self, IsTerminal};
 use std::path::Path;
 
 use super::naming::{SANDBOXED, absolute, is_missing, whole};
@@ -10,6 +11,7 @@ use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::table::sentence;
 use crate::cli::terminal_style::print;
+use crate::text::in_shell;
 use crate::text::program::KITH;
 
 /// The directory that the daemon creates in every folder.
@@ -25,11 +27,17 @@ pub fn add(client: &Client, dir: &Path, mode: FolderMode) -> Result<(), CliError
     let added = match register(client, dir, &ask) {
         // Older daemons do not know this option. The directory exists, so they create nothing.
         Err(error) if error.in_short().contains("unknown field `create`") => {
-            register(client, dir, &AskFolder { create: None, ..ask })
+            register(client, dir, &AskFolder { create: None, ..ask.clone() })
         }
         result => result,
     }?;
-    print(&format!("{}\n", added.ticket))
+    // Scripts read the ticket. It is a secret, so a person gets it only from `folder ticket`.
+    if !io::stdout().is_terminal() {
+        return print(&format!("{}\n", added.ticket));
+    }
+    let name = whole(client, &ask.path).map_or(ask.path, |folder| folder.name);
+    let next = format!("{KITH} folder share {} --with WHO", sentence(&in_shell(&name)));
+    print(&format!("added {}; share it with: {next}\n", sentence(&name)))
 }
 
 pub fn join(client: &Client, ticket: &str, dir: &Path, mode: FolderMode) -> Result<(), CliError> {

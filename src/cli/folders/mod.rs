@@ -26,7 +26,9 @@ use crate::api::operation::Request;
 pub fn folder(flags: &Flags, verb: &FolderVerb, style: TerminalStyle) -> Result<(), CliError> {
     let client = &Client::to(daemon::find(flags)?);
     match verb {
-        FolderVerb::List { show } => super::queries::folders(client, None, *show, style),
+        FolderVerb::List { name, show } => {
+            super::queries::folders(client, name.as_deref(), *show, style)
+        }
         FolderVerb::Add { dir, mode } => membership::add(client, dir, *mode),
         FolderVerb::Join { ticket, dir, mode } => membership::join(client, ticket, dir, *mode),
         FolderVerb::Ticket { folder, read_only } => membership::ticket(client, folder, *read_only),

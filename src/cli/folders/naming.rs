@@ -11,6 +11,7 @@ use crate::os::shell::expand_home;
 use crate::os::{canonical, name};
 use crate::store::paths::to_text;
 use crate::text::program::KITH;
+use crate::text::typed::folded;
 
 /// The reason to give when the daemon has changed a directory and this process does not see the change.
 pub const SANDBOXED: &str = "the daemon sees a different directory at this path, probably because it is \
@@ -81,7 +82,11 @@ fn locate<'a>(folders: &'a [Folder], text: &str) -> Result<(&'a Folder, bool), C
             return Ok((folder, is_root));
         }
     }
-    Err(unknown(text, FolderLookupError::Unknown))
+    let alike = folders.iter().filter(|folder| !exists && folded(&folder.name) == folded(text));
+    match Vec::from_iter(alike)[..] {
+        [folder] => Ok((folder, true)),
+        _ => Err(unknown(text, FolderLookupError::Unknown)),
+    }
 }
 
 /// The absolute paths under which the daemon may know a path: with symbolic links resolved, and as it was typed.
@@ -157,6 +162,7 @@ mod tests {
             );
         }
         assert_eq!(lookup(&folders, "gone").unwrap().name, "gone");
+        assert_eq!(lookup(&folders, "GONE").unwrap().name, "gone");
         assert!(lookup(&folders, "").is_err());
     }
 }

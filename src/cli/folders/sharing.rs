@@ -1,5 +1,6 @@
 //! `folder share`, `unshare`, `members`, `accept` and `decline`.
 
+use std::io::{self, IsTerminal};
 use std::path::Path;
 
 use super::call_and_print;
@@ -14,6 +15,7 @@ use crate::cli::args::{AcceptArgs, OneFolder, ShareArgs};
 use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::letters::print_note;
+use crate::cli::members::prompt;
 use crate::cli::table::{folder_members, sentence};
 use crate::cli::terminal_style::TerminalStyle;
 use crate::store::unix_ms;
@@ -85,7 +87,7 @@ fn for_each_folder(
         let remedy = format!("{KITH} folder add DIR");
         return Err(CliError::new(
             Exit::Failed,
-            "this node has no folders",
+            "this device has no folders",
             String::new(),
             &remedy,
         ));
@@ -141,6 +143,9 @@ pub fn accept(client: &Client, args: &AcceptArgs) -> Result<(), CliError> {
     let AcceptArgs { receive_only, gitignore, .. } = *args;
     let path = args.dir.as_deref().map(absolute).transpose()?;
     let parent = path.is_none().then(|| absolute(Path::new("."))).transpose()?;
+    if path.is_none() {
+        confirm_new_directories(client, args.offer.as_deref())?;
+    }
     let done = match args.offer.clone() {
         Some(offer) => {
             let ask = AskAccept { offer, path, parent, merge: args.merge, receive_only, gitignore };
@@ -173,6 +178,25 @@ pub fn accept(client: &Client, args: &AcceptArgs) -> Result<(), CliError> {
             why,
             remedy,
         ));
+    }
+    Ok(())
+}
+
+/// Warns of each offer whose name is that of a directory with files in it. Asks only if a person reads the output.
+fn confirm_new_directories(client: &Client, wanted: Option<&str>) -> Result<(), CliError> {
+    for offer in client.call(&op::folders())?.offers {
+        let is_wanted = !offer.upgrade && wanted.is_none_or(|text| offer.answers_to(text));
+        let dir = Path::new(".").join(&offer.name);
+        if is_wanted && dir.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
+            let name = sentence(&in_shell(&offer.name));
+            let dir = sentence(&in_shell(dir.display()));
+            let warning = format!(
+                "{dir} is not empty, so {} gets a new directory with a number. To sync {dir} itself, and send its files to the \
+                 other devices, use instead: {KITH} folder accept {name} {dir} --merge",
+                described(&offer)
+            );
+            prompt::warn(&warning, !io::stdout().is_terminal())?;
+        }
     }
     Ok(())
 }

@@ -1,9 +1,11 @@
 //! `kith forward` and `kith offer`.
 
+mod ssh;
 mod stdio;
 
 use std::io::Write;
 
+pub use self::ssh::ssh;
 use super::args::{Flags, ForwardArgs, OfferArgs};
 use super::client::Client;
 use super::error::CliError;
@@ -16,8 +18,8 @@ use crate::api::requests::{
 };
 use crate::streams::forward_spec::node_and_port;
 use crate::streams::offer::Offer;
-use crate::text::escape;
 use crate::text::program::{KITH, PROGRAM};
+use crate::text::{escape, in_shell};
 
 /// `kith forward`: connects a port of this machine, or standard input and output, with a port of another node.
 pub fn forward(flags: &Flags, args: &ForwardArgs) -> Result<(), CliError> {
@@ -34,7 +36,7 @@ pub fn forward(flags: &Flags, args: &ForwardArgs) -> Result<(), CliError> {
         return print(&format!("stopped forwarding port {}\n", closed.local));
     };
     let (who, port) = node_and_port(to).ok_or_else(|| {
-        let why = format!("{to:?} does not name a node and its port");
+        let why = format!("{to:?} does not name a device and its port");
         CliError::usage("cannot forward", &why, "write nas:22")
     })?;
     if args.local == "-" {
@@ -62,7 +64,7 @@ fn warn_unless_offered(client: &Client, who: &str, port: u16) -> Result<(), CliE
     let warning = match client.call(&op::check_forward(&ask)) {
         Ok(ForwardChecked { refusal: None }) => return Ok(()),
         Ok(_) => format!(
-            "{who} does not offer port {port} to this node; on {who}, run: {PROGRAM} offer {port} --to WHO"
+            "{who} does not offer port {port} to this device; on {who}, run: {PROGRAM} offer {port} --to WHO"
         ),
         Err(error) => format!("cannot check the port of {who}: {}", error.in_short()),
     };
@@ -73,8 +75,8 @@ fn warn_unless_offered(client: &Client, who: &str, port: u16) -> Result<(), CliE
 pub fn offer(flags: &Flags, args: &OfferArgs, style: TerminalStyle) -> Result<(), CliError> {
     let client = Client::to(daemon::find(flags)?);
     let Some(service) = &args.service else {
-        let all = client.call(&op::forwards())?;
-        return print(&table::offers(&all, style));
+        let draw = |all| Ok(table::offers(&all, style));
+        return super::queries::once(client.reply(&op::forwards()), args.json, draw);
     };
     if args.stop {
         let offer = Offer::to_nodes(service, Vec::new()).map_err(|error| {
@@ -94,10 +96,12 @@ pub fn offer(flags: &Flags, args: &OfferArgs, style: TerminalStyle) -> Result<()
     }
     let to = audience(&to);
     let until = if saved { "" } else { " until kith stops (no state directory)" };
+    let next = match port {
+        super::ssh::SSH_PORT => format!("{PROGRAM} ssh {}", escape(&in_shell(&node))),
+        _ => format!("{PROGRAM} forward LOCAL_PORT {}:{port}", escape(&node)),
+    };
     print(&format!(
-        "offering {service} as port {port} to {to}{until}\non the other machine: \
-         {PROGRAM} forward LOCAL_PORT {}:{port}\n",
-        escape(&node)
+        "offering {service} as port {port} to {to}{until}\non the other device: {next}\n"
     ))
 }
 

@@ -60,7 +60,7 @@ fn next_frame(socket: &mut TcpStream, buffer: &mut BytesMut) -> io::Result<Tunne
             return Ok(frame);
         }
         match socket.read(&mut chunk) {
-            Ok(0) => return Err(io::Error::other("kith has stopped on this machine")),
+            Ok(0) => return Err(io::Error::other("kith has stopped on this device")),
             Ok(count) => buffer.extend_from_slice(&chunk[..count]),
             Err(error) if error.kind() == ErrorKind::Interrupted => {}
             Err(error) => return Err(error),

@@ -13,21 +13,21 @@ use crate::mesh::proxy::Proxy;
 use crate::text::escape;
 
 /// What to do if nobody answers.
-const REMEDY: &str = "check that kith runs on the other machine and that its port is open; a private address only \
-                      works inside its own network. If only this machine is reachable, connect from there";
+const REMEDY: &str = "check that kith runs on the other device and that its port is open; a private address only \
+                      works inside its own network. If only this device is reachable, connect from there";
 
 /// Makes the running node dial the addresses. If that node already has links, only a note is printed.
 pub fn connect(client: &Client, addrs: &[String]) -> Result<(), CliError> {
     let status = client.call(&op::status())?;
     if status.links > 0 {
-        return print("this node is already connected to that network\n");
+        return print("this device is already connected to that network\n");
     }
     let mut exit = None;
     let mut reasons = Vec::new();
     for addr in addrs {
         match client.call(&op::connect(&AskConnect { addr: addr.clone() })) {
             Ok(made) => {
-                return print(&format!("linked with {} at {}\n", made.id.0.short(), made.addr));
+                return print(&format!("connected to {} at {}\n", made.id.0.short(), made.addr));
             }
             Err(error) => {
                 let (status, why, _) = error.words();
@@ -42,7 +42,7 @@ pub fn connect(client: &Client, addrs: &[String]) -> Result<(), CliError> {
             Err(CliError::new(exit, what, reasons.join("; "), REMEDY))
         }
         None => print(
-            "this node is in that network but not connected yet: the invitation has no address\n",
+            "this device is in that network but not connected yet: the invitation has no address\n",
         ),
     }
 }

@@ -164,11 +164,11 @@ impl NodeKey {
             return Ok(());
         }
         let dir = self.state_dir.as_ref().ok_or_else(|| {
-            cannot("this node has no state directory for its key", "set state.dir or network.key")
+            cannot("this device has no state directory for its key", "set state.dir or network.key")
         })?;
         let state = StateDir::open(dir).map_err(|error| cannot(error, ""))?;
         if dir.join(KEY_FILE).exists() {
-            return Err(cannot("another command has just created this node's key", "join again"));
+            return Err(cannot("another command has just created this device's key", "join again"));
         }
         self.identity.save_key(&state).map_err(|error| cannot(error, ""))
     }
@@ -260,7 +260,7 @@ impl Attempt<'_> {
                 Err(error) => reasons.push(format!("{}: {}", escape(&text), describe(&error))),
             }
         }
-        let remedy = "nothing was changed; check that kith runs on the inviting machine and that this one can reach it, \
+        let remedy = "nothing was changed; check that kith runs on the inviting device and that this one can reach it, \
                       then use the same invitation again";
         Err(Failure::Unreachable { reasons, remedy: remedy.into() })
     }
@@ -314,11 +314,11 @@ impl Attempt<'_> {
                 let afresh = self.key.start_afresh();
                 cannot(
                     rejection,
-                    &format!("to join as a new machine, {afresh}; then use a new invitation"),
+                    &format!("to join as a new device, {afresh}; then use a new invitation"),
                 )
             }
             Rejection::Expired => {
-                cannot(rejection, &format!("check the clock of the inviting machine, or {invite}"))
+                cannot(rejection, &format!("check the clock of the inviting device, or {invite}"))
             }
             _ => cannot(rejection, &invite),
         })
@@ -338,7 +338,7 @@ pub fn is_final(rejection: Rejection) -> bool {
 }
 
 fn interrupted(why: &str) -> Failure {
-    let remedy = "run the same command again on this machine; the invitation is still valid for it";
+    let remedy = "run the same command again on this device; the invitation is still valid for it";
     let reasons = vec![format!("the join was interrupted: {why}")];
     Failure::Unreachable { reasons, remedy: remedy.into() }
 }
@@ -347,7 +347,7 @@ pub fn describe(error: &RedeemError) -> String {
     match error {
         RedeemError::Rejected(rejection) => rejection.to_string(),
         RedeemError::TooOld => {
-            "it needs kith 0.4 or later to admit a machine that it has dialled".into()
+            "it needs kith 0.4 or later to admit a device that it has dialled".into()
         }
         RedeemError::Failed(ConnectionEnd::Refused) => "kith is not running there".into(),
         RedeemError::Failed(ConnectionEnd::TimedOut) => "no answer in time".into(),

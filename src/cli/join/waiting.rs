@@ -55,7 +55,7 @@ pub fn connect_command(settings: &Loaded) -> Option<String> {
 
 fn cannot_wait(why: impl ToString, remedy: &str) -> CliError {
     let why = format!(
-        "no address of the invitation answers, and this machine cannot wait to be dialled: {}",
+        "no address of the invitation answers, and this device cannot wait to be dialled: {}",
         why.to_string()
     );
     CliError::new(Exit::Failed, "cannot join", why, remedy)
@@ -91,9 +91,9 @@ impl Waiting {
         let Waiting { listener, command } = self;
         let failed = |error: io::Error| cannot_wait(error, "");
         let listener = tokio::net::TcpListener::from_std(listener).map_err(failed)?;
-        print_note(&format!("cannot reach the inviting machine ({})", reasons.join("; ")));
+        print_note(&format!("cannot reach the inviting device ({})", reasons.join("; ")));
         print_note(
-            "waiting for it to connect; run there, with the address at which it reaches this machine:",
+            "waiting for it to connect; run there, with the address at which it reaches this device:",
         );
         print_note(&format!("  {command}"));
         let limit = if io::stderr().is_terminal() { WAIT_ON_TERMINAL } else { WAIT_IN_SCRIPT };
@@ -127,8 +127,8 @@ impl Waiting {
             }
         }
         let remedy = format!(
-            "nothing was changed; check that kith runs on the inviting machine, and use the same invitation again. If \
-             only this machine is reachable, run there while it waits: {command}"
+            "nothing was changed; check that kith runs on the inviting device, and use the same invitation again. If \
+             only this device is reachable, run there while it waits: {command}"
         );
         Err(Failure::Unreachable { reasons, remedy })
     }

@@ -2,8 +2,6 @@
 
 use super::prompt;
 use crate::api::members::{MemberRole, Members};
-use crate::api::op;
-use crate::cli::client::Client;
 use crate::cli::error::CliError;
 use crate::cli::join::NodeKey;
 use crate::cli::own_node::OwnNode;
@@ -28,7 +26,7 @@ fn warning_by_list(list: &Members) -> Option<String> {
 fn loss(is_only_admin: bool, has_owner_key: bool) -> Option<String> {
     let promote = format!("{KITH} members promote WHO");
     let save = format!("{KITH} members recovery-code");
-    let only_admin = "this node is the only admin of its network, so no other member could invite or remove devices";
+    let only_admin = "this device is the only admin of its network, so no other member could invite or remove devices";
     match (is_only_admin, has_owner_key) {
         (true, true) => Some(format!(
             "{only_admin}, and it has the owner key; first run {promote}, and save the output of {save}"
@@ -37,7 +35,7 @@ fn loss(is_only_admin: bool, has_owner_key: bool) -> Option<String> {
             "{only_admin}; make another member an admin with the recovery code (there: {PROGRAM} members recover)"
         )),
         (false, true) => Some(format!(
-            "this node has the owner key, without which the admins cannot be changed; first save the output of {save}"
+            "this device has the owner key, without which the admins cannot be changed; first save the output of {save}"
         )),
         (false, false) => None,
     }
@@ -55,12 +53,9 @@ pub fn confirm_stored(node: &OwnNode, yes: bool) -> Result<(), CliError> {
     confirm_if_known(standing.map(|standing| standing.as_ref().and_then(warning)), yes)
 }
 
-/// [`confirm`] for a running daemon.
-pub fn confirm_running(client: &Client) -> Result<(), CliError> {
-    confirm_if_known(
-        client.call(&op::list_members()).map(|list: Members| warning_by_list(&list)),
-        false,
-    )
+/// [`confirm`] by the list of a running daemon.
+pub fn confirm_listed(list: Result<&Members, &CliError>, yes: bool) -> Result<(), CliError> {
+    confirm_if_known(list.map(warning_by_list).map_err(CliError::clone), yes)
 }
 
 /// A damaged list or configuration must not keep a node from leaving.
@@ -69,7 +64,7 @@ fn confirm_if_known(warning: Result<Option<String>, CliError>, yes: bool) -> Res
         Ok(warning) => warning.map_or(Ok(()), |warning| prompt::warn(&warning, yes)),
         Err(error) => {
             let why = error.in_short();
-            prompt::warn(&format!("cannot tell whether this node is the only admin: {why}"), true)
+            prompt::warn(&format!("cannot tell whether this device is the only admin: {why}"), true)
         }
     }
 }
@@ -95,7 +90,9 @@ mod tests {
     #[test]
     fn only_a_member_that_others_depend_on_is_warned() {
         assert!(warned(&["admin", "member"], false).unwrap().contains("only admin"));
-        assert!(warned(&["admin", "admin"], true).unwrap().starts_with("this node has the owner"));
+        assert!(
+            warned(&["admin", "admin"], true).unwrap().starts_with("this device has the owner")
+        );
         assert_eq!(warned(&["admin", "admin"], false), None);
         assert_eq!(warned(&["admin", "removed"], true), None);
         assert_eq!(warned(&["removed", "admin"], true), None);

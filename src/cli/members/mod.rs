@@ -1,9 +1,11 @@
 //! `kith members`, `kith remove` and `kith rename`.
 
 pub(super) mod last_admin;
+mod leave;
 pub(super) mod prompt;
 mod remove;
 
+pub use self::leave::leave;
 pub use self::remove::remove;
 use super::args::{AdminArgs, Flags, MembersArgs, MembersVerb, RenameArgs};
 use super::client::Client;
@@ -36,10 +38,10 @@ pub fn members(flags: &Flags, args: &MembersArgs, style: TerminalStyle) -> Resul
         Some(MembersVerb::Add { id, name }) => {
             let id = HexId::try_from(joined(id)).map_err(|error| {
                 CliError::usage(
-                    "cannot add the node",
+                    "cannot add the device",
                     &error.to_string(),
                     &format!(
-                        "use its full id, which {PROGRAM} status --json prints on that machine"
+                        "use its full id, which {PROGRAM} status --json prints on that device"
                     ),
                 )
             })?;
@@ -56,8 +58,8 @@ pub fn members(flags: &Flags, args: &MembersArgs, style: TerminalStyle) -> Resul
             return recovery_code(&client, *delete_key, args.json);
         }
         Some(MembersVerb::Reset { yes }) => {
-            let plan = "This starts a new member list with a new recovery code, and this node as its only admin.\n\
-                        Every other machine must then accept it with one command. Folders are kept.\n";
+            let plan = "This starts a new member list with a new recovery code, and this device as its only admin.\n\
+                        Every other device must then accept it with one command. Folders are kept.\n";
             prompt::confirm(*yes, plan, "Reset the member list?")?;
             client.reply(&op::reset_members())?
         }
@@ -68,7 +70,7 @@ pub fn members(flags: &Flags, args: &MembersArgs, style: TerminalStyle) -> Resul
     let members = answer.body()?;
     let advice = match args.verb {
         Some(MembersVerb::Enable | MembersVerb::Reset { .. }) => format!(
-            "Next, store the recovery code away from this machine: {KITH} members recovery-code\n"
+            "Next, store the recovery code away from this device: {KITH} members recovery-code\n"
         ),
         _ => String::new(),
     };
@@ -82,12 +84,12 @@ fn recovery_code(client: &Client, delete_key: bool, json: bool) -> Result<(), Cl
     print_for_good(&if json { answer.pretty()? } else { format!("{}\n", code.recovery_code) })?;
     prompt::say(
         "Store this code in a password manager or on paper. Whoever has it controls the member list.\n\
-         You need it to remove this machine if it is lost.\n",
+         You need it to remove this device if it is lost.\n",
     );
-    let question = "Delete the owner key from this machine, so that a thief cannot use it?";
+    let question = "Delete the owner key from this device, so that a thief cannot use it?";
     if !delete_key && !prompt::agrees(question)? {
         prompt::say(&format!(
-            "The owner key stays on this machine; {} members recovery-code --delete-key deletes it.\n",
+            "The owner key stays on this device; {} members recovery-code --delete-key deletes it.\n",
             called()
         ));
         return Ok(());
@@ -102,6 +104,6 @@ pub fn rename(flags: &Flags, args: &RenameArgs) -> Result<(), CliError> {
     let client = Client::to(daemon::find(flags)?);
     client
         .reply(&op::rename_member(&AskRename { who: args.who.clone(), name: args.name.clone() }))?;
-    let who = args.who.as_deref().map_or_else(|| "this node".into(), escape);
+    let who = args.who.as_deref().map_or_else(|| "this device".into(), escape);
     print(&format!("renamed {who} to {}\n", escape(args.name.trim())))
 }

@@ -3,7 +3,9 @@
 use std::io::{self, BufRead, IsTerminal, Read, Write};
 
 use crate::cli::error::{CliError, Exit};
-use crate::text::typed::decode;
+use crate::cli::paste;
+use crate::members::OwnerKey;
+use crate::text::pasted::find;
 
 /// Maximum length of an answer.
 const ANSWER_BYTES_MAX: u64 = 4096;
@@ -14,27 +16,18 @@ pub fn say(text: &str) {
     let _ = io::stderr().write_all(text.as_bytes());
 }
 
-/// One line from a terminal, or all of a pipe.
+/// One line from the terminal.
 fn read() -> Result<String, CliError> {
-    let unreadable =
-        |why: String| CliError::new(Exit::Failed, "cannot read standard input", why, "");
-    let mut input = io::stdin().lock().take(ANSWER_BYTES_MAX);
-    let mut bytes = Vec::new();
-    let read = if io::stdin().is_terminal() {
-        input.read_until(b'\n', &mut bytes)
-    } else {
-        input.read_to_end(&mut bytes)
-    };
-    read.map_err(|error| unreadable(error.to_string()))?;
-    decode(&bytes).map_err(|error| unreadable(error.to_string()))
+    let mut line = String::new();
+    io::stdin().lock().take(ANSWER_BYTES_MAX).read_line(&mut line).map_err(paste::unreadable)?;
+    Ok(line)
 }
 
 /// Reads the recovery code. It is never an argument, because other users can see arguments.
 pub fn recovery_code() -> Result<String, CliError> {
-    if io::stdin().is_terminal() {
-        say("Recovery code: ");
-    }
-    read()
+    let text = paste::read::<OwnerKey>("Recovery code: ")?;
+    // The daemon reports what is wrong with any other text.
+    Ok(find(&text).map_or(text, |key: OwnerKey| key.code()))
 }
 
 /// Asks a question. Without a terminal, the answer is no.

@@ -81,7 +81,7 @@ pub fn uninstall(flags: &Flags, args: StopArgs) -> Result<(), CliError> {
         }
     }
     text += &format!(
-        "{KITH} up restores this node. To take it out of the network, run on an admin: {PROGRAM} remove NAME\n"
+        "{KITH} up restores this device. To take it out of the network, run on an admin: {PROGRAM} remove NAME\n"
     );
     print(&text)
 }

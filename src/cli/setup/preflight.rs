@@ -65,7 +65,7 @@ pub fn listen_problem(loaded: &Loaded) -> Option<String> {
 pub fn listen_warning(flags: &Flags) -> Option<String> {
     let problem = listen_problem(&load(&flags.sources()).ok()?)?;
     Some(format!(
-        "the next start on this machine would fail: {problem}; correct network.controller.listen.addr"
+        "the next start on this device would fail: {problem}; correct network.controller.listen.addr"
     ))
 }
 
@@ -104,7 +104,7 @@ fn check_key(loaded: &Loaded) -> Result<(), CliError> {
     }
     let cert = (!network.cert.as_os_str().is_empty()).then_some(network.cert.as_path());
     let identity = Identity::from_pem(&network.key, cert).map(drop);
-    identity.map_err(|error| unusable(format!("cannot load the key of this node: {error}")))
+    identity.map_err(|error| unusable(format!("cannot load the key of this device: {error}")))
 }
 
 fn check_state(dir: &Path, in_use: Option<&Path>) -> Result<(), CliError> {

@@ -126,7 +126,7 @@ pub fn choose_port(node: &OwnNode) -> Result<(), CliError> {
     let mut draft = Draft::open(node)?;
     draft.set(PORT, &i64::from(port).into())?;
     draft.save()?;
-    print(&format!("port {default} is in use, so this node uses {port}\n"))
+    print(&format!("port {default} is in use, so this device uses {port}\n"))
 }
 
 /// Gives a newly created network its member list. Returns whether it did.
@@ -152,7 +152,7 @@ fn is_unjoined(loaded: &Loaded) -> bool {
 pub fn state_dir(loaded: &Loaded) -> Result<&Path, CliError> {
     loaded.state_dir.as_deref().ok_or_else(|| {
         CliError::usage(
-            "this node has no state directory",
+            "this device has no state directory",
             "HOME is not set",
             "set HOME or state.dir",
         )

@@ -234,7 +234,7 @@ impl<'a> Runner<'a> {
         let started = self.service.restart(manager).map_err(|error| error.to_string());
         let answered = started.and_then(|()| match self.wait_for_service(manager) {
             Ok(Some(client)) => Ok(client),
-            _ => Err(format!("{} does not run this node", shown(self.service.file()))),
+            _ => Err(format!("{} does not run this device", shown(self.service.file()))),
         });
         answered.map_err(|why| not_started(log, why))
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::runner::Runner;
 use super::{preflight, profile, user_node};
-use crate::api::members::Members;
+use crate::api::members::{MemberRole, Members};
 use crate::api::op;
 use crate::api::shapes::LinkWord;
 use crate::cli::args::{Flags, UpArgs};
@@ -25,8 +25,7 @@ const LIST_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Runs `up`.
 pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
-    let invitation =
-        args.invitation.as_deref().map(|text| join::read_invitation(Some(text))).transpose()?;
+    let invitation = args.invitation.as_deref().map(join::read_invitation).transpose()?;
     let mut flags = flags.clone();
     flags.running.port = args.port.or(flags.running.port);
     let node = user_node(&flags, "enable --now")?;
@@ -64,6 +63,9 @@ pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
     for problem in &members.problems {
         print_note(&format!("warning: {problem}"));
     }
+    if members.own().is_some_and(|own| own.role == MemberRole::Removed) && invitation.is_none() {
+        return Ok(());
+    }
     if invitation.is_some() {
         let peers = wait_for_peers(&client, join::connect_command(&node.settings()?))?;
         return print(&format!("connected to {peers}\n"));
@@ -80,11 +82,11 @@ pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
     }
     if is_new {
         print(&format!(
-            "in case you lose this machine, save the recovery code: {KITH} members recovery-code\n"
+            "in case you lose this device, save the recovery code: {KITH} members recovery-code\n"
         ))?;
     }
     if client.call(&op::peers())?.peers.is_empty() {
-        print(&format!("to add a machine: {KITH} invite\n"))?;
+        print(&format!("to add a device: {KITH} invite\n"))?;
     }
     Ok(())
 }
@@ -113,7 +115,7 @@ fn wait_for_peers(client: &Client, connect: Option<String>) -> Result<String, Cl
         return Ok(names);
     }
     if let Some(command) = connect {
-        print_note("no connection yet; if only this machine is reachable, run on the other one:");
+        print_note("no connection yet; if only this device is reachable, run on the other one:");
         print_note(&format!("  {command}"));
     }
     if let Some(names) = poll(CONNECT_TIMEOUT - HINT_AFTER, connected)? {
@@ -122,7 +124,7 @@ fn wait_for_peers(client: &Client, connect: Option<String>) -> Result<String, Cl
     let peers = client.call(&op::peers())?.peers;
     let reasons = peers.into_iter().filter_map(|peer| peer.problem).take(5).collect();
     let remedy =
-        format!("kith keeps trying; check that it runs on the other machine, or run {KITH} doctor");
-    Err(CliError::new(Exit::TimedOut, "no peer is connected yet", String::new(), &remedy)
+        format!("kith keeps trying; check that it runs on the other device, or run {KITH} doctor");
+    Err(CliError::new(Exit::TimedOut, "no other device is connected yet", String::new(), &remedy)
         .because(reasons))
 }

@@ -6,6 +6,7 @@ mod joining;
 mod removal;
 mod restart;
 mod service;
+mod terminal;
 mod up;
 
 use std::fs;

@@ -1,0 +1,71 @@
+//! Reads an invitation or a recovery code from standard input, where other users cannot see it.
+
+use std::io::{self, BufRead, IsTerminal, Read};
+use std::time::Duration;
+
+use super::client::poll;
+use super::error::{CliError, Exit};
+use super::members::prompt::say;
+use crate::os::stdio::{discard_typed_input, has_typed_input};
+use crate::text::pasted::{Code, PASTED_BYTES_MAX, PasteError, find};
+use crate::text::typed::decode;
+
+/// The longest pause within one paste, which may arrive in several packets.
+const PASTE_GAP: Duration = Duration::from_millis(100);
+
+/// All of a pipe, or what is pasted on a terminal until it contains a code of this kind.
+pub fn read<T: Code>(prompt: &str) -> Result<String, CliError> {
+    if io::stdin().is_terminal() {
+        from_terminal::<T>(prompt)
+    } else {
+        from_pipe().map_err(unreadable)
+    }
+}
+
+/// The error for a failed read of standard input.
+pub fn unreadable(error: io::Error) -> CliError {
+    CliError::new(Exit::Failed, "cannot read standard input", error.to_string(), "")
+}
+
+fn input() -> impl BufRead {
+    io::stdin().lock().take(PASTED_BYTES_MAX as u64)
+}
+
+fn from_pipe() -> io::Result<String> {
+    let mut bytes = Vec::new();
+    input().read_to_end(&mut bytes)?;
+    decode(&bytes).map_err(io::Error::other)
+}
+
+fn from_terminal<T: Code>(prompt: &str) -> Result<String, CliError> {
+    say(prompt);
+    let mut input = input();
+    let text = until_complete::<T>(|| {
+        let mut paste = String::new();
+        while input.read_line(&mut paste).map_err(unreadable)? > 0 && paste_continues()? {}
+        Ok(paste)
+    });
+    // The shell would run the rest of the paste, and keep it in its history.
+    discard_typed_input().map_err(unreadable)?;
+    text
+}
+
+fn paste_continues() -> Result<bool, CliError> {
+    let more = poll(PASTE_GAP, || Ok(has_typed_input().map_err(unreadable)?.then_some(())))?;
+    Ok(more.is_some())
+}
+
+/// Joins pastes until they contain a code, or until one is empty.
+pub(super) fn until_complete<T: Code>(
+    mut next_paste: impl FnMut() -> Result<String, CliError>,
+) -> Result<String, CliError> {
+    let mut text = String::new();
+    loop {
+        let paste = next_paste()?;
+        text += &paste;
+        if paste.trim().is_empty() || !matches!(find::<T>(&text), Err(PasteError::Invalid(_))) {
+            return Ok(text);
+        }
+        say("It is incomplete. Paste the rest, or press Enter:\n");
+    }
+}

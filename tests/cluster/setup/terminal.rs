@@ -1,0 +1,122 @@
+//! Commands that ask a person, or that print something else for a person than for a script.
+
+use std::io::Write;
+use std::process::{Command, Stdio};
+
+use super::Home;
+use crate::common::{Done, wait_until};
+
+/// Runs a shell line on a terminal, on which `typed` is pasted.
+fn on_terminal(home: &Home, line: &str, typed: &str) -> Done {
+    let line = format!("kith() {{ '{}' \"$@\"; }}; {line}", env!("CARGO_BIN_EXE_kith"));
+    let mut command = Command::new("script");
+    command.args(["--quiet", "--return", "--command", &line, "/dev/null"]);
+    command.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).env("SHELL", "/bin/bash");
+    command.envs(home.command(&[]).get_envs().filter_map(|(name, value)| Some((name, value?))));
+    command.current_dir(home.path("")).stdin(Stdio::piped()).stdout(Stdio::piped());
+    let mut script = command.spawn().unwrap();
+    let mut keyboard = script.stdin.take().unwrap();
+    keyboard.write_all(typed.as_bytes()).unwrap();
+    wait_until("the end of the command", || script.try_wait().unwrap().is_some());
+    Done::of(script.wait_with_output().unwrap())
+}
+
+fn in_a_reply(code: &str) -> String {
+    let lines = code.trim().as_bytes().chunks(30).map(|part| str::from_utf8(part).unwrap());
+    format!("Here it is:\n\n> {}\n>\n> see you\n", Vec::from_iter(lines).join("\n> "))
+}
+
+fn role(at: &Home, name: &str) -> serde_json::Value {
+    let list = at.json("members");
+    list["members"].as_array().unwrap().iter().find(|one| one["name"] == name).unwrap()["role"]
+        .clone()
+}
+
+#[test]
+fn kith_alone_prints_the_everyday_help_and_the_rest_is_under_all() {
+    let home = Home::new("desk");
+    let alone = on_terminal(&home, "kith", "");
+    assert!(alone.code == Some(0) && alone.stdout.contains("kith help --all"), "{alone:?}");
+    for rare in ["shout", "--period", "--token"] {
+        assert!(
+            !alone.stdout.contains(rare) && home.ok(&["help", "--all"]).contains(rare),
+            "{rare}"
+        );
+    }
+    assert_eq!(home.ok(&["version"]), home.ok(&["--version"]));
+}
+
+#[test]
+fn codes_are_found_in_a_quoted_reply_and_nothing_is_left_for_the_shell() {
+    let desk = Home::first("desk");
+    let nas = Home::new("nas");
+    nas.up(&Vec::from_iter(in_a_reply(&desk.ok(&["invite"])).split(' ')));
+    desk.write("notes/todo", "milk");
+    nas.ok(&["folder", "join", &in_a_reply(&desk.ok(&["folder", "add", "notes"])), "notes"]);
+
+    let paste = in_a_reply(&desk.ok(&["members", "recovery-code"])) + "no line end";
+    let done = on_terminal(&nas, "kith members recover && stty -icanon && ! read -t 0", &paste);
+    assert_eq!(done.code, Some(0), "{done:?}");
+    assert_eq!(role(&nas, "nas"), "admin");
+}
+
+#[test]
+fn a_folder_is_shared_without_a_ticket_and_a_taken_directory_is_explained() {
+    let desk = Home::first("desk");
+    let [nas, laptop] = ["nas", "laptop"].map(|name| desk.add(name));
+    for home in [&desk, &nas, &laptop] {
+        home.write(&format!("Documents/{}", home.name), "text");
+    }
+    let added = on_terminal(&desk, "kith folder add Documents", "").stdout;
+    assert_eq!(
+        added.trim(),
+        "added Documents; share it with: kith folder share Documents --with WHO"
+    );
+    desk.ok(&["folder", "share", "documents", "--to", "nas,laptop"]);
+    for home in [&nas, &laptop] {
+        home.wait_for(&["folder", "status"], "Documents");
+    }
+
+    let advice = "folder accept Documents ./Documents --merge";
+    let asked = on_terminal(&nas, "kith folder accept --all", "n\n");
+    assert!(asked.code == Some(1) && asked.stdout.contains(advice), "{asked:?}");
+    assert!(!nas.path("Documents-2").exists());
+    nas.ok(&Vec::from_iter(advice.split(' ')));
+    wait_until("the merge", || desk.path("Documents/nas").exists());
+
+    let script = laptop.run(&["folder", "accept", "documents"]);
+    assert!(
+        script.stdout.contains("Documents-2") && script.stderr.contains("not empty"),
+        "{script:?}"
+    );
+}
+
+#[test]
+fn leave_removes_a_device_only_if_that_is_confirmed_and_another_device_can_learn_it() {
+    let desk = Home::first("desk");
+    let [nas, laptop] = ["nas", "laptop"].map(|name| desk.add(name));
+    assert_eq!(desk.run(&["leave", "--yes"]).code, Some(1), "the only admin must stay");
+    assert_eq!(on_terminal(&nas, "kith leave", "n\n").code, Some(1));
+    let in_script = nas.ok(&["leave"]);
+    assert!(in_script.contains("still a member") && !in_script.contains("left"), "{in_script}");
+
+    desk.ok(&["stop"]);
+    laptop.ok(&["stop"]);
+    nas.ok(&["up"]);
+    let alone = nas.run(&["leave", "--yes"]);
+    assert!(
+        alone.code == Some(1) && alone.stderr.contains("no other device is online"),
+        "{alone:?}"
+    );
+    assert_eq!(role(&nas, "nas"), "member");
+
+    desk.ok(&["up"]);
+    wait_until("a connection", || nas.run(&["ping", "desk"]).code == Some(0));
+    wait_until("desk online", || nas.json("members")["members"][0]["online"] == true);
+    let left = on_terminal(&nas, "kith leave", "y\n");
+    assert!(left.code == Some(0) && left.stdout.contains("nas has left"), "{left:?}");
+    assert_eq!(nas.run(&["status"]).code, Some(3));
+    laptop.ok(&["up"]);
+    wait_until("the removal", || [&desk, &laptop].iter().all(|at| role(at, "nas") == "removed"));
+    assert!(nas.run(&["up"]).stderr.contains("was removed"));
+}
