@@ -126,7 +126,7 @@ impl Peers {
             if peer.alive != alive {
                 peer.alive = alive;
                 peer.dials.forget_full();
-                let text = format!("now {} in the graph", node.state.as_str());
+                let text = if alive { "now online" } else { "now offline" };
                 self.known.note(now, node.id, text);
             }
             if moved {

@@ -191,10 +191,7 @@ impl Peers {
         problems.extend(refused.chain(foreign));
         problems.extend(self.known.refusing());
         if self.status.health > 0 {
-            problems.push(format!(
-                "this device is overloaded (local health {} of 8, where 0 is best), so timeouts are extended",
-                self.status.health
-            ));
+            problems.push("this device is overloaded, so timeouts are extended".into());
         }
         problems
     }
