@@ -69,7 +69,7 @@ pub struct Ports {
 }
 
 /// The alarm for two daemons with one key.
-const SAME_KEY: &str = "another daemon is using this node's key, probably because a disk or state directory was copied; peers \
+const SAME_KEY: &str = "another daemon is using this node's key, probably because a disk or state directory was copied; devices \
      connect to only one of the two. Stop one; to make it a separate node, remove identity.key and \
      identity.crt from its state directory before it starts again";
 

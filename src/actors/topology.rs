@@ -231,7 +231,7 @@ fn why(lost: TraceError) -> String {
         TraceError::TooFar => {
             format!("the best route has more than {} hops", PATH_MAX - 1)
         }
-        TraceError::Silent => "timed out; a link on the route may have just gone down".into(),
+        TraceError::Silent => "timed out; a connection on the route may have just gone down".into(),
         TraceError::Stuck(at) => {
             format!("it reached {}, which has no onward route", at.short())
         }

@@ -235,3 +235,20 @@ fn stdio_fails_after_the_last_byte_if_the_service_resets_and_resets_the_service_
     child.wait().unwrap();
     assert_reset(&peer);
 }
+
+#[test]
+fn a_proxy_command_that_ssh_kills_is_no_problem_at_either_end() {
+    let (nas, laptop) = pair();
+    let port = echo();
+    nas.tell(&["offer", &port.to_string()]);
+    let mut proxy = stdio(&laptop, port);
+    proxy.stdin.as_mut().unwrap().write_all(b"ping").unwrap();
+    proxy.stdout.as_mut().unwrap().read_exact(&mut [0; 4]).unwrap();
+    proxy.kill().unwrap();
+    proxy.wait().unwrap();
+    wait_until("the end", || {
+        row(&nas, "offers")["clients"][0].is_null() && row(&laptop, "stdio")["connections"] != 1
+    });
+    assert_eq!(row(&nas, "offers")["problem"], Value::Null);
+    assert_eq!(row(&laptop, "stdio"), Value::Null);
+}

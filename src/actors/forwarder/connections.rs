@@ -19,6 +19,12 @@ use crate::streams::offer::Service;
 use crate::streams::tunnel::{Outcome, Role};
 use crate::text::escape;
 
+/// The reasons, as both ends get them, that only say that the client has left. That is no problem of the forward: ssh
+/// kills its ProxyCommand after every session.
+const CLIENT_LEFT: [&str; 2] = [
+    "the client reset the connection",
+    "the client closed the connection before it had read all data",
+];
 /// Maximum number of failed stdio targets whose reason is kept for `kith forwards`.
 const STDIO_PROBLEMS_MAX: usize = 16;
 
@@ -119,7 +125,8 @@ impl Connections {
         }
         let Some(record) = self.records.get_mut(&origin) else { return };
         record.open = record.open.saturating_sub(1);
-        record.problem = outcome.err().or(record.problem.take());
+        let problem = outcome.err().filter(|why| !CLIENT_LEFT.contains(&why.as_str()));
+        record.problem = problem.or(record.problem.take());
         if matches!(origin, Origin::Stdio(..)) {
             let mut room = STDIO_PROBLEMS_MAX;
             self.records.retain(|other, record| {
@@ -235,7 +242,7 @@ impl Forwarder {
             (None, StreamTarget::Tunnel(request)) => {
                 self.later(Event::Detached { ticket, attempt: request.attempt }, ctx);
             }
-            (None, _) => self.refuse(ticket, "the link is gone, or has too many streams"),
+            (None, _) => self.refuse(ticket, "the connection is gone, or has too many streams"),
         }
     }
 
@@ -262,10 +269,10 @@ impl Forwarder {
         let state = self.ports.view.borrow().node(peer).map(|node| node.state);
         match (state, relay) {
             (Some(NodeState::Alive | NodeState::Suspect), Some(relay)) => {
-                format!("no direct link to {name}, and {relay}")
+                format!("no direct connection to {name}, and {relay}")
             }
             (Some(NodeState::Alive | NodeState::Suspect), None) => {
-                format!("{name} is online, but neither a direct link nor a relay reaches it")
+                format!("{name} is online, but neither a direct connection nor a relay reaches it")
             }
             _ if self.links.is_empty() => format!("{name} is offline, or this node has no network"),
             _ => format!("{name} is offline"),

@@ -73,7 +73,7 @@ impl Forwarder {
         };
         let onward = self.links.get(&next).and_then(|link| link.lanes.streams().open(to));
         let Some(onward) = onward else {
-            from.refuse(&format!("the link to {} is gone", next.short()));
+            from.refuse(&format!("the connection to {} is gone", next.short()));
             return self.later(Event::Ended { ticket }, ctx);
         };
         let (rate, counters) = (self.carry_rate.clone(), self.ports.counters.clone());

@@ -115,7 +115,7 @@ impl Handler<OpenPort> for Forwarder {
                 ));
             }
         } else if self.connections.count(|other| other == origin) >= REQUESTS_MAX {
-            return refused(format!("{REQUESTS_MAX} requests to other nodes are in progress"));
+            return refused(format!("{REQUESTS_MAX} requests to other devices are in progress"));
         }
         let (end, sender, receiver) = pipe::pipe();
         self.forward(origin, (to, port), || Ok(end), ctx);
