@@ -57,6 +57,25 @@ pub struct Conditions {
     pub ipv6: Option<bool>,
     /// The systemd unit of the process.
     pub unit: Option<SystemdUnit>,
+    /// What starts the process at boot; `None` in the foreground, in a container, or if that is unknown.
+    pub startup: Option<Startup>,
+}
+
+/// How a daemon is started.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Startup {
+    /// It is the main process of its systemd unit.
+    Service {
+        /// Whether the unit is enabled.
+        enabled: bool,
+        /// Whether its manager runs only while the user is logged in.
+        needs_login: bool,
+    },
+    /// It has left its terminal, and has no service.
+    Background {
+        /// Whether the user's crontab starts kith at boot.
+        in_crontab: bool,
+    },
 }
 
 /// The conditions of the process `pid`, or else of this one.

@@ -3,6 +3,7 @@
 mod machine;
 mod process;
 mod sockets;
+mod startup;
 
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;

@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use super::process::open_files;
+use super::startup::startup;
 use crate::inspect::{Conditions, SystemdUnit, content};
 use crate::timeout::within;
 
@@ -22,6 +23,10 @@ pub fn conditions(pid: Option<u32>) -> Conditions {
     };
     let group = of("cgroup").unwrap_or_default();
     let (memory_limit, memory_kills) = memory_of(&group, Path::new("/sys/fs/cgroup"));
+    let unit = pid.and_then(|_| unit(&group)).map(|(name, of_user)| {
+        let restarts = restarts(&name, of_user);
+        SystemdUnit { name, of_user, restarts }
+    });
     Conditions {
         synchronised: synchronised(),
         files: of("limits").and_then(|limits| open_files(&limits)),
@@ -33,22 +38,25 @@ pub fn conditions(pid: Option<u32>) -> Conditions {
         memory_kills,
         memory: content("/proc/meminfo").and_then(|text| total(&text)),
         ipv6: Some(content("/proc/net/if_inet6").is_some_and(|text| speaks_ipv6(&text))),
-        unit: pid.and_then(|_| unit(&group)).map(|(name, of_user)| {
-            let restarts = restarts(&name, of_user);
-            SystemdUnit { name, of_user, restarts }
-        }),
+        startup: pid.and_then(|pid| startup(pid, unit.as_ref())),
+        unit,
     }
 }
 
 /// The first line of a program's output, if it succeeds in time.
-fn answer(program: &'static str, args: Vec<String>) -> Option<String> {
+pub(super) fn answer(program: &'static str, args: Vec<String>) -> Option<String> {
+    Some(output(program, args)?.lines().next()?.trim().to_owned())
+}
+
+/// The output of a program, if it succeeds in time.
+pub(super) fn output(program: &'static str, args: Vec<String>) -> Option<String> {
     let run = move || {
         let mut command = Command::new(program);
         command.args(args).stdin(Stdio::null()).stderr(Stdio::null());
         command.output().ok().filter(|output| output.status.success())
     };
     let output = within(ASK, run).flatten()?;
-    Some(String::from_utf8_lossy(&output.stdout).lines().next()?.trim().to_owned())
+    Some(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
 fn synchronised() -> Option<bool> {
@@ -115,7 +123,9 @@ fn speaks_ipv6(if_inet6: &str) -> bool {
 /// The systemd unit of a process, and whether it belongs to a user.
 fn unit(groups: &str) -> Option<(String, bool)> {
     let of_systemd = |line: &&str| line.starts_with("0::") || line.contains(":name=systemd:");
-    let path = groups.lines().find(of_systemd)?.rsplit(':').next()?;
+    // Where both hierarchies are mounted, systemd may use only one.
+    let line = groups.lines().filter(of_systemd).find(|line| line.contains(".service"))?;
+    let path = line.rsplit(':').next()?;
     let services = path.split('/').filter(|part| part.ends_with(".service"));
     let mut services: Vec<&str> = services.collect();
     let name = services.pop()?;
