@@ -5,10 +5,12 @@ use super::client::Client;
 use super::error::CliError;
 use super::letters::{acknowledge, json, print_note};
 use super::receive::tell_of_files;
-use super::terminal_style::{print, print_for_good, somebody_reads};
+use super::send::attachments;
+use super::terminal_style::{TerminalStyle, print, print_for_good, somebody_reads};
 use super::{daemon, table};
 use crate::api::op;
 use crate::api::requests::{AskDelete, Came};
+use crate::api::shapes::Correspondence;
 use crate::store::unix_ms;
 
 /// `node letters read`: new letters count as read once they are printed.
@@ -20,7 +22,7 @@ pub fn read(flags: &Flags, args: &ReadArgs) -> Result<(), CliError> {
     let page = client.call(&op::conversation(&args.who).with_some("limit", args.limit))?;
     let text = match args.json {
         true => json(&page, true)?,
-        false => table::conversation(&page, unix_ms()),
+        false => table::conversation(&readable(page.clone()), unix_ms()),
     };
     if args.peek {
         print(&text)?;
@@ -39,6 +41,18 @@ pub fn read(flags: &Flags, args: &ReadArgs) -> Result<(), CliError> {
         print_note(&format!("showing the last {shown} messages; use --limit to see older ones"));
     }
     Ok(())
+}
+
+/// Hides the tickets of files from people.
+fn readable(mut page: Correspondence) -> Correspondence {
+    if TerminalStyle::of_stdout().is_for_people() {
+        for letter in &mut page.letters {
+            let is_new = !letter.sent && !letter.read;
+            letter.text =
+                letter.text.take().map(|text| attachments::without_tickets(&text, is_new));
+        }
+    }
+    page
 }
 
 /// `node letters delete`

@@ -371,7 +371,7 @@ fn wait(
         let who = liar.id.0.short();
         shown.note(&format!("{who} sent corrupt pieces ({}), which were discarded", liar.lies));
     }
-    let verb = if kind == Kind::Share { "share" } else { "get" };
+    let verb = if kind == Kind::Share { "share" } else { "download" };
     let what = match (last.name.as_str(), awaited.file) {
         ("", Some(file)) => format!("cannot {verb} file {}", file.short()),
         ("", None) => format!("cannot {verb} {}", last.path),
@@ -405,17 +405,14 @@ fn summary(done: &Transfer) -> String {
     let (size, seconds) = (crate::text::size(done.bytes), done.seconds);
     let but = if done.left_out.is_empty() { "" } else { ", without the skipped files" };
     let done = match done.kind {
-        Kind::Share => {
-            let pieces = quantity(done.pieces.into(), "piece");
-            format!("shared: {size} in {pieces}, hashed in {seconds:.1} s")
-        }
+        Kind::Share => format!("shared: {size}"),
         Kind::Get if done.bytes > 0 && done.bytes_received == 0 => {
             format!("verified: {size}, already present")
         }
         Kind::Get => {
             let peers = done.sources.iter().filter(|s| s.pieces > 0).count();
-            let plural = if peers == 1 { "peer" } else { "peers" };
-            format!("verified: {size} in {seconds:.1} s from {peers} {plural}")
+
+            format!("verified: {size} in {seconds:.1} s from {}", quantity(peers as u64, "device"))
         }
     };
     done + but

@@ -13,13 +13,14 @@ use super::error::{CliError, Exit};
 use super::notify::Notices;
 use super::queries::pretty;
 use super::receive::tell_of_files;
-use super::terminal_style::{print, print_for_good, somebody_reads};
+use super::send::{attachments, recipients};
+use super::terminal_style::{TerminalStyle, print, print_for_good, somebody_reads};
 use super::{daemon, interrupt, table};
 use crate::api::letters::TEXT_BYTES_MAX;
 use crate::api::op;
 use crate::api::pieces::WAIT_MS_MAX;
 use crate::api::requests::{AskAcknowledge, AskPush, Came};
-use crate::api::shapes::{Graph, HexId, Inbox, Letter, LetterState, Received, Shaped};
+use crate::api::shapes::{Graph, HexId, Inbox, Letter, LetterState, Pushed, Received, Shaped};
 use crate::mail::order::in_written_order;
 use crate::store::unix_ms;
 use crate::text::escape_to;
@@ -139,16 +140,44 @@ pub(super) fn push_to(client: &Client, args: &PushArgs, body: Vec<u8>) -> Result
         ttl_s: args.ttl,
         id: args.id.clone(),
     };
-    let mut pushed = client.call(&op::push(&asked))?;
+    let names = recipients::checked(client, &args.to)?;
+    let is_list = names.len() > 1;
+    if is_list && args.wait {
+        interrupt::says(|| {
+            format!("stopped waiting; {KITH} messages shows what is still being delivered")
+        });
+    }
+    recipients::send_to_all(
+        names,
+        |to| queue(client, args, &AskPush { to: to.into(), ..asked.clone() }),
+        |pushed| finish(client, args, begun, pushed, is_list),
+    )
+}
+
+/// Hands the message for one recipient to the daemon.
+fn queue(client: &Client, args: &PushArgs, asked: &AskPush) -> Result<Pushed, CliError> {
+    let pushed = client.call(&op::push(asked))?;
     for warning in &pushed.warnings {
         print_note(&format!("warning: {warning}"));
     }
-    let talks = !args.json && !args.plain;
-    if talks {
+    if !args.json && !args.plain {
         print(&table::pushed(&pushed, unix_ms()))?;
     }
+    Ok(pushed)
+}
+
+/// Waits for the delivery and prints JSON, if the flags ask for that.
+fn finish(
+    client: &Client,
+    args: &PushArgs,
+    begun: Instant,
+    mut pushed: Pushed,
+    is_list: bool,
+) -> Result<(), CliError> {
+    let prefix =
+        if is_list { format!("{}: ", table::recipient(&pushed.letter)) } else { String::new() };
     let ended = match args.wait {
-        true => wait(client, args, begun, &mut pushed.letter, talks),
+        true => wait(client, args, begun, &mut pushed.letter, &prefix),
         false => Ok(()),
     };
     if args.json {
@@ -172,25 +201,31 @@ pub(super) fn json(shape: impl Serialize, tall: bool) -> Result<String, CliError
 }
 
 /// Waits until the letter is confirmed by its reader or has failed. Updates `letter` to the last known state.
+/// `prefix` names the recipient if there are several.
 fn wait(
     client: &Client,
     args: &PushArgs,
     begun: Instant,
     letter: &mut Letter,
-    talks: bool,
+    prefix: &str,
 ) -> Result<(), CliError> {
     let id = letter.id.0;
     let short = id.short();
-    interrupt::says(move || {
-        format!(
-            "stopped waiting; delivery continues in the background: {KITH} messages show {short} shows its status"
-        )
-    });
+    if prefix.is_empty() {
+        interrupt::says(move || {
+            format!(
+                "stopped waiting; delivery continues in the background: {KITH} messages show {short} shows its status"
+            )
+        });
+    }
     let until = args.timeout.map(|s| begun + Duration::from_secs(s.into()));
+    let talks = !args.json && !args.plain;
+    // An earlier recipient may have used up the time, so the state is read at least once.
+    let mut last_chance = Some(0);
     while !letter.state.is_over() {
-        let Some(wait_ms) = wait_ms_until(until) else {
+        let Some(wait_ms) = wait_ms_until(until).or(last_chance.take()) else {
             let why = format!(
-                "the message is {}, and delivery continues in the background",
+                "{prefix}the message is {}, and delivery continues in the background",
                 letter.state.as_str()
             );
             let remedy = format!("{KITH} messages show {} shows its status", id.short());
@@ -198,7 +233,7 @@ fn wait(
         };
         let now = client.call(&op::letter(id).with("wait_ms", wait_ms))?;
         if talks && now.state != letter.state {
-            print(&table::turned(&now, begun.elapsed()))?;
+            print(&format!("{prefix}{}", table::turned(&now, begun.elapsed())))?;
         }
         *letter = now;
     }
@@ -351,7 +386,14 @@ fn words(
     if letters.is_empty() {
         return Ok(table::empty(inbox, args.peek));
     }
-    Ok(table::inbox(letters, last, unix_ms()))
+    let mut letters = letters.clone();
+    if TerminalStyle::of_stdout().is_for_people() {
+        for letter in &mut letters {
+            letter.text =
+                letter.text.take().map(|text| attachments::without_tickets(&text, !letter.read));
+        }
+    }
+    Ok(table::inbox(&letters, last, unix_ms()))
 }
 
 /// The IP address of a node, or its id if it announces no address.

@@ -10,11 +10,13 @@ use serde::Serialize;
 use super::args::{Flags, Follow, Progress, ReceiveArgs};
 use super::client::Client;
 use super::error::{CliError, Exit};
-use super::letters::{json, print_note};
+use super::letters::{acknowledge, json, print_note};
+use super::send::attachments;
 use super::table::{self, Column, Table, sentence};
 use super::terminal_style::{TerminalStyle, print};
 use super::{daemon, files};
 use crate::api::op;
+use crate::api::requests::Came;
 use crate::api::shapes::{
     AskReceive, Deliveries, Delivery, DeliveryState, HexFile, HexId, HexLetter, Transfer,
 };
@@ -86,6 +88,7 @@ pub fn receive(flags: &Flags, args: &ReceiveArgs, style: TerminalStyle) -> Resul
     waiting.sort_by_key(|file| file.state == DeliveryState::Failed);
     let in_json = args.progress == Progress::Json;
     let mut failed = false;
+    let senders: BTreeSet<_> = waiting.iter().map(|file| file.with.0).collect();
     for file in waiting {
         if let Some(error) = absent_sender(file) {
             error.in_json(in_json).report();
@@ -120,7 +123,27 @@ pub fn receive(flags: &Flags, args: &ReceiveArgs, style: TerminalStyle) -> Resul
             }
         }
     }
+    // The files are there, so this is no reason to fail.
+    if let Err(error) = senders.into_iter().try_for_each(|id| mark_read(&client, HexId(id))) {
+        error.in_json(in_json).report();
+    }
     if failed { Err(CliError::silent(Exit::Failed)) } else { Ok(()) }
+}
+
+/// Marks a sender's recent messages as read if they have nothing but files that are received.
+fn mark_read(client: &Client, from: HexId) -> Result<(), CliError> {
+    let sender = from.0.to_string();
+    let mut complete = BTreeMap::new();
+    for file in deliveries(client, Some(&sender))?.incoming {
+        *complete.entry(file.message.0).or_insert(true) &= file.state == DeliveryState::Received;
+    }
+    let messages = client.call(&op::conversation(&sender))?.letters;
+    let done = messages
+        .iter()
+        .filter(|message| !message.sent && !message.read)
+        .filter(|message| complete.get(&message.id.0) == Some(&true))
+        .filter(|message| message.text.as_deref().is_some_and(attachments::has_only_files));
+    acknowledge(client, done.map(|message| Came { id: message.id, from }))
 }
 
 fn deliveries(client: &Client, with: Option<&str>) -> Result<Deliveries, CliError> {
@@ -141,18 +164,21 @@ pub(super) fn tell_of_files<'a>(
     match deliveries(client, None) {
         Ok(all) => {
             let shown = all.incoming.iter().filter(|file| tickets.contains_key(&file.message.0));
-            for file in shown.filter(|file| file.removed && file.state == DeliveryState::Failed) {
-                print_note(&format!("{} cannot arrive: {}", file.name, file.why));
-                obtainable = obtainable.saturating_sub(1);
+            for file in shown {
+                let is_lost = file.removed && file.state == DeliveryState::Failed;
+                if is_lost {
+                    print_note(&format!("{} cannot arrive: {}", file.name, file.why));
+                }
+                if is_lost || file.state == DeliveryState::Received {
+                    obtainable = obtainable.saturating_sub(1);
+                }
             }
         }
         // The messages are printed already, so the command goes on.
         Err(error) => print_note(&format!("warning: {}", error.in_short())),
     }
     if obtainable > 0 {
-        print_note(&format!(
-            "a word that starts with kith1 is a file ticket; {KITH} receive downloads the files"
-        ));
+        print_note(&format!("{KITH} receive downloads the files"));
     }
 }
 

@@ -1,4 +1,7 @@
-//! `msg`, and `send`, which shares files with one node and sends it their tickets in a message.
+//! `msg`, and `send`, which shares files with their recipients and sends each the tickets in a message.
+
+pub(super) mod attachments;
+pub(super) mod recipients;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -10,7 +13,7 @@ use super::client::{Client, wait_ms_until};
 use super::error::{CliError, Exit};
 use super::files::{self, ShareOutput};
 use super::letters::{self, json, print_note};
-use super::terminal_style::print;
+use super::terminal_style::{TerminalStyle, print};
 use super::{daemon, interrupt, table};
 use crate::api::op;
 use crate::api::requests::{AskPush, AskShare};
@@ -50,19 +53,55 @@ pub fn send(flags: &Flags, args: &SendArgs) -> Result<(), CliError> {
     let paths = expand_wildcards(&args.paths).into_iter().map(|path| files::existing(&path));
     let paths = paths.collect::<Result<Vec<_>, _>>()?;
     let client = Client::to(daemon::find(flags)?);
+    let names = recipients::checked(&client, &args.to)?;
+    let is_list = names.len() > 1;
+    // The timeout is for all recipients together, and does not include reading the files.
+    let mut begun = None;
+    recipients::send_to_all(
+        names,
+        |to| offer(&client, args, &paths, to),
+        |sent| finish(&client, args, sent, *begun.get_or_insert_with(begin_waiting), is_list),
+    )
+}
+
+/// Makes Ctrl-C say that the files are sent, and returns the time.
+fn begin_waiting() -> Instant {
+    interrupt::says(|| {
+        format!("stopped waiting; the files can still be received: {KITH} transfers shows them")
+    });
+    Instant::now()
+}
+
+/// The message for one recipient, and its files.
+struct SentFiles {
+    letter: Pushed,
+    shared: Vec<Transfer>,
+}
+
+/// Shares the files with one recipient, and sends it their tickets.
+fn offer(
+    client: &Client,
+    args: &SendArgs,
+    paths: &[String],
+    to: &str,
+) -> Result<SentFiles, CliError> {
     let follow = Follow { progress: args.progress, ..Follow::default() };
     let mut shared = Vec::new();
-    let mut to = args.to.clone();
+    let mut to = to.to_owned();
     let mut warnings = Vec::new();
     for path in paths {
-        let begun = client.call(&op::share(&AskShare { path, to: Some(to.clone()) }))?;
-        shared.push(files::until_shared(&client, &begun, &follow)?);
+        let begun =
+            client.call(&op::share(&AskShare { path: path.clone(), to: Some(to.clone()) }))?;
+        shared.push(files::until_shared(client, &begun, &follow)?);
         // The name is resolved once, so that all files and the letter go to the same key.
         to = begun.recipient.map_or(to, |id| id.0.to_string());
         warnings.extend(begun.warning);
     }
-    let asked =
-        AskPush { to, text: Some(letter(args.msg.as_deref(), &shared)), ..AskPush::default() };
+    let asked = AskPush {
+        to,
+        text: Some(attachments::compose(args.msg.as_deref(), &shared)),
+        ..AskPush::default()
+    };
     let mut letter = client.call(&op::push(&asked)).inspect_err(|_| {
         let shared = shared.iter().map(|file| file.name.as_str()).collect::<Vec<_>>().join(", ");
         print_note(&format!("{shared} stays shared; to stop sharing it, run {KITH} forget FILE"));
@@ -77,16 +116,27 @@ pub fn send(flags: &Flags, args: &SendArgs) -> Result<(), CliError> {
     for warning in &letter.warnings {
         print_note(&format!("warning: {warning}"));
     }
-    let message = letter.letter.id;
     if !args.json {
         print(&table::sent(&letter, &shared))?;
     }
+    Ok(SentFiles { letter, shared })
+}
+
+/// Waits until one recipient has the files and prints JSON, if the flags ask for that.
+fn finish(
+    client: &Client,
+    args: &SendArgs,
+    SentFiles { letter, shared }: SentFiles,
+    begun: Instant,
+    is_list: bool,
+) -> Result<(), CliError> {
+    let message = letter.letter.id;
     let deliveries = match (args.wait, args.json) {
-        (true, _) => wait(&client, message, args)?,
-        (false, true) => states(&client, message, 0)?,
-        (false, false) => return Ok(()),
+        (true, _) => wait(client, message, args, begun, is_list)?,
+        (false, true) => states(client, message, 0)?,
+        (false, false) => return tell_of_waiting(client, message),
     };
-    let verdict = if args.wait { verdict(&deliveries) } else { Ok(()) };
+    let verdict = if args.wait { verdict(&deliveries, is_list) } else { Ok(()) };
     if args.json {
         let files = shared.into_iter().map(files::shared).collect::<Result<_, _>>()?;
         print(&json(SendOutput { letter, files, deliveries }, true)?)?;
@@ -102,16 +152,42 @@ pub fn send(flags: &Flags, args: &SendArgs) -> Result<(), CliError> {
     verdict.map_err(|error| error.in_json(args.progress == Progress::Json))
 }
 
+/// Tells people that nothing has been copied yet.
+fn tell_of_waiting(client: &Client, message: HexLetter) -> Result<(), CliError> {
+    if !TerminalStyle::of_stdout().is_for_people() {
+        return Ok(());
+    }
+    let files = states(client, message, 0)?;
+    let Some(file) = files.iter().find(|file| !file.state.is_over()) else { return Ok(()) };
+    let name = table::other_end(file);
+    let offline = if file.online { "" } else { " (offline)" };
+    print(&format!(
+        "keep the files in place until {name}{offline} has them; see {KITH} transfers\n"
+    ))
+}
+
+/// The name of a file, with its recipient if there are several.
+fn subject(file: &Delivery, is_list: bool) -> String {
+    if is_list {
+        format!("{} for {}", file.name, table::other_end(file))
+    } else {
+        file.name.clone()
+    }
+}
+
 fn states(client: &Client, message: HexLetter, wait_ms: u64) -> Result<Vec<Delivery>, CliError> {
     Ok(client.call(&op::deliveries().with("message", message.0).with("wait_ms", wait_ms))?.sent)
 }
 
 /// Waits until each file of a message is received or has failed, or until the timeout. Returns the last states.
-fn wait(client: &Client, message: HexLetter, args: &SendArgs) -> Result<Vec<Delivery>, CliError> {
-    interrupt::says(|| {
-        format!("stopped waiting; the files can still be received: {KITH} transfers shows them")
-    });
-    let until = args.timeout.map(|seconds| Instant::now() + Duration::from_secs(seconds.into()));
+fn wait(
+    client: &Client,
+    message: HexLetter,
+    args: &SendArgs,
+    begun: Instant,
+    is_list: bool,
+) -> Result<Vec<Delivery>, CliError> {
+    let until = args.timeout.map(|seconds| begun + Duration::from_secs(seconds.into()));
     let mut shown: BTreeMap<_, (Instant, Delivery)> = BTreeMap::new();
     let mut wait_ms = 0;
     loop {
@@ -122,7 +198,7 @@ fn wait(client: &Client, message: HexLetter, args: &SendArgs) -> Result<Vec<Deli
                 last.state != file.state || line_differs && at.elapsed() >= LINE_EVERY
             });
             if is_news {
-                show(file, args.progress)?;
+                show(file, args.progress, is_list)?;
                 shown.insert(file.file_id, (Instant::now(), file.clone()));
             }
         }
@@ -134,11 +210,11 @@ fn wait(client: &Client, message: HexLetter, args: &SendArgs) -> Result<Vec<Deli
 }
 
 /// Shows the state of a file on standard error.
-fn show(file: &Delivery, progress: Progress) -> Result<(), CliError> {
+fn show(file: &Delivery, progress: Progress, is_list: bool) -> Result<(), CliError> {
     match progress {
         Progress::Json => print_note(json(file, false)?.trim_end()),
         Progress::Auto if file.state != DeliveryState::Received => {
-            print_note(&format!("{}: {}", file.name, table::delivery_state(file)));
+            print_note(&format!("{}: {}", subject(file, is_list), table::delivery_state(file)));
         }
         Progress::Auto | Progress::None => {}
     }
@@ -146,14 +222,14 @@ fn show(file: &Delivery, progress: Progress) -> Result<(), CliError> {
 }
 
 /// Fails unless all files are received.
-fn verdict(files: &[Delivery]) -> Result<(), CliError> {
+fn verdict(files: &[Delivery], is_list: bool) -> Result<(), CliError> {
     if let Some(file) = files.iter().find(|file| file.state == DeliveryState::Failed) {
-        let what = format!("{} was not received", file.name);
+        let what = format!("{} was not received", subject(file, is_list));
         let remedy = if file.removed { "" } else { "send it again" };
         return Err(CliError::new(Exit::Failed, what, file.why.clone(), remedy));
     }
     if let Some(file) = files.iter().find(|file| !file.state.is_over()) {
-        let why = format!("{} is still {}", file.name, table::delivery_state(file));
+        let why = format!("{} is still {}", subject(file, is_list), table::delivery_state(file));
         let remedy = format!("it can still be received; {KITH} transfers shows its state");
         return Err(CliError::new(Exit::TimedOut, "timed out", why, &remedy));
     }
@@ -168,14 +244,4 @@ fn verdict(files: &[Delivery]) -> Result<(), CliError> {
 fn is_public(file: &Transfer) -> bool {
     let ticket = file.ticket.as_deref().and_then(|ticket| ticket.parse::<Ticket>().ok());
     ticket.is_some_and(|ticket| ticket.hints.sender.is_none())
-}
-
-/// The text of the letter. The page shows a button in place of each ticket.
-fn letter(msg: Option<&str>, files: &[Transfer]) -> String {
-    let mut lines: Vec<String> = msg.into_iter().map(str::to_owned).collect();
-    for file in files {
-        lines.push(format!("{} ({})", file.name, crate::text::size(file.bytes)));
-        lines.extend(file.ticket.clone());
-    }
-    lines.join("\n")
 }

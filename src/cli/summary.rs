@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use super::client::Client;
 use super::error::CliError;
 use super::receive::unreceived;
-use crate::api::folders::{Folder, Folders, quantity};
+use crate::api::folders::{Folders, quantity};
+use crate::api::members::MemberRole;
 use crate::api::op;
 use crate::api::shapes::{Deliveries, Delivery, DeliveryState, NodeState, Peer};
 use crate::store::unix_ms;
@@ -19,12 +20,11 @@ const FAILURE_MS: u64 = 30 * 24 * 3600 * 1000;
 
 /// The rows as pairs of key and escaped text. A part that the daemon cannot report shows the reason and hides no other.
 pub fn rows(client: &Client) -> Vec<(&'static str, String)> {
-    let peers = client.call(&op::peers());
     let conversations = client.call(&op::letters().with("limit", 1)).map(|all| all.conversations);
     let unread = conversations.map(|all| all.iter().map(|with| with.unread).sum());
     let deliveries = client.call(&op::deliveries());
     let rows = [
-        ("devices", peers.map(|peers| devices(&peers.peers))),
+        ("devices", devices_row(client)),
         ("folders", client.call(&op::folders()).map(|all| folders(&all))),
         ("messages", unread.map(|unread| pending(unread, "unread", "inbox"))),
         ("files", deliveries.map(|all| files(&all))),
@@ -34,6 +34,16 @@ pub fn rows(client: &Client) -> Vec<(&'static str, String)> {
 
 fn unavailable(error: CliError) -> String {
     format!("unavailable: {}", escape(&error.in_short()))
+}
+
+fn devices_row(client: &Client) -> Result<String, CliError> {
+    let peers = client.call(&op::peers())?.peers;
+    // Older daemons have no member list.
+    let is_removed = !peers.iter().any(Peer::is_online)
+        && client
+            .call(&op::list_members())
+            .is_ok_and(|list| list.own().is_some_and(|own| own.role == MemberRole::Removed));
+    Ok(if is_removed { "none".into() } else { devices(&peers) })
 }
 
 fn devices(peers: &[Peer]) -> String {
@@ -68,13 +78,8 @@ fn folders(all: &Folders) -> String {
     for folder in &all.folders {
         *counts.entry(folder.label()).or_default() += 1;
     }
-    let mut parts: Vec<String> = counts
-        .iter()
-        .map(|(state, count)| match *state {
-            Folder::NO_PEERS => format!("{count} with {state}"),
-            _ => format!("{count} {state}"),
-        })
-        .collect();
+    let mut parts: Vec<String> =
+        counts.iter().map(|(state, count)| format!("{count} {state}")).collect();
     let conflicts = all.folders.iter().map(|folder| folder.conflicts).sum();
     if conflicts > 0 {
         parts.push(format!("{} ({KITH} folder conflicts)", quantity(conflicts, "conflict")));

@@ -396,19 +396,19 @@ fn a_letter_to_nobody_or_to_oneself_is_not_taken() {
     failed(
         &push("nobody"),
         1,
-        &["cannot identify the node \"nobody\"", &format!("try: {}", alice.suggested("peers"))],
+        &["cannot identify the device \"nobody\"", &format!("try: {}", alice.suggested("devices"))],
     );
-    failed(&push("\u{1b}[2J"), 1, &["cannot identify the node \"\\u{1b}[2J\""]);
+    failed(&push("\u{1b}[2J"), 1, &["cannot identify the device \"\\u{1b}[2J\""]);
     failed(&push("192.0.2.1"), 1, &["192.0.2.1", "add its port"]);
-    failed(&push("127.0.0.1:1"), 1, &["cannot identify the node at 127.0.0.1:1"]);
+    failed(&push("127.0.0.1:1"), 1, &["cannot identify the device at 127.0.0.1:1"]);
     for to in ["alice", own.as_str(), &own[..8]] {
-        failed(&push(to), 2, &["the recipient is this node", "try: choose another node"]);
+        failed(&push(to), 2, &["the recipient is this node", "try: choose another device"]);
     }
     let done = alice.ask(&["push", "--to", "nobody", "--msg", "hi", "--plain"]);
     assert_eq!((done.code, done.stdout.as_str()), (Some(1), "FAIL\n"), "{done:#?}");
     failed(&alice.ask(&["letters", "show", "xyz"]), 2, &["not a message id", "first 8"]);
-    failed(&alice.ask(&["pull", "--with", "nobody"]), 1, &["cannot identify the node"]);
-    failed(&alice.ask(&["letters", "--with", "nobody"]), 1, &["cannot identify the node"]);
+    failed(&alice.ask(&["pull", "--with", "nobody"]), 1, &["cannot identify the device"]);
+    failed(&alice.ask(&["letters", "--with", "nobody"]), 1, &["cannot identify the device"]);
     drop(alice);
 }
 

@@ -125,7 +125,7 @@ fn alice_and_bob() -> (Node, Node) {
 fn the_full_screen_shows_the_daemon_and_gives_the_terminal_back() {
     let (alice, bob) = alice_and_bob();
     let mut top = Terminal::run(&alice, "top", (80, 24), &[]);
-    top.printed.wait_for(&["alice", "Peers", "bob", bob.short(), "Transfers", "Messages", "Log"]);
+    top.printed.wait_for(&["alice", "Devices", "bob", bob.short(), "Transfers", "Messages", "Log"]);
     top.press("?");
     top.printed.wait_for(&["quit", "PgUp"]);
     top.press("?q");
@@ -232,7 +232,7 @@ fn tables_fit_a_narrow_terminal_and_stand_below_their_headers() {
     let (_, text) = Terminal::run(&alice, "peers", (60, 24), &[]).end();
     let text = seen(&text);
     let column = |word: &str| text.lines().find_map(|line| line.find(word));
-    assert_eq!(column("STATE"), text.lines().find_map(|line| line.find("alive  ")), "{text}");
+    assert_eq!(column("STATE"), text.lines().find_map(|line| line.find("online  ")), "{text}");
     assert_eq!(column("ID"), column(bob.short()), "{text}");
     let piped = alice.tell(&["pieces"]);
     assert!(piped.contains(path.to_str().expect("UTF-8")), "never cut: {piped}");

@@ -57,7 +57,7 @@ fn a_daemon_that_is_well_passes_every_check_and_nothing_is_changed() {
     let report: Value = serde_json::from_str(&bob.tell(&["doctor", "--json"])).expect("JSON");
     let (daemon, pid) = (found(&report, "daemon"), format!("pid {}", bob.pid()));
     assert!(daemon.0 == "ok" && daemon.1.contains(&pid), "{daemon:?}");
-    assert_eq!(found(&report, "peers").1, "1 other node, 1 connected directly");
+    assert_eq!(found(&report, "peers").1, "1 other device, 1 connected directly");
     assert_eq!(found(&report, "port").1, format!("the daemon is listening on {}", bob.addr));
     for name in ["settings", "state", "key", "version", "health", "files"] {
         assert_eq!(found(&report, name).0, "ok", "{name}: {report:#}");

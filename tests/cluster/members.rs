@@ -162,6 +162,7 @@ fn offers_and_forwards_survive_a_rename_and_follow_a_replacement() {
     assert_eq!(line(&mut connect(to_nas)), "new nas");
     assert_eq!(line(&mut connect(forward(&new, "study:22"))), "desk");
     assert_eq!(names(&desk), ["attic", "nas-2", "study"]);
+    assert!(desk.tell(&["forwards"]).contains("attic:22"));
 }
 
 #[test]

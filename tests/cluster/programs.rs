@@ -51,7 +51,7 @@ fn the_example_client_shows_sends_and_follows() {
     let nobody = client(&alice.state, &["--to", "nobody", "--msg", "lunch?"]).output();
     let nobody = Done::of(nobody.expect("python3 starts"));
     assert_eq!(nobody.code, Some(1), "{nobody:?}");
-    assert!(nobody.stderr.contains(&format!("try: {}", alice.suggested("peers"))), "{nobody:?}");
+    assert!(nobody.stderr.contains(&format!("try: {}", alice.suggested("devices"))), "{nobody:?}");
 }
 
 /// A sample from a daemon's metrics; 0 if it is missing.

@@ -51,7 +51,8 @@ fn a_node_without_a_link_is_pinged_and_walked_to_over_another_one() {
     // No relay is left.
     drop(bob.kill());
     wait_until("no way", || alice.ask(&["path", "carol"]).code == Some(1));
+    wait_until("offline", || alice.ask(&["path", "carol"]).stderr.contains("it is offline"));
     let refused = alice.ask(&["ping", "carol"]);
     assert_eq!(refused.code, Some(1), "{refused:?}");
-    assert!(refused.stderr.contains("there is no known route"), "{refused:?}");
+    assert!(refused.stderr.contains("it is offline"), "{refused:?}");
 }

@@ -139,7 +139,7 @@ fn a_daemon_suggests_commands_that_select_it() {
                 .expect("starts"),
         )
     };
-    let expected = format!("try: {} lists all known nodes", alice.suggested("peers"));
+    let expected = format!("try: {} lists all known devices", alice.suggested("devices"));
     for name in [env!("CARGO_BIN_EXE_kith").into(), program_called("node")] {
         let done = ask(&name);
         assert!(done.stderr.contains(&expected), "{done:?}");

@@ -269,7 +269,7 @@ fn exclude_and_wait_say_when_a_file_may_have_no_other_copy() {
     desk.write("late/new", "the only copy");
     assert!(desk.folder(&["exclude", "notes/late"]).contains("keep its local files"));
     nas.start();
-    assert!(desk.try_wait_for(&[&nas], 30).stderr.contains("excluded on this machine"));
+    assert!(desk.try_wait_for(&[&nas], 30).stderr.contains("excluded on this device"));
 }
 
 #[test]

@@ -8,6 +8,7 @@ use std::time::Instant;
 
 use tokio::sync::watch;
 
+use super::resolve_node::whole_id;
 use crate::actors::messages::{MailView, PiecesView};
 use crate::actors::services::Services;
 use crate::alarms::Alarms;
@@ -73,6 +74,11 @@ impl ApiContext {
     /// The current graph.
     pub(in crate::api) fn view(&self) -> Arc<View> {
         self.view.borrow().clone()
+    }
+
+    /// A device of a request, as an error calls it. The web UI sends full ids, which are replaced by names.
+    pub(in crate::api) fn name_of(&self, who: &str) -> String {
+        whole_id(who).map_or_else(|| who.to_owned(), |id| self.view().name(&id))
     }
 
     /// The current files and transfers.

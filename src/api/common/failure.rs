@@ -128,14 +128,14 @@ impl Failure {
 
     /// 404 or 409: the text does not name exactly one node.
     pub fn who(text: &str, error: NodeLookupError) -> Failure {
-        let what = format!("cannot identify the node \"{text}\"");
+        let what = format!("cannot identify the device \"{text}\"");
         let mut failure = match &error {
             NodeLookupError::Nobody | NodeLookupError::TooFew(_) => Failure::new(
                 StatusCode::NOT_FOUND,
                 Code::NotFound,
                 what,
                 error.to_string(),
-                format!("{KITH} peers lists all known nodes"),
+                format!("{KITH} devices lists all known devices"),
             ),
             NodeLookupError::Ambiguous(_) => Failure::new(
                 StatusCode::CONFLICT,
@@ -219,7 +219,7 @@ impl Failure {
                 "the request did not complete within {} seconds; it may still take effect",
                 timeout.as_secs()
             ),
-            format!("{KITH} status and {KITH} peers show the result"),
+            format!("{KITH} status and {KITH} devices show the result"),
         )
     }
 

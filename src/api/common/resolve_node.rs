@@ -34,13 +34,13 @@ pub struct KnownNode {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NodeLookupError {
     /// No node matches.
-    #[error("no node has that name, id or address")]
+    #[error("no device has that name, id or address")]
     Nobody,
     /// The text is the beginning of a known id, but has too few digits.
     #[error("{0} digits are too few; an id needs at least {PREFIX_DIGITS_MIN}")]
     TooFew(usize),
     /// Several nodes match.
-    #[error("{} nodes match{}", .0.len(), online_one(.0))]
+    #[error("{} devices match{}", .0.len(), online_one(.0))]
     Ambiguous(Vec<KnownNode>),
 }
 

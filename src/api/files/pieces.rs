@@ -96,7 +96,7 @@ pub(in crate::api) async fn recipient(
     let Some(to) = to else { return Ok((None, None)) };
     let (id, warning) = correspondents::reader(context, to).await?;
     if id == context.facts.id {
-        let remedy = format!("choose another node; {KITH} peers lists them");
+        let remedy = format!("choose another device; {KITH} devices lists them");
         return Err(Failure::usage("the recipient is this node itself", &remedy));
     }
     Ok((Some(id), warning))
@@ -136,7 +136,7 @@ pub(in crate::api) async fn download(
     context: &ApiContext,
     message: GetFile,
 ) -> Result<HttpResponse, Failure> {
-    let what = format!("cannot get {}", message.ticket.file.short());
+    let what = format!("cannot download {}", message.ticket.file.short());
     let refused = ask("exchange", &context.services.get_file, message).await?;
     refused.map(begun).map_err(|refused| Failure::refused(&what, refused))
 }

@@ -2,8 +2,9 @@
 
 use actix_web::web;
 
-use super::notices::notices;
+use super::notices::{notices, unanswered};
 use super::offers::offers;
+use super::roster::OfferState;
 use super::shapes::{
     ChangesAfterRemoval, Folder, FolderAccess, FolderHistory, FolderHold, FolderMember,
     FolderState, FolderStop, Folders, HoldCause, LocalChange, MassChangeAlert, MemberPresence,
@@ -72,7 +73,7 @@ pub(in crate::api) fn described(shown: ShownFolder, view: &View) -> Folder {
         paused: row.paused,
         scanning: row.scanning || !row.scanned,
         stopped: row.stopped.as_ref().map(FolderStop::from),
-        members: row.members.iter().map(|member| progress(member, view)).collect(),
+        members: row.members.iter().map(|member| progress(member, row.paused, view)).collect(),
         local_changes: row.local.count as u64,
         local_paths: changes(row.local.paths),
         holds: row.holds.into_iter().map(FolderHold::from).collect(),
@@ -97,6 +98,14 @@ pub(in crate::api) fn described(shown: ShownFolder, view: &View) -> Folder {
         notices: Vec::new(),
     };
     folder.notices = notices(&folder, &problems);
+    let offers = shown.shares.iter().filter(|row| {
+        let state = row.share.and_then(|share| OfferState::of(share.state));
+        matches!(state, Some(OfferState::Queued | OfferState::Offered))
+    });
+    let invited: Vec<String> = offers.map(|row| view.name(&row.node)).collect();
+    if folder.members.is_empty() && !invited.is_empty() {
+        folder.notices.push(unanswered(&invited));
+    }
     folder
 }
 
@@ -122,12 +131,18 @@ fn state(row: &FolderRow) -> FolderState {
     }
 }
 
-fn progress(member: &MemberStatus, view: &View) -> MemberProgress {
+fn progress(member: &MemberStatus, is_paused: bool, view: &View) -> MemberProgress {
+    let is_online = view.node(&member.id).is_some_and(|node| node.state.is_online());
+    let presence = match member.presence {
+        // A paused folder hears from nobody, so only the graph knows who is reachable.
+        Presence::Offline if is_paused && is_online => MemberPresence::Connecting,
+        presence => presence.into(),
+    };
     let FolderMember { id, label } = labelled(member.id, view);
     MemberProgress {
         id,
         label,
-        presence: member.presence.into(),
+        presence,
         writer: member.writer,
         last_contact_ms: member.last_contact_ms,
         backlog: member.backlog,

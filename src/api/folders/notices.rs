@@ -131,8 +131,10 @@ impl FolderNotice {
 }
 
 impl Folder {
-    /// The label of a folder that is connected to no other member.
-    pub const NO_PEERS: &str = "no peers connected";
+    /// The label of a folder that has no other member.
+    pub const NOT_SHARED: &str = "not shared";
+    /// The label of a folder that is connected to none of its members.
+    pub const NOT_CONNECTED: &str = "not connected";
 
     /// Its state in words. The web UI uses the same ones; both are tested with `web/test/folder-states.json`.
     pub fn label(&self) -> &'static str {
@@ -147,7 +149,16 @@ impl Folder {
             FolderState::Syncing => "syncing",
             FolderState::UpToDate => "up to date",
             FolderState::Alone if self.restriction == Some(FolderAccess::Excluded) => "unshared",
-            FolderState::Alone => Folder::NO_PEERS,
+            FolderState::Alone if self.members.is_empty() => Folder::NOT_SHARED,
+            FolderState::Alone => Folder::NOT_CONNECTED,
+        }
+    }
+
+    /// The state to show for a member. A paused folder does not connect, so a reachable member is simply online.
+    pub fn presence_of(&self, member: &MemberProgress) -> MemberPresence {
+        match member.presence {
+            MemberPresence::Connecting if self.paused => MemberPresence::Online,
+            presence => presence,
         }
     }
 
@@ -177,7 +188,7 @@ pub(super) fn notices(folder: &Folder, problems: &[FolderProblem]) -> Vec<Folder
         all.push(FolderNotice::info(NoticeKind::Paused, "it is paused".into(), vec![resume]));
     }
     if folder.restriction == Some(FolderAccess::ReadOnly) {
-        let text = "an admin has made it read-only for this machine; changes made here stay here";
+        let text = "an admin has made it read-only for this device; changes made here stay here";
         all.push(FolderNotice::info(NoticeKind::ReadOnly, text.into(), Vec::new()));
     }
     // An excluded node cannot revert anything, because no member delivers the files.
@@ -192,7 +203,7 @@ pub(super) fn notices(folder: &Folder, problems: &[FolderProblem]) -> Vec<Folder
     }
     // A paused folder gets no reports, so a missing one says nothing about a member.
     let known = |member: &&MemberProgress| !folder.paused || member.backlog.is_some();
-    let lags = folder.members.iter().filter(known).filter_map(lag);
+    let lags = folder.members.iter().filter(known).filter_map(|member| lag(folder, member));
     all.extend(lags.map(|text| FolderNotice::info(NoticeKind::Member, text, Vec::new())));
     coverage(folder, &mut all);
     all
@@ -300,14 +311,20 @@ fn coverage(folder: &Folder, all: &mut Vec<FolderNotice>) {
         all.push(FolderNotice::info(NoticeKind::Withheld, text, fixes));
     }
     if !folder.excluded.is_empty() {
-        let text = format!("excluded on this machine: {}", first_few(&folder.excluded));
+        let text = format!("excluded on this device: {}", first_few(&folder.excluded));
         let fixes = includes(folder, &folder.excluded, "sync");
         all.push(FolderNotice::info(NoticeKind::Excluded, text, fixes));
     }
 }
 
+/// Why a folder that was offered is still not shared.
+pub(super) fn unanswered(names: &[String]) -> FolderNotice {
+    let text = format!("offered to {}, but not accepted yet", first_few(names));
+    FolderNotice::info(NoticeKind::Member, text, Vec::new())
+}
+
 /// How a member's copy differs from this one; none if the member has confirmed that it is the same.
-pub(super) fn lag(member: &MemberProgress) -> Option<String> {
+pub(super) fn lag(folder: &Folder, member: &MemberProgress) -> Option<String> {
     let offline = matches!(member.presence, MemberPresence::Offline | MemberPresence::Connecting);
     let mut parts = Vec::new();
     match member.backlog {
@@ -331,7 +348,7 @@ pub(super) fn lag(member: &MemberProgress) -> Option<String> {
     if parts.is_empty() {
         return None;
     }
-    let presence = match member.presence {
+    let presence = match folder.presence_of(member) {
         MemberPresence::Online => String::new(),
         other => format!(" ({})", other.as_str()),
     };

@@ -5,7 +5,7 @@ use super::{Folder, FolderNotice, MemberPresence, MemberProgress, NoticeKind};
 use crate::api::shapes::HexId;
 use crate::store::folders::SKIPPED_MAX;
 use crate::text::program::KITH;
-use crate::text::{first_few, quantity};
+use crate::text::{ITEMS_NAMED, first_few, quantity};
 
 /// Why a wait cannot succeed without the user.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -73,7 +73,7 @@ pub(super) fn pending(folder: &Folder, chosen: &[HexId]) -> Result<Vec<String>, 
     pending.extend(damaged.map(|notice| notice.text.clone()));
     if folder.wanted > 0 {
         let failing = folder.waiting.first().map(|why| format!(" ({why})")).unwrap_or_default();
-        pending.push(format!("this machine lacks {}{failing}", quantity(folder.wanted, "change")));
+        pending.push(format!("this device lacks {}{failing}", quantity(folder.wanted, "change")));
     }
     if folder.receive_only {
         // This node only knows that it has everything while it hears from the members.
@@ -89,7 +89,7 @@ pub(super) fn pending(folder: &Folder, chosen: &[HexId]) -> Result<Vec<String>, 
             return Err(Obstacle::Legacy(member.label.clone()));
         }
         if member.backlog != Some(0) {
-            pending.extend(lag(member));
+            pending.extend(lag(folder, member));
         }
     }
     Ok(pending)
@@ -109,11 +109,18 @@ pub(super) fn warnings(folder: &Folder, chosen: &[HexId]) -> Vec<String> {
     let notices = folder.notices.iter().filter(|notice| relevant.contains(&notice.kind));
     let mut warnings: Vec<String> = notices.map(|notice| notice.text.clone()).collect();
     if !folder.left_out.is_empty() {
-        let bound = if folder.left_out.len() >= SKIPPED_MAX { ", at least" } else { "" };
-        warnings.push(format!("not synced: {}{bound}", first_few(&folder.left_out)));
+        let files = match folder.left_out.len() {
+            count @ SKIPPED_MAX.. => format!(
+                "{} and at least {} more",
+                first_few(&folder.left_out[..ITEMS_NAMED]),
+                count - ITEMS_NAMED
+            ),
+            _ => first_few(&folder.left_out),
+        };
+        warnings.push(format!("not synced: {files}"));
     }
     let confirmed = members(folder, chosen).into_iter().filter(|member| member.backlog == Some(0));
-    warnings.extend(confirmed.filter_map(lag));
+    warnings.extend(confirmed.filter_map(|member| lag(folder, member)));
     warnings
 }
 

@@ -76,7 +76,7 @@ pub enum OfferState {
 }
 
 impl OfferState {
-    fn of(state: ShareState) -> Option<OfferState> {
+    pub(super) fn of(state: ShareState) -> Option<OfferState> {
         match state {
             ShareState::Queued => Some(OfferState::Queued),
             ShareState::Offered => Some(OfferState::Offered),
@@ -111,7 +111,7 @@ fn participants<'a>(
             id: member.id,
             label: member.label.clone(),
             access: FolderAccess::of(member.writer),
-            presence: Some(member.presence),
+            presence: Some(folder.presence_of(member)),
             offer: None,
             last_contact_ms: member.last_contact_ms,
         };

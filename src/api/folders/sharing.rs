@@ -160,8 +160,8 @@ impl Request<'_> {
 
     async fn nodes(&self, with: &[String]) -> Result<Vec<NodeId>, Failure> {
         if !(1..=MEMBERS_MAX).contains(&with.len()) {
-            let why = format!("the request must name between 1 and {MEMBERS_MAX} nodes");
-            return Err(Failure::usage(why, &format!("{KITH} peers lists the nodes")));
+            let why = format!("the request must name between 1 and {MEMBERS_MAX} devices");
+            return Err(Failure::usage(why, &format!("{KITH} devices lists them")));
         }
         let mut nodes = Vec::new();
         for who in with {

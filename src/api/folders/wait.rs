@@ -87,7 +87,10 @@ async fn wait_for_folders(
     let deadline = Instant::now() + Duration::from_millis(timeout_ms);
     let mut members = Vec::new();
     for who in &body.members {
-        members.push(FolderMember { id: HexId(named(&context, who).await?), label: who.clone() });
+        members.push(FolderMember {
+            id: HexId(named(&context, who).await?),
+            label: context.name_of(who),
+        });
     }
     let mut wait = Wait {
         folder: body.folder.as_deref(),

@@ -134,7 +134,7 @@ async fn stop_forward(
 async fn offer(context: web::Data<ApiContext>, body: web::Json<AskOffer>) -> Answer<Offered> {
     let AskOffer { service, to } = body.into_inner();
     if to.len() > OFFERED_TO_MAX {
-        let why = format!("an offer names at most {OFFERED_TO_MAX} nodes");
+        let why = format!("an offer names at most {OFFERED_TO_MAX} devices");
         return Err(Failure::usage(why, "offer the port to all members"));
     }
     let mut peers = Vec::new();

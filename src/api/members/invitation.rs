@@ -198,7 +198,7 @@ async fn write(
     let listen = listen.ok_or_else(|| cannot("this node is not listening".into()))?;
     let own = interfaces::dialable(listen, &entrance.advertise);
     let own =
-        own.map_err(|error| cannot(format!("cannot list this machine's addresses: {error}")))?;
+        own.map_err(|error| cannot(format!("cannot list this device's addresses: {error}")))?;
     let registry = ask("registry", &context.services.status, StatusWanted).await?;
     let router = router.or(registry.router);
     let forwarded = router.as_ref().and_then(RouterPort::public);

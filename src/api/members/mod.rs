@@ -25,14 +25,14 @@ pub use self::shapes::{
 use super::operation::operations;
 use super::shapes::HexId;
 use crate::actors::messages::{ChangeMembers, MembersWanted, PeersWanted, PinsWanted, Refused};
-use crate::api::common::answers::{Answer, answer, ask, ask_patiently};
+use crate::api::common::answers::{Answer, answer, ask, ask_patiently, on_disk};
 use crate::api::common::context::ApiContext;
 use crate::api::common::failure::{Code, Failure};
 use crate::api::common::resolve_node::{self, KnownNode};
 use crate::members::statement::Name;
 use crate::members::{self, Command, MemberRow, Outcome, OwnerKey, Report, Role};
 use crate::mesh::NodeId;
-use crate::store::random_secret;
+use crate::store::{random_secret, recovery_mark};
 use crate::text::program::{KITH, PROGRAM};
 use crate::text::typed::{bare, folded, joined};
 
@@ -147,7 +147,7 @@ async fn listed(context: &ApiContext, what: &str, who: Option<&str>) -> Result<N
     if report.list.is_none() {
         let refused = Refused { why: members::Refusal::NoList.to_string() };
         return Err(Failure::refused(what, refused)
-            .trying(format!("without a list, {KITH} ban WHO blocks a node on this machine only")));
+            .trying(format!("without a list, {KITH} ban WHO blocks a device only here")));
     }
     let Some(who) = who else { return Ok(context.facts.id) };
     let among = |which: fn(&MemberRow) -> bool| {
@@ -227,7 +227,7 @@ async fn add_member(
     context: web::Data<ApiContext>,
     body: web::Json<AskAddMember>,
 ) -> Answer<Members> {
-    let what = format!("cannot add {}", body.id.0.short());
+    let what = format!("cannot add {}", context.view().name(&body.id.0));
     changed(&context, &what, Command::Add { id: body.id.0, name: name(&body.name)? }).await
 }
 
@@ -237,7 +237,7 @@ async fn remove_member(
 ) -> Answer<RemovedMember> {
     let AskRemoveMember { who, recovery_code, since_ms, keep_invitations, dry_run } =
         body.into_inner();
-    let what = format!("cannot remove {who}");
+    let what = format!("cannot remove {}", context.name_of(&who));
     let id = listed(&context, &what, Some(&who)).await?;
     let key = recovery_code.as_deref().map(owner_key).transpose()?;
     let command = Command::Remove { id, key, since_ms, keep_invitations, dry_run };
@@ -297,7 +297,8 @@ async fn set_admin(
     body: &AskAdmin,
     admin: bool,
 ) -> Answer<Members> {
-    let what = format!("cannot {verb} {}", body.who.as_deref().unwrap_or("this node"));
+    let what =
+        format!("cannot {verb} {}", context.name_of(body.who.as_deref().unwrap_or("this device")));
     let id = listed(context, &what, body.who.as_deref()).await?;
     let key = body.recovery_code.as_deref().map(owner_key).transpose()?;
     changed(context, &what, Command::SetAdmin { id, admin, key }).await
@@ -321,16 +322,30 @@ async fn rename_member(
     context: web::Data<ApiContext>,
     body: web::Json<AskRename>,
 ) -> Answer<Members> {
-    let what = format!("cannot rename {}", body.who.as_deref().unwrap_or("this node"));
+    let what =
+        format!("cannot rename {}", context.name_of(body.who.as_deref().unwrap_or("this device")));
     let id = listed(&context, &what, body.who.as_deref()).await?;
     changed(&context, &what, Command::Rename { id, name: name(&body.name)? }).await
 }
 
 async fn recovery_code(context: web::Data<ApiContext>) -> Answer<RecoveryCode> {
     match change(&context, "cannot show the recovery code", Command::ExportKey).await? {
-        Outcome::Key(key) => answer(RecoveryCode { recovery_code: key.code() }),
+        Outcome::Key(key) => {
+            mark_code_as_shown(&context).await?;
+            answer(RecoveryCode { recovery_code: key.code() })
+        }
         _ => Err(internal("the owner key was not returned")),
     }
+}
+
+/// Ends the warning of `doctor`. A full disk must not keep the code from its owner.
+async fn mark_code_as_shown(context: &ApiContext) -> Result<(), Failure> {
+    if let Some((dir, list)) = context.facts.state_dir.clone().zip(report(context).await?.list)
+        && let Err(error) = on_disk(move || recovery_mark::set(&dir, &list.to_string())).await
+    {
+        log::warn!("cannot record that the recovery code was shown: {error}");
+    }
+    Ok(())
 }
 
 async fn delete_owner_key(

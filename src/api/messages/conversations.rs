@@ -147,7 +147,7 @@ async fn delete(context: web::Data<ApiContext>, body: web::Json<AskDelete>) -> A
         }
         (Some(with), None) => Deleting::Conversation(with),
         _ => {
-            let why = format!("the request names neither a node nor 1 to {NAMED_MAX} messages");
+            let why = format!("the request names neither a device nor 1 to {NAMED_MAX} messages");
             return Err(Failure::usage(why, "set `with`, `letters`, or both"));
         }
     };

@@ -25,7 +25,7 @@ async fn named(context: &ApiContext, text: &str) -> Result<(Addressee, String), 
         return Ok((Addressee::Certain(id), text.into()));
     }
     if text.len() > WHO_BYTES_MAX {
-        return Err(Failure::usage("the node name is too long", "use its id"));
+        return Err(Failure::usage("the device name is too long", "use its id"));
     }
     let rows = ask("registry", &context.services.peers, PeersWanted).await?;
     let mut known = resolve_node::known(&context.view(), &rows);
@@ -73,7 +73,7 @@ fn namesake(view: &View, name: &str, reader: NodeId) -> Option<String> {
     let there = if view.alive().any(|node| node.id == reader) { "online" } else { "offline" };
     let reader = reader.short();
     Some(format!(
-        "more than one node is called {name}: this message goes to {reader}, which had the name first and is \
+        "more than one device is called {name}: this message goes to {reader}, which had the name first and is \
          {there}; {other} is also online, and --to {other} selects it"
     ))
 }
@@ -89,14 +89,14 @@ pub(in crate::api) async fn reader(
         Addressee::Unpinned(id) => {
             let who = id.short();
             let why = format!(
-                "the name {text} is not bound to a node yet: this message goes to {who}, the only node that uses it"
+                "the name {text} is not bound to a device yet: this message goes to {who}, the only device that uses it"
             );
             (id, Some(why))
         }
         Addressee::AnnouncesAddress(id) => {
             let who = id.short();
             let why = format!(
-                "no node has been reached at {text} yet: this message goes to {who}, which advertises that address"
+                "no device has been reached at {text} yet: this message goes to {who}, which advertises that address"
             );
             (id, Some(why))
         }
@@ -106,12 +106,12 @@ pub(in crate::api) async fn reader(
             let answered = ask("registry", &context.services.connect, connect).await?;
             let (id, _) = answered.map_err(|no_link| {
                 let refused = Refused { why: no_link.why };
-                Failure::refused(&format!("cannot identify the node at {addr}"), refused)
+                Failure::refused(&format!("cannot identify the device at {addr}"), refused)
                     .trying("try again when it responds, or use its id")
             })?;
             let who = id.short();
             let why = format!(
-                "no node was known at {addr}: this message goes to {who}, which answered there and is now \
+                "no device was known at {addr}: this message goes to {who}, which answered there and is now \
                  pinned to it; {KITH} unpin {who} undoes that"
             );
             (id, Some(why))

@@ -147,7 +147,7 @@ async fn push(context: web::Data<ApiContext>, body: web::Json<AskPush>) -> Answe
     let (reader, warning) = correspondents::reader(&context, &to).await?;
     if reader == context.facts.id {
         let (status, why) = (StatusCode::BAD_REQUEST, "the recipient is this node");
-        let remedy = &format!("choose another node; {KITH} peers lists them");
+        let remedy = &format!("choose another device; {KITH} devices lists them");
         return Err(Failure::new(status, Code::Usage, "cannot send the message", why, remedy));
     }
     let files = ticketed_files(&body);
@@ -158,7 +158,7 @@ async fn push(context: web::Data<ApiContext>, body: web::Json<AskPush>) -> Answe
     }
     let message = Push(Draft { to: reader, body, key, hops, shards, ttl_s });
     let sent = ask("courier", &context.services.push, message).await?;
-    let letter = done(&format!("cannot send a message to {}", reader.short()), sent)?;
+    let letter = done(&format!("cannot send a message to {}", context.view().name(&reader)), sent)?;
     let unsaved = note_sent(&context, &letter, files).await;
     let letter = shape(&context, &letter);
     warnings.extend(unsaved);

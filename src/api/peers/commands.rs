@@ -108,12 +108,12 @@ pub(in crate::api) async fn other(
     verb: &str,
 ) -> Result<NodeId, Failure> {
     let peer = named(context, text).await?;
-    if peer == context.facts.id { Err(itself(verb, peer)) } else { Ok(peer) }
+    if peer == context.facts.id { Err(itself(context, verb)) } else { Ok(peer) }
 }
 
-fn itself(verb: &str, peer: NodeId) -> Failure {
+fn itself(context: &ApiContext, verb: &str) -> Failure {
     let why = messages::Refused { why: "that is this node".into() };
-    Failure::refused(&format!("cannot {verb} {}", peer.short()), why)
+    Failure::refused(&format!("cannot {verb} {}", context.view().name(&context.facts.id)), why)
 }
 
 /// Converts the refusal of a service to an error answer.
@@ -129,8 +129,13 @@ async fn decide(
     command: fn(NodeId) -> Command,
 ) -> Answer<Steered> {
     let result = ask("registry", &context.services.decide, Decide(command(peer))).await?;
-    done(&format!("cannot {verb} {}", peer.short()), result)?;
+    done(&format!("cannot {verb} {}", context.view().name(&peer)), result)?;
     answer(Steered { id: Some(HexId(peer)) })
+}
+
+/// Whether a device is known, and is not online.
+pub(super) fn is_offline(context: &ApiContext, peer: NodeId) -> bool {
+    context.view().device(&peer).is_some_and(|node| !node.state.is_online())
 }
 
 async fn ping(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answer<Ping> {
@@ -140,13 +145,19 @@ async fn ping(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answer
         resolve_node::resolve(&body.who, &known).map_err(|error| Failure::who(&body.who, error))?;
     let what = format!("cannot ping {}", context.view().name(&peer));
     if peer == context.facts.id {
-        return Err(itself("ping", peer));
+        return Err(itself(&context, "ping"));
     }
     if rows.iter().any(|row| row.id == Some(peer) && row.link == LinkPhase::Up) {
         let probed = ask("heartbeat", &context.services.probe, Probe { peer }).await?;
         return answer(Ping { id: HexId(peer), rtt_us: done(&what, probed)?, hops: 1 });
     }
-    let walk = done(&what, ask("topology", &context.services.trace, Trace { peer }).await?)?;
+    let traced = ask("topology", &context.services.trace, Trace { peer }).await?;
+    if traced.is_err() && is_offline(&context, peer) {
+        let remedy = format!("{KITH} why {} shows what is known about it", peer.short());
+        return Err(Failure::refused(&what, messages::Refused { why: "it is offline".into() })
+            .trying(remedy));
+    }
+    let walk = done(&what, traced)?;
     let rtt_us = u32::try_from(walk.rtt_us).unwrap_or(u32::MAX);
     answer(Ping { id: HexId(peer), rtt_us, hops: walk.hops.len() })
 }
@@ -180,7 +191,7 @@ async fn dial(
             Code::Timeout,
             format!("not connected to {text} yet"),
             no_link.why,
-            format!("the attempt continues for a few seconds; {KITH} peers shows the result"),
+            format!("the attempt continues for a few seconds; {KITH} devices shows the result"),
         ),
     })
 }
@@ -240,7 +251,7 @@ async fn unpin(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answe
                 Ok(true) => Ok(()),
                 freed => freed.and(unpinned),
             };
-            done(&format!("cannot unpin {}", peer.short()), done_so_far)?;
+            done(&format!("cannot unpin {}", context.view().name(&peer)), done_so_far)?;
             answer(Steered { id: Some(HexId(peer)) })
         }
         Err(failure) => match done(&format!("cannot unpin {}", body.who), freed)? {

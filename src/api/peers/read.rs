@@ -21,8 +21,8 @@ use crate::mesh::NodeId;
 use crate::mesh::low_power::PowerMode;
 use crate::text::program::KITH;
 
-/// How long the status waits for the folders.
-const FOLDERS_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
+/// How long the status waits for the folders, or for the member list.
+const PART_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
 
 operations! {
     /// Liveness check
@@ -72,9 +72,9 @@ async fn readyz(context: web::Data<ApiContext>) -> Answer<Ready> {
     }
     let status = ask("registry", &context.services.status, StatusWanted).await?;
     let why = if context.facts.listen.is_empty() {
-        "it is not listening for peers"
+        "it is not listening for connections"
     } else if !status.joined {
-        "no peers are connected yet"
+        "no devices are connected yet"
     } else {
         return answer(Ready { ready: true, impaired: context.facts.alarms.topics() });
     };
@@ -95,7 +95,16 @@ async fn status(context: web::Data<ApiContext>) -> Answer<Status> {
 
 /// The folders for the status; none if their actor does not answer quickly. A busy actor must not hide the rest.
 pub(in crate::api) async fn folders_now(context: &ApiContext) -> Option<Vec<Folder>> {
-    tokio::time::timeout(FOLDERS_TIMEOUT, folders::current(context)).await.ok()?.ok()
+    tokio::time::timeout(PART_TIMEOUT, folders::current(context)).await.ok()?.ok()
+}
+
+/// Whether the alarm of the member list says that this device was removed.
+async fn is_removed(context: &ApiContext) -> bool {
+    if context.facts.alarms.text(Topic::Members).is_none() {
+        return false;
+    }
+    let report = tokio::time::timeout(PART_TIMEOUT, crate::api::members::report(context)).await;
+    matches!(report, Ok(Ok(report)) if report.access.is_removed(&context.facts.id))
 }
 
 /// The current status, with the problems of these folders.
@@ -107,10 +116,13 @@ pub(in crate::api) async fn status_now(
     let facts = &context.facts;
     let listed_name = context.view().node(&facts.id).map(|node| node.card.label.to_string());
     let mut problems = facts.alarms.all();
-    problems.extend(registry.problems);
-    match folders {
-        Some(folders) => problems.extend(folders.iter().flat_map(Folder::problem_summaries)),
-        None => problems.push("the status of synced folders is unavailable; try again".into()),
+    // A removal explains the refused connections and the unshared folders, and their remedies cannot work.
+    if !is_removed(context).await {
+        problems.extend(registry.problems);
+        match folders {
+            Some(folders) => problems.extend(folders.iter().flat_map(Folder::problem_summaries)),
+            None => problems.push("the status of synced folders is unavailable; try again".into()),
+        }
     }
     Ok(Status {
         id: HexId(facts.id),
@@ -206,8 +218,12 @@ async fn path(
         return Err(Failure::new(
             StatusCode::NOT_FOUND,
             Code::NotFound,
-            format!("no path to {}", to.short()),
-            "there is no route over links that both ends confirm",
+            format!("no path to {}", context.view().name(&to)),
+            if super::commands::is_offline(&context, to) {
+                "it is offline"
+            } else {
+                "there is no route over connections that both ends confirm"
+            },
             format!("{KITH} why {} shows what is known about it", to.short()),
         ));
     };

@@ -148,8 +148,8 @@ same_variants!(rows::TransferPhase => Phase: Waiting, Hashing, Seeking, Fetching
 fn in_words(bottleneck: Bottleneck) -> Option<String> {
     let words = match bottleneck {
         Bottleneck::None => return None,
-        Bottleneck::Holders => "no holder in reach",
-        Bottleneck::Peers => "rate of the peers",
+        Bottleneck::Holders => "the sender is unavailable",
+        Bottleneck::Peers => "the sender's speed",
         Bottleneck::Rtt => "round trip",
         Bottleneck::Disk => "disk or hashing",
         Bottleneck::Limit => "a set limit",

@@ -55,7 +55,7 @@ async fn a_body_that_does_not_come_is_waited_for_no_longer_than_five_seconds() {
     let begun = Instant::now();
     let mut stream = connect(addr, &head("POST", "/api/v1/ban", addr, claims)).await;
     stream.write_all(b"{\"who\":").await.unwrap();
-    let answer = until(&mut stream, "kith peers show").await;
+    let answer = until(&mut stream, "kith devices show").await;
     let took = begun.elapsed();
     assert!(answer.starts_with("HTTP/1.1 503 ") && answer.contains("\"timeout\""), "{answer}");
     assert!(took >= REQUEST_TIMEOUT && took < REQUEST_TIMEOUT + LONG / 3, "{took:?}");

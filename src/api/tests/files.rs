@@ -111,7 +111,7 @@ async fn a_transfer_is_all_that_is_known_of_it() {
       "pieces_done": 635,
       "bytes_per_second": 503316480,
       "eta_s": 1,
-      "bottleneck": "rate of the peers",
+      "bottleneck": "the sender's speed",
       "unheld": false,
       "sources": [
         {

@@ -92,12 +92,13 @@ async fn a_pause_an_offline_member_and_a_dismissed_alert_are_not_problems() {
         alert(shown);
         shown.row.alerts[0].dismissed = true;
         shown.row.paused = true;
+        shown.row.members[0].id = crate::api::samples::id(4);
         shown.row.members[0].presence = Presence::Offline;
         shown.row.members[0].backlog = Some(2);
     });
     assert_eq!(get(&fake, "/api/v1/status").await.1["health"], "ok");
     let (_, body) = get(&fake, "/api/v1/folders").await;
-    assert_eq!(body["folders"][0]["notices"][1]["text"], "bob (offline) lacks up to 2 changes");
+    assert_eq!(body["folders"][0]["notices"][1]["text"], "dave (offline) lacks up to 2 changes");
 }
 
 #[actix::test]
@@ -183,7 +184,7 @@ async fn a_wait_scans_first_and_ends_when_the_member_confirms() {
 async fn a_wait_does_not_succeed_while_anything_is_unconfirmed() {
     let cases: [(Change, &str); 5] = [
         (|shown| shown.row.scanning = true, "local changes are still being scanned"),
-        (|shown| shown.row.wanted = 2, "this machine lacks 2 changes"),
+        (|shown| shown.row.wanted = 2, "this device lacks 2 changes"),
         (|shown| shown.row.members[0].backlog = Some(1), "bob lacks 1 change"),
         (|shown| shown.row.members[0].backlog = None, "bob has not reported its backlog yet"),
         (

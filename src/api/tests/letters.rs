@@ -140,7 +140,7 @@ async fn who_is_meant_is_never_guessed() {
     let (status, body) = push("127.0.0.1").await;
     assert_eq!(
         (status, &body["error"]["why"]),
-        (409, &json!("5 nodes match")),
+        (409, &json!("5 devices match")),
         "not alice herself"
     );
     fake.mail.pins.lock().unwrap().places = vec![id(2)];

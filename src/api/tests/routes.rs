@@ -197,7 +197,7 @@ async fn path_and_why_find_who_is_meant() {
     assert_eq!(get(&fake, "/api/v1/why/mallory").await.1["state"], "unknown");
     let (status, body) = get(&fake, "/api/v1/why/no%20one%2F").await;
     assert_eq!(status, 404);
-    assert_eq!(body["error"]["what"], "cannot identify the node \"no one/\"");
+    assert_eq!(body["error"]["what"], "cannot identify the device \"no one/\"");
 }
 
 #[actix::test]
@@ -319,5 +319,5 @@ async fn what_is_open_says_how_we_are() {
     let lonely = Fake { lonely: true, ..Fake::default() };
     let (status, body) = send(&lonely, bare("/readyz")).await;
     assert_eq!(status, 503);
-    assert!(body.contains("no peers are connected"), "{body}");
+    assert!(body.contains("no devices are connected"), "{body}");
 }

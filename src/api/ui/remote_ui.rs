@@ -115,7 +115,7 @@ pub(in crate::api) fn local_only(request: &HttpRequest) -> Result<(), Failure> {
         Code::Denied,
         "not allowed",
         "this request is not available through the remote web UI",
-        "run the command on that machine",
+        "run the command on that device",
     ))
 }
 
@@ -207,7 +207,7 @@ async fn revoke_web_ui(
         _ => named(&context, &body.who).await?,
     };
     if !granted.contains(&node) {
-        let why = format!("{} ({}) has no grant", body.who, node.short());
+        let why = format!("{} ({}) has no grant", context.name_of(&body.who), node.short());
         let remedy = format!("{KITH} open --grants lists the grants");
         return Err(Failure::refused(WHAT, Refused { why }).trying(remedy));
     }

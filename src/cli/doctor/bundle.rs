@@ -128,8 +128,8 @@ pub fn description(file: &Path, with_names: bool) -> String {
         false => "for files, only sizes and rates (--with-names adds their names)",
     };
     format!(
-        "wrote {}: these checks, status, peers, graph, transfers, settings, system information and the last \
-         log lines\n  it contains the names, ids and addresses of the nodes; {files}\n  it contains no keys, \
+        "wrote {}: these checks, status, devices, graph, transfers, settings, system information and the last \
+         log lines\n  it contains the names, ids and addresses of the devices; {files}\n  it contains no keys, \
          tokens, secrets or messages; review it before you send it\n",
         escape_to(&file.display().to_string(), 200)
     )

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use crate::api::folders::Folder;
 use crate::api::shapes::{NodeState, Peer, Peers, Status};
 use crate::mesh::proxy::Proxy;
-pub use crate::os::inspect::{Conditions, ListeningSocket, SocketOwner, SystemdUnit};
+pub use crate::os::inspect::{Conditions, ListeningSocket, SocketOwner, Startup, SystemdUnit};
 use crate::settings::{Advertised, Switch};
 
 use super::super::error::Exit;
@@ -204,6 +204,8 @@ pub struct DaemonFacts {
     pub has_member_list: bool,
     /// Whether this node was removed from that list.
     pub is_removed: bool,
+    /// Whether the recovery code was shown; `None` without the owner key, or if the state directory cannot be read.
+    pub recovery_code_shown: Option<bool>,
 }
 
 impl DaemonFacts {

@@ -109,6 +109,7 @@ pub fn shown(checks: &[Check], style: TerminalStyle) -> String {
     let mut text = String::new();
     for Check { name, result, what, remedy } in checks {
         let (word, what) = (result.as_str(), escape_to(what, LINE_COLUMNS_MAX));
+        let name = if *name == "peers" { style.word("devices", name) } else { name };
         let gap = " ".repeat(9 - word.len());
         let room =
             style.columns.map_or(usize::MAX, |all| all.saturating_sub(INDENT).max(FOLDED_MIN));

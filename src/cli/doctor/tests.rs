@@ -58,6 +58,7 @@ fn well() -> Facts {
             folders: Vec::new(),
             has_member_list: false,
             is_removed: false,
+            recovery_code_shown: None,
         })),
         listeners: Some(vec![listener("127.0.0.1:4000"), listener("[::]:8100")]),
         mdns: Vec::new(),
@@ -77,6 +78,7 @@ fn well() -> Facts {
             memory: Some(16 << 30),
             ipv6: Some(true),
             unit: None,
+            startup: None,
         },
     }
 }
@@ -129,13 +131,13 @@ fn a_node_that_is_well() {
     ok       daemon      alice (11111111) is running on 127.0.0.1:4000, pid 77
     ok       version     kith 0.1.0
     ok       health      no problems
-    ok       peers       2 other nodes, 2 connected directly
+    ok       peers       2 other devices, 2 connected directly
     ok       port        the daemon is listening on [::]:8100
-    ok       reach       on all of this machine's addresses, unless a firewall blocks them
-    ok       trust       nodes that know the network's secret may connect
+    ok       reach       on all of this device's addresses, unless a firewall blocks them
+    ok       trust       devices that know the network's secret may connect
     ok       seeds       the seed address responds
-    ok       IPv6        this machine has IPv6 and IPv4 addresses
-    ok       mDNS        off: nodes are found only by address (network.discovery.mdns)
+    ok       IPv6        this device has IPv6 and IPv4 addresses
+    ok       mDNS        off: devices are found only by address (network.discovery.mdns)
     ok       clock       synchronised with a time server
     ok       files       the limit is 1024 open files, 37 in use
     ok       memory      16 GiB, with no limit for the daemon
@@ -154,11 +156,11 @@ fn a_daemon_that_does_not_run() {
     warning  daemon      not running: there is no control.addr in profiles/alice
                          try: start it with: node -c config -p alice
     ok       port        [::]:8100 is free
-    ok       reach       on all of this machine's addresses, unless a firewall blocks them
-    ok       trust       nodes that know the network's secret may connect
+    ok       reach       on all of this device's addresses, unless a firewall blocks them
+    ok       trust       devices that know the network's secret may connect
     ok       seeds       the seed address responds
-    ok       IPv6        this machine has IPv6 and IPv4 addresses
-    ok       mDNS        off: nodes are found only by address (network.discovery.mdns)
+    ok       IPv6        this device has IPv6 and IPv4 addresses
+    ok       mDNS        off: devices are found only by address (network.discovery.mdns)
     ok       clock       synchronised with a time server
     ok       files       the limit is 1024 open files, 37 in use
     ok       memory      16 GiB, with no limit for the daemon
@@ -331,7 +333,7 @@ fn a_member_list_counts_before_the_secret() {
     answers(&mut facts).has_member_list = true;
     let mut all = checks::all(&facts);
     all.retain(|check| check.name == "trust");
-    assert!(shown(&all, TerminalStyle::default()).contains("only nodes on the member list"));
+    assert!(shown(&all, TerminalStyle::default()).contains("only devices on the member list"));
 }
 
 #[test]
@@ -344,9 +346,9 @@ fn a_narrow_terminal() {
     insta::assert_snapshot!(shown(&all, look), @r#"
     ok       settings    67 settings, all valid
                          (config/network/alice.toml)
-    warning  trust       any node that can reach the port and
+    warning  trust       any device that can reach the port and
                          knows the network's name may connect
-        try: set the same network.secret on all nodes, or set network.trust = "pinned-only"
+        try: set the same network.secret on all devices, or set network.trust = "pinned-only"
 
     2 checks: 1 ok, 1 warning, 0 failed
     "#);
@@ -424,8 +426,8 @@ fn a_daemon_in_trouble() {
                          try: kith restart
     warning  health      not connected to any configured peer yet
     warning  health      odd\u{1b}[2J
-    warning  peers       2 other nodes, but none is connected
-                         try: kith peers shows why
+    warning  peers       2 other devices, but none is connected
+                         try: kith devices shows why
     warning  peers       carol (33333333): no answer in time
                          try: kith why 33333333
     "#);
@@ -492,19 +494,19 @@ fn who_can_reach_it_and_who_may() {
     facts.machine.ipv6 = Some(false);
     told.push(wrong(&facts));
     insta::assert_snapshot!(told.join("\n"), @r#"
-    warning  trust       any node that can reach the port and knows the network's name may connect
-                         try: set the same network.secret on all nodes, or set network.trust = "pinned-only"
+    warning  trust       any device that can reach the port and knows the network's name may connect
+                         try: set the same network.secret on all devices, or set network.trust = "pinned-only"
     warning  mDNS        on, but the daemon is not listening on UDP port 5353
                          try: check its log; another program may be blocking that port
-    warning  reach       127.0.0.1 is a loopback address, so no other machine can connect to this node
-                         try: -s network.controller.listen.addr=::, unless all nodes are on this machine
+    warning  reach       127.0.0.1 is a loopback address, so no other device can connect to this node
+                         try: -s network.controller.listen.addr=::, unless all nodes are on this device
     warning  mDNS        on, but has no effect: this node listens on loopback only
                          try: -s network.controller.listen.addr=::, or network.discovery.mdns = false
     failed   reach       the advertised address [::1]:8100 does not reach this node
                          try: correct network.controller.listen.advertise
     warning  mDNS        on, but has no effect: this node listens on loopback only
                          try: -s network.controller.listen.addr=::, or network.discovery.mdns = false
-    failed   IPv6        this machine has no IPv6, but the listen address is 2001:db8::1
+    failed   IPv6        this device has no IPv6, but the listen address is 2001:db8::1
                          try: -s network.controller.listen.addr=:: uses whatever is available
     "#);
     for (open, allowed) in [(false, 0), (true, 2)] {
@@ -534,7 +536,7 @@ fn what_the_router_makes_of_it() {
     assert_eq!(open.result, Outcome::Ok);
     assert!(open.what.contains("reachable from the internet at 203.0.113.7:8100"), "{open:?}");
     for (problem, remedy) in [
-        ("silent", "forward TCP port 8100 to this machine"),
+        ("silent", "forward TCP port 8100 to this device"),
         ("refused", "enable PCP or UPnP"),
         ("private", "ask your ISP"),
     ] {
@@ -567,7 +569,7 @@ fn seeds_in_trouble() {
     warning  daemon      not running: there is no control.addr in profiles/alice
                          try: start it with: node -c config -p alice
     failed   seeds       none of 2 seed addresses responds (3 more not tested)
-                         try: check that the other node is running, that the address is correct, and that no firewall blocks it
+                         try: check that kith runs on the other device, that the address is correct, and that no firewall blocks it
     warning  seeds       192.0.2.7:8100: kith isn't running there
     warning  seeds       cannot resolve no\u{1b}such:1: Name or service not known
     warning  seeds       192.0.2.7:8100: kith isn't running there
@@ -710,4 +712,38 @@ fn only_a_device_that_does_not_answer_may_have_moved() {
     answers(&mut facts).is_removed = true;
     let told = text(&facts);
     assert!(told.contains("no longer a member") && !told.contains("offline"), "{told}");
+}
+
+#[test]
+fn a_daemon_that_will_not_start_at_boot_gets_the_remedy_for_its_case() {
+    for (startup, of_user, remedy) in [
+        (Startup::Service { enabled: true, needs_login: false }, true, None),
+        (Startup::Background { in_crontab: true }, true, None),
+        (
+            Startup::Background { in_crontab: false },
+            true,
+            Some("kith up installs the service, or prints that line"),
+        ),
+        (
+            Startup::Service { enabled: true, needs_login: true },
+            true,
+            Some("sudo loginctl enable-linger $USER"),
+        ),
+        (
+            Startup::Service { enabled: false, needs_login: true },
+            true,
+            Some("systemctl --user enable kith.service"),
+        ),
+        (
+            Startup::Service { enabled: false, needs_login: false },
+            false,
+            Some("sudo systemctl enable kith.service"),
+        ),
+    ] {
+        let mut facts = well();
+        facts.machine.startup = Some(startup);
+        facts.machine.unit =
+            Some(SystemdUnit { name: "kith.service".into(), of_user, restarts: None });
+        assert_eq!(wrong(&facts).split_once("try: ").map(|(_, remedy)| remedy), remedy);
+    }
 }

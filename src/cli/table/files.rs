@@ -1,7 +1,7 @@
 //! Tables of files and transfers, and the progress line of a transfer.
 
 use super::super::terminal_style::TerminalStyle;
-use super::{Cell, Color, Column, Table, join, sentence};
+use super::{Cell, Color, Column, Table, activity, join, sentence};
 use crate::api::shapes::{AudienceMember, File, HexId, Kind, Phase, Receiver, Transfer};
 use crate::text::program::KITH;
 use crate::text::{UNITS, escape, escape_to, quantity, size};
@@ -20,7 +20,7 @@ const TRANSFERS: [Column; 8] = [
     Column::new("PHASE"),
     Column::new("DONE"),
     Column::new("RATE").spare(1),
-    Column::new("PEERS").spare(3),
+    Column::new("PEERS").titled("DEVICES").spare(3),
     Column::new("ETA").spare(0),
     Column::new("LIMITED BY").cut(12).spare(2),
 ];
@@ -50,7 +50,7 @@ pub fn transfers(transfers: &[Transfer], style: TerminalStyle) -> String {
         table.row([
             Cell::number(t.transfer.to_string()),
             named(&t.name).into(),
-            phase(t),
+            phase(t, style),
             Cell::number(or_none(t.bytes > 0, format!("{} % of {}", percent(t), size(t.bytes)))),
             Cell::number(or_none(moving_rate(t) > 0, rate(moving_rate(t)))),
             Cell::number(or_none(peers > 0 || running && t.kind == Kind::Get, peers.to_string())),
@@ -119,7 +119,7 @@ fn troubles(t: &Transfer) -> String {
     text
 }
 
-fn phase(t: &Transfer) -> Cell {
+fn phase(t: &Transfer, style: TerminalStyle) -> Cell {
     let color = match t.phase {
         Phase::Done => Color::Green,
         Phase::Failed | Phase::Full => Color::Red,
@@ -130,7 +130,7 @@ fn phase(t: &Transfer) -> Cell {
         (Kind::Share, Phase::Done) => "shared",
         (_, phase) => phase.as_str(),
     };
-    Cell::colored(word, color)
+    Cell::colored(style.word(activity(t), word), color)
 }
 
 /// `node pieces`
@@ -169,7 +169,7 @@ fn audience(file: &File) -> Option<String> {
         label => format!("{} ({})", escape(label), member.id.0.short()),
     };
     let who = match file.audience.as_deref()? {
-        [] => "not served to other nodes".into(),
+        [] => "not served to other devices".into(),
         members => format!("served only to {}", join(members.iter().map(name), "")),
     };
     Some(format!("  * {} {}: private, {who}\n", file.file_id.0.short(), named(&file.name)))
@@ -194,7 +194,7 @@ fn holders(holders: &[HexId]) -> String {
     join(shown.chain(more), "-")
 }
 
-/// The progress of a transfer in one line: `62 % 635/1024 MiB 480 MiB/s 3 peers ETA 0:01`.
+/// The progress of a transfer in one line: `62 % 635/1024 MiB 480 MiB/s 3 devices ETA 0:01`.
 pub fn progress(t: &Transfer) -> String {
     let hint =
         if lacks_holders(t) { " (Ctrl-C returns, and the daemon keeps waiting)" } else { "" };
@@ -213,12 +213,12 @@ fn lacks_holders(t: &Transfer) -> bool {
 pub fn standing(t: &Transfer) -> String {
     match t.phase {
         Phase::Waiting => "queued".into(),
-        Phase::Seeking if lacks_holders(t) => "no node that has it is reachable; waiting".into(),
-        Phase::Seeking => "looking for nodes that have it".into(),
+        Phase::Seeking if lacks_holders(t) => "the sender is unavailable; waiting".into(),
+        Phase::Seeking => "looking for devices that have it".into(),
         Phase::Fetching if lacks_holders(t) => {
             let problem = t.problem.as_deref().map(|problem| format!("; {}", sentence(problem)));
             let problem = problem.unwrap_or_default();
-            format!("{}{problem}; no node that has the rest is reachable; waiting", amounts(t))
+            format!("{}{problem}; no device that has the rest is reachable; waiting", amounts(t))
         }
         Phase::Hashing | Phase::Fetching => amounts(t),
         Phase::Full => {
@@ -240,7 +240,7 @@ fn amounts(t: &Transfer) -> String {
         text += &format!(" {}", rate(t.bytes_per_second));
     }
     if t.kind == Kind::Get {
-        text += &format!(" {}", quantity(sending_peers(t).into(), "peer"));
+        text += &format!(" {}", quantity(sending_peers(t).into(), "device"));
     }
     if let Some(left) = t.eta_s {
         text += &format!(" ETA {}", eta(left));
@@ -304,7 +304,7 @@ mod tests {
             t.transfer = 3;
             t.name = String::new();
             (t.phase, t.unheld, t.bytes, t.bytes_per_second) = (Phase::Seeking, true, 0, 0);
-            t.bottleneck = Some("no holder in reach".into());
+            t.bottleneck = Some("the sender is unavailable".into());
             (t.eta_s, t.sources) = (None, vec![]);
         }));
         all.push(get(|t| {
@@ -316,8 +316,8 @@ mod tests {
         insta::assert_snapshot!(transfers(&all, TerminalStyle::default()), @r#"
         NR  NAME      PHASE                 DONE       RATE  PEERS   ETA  LIMITED BY
          1  photos    shared    100 % of 3.0 MiB   12 MiB/s      1     -  -
-         2  disc.iso  fetching   62 % of 1.0 GiB  480 MiB/s      2  0:01  rate of the peers
-         3  -         seeking                  -          -      0     -  no holder in reach
+         2  disc.iso  fetching   62 % of 1.0 GiB  480 MiB/s      2  0:01  the sender's speed
+         3  -         seeking                  -          -      0     -  the sender is unavailable
          4  disc.iso  failed     62 % of 1.0 GiB          -      -     -  -
           > 1 photos: to bob at 12 MiB/s, 2.0 MiB so far
           ! 2 disc.iso: 33333333 sent 2 pieces with a wrong hash
@@ -353,7 +353,7 @@ mod tests {
         assert_eq!(
             lines,
             [
-                "  * aaaaaaaa disc.iso: private, not served to other nodes",
+                "  * aaaaaaaa disc.iso: private, not served to other devices",
                 "  * bbbbbbbb photos: private, served only to bob\\u{1b} (22222222), 33333333",
             ]
         );
@@ -362,19 +362,19 @@ mod tests {
     #[test]
     fn one_line_says_how_it_goes_on() {
         for (change, line) in [
-            ((|_| {}) as fn(&mut Transfer), "62 % 635/1024 MiB 480 MiB/s 2 peers ETA 0:01"),
+            ((|_| {}) as fn(&mut Transfer), "62 % 635/1024 MiB 480 MiB/s 2 devices ETA 0:01"),
             (|t| t.phase = Phase::Waiting, "queued"),
-            (|t| t.phase = Phase::Seeking, "looking for nodes that have it"),
+            (|t| t.phase = Phase::Seeking, "looking for devices that have it"),
             (
                 |t| (t.phase, t.seconds) = (Phase::Seeking, 4.0),
-                "no node that has it is reachable; waiting (Ctrl-C returns, and the daemon keeps waiting)",
+                "the sender is unavailable; waiting (Ctrl-C returns, and the daemon keeps waiting)",
             ),
             (
                 |t| {
                     (t.unheld, t.bytes_per_second, t.eta_s) = (true, 0, None);
                     t.sources.iter_mut().for_each(|s| s.asked = 0);
                 },
-                "62 % 635/1024 MiB 0 peers; no node that has the rest is reachable; waiting (Ctrl-C \
+                "62 % 635/1024 MiB 0 devices; no device that has the rest is reachable; waiting (Ctrl-C \
                  returns, and the daemon keeps waiting)",
             ),
             (
@@ -386,10 +386,10 @@ mod tests {
                 |t| (t.phase, t.problem) = (Phase::Full, Some("no space left\n".into())),
                 "waiting for free disk space, no space left\\n",
             ),
-            (|t| (t.bytes, t.bytes_done) = (5, 5), "100 % 5/5 B 480 MiB/s 2 peers ETA 0:01"),
+            (|t| (t.bytes, t.bytes_done) = (5, 5), "100 % 5/5 B 480 MiB/s 2 devices ETA 0:01"),
             (
                 |t| t.bytes_done = u64::MAX,
-                "100 % 17592186044415/1024 MiB 480 MiB/s 2 peers ETA 0:01",
+                "100 % 17592186044415/1024 MiB 480 MiB/s 2 devices ETA 0:01",
             ),
         ] {
             assert_eq!(progress(&get(change)), line);

@@ -9,6 +9,7 @@ use crate::api::folders::{
 use crate::cli::terminal_style::TerminalStyle;
 use crate::store::folders::SKIPPED_MAX;
 use crate::text::program::KITH;
+use crate::text::typed::folded;
 use crate::text::{escape, size, tame};
 
 /// Maximum number of files that are listed for each folder, if all folders are shown.
@@ -35,13 +36,20 @@ const MEMBERS: [Column; 6] = [
 
 /// `node folders`
 pub fn folders(all: &Folders, style: TerminalStyle) -> String {
-    let here = || overview(&all.folders.iter().collect::<Vec<_>>(), FILES_SHOWN, style);
+    let here = || overview(&by_name(&all.folders), FILES_SHOWN, style);
     match (all.folders.is_empty(), all.offers.is_empty()) {
         (true, true) => format!("no folders; {KITH} folder add DIR creates one\n"),
         (true, false) => offers(&all.offers, style),
         (false, true) => here(),
         (false, false) => format!("{}\n{}", here(), offers(&all.offers, style)),
     }
+}
+
+/// The folders in the order in which they are listed.
+pub fn by_name(folders: &[Folder]) -> Vec<&Folder> {
+    let mut sorted: Vec<&Folder> = folders.iter().collect();
+    sorted.sort_by_cached_key(|folder| (folded(&folder.name), folder.path.clone()));
+    sorted
 }
 
 /// `node folders NAME`
@@ -128,7 +136,7 @@ fn overview(shown: &[&Folder], most: usize, style: TerminalStyle) -> String {
         table.row([
             escape(&folder.name).into(),
             escape(&folder.path).into(),
-            state(folder, style.terminal).into(),
+            state(folder, style.is_for_people()).into(),
             folder.files.to_string().into(),
             size(folder.bytes).into(),
             with.join(", ").into(),
@@ -169,10 +177,11 @@ fn members(folder: &Folder, now_ms: u64, style: TerminalStyle) -> String {
             Some(ms) => format!("{} ago", ago(ms, now_ms)),
             None => "never".into(),
         };
+        let released = if folder.paused { "unknown" } else { member.presence.as_str() };
         table.row([
             escape(&member.label).into(),
             member.id.0.short().into(),
-            if folder.paused { "unknown" } else { member.presence.as_str() }.into(),
+            style.word(folder.presence_of(member).as_str(), released).into(),
             FolderAccess::of(member.writer).as_str().into(),
             Cell::number(member.backlog.map_or("unknown".into(), |count| count.to_string())),
             contact.into(),
@@ -219,7 +228,7 @@ fn state(folder: &Folder, for_terminal: bool) -> String {
     match folder.label() {
         _ if folder.state == FolderState::Syncing => format!("{} to sync", folder.wanted),
         // Scripts match the released words.
-        Folder::NO_PEERS if !for_terminal => "no other linked".into(),
+        Folder::NOT_SHARED | Folder::NOT_CONNECTED if !for_terminal => "no other linked".into(),
         label => label.into(),
     }
 }
@@ -360,7 +369,7 @@ mod tests {
           - notes: bob (offline) lacks up to 4 changes
           - notes: changing too often to be synced now: app.log
           - notes: it is scanned about every 30 seconds, because its file system does not report all changes
-          - notes: excluded on this machine: videos
+          - notes: excluded on this device: videos
               to sync videos: kith folder include /srv/notes/videos
           ! notes: not shared: a\tb: its name cannot be shared
 

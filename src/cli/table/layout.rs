@@ -54,6 +54,8 @@ enum Shrinking {
 #[derive(Clone, Copy, Debug)]
 pub struct Column {
     name: &'static str,
+    /// The name that people see.
+    title: &'static str,
     way: Shrinking,
     /// Order in which columns are left out, highest first; `None` for required ones.
     spare: Option<u8>,
@@ -62,7 +64,12 @@ pub struct Column {
 impl Column {
     /// A column that is always shown completely.
     pub const fn new(name: &'static str) -> Column {
-        Column { name, way: Shrinking::Whole, spare: None }
+        Column { name, title: name, way: Shrinking::Whole, spare: None }
+    }
+
+    /// Gives the column another name for people. Scripts still get the released one.
+    pub const fn titled(self, title: &'static str) -> Column {
+        Column { title, ..self }
     }
 
     /// Allows long texts to be cut at the end, but not to a width below `least`.
@@ -155,7 +162,10 @@ pub struct Table {
 impl Table {
     /// An empty table.
     pub fn new(columns: &[Column], style: TerminalStyle) -> Table {
-        Table { columns: columns.to_vec(), rows: Vec::new(), style }
+        let columns = columns
+            .iter()
+            .map(|column| Column { name: style.word(column.title, column.name), ..*column });
+        Table { columns: columns.collect(), rows: Vec::new(), style }
     }
 
     /// An empty table of names and values, without a header.

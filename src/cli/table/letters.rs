@@ -35,14 +35,14 @@ const CONVERSATIONS: [Column; 6] = [
     Column::new("LAST").spare(0),
 ];
 const RELAYS: [Column; 8] = [
-    Column::new("LABEL").cut(6),
+    Column::new("LABEL").titled("NAME").cut(6),
     Column::new("ID"),
     Column::new("RELAY").spare(1),
     Column::new("MAILBOX").spare(0),
     Column::new("STATE"),
     Column::new("GUARD").spare(4),
     Column::new("DELIVERED").spare(2),
-    Column::new("UNACKED").spare(3),
+    Column::new("UNACKED").titled("UNCONFIRMED").spare(3),
 ];
 
 /// A node in a sentence: `erin (a1b2c3d4)`. Includes the id, because labels are not unique.
@@ -53,14 +53,15 @@ pub(super) fn node(label: &str, id: HexId) -> String {
     }
 }
 
-fn to(letter: &Letter) -> String {
+/// The recipient in a sentence.
+pub fn recipient(letter: &Letter) -> String {
     node(&letter.label, letter.to)
 }
 
 /// The first line that `node push` prints.
 pub fn pushed(pushed: &Pushed, now_ms: u64) -> String {
     let letter = &pushed.letter;
-    let what = format!("message {} to {}", letter.id.0.short(), to(letter));
+    let what = format!("message {} to {}", letter.id.0.short(), recipient(letter));
     match letter.state {
         LetterState::Queued | LetterState::Sent | LetterState::Stored => {
             let state = letter.state.as_str();
@@ -80,7 +81,7 @@ pub fn sent(pushed: &Pushed, files: &[Transfer]) -> String {
     let names: Vec<String> = (files.iter())
         .map(|file| format!("{} ({})", escape_to(&file.name, NAME_COLUMNS_MAX), size(file.bytes)))
         .collect();
-    let (letter, to) = (pushed.letter.id.0.short(), to(&pushed.letter));
+    let (letter, to) = (pushed.letter.id.0.short(), recipient(&pushed.letter));
     format!(
         "{} for {to}: the tickets are in message {letter}\nthe recipient downloads the files from this node \
          with {PROGRAM} receive or in the web UI\n",
@@ -255,7 +256,8 @@ fn state(state: LetterState) -> Cell {
 
 /// `node letters show`. `graph` provides the names of relays.
 pub fn letter(letter: &Letter, graph: &Graph, now_ms: u64, style: TerminalStyle) -> String {
-    let head = format!("message {} to {} is {}", letter.id.0, to(letter), letter.state.as_str());
+    let head =
+        format!("message {} to {} is {}", letter.id.0, recipient(letter), letter.state.as_str());
     let mut table = Table::pairs(style);
     let mut row = |key: &str, value: String| table.pair(key, value);
     row("size", size(letter.bytes.into()));
@@ -282,7 +284,7 @@ pub fn letter(letter: &Letter, graph: &Graph, now_ms: u64, style: TerminalStyle)
         let word = if letter.paths.len() == 1 { "path".into() } else { format!("path {}", at + 1) };
         let relays = path.iter().map(|id| name(graph, *id));
         let way: Vec<String> = std::iter::once(name(graph, graph.me)).chain(relays).collect();
-        row(&word, format!("{} -> {}", way.join(" -> "), to(letter)));
+        row(&word, format!("{} -> {}", way.join(" -> "), recipient(letter)));
     }
     if !letter.why.is_empty() {
         row("why", sentence(&letter.why));
@@ -317,7 +319,7 @@ fn next(state: LetterState) -> String {
         LetterState::Delivered => "the recipient has it; nothing to do".into(),
         LetterState::Read => "the recipient has read it; nothing to do".into(),
         LetterState::Expired => {
-            format!("send it again when the recipient is online; see {KITH} peers")
+            format!("send it again when the recipient is online; see {KITH} devices")
         }
         LetterState::Failed => "fix the cause, then send it again".into(),
     }
@@ -327,10 +329,10 @@ fn next(state: LetterState) -> String {
 pub fn relays(relays: &Relays, style: TerminalStyle) -> String {
     let passes = if relays.volunteer { "relays messages" } else { "does not relay messages" };
     let keeps = match (relays.mailbox, relays.kept.letters) {
-        (false, 0) => "stores none for offline nodes".into(),
-        (true, 0) => "stores them for offline nodes (currently none)".into(),
+        (false, 0) => "stores none for offline devices".into(),
+        (true, 0) => "stores them for offline devices (currently none)".into(),
         (_, letters) => {
-            format!("stores {letters} for {}", quantity(relays.kept.readers, "offline node"))
+            format!("stores {letters} for {}", quantity(relays.kept.readers, "offline device"))
         }
     };
     let mut text = format!("this node {passes}, and {keeps}\n");
@@ -357,7 +359,7 @@ pub fn relays(relays: &Relays, style: TerminalStyle) -> String {
         ]);
     }
     text += &format!("\n{}", table.lines());
-    if relays.counters.values().any(|count| *count > 0) {
+    if !style.is_for_people() && relays.counters.values().any(|count| *count > 0) {
         let mut counters = Table::new(&[Column::new(""); 2], style);
         for (name, count) in relays.counters.iter().filter(|(_, count)| **count > 0) {
             counters.row([escape(name).into(), Cell::number(count.to_string())]);
@@ -573,7 +575,7 @@ mod tests {
         };
         let mut shape = Relays::of(samples::relays(), label);
         insta::assert_snapshot!(relays(&shape, TerminalStyle::default()), @r#"
-        this node relays messages, and stores 30 for 2 offline nodes
+        this node relays messages, and stores 30 for 2 offline devices
         while it is offline, its messages are stored by: bob (22222222)
 
         LABEL           ID        RELAY  MAILBOX  STATE        GUARD  DELIVERED  UNACKED
@@ -587,7 +589,7 @@ mod tests {
         shape.mailboxes.clear();
         (shape.volunteer, shape.mailbox, shape.kept.letters) = (false, false, 0);
         insta::assert_snapshot!(relays(&shape, TerminalStyle::default()), @r#"
-        this node does not relay messages, and stores none for offline nodes
+        this node does not relay messages, and stores none for offline devices
         while it is offline, its messages are stored by: nobody
 
         no relays available: messages go directly to the recipient, or wait until it is online

@@ -71,7 +71,7 @@ pub fn members(all: &Members, with_removed: bool, now_ms: u64, style: TerminalSt
     }
     for offered in &all.offered {
         lines.push(format!(
-            "! {} uses the list {list}. If an admin's own machine shows that id, run: \
+            "! {} uses the list {list}. If an admin's own device shows that id, run: \
              {KITH} members accept {list}",
             escape(&offered.used_by),
             list = offered.list
@@ -94,7 +94,7 @@ fn member_table(all: &Members, with_removed: bool, now_ms: u64, style: TerminalS
             MemberRole::Removed => "removed",
         };
         let contact = match member.last_contact_ms {
-            _ if member.id == all.me => "this node".into(),
+            _ if member.id == all.me => style.word("this device", "this node").into(),
             _ if member.online => "online".into(),
             Some(then_ms) => format!("{} ago", ago(then_ms, now_ms)),
             None => "-".into(),
@@ -156,7 +156,7 @@ fn consequences(removed: &RemovedMember) -> Vec<String> {
 pub fn removal_plan(plan: &RemovedMember) -> String {
     let admin = if plan.was_admin { "the admin " } else { "" };
     let first = format!(
-        "This removes {admin}{} ({}) from all machines, permanently.",
+        "This removes {admin}{} ({}) from all devices, permanently.",
         escape(&plan.name),
         plan.id.0.short()
     );

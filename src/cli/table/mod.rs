@@ -5,6 +5,7 @@
 mod conflicts;
 mod conversations;
 mod deliveries;
+mod devices;
 mod files;
 mod folder_sharing;
 mod folders;
@@ -14,6 +15,7 @@ mod layout;
 mod letters;
 mod members;
 mod route;
+mod vocabulary;
 
 pub use conflicts::{conflict, conflicts, resolved};
 pub use conversations::{conversation, deleted};
@@ -22,15 +24,18 @@ pub use files::{
     eta, getting_names, moving_rate, percent, pieces, progress, rate, standing, transfers,
 };
 pub use folder_sharing::folder_members;
-pub use folders::{folder, folder_details, folder_options, folders, reverted};
+pub use folders::{by_name, folder, folder_details, folder_options, folders, reverted};
 pub use forwards::{forwards, offers};
 #[cfg(test)]
 pub use history::local_time;
 pub use history::{folder_log, restored, versions};
 pub use layout::{Cell, Color, Column, Table, fit, fold, painted};
-pub use letters::{empty, inbox, letter, letters, plain_inbox, pushed, relays, sent, turned};
+pub use letters::{
+    empty, inbox, letter, letters, plain_inbox, pushed, recipient, relays, sent, turned,
+};
 pub use members::{invitations, members, removal, removal_plan, validity};
 pub use route::{path, ping};
+pub use vocabulary::{activity, connection, device_state, reach};
 
 use super::terminal_style::TerminalStyle;
 use crate::api::shapes::{
@@ -47,7 +52,7 @@ const NODE_MIN: usize = 13;
 /// Maximum number of addresses per node.
 const ADDRS_SHOWN_MAX: usize = 2;
 
-/// Whether the counter counts normal events. The status only shows counters of unusual events; the metrics have all.
+/// Whether the counter counts normal events. A piped status only shows counters of unusual events; the metrics have all.
 fn is_usual(counter: &str) -> bool {
     [
         "carried_",
@@ -75,7 +80,7 @@ const PEERS: [Column; 9] = [
     Column::new("").cut(20).spare(0),
 ];
 const NODES: [Column; 6] = [
-    Column::new("LABEL").cut(6),
+    Column::new("LABEL").titled("NAME").cut(6),
     Column::new("ID"),
     Column::new("STATE"),
     Column::new("ADDRESS").spare(1),
@@ -86,7 +91,7 @@ const LINKS: [Column; 4] = [
     Column::new("FROM").cut(NODE_MIN),
     Column::new("TO").cut(NODE_MIN),
     Column::new("RTT ms").spare(0),
-    Column::new("LINK").spare(1),
+    Column::new("LINK").titled("CONNECTION").spare(1),
 ];
 
 /// `kith status`
@@ -100,14 +105,18 @@ pub fn status(status: &Status, summary: &[(&str, String)], style: TerminalStyle)
     row("uptime", age(status.uptime_s * 1000));
     row("listening", join(status.listen.iter().map(ToString::to_string), "nowhere"));
     row("state", status.state_dir.as_deref().map_or("in memory only".into(), sentence));
-    row("network", reach(status));
+    // For people, the row of devices says this.
+    if !style.is_for_people() {
+        row("network", nodes_and_links(status));
+    }
     if status.low_power {
         row("power", "low-power mode".into());
     }
     if let Some(router) = &status.router {
         row("router", router_port(router));
     }
-    for (name, count) in status.counters.iter().filter(|(name, n)| **n > 0 && !is_usual(name)) {
+    let counters = status.counters.iter().filter(|_| !style.is_for_people());
+    for (name, count) in counters.filter(|(name, n)| **n > 0 && !is_usual(name)) {
         row(&escape(name), count.to_string());
     }
     format!("{}{}", health(status, style), table.lines())
@@ -125,10 +134,14 @@ fn router_port(router: &Router) -> String {
 
 /// `kith peers`
 pub fn peers(status: &Status, peers: &Peers, now_ms: u64, style: TerminalStyle) -> String {
-    let head =
-        format!("{}{}, up {}\n", health(status, style), reach(status), age(status.uptime_s * 1000));
+    let reach = style.word(reach(status), nodes_and_links(status));
+    let head = format!("{}{reach}, up {}\n", health(status, style), age(status.uptime_s * 1000));
     if peers.peers.is_empty() {
-        return format!("{head}\nno peers yet; run {KITH} invite to add a device\n");
+        let others = style.word("other devices", "peers");
+        return format!("{head}\nno {others} yet; run {KITH} invite to add a device\n");
+    }
+    if style.is_for_people() {
+        return format!("{head}\n{}", devices::devices(&peers.peers, now_ms, style));
     }
     let mut table = Table::new(&PEERS, style);
     for peer in &peers.peers {
@@ -142,7 +155,7 @@ pub fn peers(status: &Status, peers: &Peers, now_ms: u64, style: TerminalStyle) 
         table.row([
             label(&peer.label).into(),
             peer.id.map_or("-".into(), |id| id.0.short()).into(),
-            state(peer.state),
+            state(peer.state, style),
             Cell::colored(link, link_color(peer.link)),
             direction.into(),
             Cell::number(peer.rtt_us.map_or(none.into(), rtt)),
@@ -159,7 +172,7 @@ const VIA_OTHERS: &str = "via others";
 
 /// The state of the link to a peer; `via others` for a healthy peer without a link. In large networks, most pairs of
 /// nodes have no link.
-pub fn link_word(peer: &Peer) -> &'static str {
+fn link_word(peer: &Peer) -> &'static str {
     let healthy = peer.state == NodeState::Alive && peer.problem.is_none() && !peer.banned;
     match peer.link {
         LinkWord::Down if healthy => VIA_OTHERS,
@@ -179,21 +192,24 @@ fn notes(peer: &Peer) -> String {
 
 /// The address of a peer, or the nodes that carry the link to it.
 fn address(peer: &Peer, all: &[Peer]) -> String {
-    match over(peer, || all.iter()) {
-        Some(over) => escape(&over),
+    match relay_names(peer, || all.iter()) {
+        Some(names) => escape(&format!("over {names}")),
         None => peer.addr.map_or("-".into(), |addr| addr.to_string()),
     }
 }
 
 /// The nodes that carry the link to a peer, with their labels from `all`. `None` if no node carries it. The text is not
 /// escaped yet.
-pub fn over<'a, I: Iterator<Item = &'a Peer>>(peer: &Peer, all: impl Fn() -> I) -> Option<String> {
+pub fn relay_names<'a, I: Iterator<Item = &'a Peer>>(
+    peer: &Peer,
+    all: impl Fn() -> I,
+) -> Option<String> {
     let name = |id: &HexId| match all().find(|peer| peer.id == Some(*id)) {
         Some(peer) if !peer.label.is_empty() => peer.label.clone(),
         _ => id.0.short(),
     };
     let names: Vec<String> = peer.over.iter().map(name).collect();
-    (!names.is_empty()).then(|| format!("over {}", names.join(", ")))
+    (!names.is_empty()).then(|| names.join(", "))
 }
 
 /// `kith graph`
@@ -206,14 +222,14 @@ pub fn graph(graph: &Graph, now_ms: u64, style: TerminalStyle) -> String {
         nodes.row([
             label(&node.label).into(),
             node.id.0.short().into(),
-            state(node.state),
+            state(node.state, style),
             join(addrs.chain(more), "-").into(),
             ago(node.since_ms, now_ms).into(),
             if node.id == graph.me { "self" } else { "" }.into(),
         ]);
     }
     if graph.links.is_empty() {
-        return format!("{}\nno links\n", nodes.lines());
+        return format!("{}\nno {}\n", nodes.lines(), style.word("connections", "links"));
     }
     let mut links = Table::new(&LINKS, style);
     for Link { from, to, rtt_us, state } in &graph.links {
@@ -223,7 +239,7 @@ pub fn graph(graph: &Graph, now_ms: u64, style: TerminalStyle) -> String {
             Cell::number(rtt(*rtt_us)),
             match state {
                 LinkState::Confirmed => "confirmed",
-                LinkState::HalfOpen => "half-open",
+                LinkState::HalfOpen => style.word("unconfirmed", "half-open"),
             }
             .into(),
         ]);
@@ -233,7 +249,8 @@ pub fn graph(graph: &Graph, now_ms: u64, style: TerminalStyle) -> String {
 
 /// `kith why`
 pub fn why(why: &Why, now_ms: u64, style: TerminalStyle) -> String {
-    let head = format!("{} ({}) is {}\n", label(&why.label), why.id.0.short(), why.state.as_str());
+    let state = style.word(vocabulary::presence(why.state), why.state.as_str());
+    let head = format!("{} ({}) is {state}\n", label(&why.label), why.id.0.short());
     if why.evidence.is_empty() {
         return format!("{head}no events recorded for it yet\n");
     }
@@ -259,8 +276,8 @@ fn health(status: &Status, style: TerminalStyle) -> String {
     text
 }
 
-/// How much of the network can be reached.
-pub fn reach(status: &Status) -> String {
+/// How much of the network can be reached, as scripts read it.
+fn nodes_and_links(status: &Status) -> String {
     let count = |n: usize, one: &str| match n {
         1 => format!("1 {one}"),
         n => format!("{n} {one}s"),
@@ -268,14 +285,14 @@ pub fn reach(status: &Status) -> String {
     format!("{} alive, {}", count(status.nodes_alive, "node"), count(status.links, "link"))
 }
 
-fn state(state: NodeState) -> Cell {
+fn state(state: NodeState, style: TerminalStyle) -> Cell {
     let color = match state {
         NodeState::Alive => Color::Green,
         NodeState::Suspect => Color::Yellow,
         NodeState::Failed | NodeState::Unreachable => Color::Red,
         NodeState::Left | NodeState::Unknown => Color::Grey,
     };
-    Cell::colored(state.as_str(), color)
+    Cell::colored(style.word(vocabulary::presence(state), state.as_str()), color)
 }
 
 fn link_color(link: LinkWord) -> Color {

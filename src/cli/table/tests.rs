@@ -290,3 +290,27 @@ fn ages_are_in_their_largest_unit() {
     assert_eq!(ago(0, NOW_MS), "-");
     assert_eq!(ago(NOW_MS + 5, NOW_MS), "0 s", "another clock may be ahead");
 }
+
+#[test]
+fn people_see_who_is_online_and_how_with_reasons_below() {
+    let style = TerminalStyle { columns: Some(90), ..TerminalStyle::default() };
+    let mut they = them();
+    they.peers[5].over = vec![HexId(id(2))];
+    insta::assert_snapshot!(peers(&us(), &they, NOW_MS, style), @r#"
+    alice (11111111) is ok
+    5 other devices online, up 5 min
+
+    NAME   ID        STATE    CONNECTION       RTT ms  ADDRESS         LAST SEEN
+    -      -         offline  connecting            -  [::1]:8095      never
+    -      77777777  online   relayed               -  -               now
+    bob    22222222  online   direct             0.32  127.0.0.1:9002  now
+    carol  33333333  online   relayed               -  127.0.0.1:9003  now
+    dave   44444444  offline  -                     -  127.0.0.1:9004  65 s ago
+    twin   55555555  online   relayed via bob       -  -               now
+    twin   66666666  online   relayed               -  127.0.0.1:9006  now
+
+    [::1]:8095: key changed behind label "x\u{1b}"
+    bob: pinned
+    "#);
+    assert!(!status(&us(), &[], style).contains("frames_dropped"));
+}

@@ -62,7 +62,7 @@ pub fn run(flags: &Flags, style: TerminalStyle) -> Result<(), CliError> {
         return Err(CliError::usage(
             "cannot start the terminal UI",
             "standard output is not a terminal, or TERM is dumb",
-            &format!("{KITH} status --watch and {KITH} peers --watch print changes line by line"),
+            &format!("{KITH} status --watch and {KITH} devices --watch print changes line by line"),
         ));
     }
     // Without a daemon, the error is printed as usual, not on a full screen.

@@ -29,7 +29,7 @@ impl Panel {
     /// The title.
     pub fn title(self) -> &'static str {
         match self {
-            Panel::Peers => "Peers",
+            Panel::Peers => "Devices",
             Panel::Transfers => "Transfers",
             Panel::Letters => "Messages",
             Panel::Log => "Log",
@@ -59,7 +59,7 @@ impl Sort {
     /// The name of the order.
     pub fn as_str(self) -> &'static str {
         match self {
-            Sort::Label => "label",
+            Sort::Label => "name",
             Sort::State => "state",
             Sort::Rtt => "round trip",
             Sort::Since => "last change",

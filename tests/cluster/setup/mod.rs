@@ -3,11 +3,13 @@
 mod config;
 mod everyday;
 mod joining;
+mod recipients;
 mod removal;
 mod restart;
 mod service;
 mod terminal;
 mod up;
+mod wording;
 
 use std::fs;
 use std::path::PathBuf;

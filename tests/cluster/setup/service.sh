@@ -42,6 +42,9 @@ boot
 says 'as the user service kith.service' laptop up -s label=laptop -s network.controller.listen.addr=127.0.0.1
 first=$(pid)
 says 'loginctl enable-linger' laptop up
+says 'loginctl enable-linger' laptop doctor
+session systemctl --user disable kith
+says 'kith.service is not enabled' laptop doctor
 # After su, there is no XDG_RUNTIME_DIR.
 says 'as the user service' as_user XDG_DATA_HOME="$home/data" kith up
 [[ $(pid) == "$first" ]]

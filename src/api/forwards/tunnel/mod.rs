@@ -47,6 +47,7 @@ async fn tunnel(
         Failure::usage(format!("{to:?} is not of the form WHO:PORT"), "write nas:22")
     })?;
     let to = named(&context, who).await?;
+    let who = context.name_of(who);
     let refused = |why| Failure::refused(&format!("cannot reach port {port} of {who}"), why);
     let open = OpenPort { to, port, probe: false };
     let opened = ask("forwarder", &context.services.open_port, open).await?;

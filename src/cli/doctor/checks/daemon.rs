@@ -96,7 +96,7 @@ fn health(answers: &DaemonFacts, out: &mut Vec<Check>) {
 fn peers(answers: &DaemonFacts, now_ms: u64, out: &mut Vec<Check>) {
     if answers.is_removed {
         // The check of its health says how to join again.
-        return out.push(warning("peers", "none, because this node is no longer a member", ""));
+        return out.push(warning("peers", "none, because this device is no longer a member", ""));
     }
     let status = &answers.status;
     let said = |peer: &&Peer| {
@@ -111,16 +111,16 @@ fn peers(answers: &DaemonFacts, now_ms: u64, out: &mut Vec<Check>) {
     // A node that was just linked may still be missing in the graph, so the larger of the two numbers counts.
     let there = match status.nodes_alive.saturating_sub(1).max(status.links) {
         0 => None,
-        1 => Some("1 other node".to_owned()),
-        others => Some(format!("{others} other nodes")),
+        1 => Some("1 other device".to_owned()),
+        others => Some(format!("{others} other devices")),
     };
     out.push(match (there, status.links) {
         (None, 0) if !offline.is_empty() => warning("peers", "no other device is online", ""),
-        (None, 0) => ok("peers", format!("no peers yet; {KITH} invite adds a device")),
+        (None, 0) => ok("peers", format!("no other devices yet; {KITH} invite adds a device")),
         (Some(there), 0) => warning(
             "peers",
             format!("{there}, but none is connected"),
-            format!("{KITH} peers shows why"),
+            format!("{KITH} devices shows why"),
         ),
         (there, links) => {
             ok("peers", format!("{}, {links} connected directly", there.unwrap_or_default()))
@@ -160,7 +160,7 @@ fn peers(answers: &DaemonFacts, now_ms: u64, out: &mut Vec<Check>) {
             warning(
                 "peers",
                 format!("{more} more with problems"),
-                format!("{KITH} peers lists them all"),
+                format!("{KITH} devices lists them all"),
             )
         },
         out,

@@ -8,6 +8,10 @@ use crate::text::program::KITH;
 
 pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
     let DaemonAnswer::Answers(answers) = &facts.daemon else { return };
+    if answers.is_removed {
+        // No remedy for a folder works until this device has joined again.
+        return;
+    }
     let folders = &answers.folders;
     let mut found = Vec::new();
     for folder in folders {

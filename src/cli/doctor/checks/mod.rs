@@ -6,6 +6,7 @@ mod daemon;
 mod folders;
 mod machine;
 mod network;
+mod precautions;
 mod state;
 
 use super::facts::{DaemonAnswer, Facts};
@@ -19,6 +20,7 @@ pub fn all(facts: &Facts) -> Vec<Check> {
     settings(facts, &mut out);
     state::checks(facts, &mut out);
     daemon::checks(facts, &mut out);
+    precautions::checks(facts, &mut out);
     folders::checks(facts, &mut out);
     network::checks(facts, &mut out);
     machine::checks(facts, &mut out);

@@ -97,10 +97,10 @@ fn reach(facts: &Facts, out: &mut Vec<Check>) {
         out.push(warning(
             "reach",
             format!(
-                "{} is a loopback address, so no other machine can connect to this node",
+                "{} is a loopback address, so no other device can connect to this node",
                 values.listen.ip()
             ),
-            "-s network.controller.listen.addr=::, unless all nodes are on this machine",
+            "-s network.controller.listen.addr=::, unless all nodes are on this device",
         ));
         return;
     }
@@ -111,7 +111,7 @@ fn reach(facts: &Facts, out: &mut Vec<Check>) {
         return;
     }
     if let Some(host) = facts.unresolved.first() {
-        let what = format!("the advertised name {host} does not resolve on this machine");
+        let what = format!("the advertised name {host} does not resolve on this device");
         let remedy = "check network.controller.listen.advertise and the name's DNS record";
         return out.push(warning("reach", what, remedy));
     }
@@ -125,7 +125,7 @@ fn reach(facts: &Facts, out: &mut Vec<Check>) {
     }
     out.push(match values.advertise.all() {
         [] if values.listen.ip().is_unspecified() => {
-            ok("reach", "on all of this machine's addresses, unless a firewall blocks them")
+            ok("reach", "on all of this device's addresses, unless a firewall blocks them")
         }
         [] => ok("reach", format!("on {} only", values.listen.ip())),
         told => ok("reach", format!("the advertised address is {}", told.join(", "))),
@@ -138,7 +138,7 @@ fn nat(facts: &Facts, out: &mut Vec<Check>) {
         && answers.status.nat == NatWord::ChangesPorts
     {
         let what =
-            "the router uses symmetric NAT, so traffic to nodes behind other NATs is relayed";
+            "the router uses symmetric NAT, so traffic to devices behind other NATs is relayed";
         out.push(ok("reach", what));
     }
 }
@@ -162,7 +162,7 @@ fn router_port(router: &Router, nat: NatWord, port: u16) -> Check {
             "ask your ISP for a public address, or run a publicly reachable node as a relay".into()
         }
         _ => format!(
-            "enable PCP or UPnP on the router, or have it forward TCP port {port} to this machine and set \
+            "enable PCP or UPnP on the router, or have it forward TCP port {port} to this device and set \
              network.controller.listen.advertise"
         ),
     };
@@ -172,19 +172,19 @@ fn router_port(router: &Router, nat: NatWord, port: u16) -> Check {
 fn trust(facts: &Facts, out: &mut Vec<Check>) {
     let values = &facts.values;
     out.push(match (values.secret, values.open, values.allowed) {
-        (_, false, _) => ok("trust", "only pinned nodes may connect"),
+        (_, false, _) => ok("trust", "only pinned devices may connect"),
         (_, true, allowed @ 1..) => {
-            ok("trust", format!("only the {allowed} nodes in network.allow may connect"))
+            ok("trust", format!("only the {allowed} devices in network.allow may connect"))
         }
         _ if matches!(&facts.daemon, DaemonAnswer::Answers(answers) if answers.has_member_list) => {
-            ok("trust", "only nodes on the member list may connect")
+            ok("trust", "only devices on the member list may connect")
         }
-        (true, ..) => ok("trust", "nodes that know the network's secret may connect"),
-        _ if only_here(facts) => ok("trust", "any node on this machine may connect"),
+        (true, ..) => ok("trust", "devices that know the network's secret may connect"),
+        _ if only_here(facts) => ok("trust", "any node on this device may connect"),
         _ => warning(
             "trust",
-            "any node that can reach the port and knows the network's name may connect",
-            "set the same network.secret on all nodes, or set network.trust = \"pinned-only\"",
+            "any device that can reach the port and knows the network's name may connect",
+            "set the same network.secret on all devices, or set network.trust = \"pinned-only\"",
         ),
     });
 }
@@ -250,7 +250,7 @@ fn seeds(facts: &Facts, out: &mut Vec<Check>) {
         0 => String::new(),
         n => format!(" ({n} more not tested)"),
     };
-    let remedy = "check that the other node is running, that the address is correct, and that no firewall blocks it";
+    let remedy = "check that kith runs on the other device, that the address is correct, and that no firewall blocks it";
     let (all, one) = (tried.len(), tried.len() == 1);
     if answered == 0 && proxied == 0 && !is_linked(facts) {
         let what = match one {
@@ -275,13 +275,13 @@ fn ipv6(facts: &Facts, out: &mut Vec<Check>) {
     let ip = facts.values.listen.ip();
     let needs = ip.is_ipv6() && !ip.is_unspecified() && !ip.is_loopback();
     out.push(match facts.machine.ipv6 {
-        Some(true) => ok("IPv6", "this machine has IPv6 and IPv4 addresses"),
+        Some(true) => ok("IPv6", "this device has IPv6 and IPv4 addresses"),
         Some(false) if needs => failed(
             "IPv6",
-            format!("this machine has no IPv6, but the listen address is {ip}"),
+            format!("this device has no IPv6, but the listen address is {ip}"),
             "-s network.controller.listen.addr=:: uses whatever is available",
         ),
-        Some(false) => ok("IPv6", "not available, so IPv6-only nodes cannot be reached"),
+        Some(false) => ok("IPv6", "not available, so IPv6-only devices cannot be reached"),
         None => return,
     });
 }
@@ -297,7 +297,7 @@ fn uses_mdns(facts: &Facts) -> bool {
 
 fn mdns(facts: &Facts, out: &mut Vec<Check>) {
     if !uses_mdns(facts) {
-        out.push(ok("mDNS", "off: nodes are found only by address (network.discovery.mdns)"));
+        out.push(ok("mDNS", "off: devices are found only by address (network.discovery.mdns)"));
         return;
     }
     if only_here(facts) {
@@ -315,7 +315,7 @@ fn mdns(facts: &Facts, out: &mut Vec<Check>) {
     let known: Vec<u32> = facts.mdns.iter().flatten().map(|holder| holder.pid).collect();
     let unknown = facts.mdns.iter().any(Option::is_none) || answers.pid.is_none();
     out.push(match answers.pid.is_some_and(|pid| known.contains(&pid)) {
-        true => ok("mDNS", "on: nodes on the local network are discovered"),
+        true => ok("mDNS", "on: devices on the local network are discovered"),
         false if unknown => ok("mDNS", "on; cannot determine which process uses UDP port 5353"),
         false => warning(
             "mDNS",

@@ -19,12 +19,13 @@ use super::values::read;
 use crate::api::members::{MemberRole, Members};
 use crate::api::op;
 use crate::api::requests::Setting;
+use crate::api::shapes::Status;
 use crate::cli::args::Flags;
 use crate::cli::error::CliError;
 use crate::os::inspect;
 use crate::os::timeout::within;
 use crate::settings::{Loaded, default_download_dir, explained, load, read_targets};
-use crate::store::unix_ms;
+use crate::store::{recovery_mark, unix_ms};
 
 /// Maximum wait for the address of one host name.
 const RESOLVE_TIME: Duration = Duration::from_secs(3);
@@ -159,7 +160,17 @@ fn ask(flags: &Flags) -> (DaemonAnswer, Option<Asked>) {
         let has_member_list = members.is_some();
         let own = members.as_ref().and_then(Members::own);
         let is_removed = own.is_some_and(|own| own.role == MemberRole::Removed);
-        Ok(DaemonFacts { addr, pid: None, status, peers, folders, has_member_list, is_removed })
+        let recovery_code_shown = members.and_then(|list| recovery_code_shown(&list, &status));
+        Ok(DaemonFacts {
+            addr,
+            pid: None,
+            status,
+            peers,
+            folders,
+            has_member_list,
+            is_removed,
+            recovery_code_shown,
+        })
     });
     match asked {
         Ok(answers) => {
@@ -169,6 +180,11 @@ fn ask(flags: &Flags) -> (DaemonAnswer, Option<Asked>) {
         }
         Err(trouble) => silent(&trouble),
     }
+}
+
+fn recovery_code_shown(members: &Members, status: &Status) -> Option<bool> {
+    members.own().filter(|own| own.has_owner_key)?;
+    recovery_mark::is_set(status.state_dir.as_ref()?.as_ref(), members.list.as_ref()?).ok()
 }
 
 /// The state directory by the flags, else as reported by the daemon, else from `KITH_STATE`.

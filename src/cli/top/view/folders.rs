@@ -5,13 +5,13 @@ use ratatui::text::Line;
 use super::Theme;
 use super::words::fit;
 use crate::api::folders::{Folder, FolderState};
-use crate::cli::table::folder;
+use crate::cli::table::{by_name, folder};
 use crate::text::program::KITH;
 
 /// One line for each folder, but at most `room` lines. Folders with a problem come first, then those that are not up to
 /// date yet.
 pub fn lines(folders: &[Folder], room: usize, columns: usize, theme: Theme) -> Vec<Line<'static>> {
-    let mut all: Vec<&Folder> = folders.iter().collect();
+    let mut all = by_name(folders);
     all.sort_by_key(|folder| rank(folder));
     let shown = if all.len() > room { room.saturating_sub(1) } else { all.len() };
     let line = |one: &&Folder| {

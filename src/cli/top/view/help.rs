@@ -19,14 +19,14 @@ const KEYS: [(&str, &str); 12] = [
     ("arrows  j k", "scroll the selected panel"),
     ("PgUp PgDn", "scroll by a page"),
     ("Home End  g G", "go to the top or bottom"),
-    ("s", "sort peers: label, state, round trip, last change"),
+    ("s", "sort devices: name, state, round trip, last change"),
     ("p  Space", "pause the display; the daemon keeps running"),
     ("?", "this help"),
     ("", ""),
 ];
 const NOTES: [&str; 3] = [
     "RTT HISTORY: one bar per second, up to 60, newest on the right;",
-    "a peer's highest bar is its slowest round trip.",
+    "a device's highest bar is its slowest round trip.",
     "The log follows new lines until you scroll up.",
 ];
 /// Width of the key names.
@@ -46,7 +46,7 @@ pub fn footer(screen: &Screen, columns: usize, theme: Theme) -> Paragraph<'stati
         let shown = Span::styled(format!("filter: \"{filter}\""), theme.head());
         return Paragraph::new(Line::from(vec![shown, Span::styled(keys, theme.quiet())]));
     }
-    let keys = "? help  / filter  Tab 1-4 panel  Enter zoom  s sort peers  p pause  q quit";
+    let keys = "? help  / filter  Tab 1-4 panel  Enter zoom  s sort devices  p pause  q quit";
     Paragraph::new(fit(keys, columns)).style(theme.quiet())
 }
 

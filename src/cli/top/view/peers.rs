@@ -11,15 +11,14 @@ use super::super::screen::Sort;
 use super::words::{foreign, or_dash, right, sparkline};
 use super::{Model, PanelFrame, Theme, rest};
 use crate::api::shapes::{LinkWord, NodeState, Peer};
-use crate::cli::table::{ago, link_word, over, rtt};
-use crate::mesh::record::Direction;
+use crate::cli::table::{ago, connection, device_state, relay_names, rtt};
 use crate::text::program::KITH;
 
 /// Column widths. Those of label, trend and notes depend on the screen.
 const ID: usize = 8;
-const STATE: usize = 11;
-const LINK: usize = 10;
-const DIR: usize = 3;
+const STATE: usize = 7;
+const LINK: usize = 18;
+const NOTES_MIN: usize = 3;
 const RTT: usize = 8;
 const SINCE: usize = 7;
 /// Width of the address. An IPv6 address with a port may have 47 columns, but few have more than 26.
@@ -44,7 +43,7 @@ pub fn draw(place: &mut PanelFrame, model: &Model, now_ms: u64) {
         inner,
         &columns.names(),
         rows,
-        &format!("no peers yet; run {KITH} invite to add a device"),
+        &format!("no other devices yet; run {KITH} invite to add a device"),
     );
 }
 
@@ -52,7 +51,7 @@ fn shows(place: &PanelFrame, model: &Model, peer: &Peer) -> bool {
     let id = peer.id.map(|id| id.0.to_string()).unwrap_or_default();
     let addr = peer.addr.map(|addr| addr.to_string()).unwrap_or_default();
     let (link, notes) = (link(model, peer), notes(peer));
-    let says = [&id, &peer.label, peer.state.as_str(), &link, &addr, &notes];
+    let says = [&id, &peer.label, device_state(peer), &link, &addr, &notes];
     place.screen.shows(says)
 }
 
@@ -84,7 +83,8 @@ fn trouble(state: NodeState) -> u8 {
 /// The state of the link, or the nodes that carry it.
 fn link(model: &Model, peer: &Peer) -> String {
     let all = || model.peers.iter().map(|row| &row.peer);
-    over(peer, all).unwrap_or_else(|| link_word(peer).into())
+    relay_names(peer, all)
+        .map_or_else(|| connection(peer).into(), |names| format!("relayed via {names}"))
 }
 
 /// Additional information about a peer.
@@ -111,18 +111,18 @@ impl Columns {
         let most = LABEL_MAX.max(columns / 7);
         let widest = seen.iter().map(|row| foreign(&row.peer.label, most).width());
         let label = widest.max().unwrap_or(0).max(LABEL_MIN);
-        let left = rest(columns, &[label, ID, STATE, LINK, DIR, RTT, SINCE]);
-        let behind = left.checked_sub(SAMPLES_MAX + ADDRESS + 2).filter(|notes| *notes >= DIR);
+        let left = rest(columns, &[label, ID, STATE, LINK, RTT, SINCE]);
+        let behind =
+            left.checked_sub(SAMPLES_MAX + ADDRESS + 2).filter(|notes| *notes >= NOTES_MIN);
         Columns { label, trend: left.min(SAMPLES_MAX), behind }
     }
 
     fn names(&self) -> Vec<(&'static str, usize)> {
         let mut names = vec![
-            ("LABEL", self.label),
+            ("NAME", self.label),
             ("ID", ID),
             ("STATE", STATE),
-            ("LINK", LINK),
-            ("DIR", DIR),
+            ("CONNECTION", LINK),
             ("  RTT ms", RTT),
             ("  SINCE", SINCE),
             ("RTT HISTORY", self.trend),
@@ -141,11 +141,6 @@ impl Columns {
         now_ms: u64,
     ) -> TableRow<'static> {
         let peer = &row.peer;
-        let dir = match peer.direction {
-            Some(Direction::Out) => "out",
-            Some(Direction::In) => "in",
-            None => "-",
-        };
         let notes = notes(peer);
         let trend = match (self.behind, peer.link) {
             (None, LinkWord::Connecting | LinkWord::Down) if !notes.is_empty() => {
@@ -156,9 +151,8 @@ impl Columns {
         let mut cells = vec![
             Span::raw(or_dash(&peer.label, self.label)),
             Span::raw(peer.id.map_or("-".into(), |id| id.0.short())),
-            Span::styled(peer.state.as_str(), theme.node(peer.state)),
+            Span::styled(device_state(peer), theme.node(peer.state)),
             Span::styled(foreign(&link(model, peer), LINK), theme.link(peer.link)),
-            Span::raw(dir),
             Span::raw(right(&peer.rtt_us.map_or("-".into(), rtt), RTT)),
             Span::raw(right(&ago(peer.since_ms, now_ms), SINCE)),
             trend,

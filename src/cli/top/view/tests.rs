@@ -79,10 +79,12 @@ fn a_link_over_others_names_them_and_says_why_it_is_not_direct() {
     bob.peer.indirect = Some("it refuses the connection".into());
     let seen = text((200, 50), &model, &mut Screen::default());
     let row = seen.lines().find(|line| line.contains("bob   22222222")).unwrap();
-    assert!(row.contains(" over carol "), "{row}");
+    assert!(row.contains(" relayed via carol "), "{row}");
     assert!(row.contains("not direct: it refuses the connection"), "{row}");
-    let mut found = screen(|s| s.filter = "over carol".into());
-    assert!(text((80, 24), &model, &mut found).contains("bob   22222222 alive       over carol"));
+    let mut found = screen(|s| s.filter = "relayed via carol".into());
+    assert!(
+        text((80, 24), &model, &mut found).contains("bob   22222222 online  relayed via carol")
+    );
 }
 
 #[test]
@@ -242,7 +244,7 @@ fn one_panel_may_have_it_all() {
     let mut screen = screen(|s| (s.focus, s.alone) = (Panel::Letters, true));
     let seen = text((80, 24), &busy(), &mut screen);
     assert!(seen.contains("3 Messages") && seen.contains("3 unread: kith inbox, 1 pending"));
-    assert!(!seen.contains("1 Peers") && !seen.contains("4 Log"));
+    assert!(!seen.contains("1 Devices") && !seen.contains("4 Log"));
 }
 
 #[test]

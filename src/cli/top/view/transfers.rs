@@ -5,14 +5,14 @@ use ratatui::widgets::Row;
 
 use super::words::{bar, foreign, or_dash, right};
 use super::{Model, PanelFrame, Theme, rest};
-use crate::api::shapes::{Kind, Phase, Transfer};
-use crate::cli::table::{eta, getting_names, moving_rate, percent, rate};
+use crate::api::shapes::{Phase, Transfer};
+use crate::cli::table::{activity, eta, getting_names, moving_rate, percent, rate};
 use crate::text::program::KITH;
 use crate::text::size;
 
 /// Column widths. Those of name and reason depend on the screen.
 const NUMBER: usize = 3;
-const PHASE: usize = 9;
+const PHASE: usize = 11;
 const PERCENT: usize = 5;
 const SIZE: usize = 8;
 const RATE: usize = 10;
@@ -40,15 +40,9 @@ pub fn draw(place: &mut PanelFrame, model: &Model) {
 
 fn shows(place: &PanelFrame, t: &Transfer) -> bool {
     let number = t.transfer.to_string();
-    let says = [number.as_str(), &t.name, &t.path, word(t), t.bottleneck.as_deref().unwrap_or("")];
+    let says =
+        [number.as_str(), &t.name, &t.path, activity(t), t.bottleneck.as_deref().unwrap_or("")];
     place.screen.shows(says)
-}
-
-fn word(t: &Transfer) -> &'static str {
-    match (t.kind, t.phase) {
-        (Kind::Share, Phase::Done) => "shared",
-        (_, phase) => phase.as_str(),
-    }
 }
 
 struct Columns {
@@ -102,7 +96,7 @@ impl Columns {
         let mut cells = vec![
             Line::raw(right(&t.transfer.to_string(), NUMBER)),
             Line::raw(or_dash(&t.name, self.name)),
-            Line::styled(word(t), style),
+            Line::styled(activity(t), style),
             Line::from(bar(t.bytes_done, t.bytes, self.bar, theme)),
             Line::raw(right(&format!("{} %", percent(t)), PERCENT)),
         ];

@@ -1,0 +1,124 @@
+//! The recipients of `send`, `msg` and `push`: one name, or several with commas between them.
+
+use std::collections::BTreeSet;
+
+use crate::api::members::MemberRole;
+use crate::api::op;
+use crate::api::shapes::Correspondence;
+use crate::cli::client::Client;
+use crate::cli::error::{CliError, Exit};
+use crate::text::typed::{bare, folded};
+
+/// Maximum number of names in a list.
+const NAMES_MAX: usize = 64;
+const NOTHING_SENT: &str = "nothing was sent";
+const LEAVE_OUT: &str = "leave it out of the recipients";
+
+/// One name for each device in `to`. Fails if a name in a list is wrong; a single name is checked when it is used.
+pub fn checked<'a>(client: &Client, to: &'a str) -> Result<Vec<&'a str>, CliError> {
+    if !bare(to).contains(',') {
+        return Ok(vec![to]);
+    }
+    split(to).and_then(|names| distinct(client, names)).or_else(|error| {
+        // Without a member list, a name may contain a comma. The list counts first, so such a name cannot capture it.
+        let is_name = look_up(client, to).is_ok_and(|one| folded(&one.label) == folded(bare(to)));
+        if is_name { Ok(vec![to]) } else { Err(error) }
+    })
+}
+
+fn split(list: &str) -> Result<Vec<&str>, CliError> {
+    let names: Vec<&str> = list.split(',').map(str::trim).collect();
+    // In `msg desk,nas, laptop hello`, the last name would become a part of the text.
+    if names.contains(&"") {
+        let remedy = "write the names without spaces, such as desk,nas";
+        return Err(CliError::usage(NOTHING_SENT, "a recipient's name is empty", remedy));
+    }
+    if names.len() > NAMES_MAX {
+        let why = format!("there are more than {NAMES_MAX} recipients");
+        return Err(CliError::usage(NOTHING_SENT, &why, "split the list"));
+    }
+    Ok(names)
+}
+
+fn distinct<'a>(client: &Client, names: Vec<&'a str>) -> Result<Vec<&'a str>, CliError> {
+    let list = client.call(&op::list_members())?;
+    let mut seen = BTreeSet::new();
+    let mut distinct = Vec::new();
+    for name in names {
+        let id = look_up(client, name)?.with;
+        if id == list.me {
+            return Err(CliError::usage(
+                NOTHING_SENT,
+                &format!("{name} is this device"),
+                LEAVE_OUT,
+            ));
+        }
+        if list.members.iter().any(|member| member.id == id && member.role == MemberRole::Removed) {
+            let why = format!("{name} was removed from the network");
+            return Err(CliError::new(Exit::Failed, NOTHING_SENT, why, LEAVE_OUT));
+        }
+        if seen.insert(id.0) {
+            distinct.push(name);
+        }
+    }
+    Ok(distinct)
+}
+
+/// Resolves a name by the rules for a recipient, without side effects.
+fn look_up(client: &Client, name: &str) -> Result<Correspondence, CliError> {
+    client.call(&op::conversation(name).with("limit", 1))
+}
+
+/// Sends to all recipients before it waits for any, so that one that is offline or fails holds up no other. Returns the
+/// gravest error, and prints the rest.
+pub fn send_to_all<T>(
+    names: Vec<&str>,
+    send: impl FnMut(&str) -> Result<T, CliError>,
+    mut finish: impl FnMut(T) -> Result<(), CliError>,
+) -> Result<(), CliError> {
+    let sent: Vec<_> = names.into_iter().map(send).collect();
+    let mut errors: Vec<CliError> =
+        sent.into_iter().filter_map(|sent| sent.and_then(&mut finish).err()).collect();
+    errors.dedup();
+    errors.sort_by_key(|error| (error.exit() != Exit::Done, error.exit() != Exit::TimedOut));
+    let gravest = errors.pop();
+    for error in errors {
+        error.report();
+    }
+    gravest.map_or(Ok(()), Err)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn a_list_gives_its_names_unless_one_is_empty_or_there_are_too_many(
+            names in prop::collection::vec("[a-zü:.]{0,40}", 1..80),
+            comma in " ?, ?",
+        ) {
+            let list = names.join(&comma);
+            let names: Vec<&str> = names.iter().map(String::as_str).collect();
+            let is_valid = names.len() <= NAMES_MAX && !names.contains(&"");
+            prop_assert_eq!(split(&list).ok(), is_valid.then_some(names));
+        }
+    }
+
+    #[test]
+    fn a_failure_stops_no_other_recipient_and_outranks_a_timeout() {
+        let mut awaited = Vec::new();
+        let result = send_to_all(
+            vec!["desk", "nas"],
+            |name| (name == "nas").then(|| name.to_owned()).ok_or(CliError::silent(Exit::Failed)),
+            |name| {
+                awaited.push(name);
+                Err(CliError::silent(Exit::TimedOut))
+            },
+        );
+        assert_eq!(result.unwrap_err().exit(), Exit::Failed);
+        assert_eq!(awaited, ["nas"]);
+    }
+}

@@ -1,0 +1,60 @@
+//! The words that people read in place of the column names and state values that scripts rely on.
+
+use crate::api::shapes::{Kind, LinkWord, NodeState, Peer, Phase, Status, Transfer};
+use crate::cli::terminal_style::TerminalStyle;
+use crate::text::quantity;
+
+impl TerminalStyle {
+    /// Whether stdout is a terminal, even one that cannot be redrawn. Other output keeps its released fields.
+    pub fn is_for_people(self) -> bool {
+        self.terminal || self.columns.is_some()
+    }
+
+    /// Chooses between the wording for people and the released one.
+    pub fn word<T>(self, people: T, scripts: T) -> T {
+        if self.is_for_people() { people } else { scripts }
+    }
+}
+
+/// Whether a node of the graph is online.
+pub fn presence(state: NodeState) -> &'static str {
+    online_or_offline(matches!(state, NodeState::Alive | NodeState::Suspect))
+}
+
+/// Whether a device is online. One that has just connected is, although the graph may lack it.
+pub fn device_state(peer: &Peer) -> &'static str {
+    online_or_offline(peer.is_online())
+}
+
+fn online_or_offline(is_online: bool) -> &'static str {
+    if is_online { "online" } else { "offline" }
+}
+
+/// How traffic reaches a device.
+pub fn connection(peer: &Peer) -> &'static str {
+    match peer.link {
+        LinkWord::Up if peer.over.is_empty() => "direct",
+        _ if peer.is_online() && !peer.banned && !peer.refused => "relayed",
+        LinkWord::Connecting => "connecting",
+        LinkWord::Up | LinkWord::Down => "-",
+    }
+}
+
+/// How much of the network can be reached.
+pub fn reach(status: &Status) -> String {
+    let others = status.nodes_alive.saturating_sub(1).max(status.links);
+    format!("{} online", quantity(others as u64, "other device"))
+}
+
+/// What a transfer is doing.
+pub fn activity(transfer: &Transfer) -> &'static str {
+    match transfer.phase {
+        Phase::Waiting => "queued",
+        Phase::Hashing => "reading",
+        Phase::Seeking => "searching",
+        Phase::Fetching => "downloading",
+        Phase::Full => "disk full",
+        Phase::Done if transfer.kind == Kind::Share => "shared",
+        Phase::Finishing | Phase::Done | Phase::Stopped | Phase::Failed => transfer.phase.as_str(),
+    }
+}
