@@ -152,7 +152,7 @@ fn the_full_screen_shows_the_daemon_and_gives_the_terminal_back() {
     let (code, text) = top.end();
     assert_eq!((code, given_back(&text)), (Some(0), true), "{text:?}");
     let mut top = Terminal::run(&alice, "top", (80, 24), &[]);
-    top.printed.wait_for(&["bob", "failed"]);
+    top.printed.wait_for(&["bob", "offline"]);
     top.press("\u{1b}");
     assert_eq!(top.end().0, Some(0));
 }

@@ -10,8 +10,8 @@ unit=$home/.config/systemd/user/kith.service
 ip link set lo up
 mount -t cgroup2 none /sys/fs/cgroup
 mount -t tmpfs none /run
-mkdir -p /run/systemd/system /run/user/$uid /run/peer "$home" "$bin" /sys/fs/cgroup/user
-chown -R $uid /sys/fs/cgroup/user /run/user/$uid /run/peer "$home"
+mkdir -p /run/systemd/system /run/user/$uid /run/peer "$home" "$bin" /sys/fs/cgroup/user@test.service
+chown -R $uid /sys/fs/cgroup/user@test.service /run/user/$uid /run/peer "$home"
 cp "$kith" "$bin/kith"
 
 as_user() { setpriv --reuid $uid --regid $uid --clear-groups env -i -C "$home" HOME="$home" PATH="$bin:/usr/bin:/bin" "$@"; }
@@ -32,7 +32,7 @@ eventually() {
     done
 }
 boot() {
-    (echo $BASHPID >/sys/fs/cgroup/user/cgroup.procs && session "$systemd" --user) &
+    (echo $BASHPID >/sys/fs/cgroup/user@test.service/cgroup.procs && session "$systemd" --user) &
     manager=$!
     eventually session systemctl --user show-environment
 }
