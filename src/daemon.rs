@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
@@ -17,7 +17,7 @@ use crate::alarms::Alarms;
 use crate::api::control::{ControlConfig, starter};
 use crate::api::join_info::JoinInfo;
 use crate::api::{DaemonInfo, Token};
-use crate::cli::{CliError, Exit, Flags, ValidSettings, start_line, state_dir};
+use crate::cli::{CliError, Exit, Flags, InPlaceRestart, ValidSettings, start_line, state_dir};
 use crate::logs;
 use crate::mail::rows::Recalled;
 use crate::mesh::address_book::AddressBook;
@@ -66,7 +66,7 @@ pub fn effective(flags: &Flags) -> Result<ValidSettings, Problems> {
 
 /// Runs the daemon in the foreground until it is stopped.
 pub fn run(flags: &Flags) -> Exit {
-    run_until_stopped(boot(flags)).unwrap_or_else(|error| error.report())
+    run_until_stopped(flags, boot(flags)).unwrap_or_else(|error| error.report())
 }
 
 /// Runs the daemon for `up`: with a log file, and if `detach` is set, without a terminal.
@@ -83,14 +83,14 @@ pub fn serve(flags: &Flags, detach: bool) -> Exit {
         log::warn!("cannot open the log file: {error}");
     }
     let booted = boot(flags).map(|boot| Boot { voice: StdoutPrinter::silent(), ..boot });
-    run_until_stopped(booted).unwrap_or_else(|error| {
+    run_until_stopped(flags, booted).unwrap_or_else(|error| {
         log::error!("{}", crate::text::escape_to(&error.in_short(), LOG_COLUMNS_MAX));
         logs::finish();
         error.exit()
     })
 }
 
-fn run_until_stopped(booted: Result<Boot, CliError>) -> Result<Exit, CliError> {
+fn run_until_stopped(flags: &Flags, booted: Result<Boot, CliError>) -> Result<Exit, CliError> {
     let ended = booted.map(|boot| {
         // The lock is held until the process exits, so that a free lock means that a new daemon can start.
         std::mem::forget(boot.state.clone());
@@ -99,16 +99,19 @@ fn run_until_stopped(booted: Result<Boot, CliError>) -> Result<Exit, CliError> {
         }
         let (letters, pieces) = (boot.letters.clone(), boot.store.clone());
         let folders = boot.folders.clone();
+        let restart = InPlaceRestart::prepare(flags, boot.loaded.state_dir.clone());
+        let restarts = boot.restarts.clone();
         let ended = run_actors(boot);
         close(letters, pieces, folders);
-        ended
+        ended.map(|code| (code, restarts.load(Ordering::Relaxed).then_some(restart)))
     });
     runtime::clean_up();
     logs::finish();
     match ended? {
-        Ok(0) => Ok(Exit::Done),
+        Ok((0, None)) => Ok(Exit::Done),
+        Ok((0, Some(restart))) => Err(failed("cannot start again", &restart.execute(), "")),
         // `Exit` has no variant for status 130, so the process exits with the number itself.
-        Ok(code) => std::process::exit(code),
+        Ok((code, _)) => std::process::exit(code),
         Err(error) => Err(failed("the daemon cannot run", &error, "")),
     }
 }
@@ -213,11 +216,11 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
         open_folders(state.as_deref(), private_paths(&sources, &loaded, state.as_deref()))?;
     let downloads = state.as_ref().map(|state| default_download_dir(state.path(), &sources.env));
     let voice = StdoutPrinter::new().map_err(|e| failed("cannot start a thread", &e, ""))?;
-    let alarms = Alarms::default();
     let tally = shared.counters.clone();
     // Without a configuration directory, verbs find this daemon by its state directory.
     let known_by = known_by(&sources).or_else(|| loaded.state_dir.clone());
-    let control = control(&loaded, state.clone(), &said, id, listen, tally, alarms.clone())?;
+    let control = control(flags, &loaded, state.clone(), &said, id, listen, tally)?;
+    let alarms = control.facts.alarms.clone();
     let mut control = ControlConfig { known_by, ..control };
     control.facts.downloads = DownloadDir::new(downloads.clone(), settings).path();
     log::info!(
@@ -259,6 +262,7 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
         recalled,
         mail,
         alarms,
+        restarts: Arc::default(),
         secret,
         control: starter(control),
         seed,
@@ -434,13 +438,13 @@ fn listen(settings: &Settings, any_port: bool) -> Result<(TcpListener, SocketAdd
 }
 
 fn control(
+    flags: &Flags,
     loaded: &Loaded,
     state: Option<Arc<StateDir>>,
     said: &Said,
     id: crate::mesh::NodeId,
     listen: SocketAddr,
     tally: Arc<LinkCounters>,
-    alarms: Alarms,
 ) -> Result<ControlConfig, CliError> {
     let (has_state, runtime_dir) = (state.is_some(), || {
         // A daemon without a state directory writes its address and token to a runtime directory, so that verbs find
@@ -475,8 +479,9 @@ fn control(
             started: Instant::now(),
             token: Token::new(&token),
             tally,
-            alarms,
+            alarms: Alarms::default(),
             entrance: JoinInfo::of(loaded),
+            restart: Arc::new(InPlaceRestart::prepare(flags, loaded.state_dir.clone())),
         },
         dir,
         token,

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use actix::{Arbiter, Recipient};
 use sha2::{Digest, Sha256};
@@ -103,6 +104,8 @@ pub struct Boot {
     pub mail: watch::Sender<Arc<MailView>>,
     /// The alarms that `node status` shows.
     pub alarms: Alarms,
+    /// Set by the Supervisor if the daemon must start again after it has stopped.
+    pub restarts: Arc<AtomicBool>,
     /// Starts Control.
     pub control: StartControl,
     /// Seed for random numbers that need not be secret.

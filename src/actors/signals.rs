@@ -32,6 +32,6 @@ pub async fn signals(
             log::warn!("{why} again: exiting immediately");
             interrupted();
         }
-        send_unbounded(&shutdown, Shutdown { why, leave: false });
+        send_unbounded(&shutdown, Shutdown { why, leave: false, restart: false });
     }
 }

@@ -12,6 +12,7 @@ mod systemd;
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU16;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use actix::{
@@ -316,7 +317,6 @@ impl Supervisor {
             return;
         }
         log::info!("stopping: {why}");
-        self.tell_stopping(why);
         self.hooks.stop();
         self.boot.store.halt();
         ctx.run_later(STOP, |_, _| {
@@ -458,7 +458,14 @@ impl Handler<Close> for Supervisor {
 impl Handler<Shutdown> for Supervisor {
     type Result = ();
 
-    fn handle(&mut self, Shutdown { why, leave }: Shutdown, ctx: &mut Context<Self>) {
+    fn handle(&mut self, Shutdown { why, leave, restart }: Shutdown, ctx: &mut Context<Self>) {
+        // A stop wins over a restart, whichever comes first. systemd would end a service that says that it stops.
+        if !restart {
+            self.boot.restarts.store(false, Ordering::Relaxed);
+            self.tell_stopping(why);
+        } else if !self.stopping {
+            self.boot.restarts.store(true, Ordering::Relaxed);
+        }
         self.begin_stop(why, leave, ctx);
     }
 }

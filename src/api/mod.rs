@@ -23,6 +23,7 @@ mod openapi;
 pub mod operation;
 mod peers;
 pub mod requests;
+mod restart;
 mod routes;
 #[cfg(test)]
 pub(crate) mod samples;
@@ -44,5 +45,6 @@ pub use members::{invitation, join_info};
 pub use messages::letters;
 pub use peers::commands::SHOUT_BYTES_MAX;
 pub use peers::{export, path};
+pub use restart::RestartCheck;
 pub use routes::op;
 pub use ui::remote_ui;

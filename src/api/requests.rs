@@ -159,7 +159,7 @@ pub struct Shouted {
     pub links: usize,
 }
 
-/// Response to `stop`: the daemon has begun to stop.
+/// Response to `stop` and `restart`: the daemon has begun to stop.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Stopping {
     /// Always true.

@@ -1,6 +1,6 @@
 //! The routes that explain all settings, and change a setting while the daemon runs.
 
-mod catalog;
+pub(super) mod catalog;
 
 use actix_web::web;
 use serde::{Deserialize, Serialize};

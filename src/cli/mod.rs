@@ -52,6 +52,7 @@ pub use daemon::{start_line, state_dir};
 pub use error::{CliError, Exit};
 pub use offline::{LoadSettings, ValidSettings};
 pub use program_name::{called, name_program};
+pub use setup::InPlaceRestart;
 
 /// Parses the command line. If this returns `Err`, the help, the version or the error is already printed.
 pub fn parse(words: impl IntoIterator<Item = std::ffi::OsString>) -> Result<Cli, Exit> {

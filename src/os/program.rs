@@ -52,6 +52,9 @@ pub fn redirect_output(file: &fs::File) -> io::Result<()> {
     sys::redirect_output(file)
 }
 
+/// Whether [`replace_with`] keeps the process id, and releases the files and locks of this program.
+pub const CAN_REPLACE: bool = cfg!(unix);
+
 /// Runs a command in place of this process, under the same name. Returns only on failure.
 ///
 /// Windows cannot replace a process. There, this one waits for the command and exits with its status.

@@ -7,3 +7,4 @@ mod manual;
 mod notifying;
 mod packaging;
 mod packing;
+mod restarting;

@@ -131,3 +131,14 @@ fn nobody_is_told_where_nobody_asked() {
     let mut threads = tasks.filter_map(|task| fs::read_to_string(task.path().join("comm")).ok());
     assert!(!threads.any(|name| name.trim() == "systemd"));
 }
+
+#[test]
+fn a_restart_is_not_reported_as_a_stop() {
+    let manager = Manager::new();
+    let alice = manager.starts(node("alice"));
+    manager.hear_until("READY=1");
+    assert_eq!(crate::restarting::restart(&alice).0, 200);
+    let heard = manager.hear_until("READY=1");
+    assert!(!heard.contains(&"STOPPING=1".into()), "systemd would end the process: {heard:?}");
+    manager.hear_until("WATCHDOG=1");
+}

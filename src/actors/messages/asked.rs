@@ -134,6 +134,8 @@ pub struct Shout {
 pub struct Shutdown {
     /// Whether to also forget the peers of this node. Then the next start joins through the configured seeds only.
     pub leave: bool,
+    /// Whether the daemon then starts again.
+    pub restart: bool,
     /// The source of the request, for the log.
     pub why: &'static str,
 }

@@ -406,7 +406,10 @@ fn a_daemon_told_to_stop_ends_with_0_also_between_two_generations() {
         let _stalled = daemon.stall(Child::Disk).await;
         daemon.fail(Child::Heartbeat).await;
         wait("the end of the generation", async || daemon.look().await.0 == u64::MAX).await;
-        send_unbounded(&to(&daemon.supervisor), Shutdown { leave: false, why: "a test" });
+        send_unbounded(
+            &to(&daemon.supervisor),
+            Shutdown { leave: false, why: "a test", restart: false },
+        );
         daemon.store.clone()
     });
     assert_eq!(system.run_with_code().expect("it ends"), 0);

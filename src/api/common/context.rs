@@ -18,6 +18,7 @@ use crate::api::files::save::SaveLinks;
 use crate::api::http::access::{AllowedHosts, Token};
 use crate::api::members::join_info::JoinInfo;
 use crate::api::metrics::requests::Requests;
+use crate::api::restart::RestartCheck;
 use crate::api::ui::sessions::Sessions;
 use crate::mesh::NodeId;
 use crate::mesh::view::View;
@@ -47,6 +48,8 @@ pub struct DaemonInfo {
     pub alarms: Alarms,
     /// What other machines need to join.
     pub entrance: JoinInfo,
+    /// Decides whether the daemon may restart itself.
+    pub restart: Arc<dyn RestartCheck>,
 }
 
 /// The data and services behind all requests.

@@ -47,6 +47,8 @@ operations! {
 
 /// Maximum number of letters named in one request.
 const NAMED_MAX: usize = 1000;
+/// Maximum number of characters of a search text.
+const SEARCH_CHARS_MAX: usize = 256;
 
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
@@ -58,6 +60,10 @@ struct AskConversation {
     /// Maximum number of messages; 100 by default.
     #[param(minimum = 1, maximum = 10000)]
     limit: Option<usize>,
+    /// Returns only the messages of the page that contain this text, ignoring case. A page may then be empty although
+    /// `older` is set.
+    #[param(max_length = 256)]
+    contains: Option<String>,
 }
 
 /// Formats a place in a conversation for the field `older`.
@@ -85,12 +91,21 @@ async fn conversation(
             "pass the older field of a previous response",
         )
     })?;
+    if query.contains.as_ref().is_some_and(|text| text.chars().count() > SEARCH_CHARS_MAX) {
+        let why = format!("the search text has more than {SEARCH_CHARS_MAX} characters");
+        return Err(Failure::usage(why, "search for a part of it"));
+    }
     let with = correspondents::with(&context, &named.who).await?;
     let wanted = ConversationWanted { with, before, limit, bytes_max: INBOX_BYTES };
     let page = ask("courier", &context.services.conversation, wanted).await?;
     let page = done("cannot read the conversation", page)?;
     let view = context.view();
-    let arrived: Vec<Exchanged> = page.letters.into_iter().rev().map(Into::into).collect();
+    let mut arrived: Vec<Exchanged> = page.letters.into_iter().rev().map(Into::into).collect();
+    if let Some(wanted) = query.contains.as_deref().map(str::to_lowercase) {
+        arrived.retain(|letter| {
+            letter.text.as_ref().is_some_and(|text| text.to_lowercase().contains(&wanted))
+        });
+    }
     answer(Correspondence {
         with: HexId(with),
         label: view.label(&with).to_owned(),

@@ -296,13 +296,13 @@ async fn leave(context: web::Data<ApiContext>) -> Answer<Leaving> {
     // A mistake in the settings must not keep a node from leaving.
     let rejoin =
         rejoin.inspect_err(|why| log::warn!("cannot tell whether this node will rejoin: {why}"));
-    let message = Shutdown { why: "the leave command", leave: true };
+    let message = Shutdown { why: "the leave command", leave: true, restart: false };
     ask("supervisor", &context.services.shutdown, message).await?;
     answer(Leaving { stopping: true, rejoin: rejoin.ok() })
 }
 
 async fn stop(context: web::Data<ApiContext>) -> Answer<Stopping> {
-    let message = Shutdown { why: "the stop command", leave: false };
+    let message = Shutdown { why: "the stop command", leave: false, restart: false };
     ask("supervisor", &context.services.shutdown, message).await?;
     answer(Stopping { stopping: true })
 }

@@ -13,7 +13,7 @@ const ADVANCED: &str = "Advanced";
 
 /// The presentation of one setting.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Entry {
+pub(in crate::api) struct Entry {
     key: &'static str,
     pub group: &'static str,
     pub title: &'static str,
@@ -43,7 +43,7 @@ const fn advanced(
 }
 
 /// The entry of a setting. A test ensures that each has one; otherwise the key would serve as the title.
-pub(super) fn entry(key: &'static str) -> Entry {
+pub(in crate::api) fn entry(key: &'static str) -> Entry {
     let found = ENTRIES.iter().find(|entry| entry.key == key);
     found.copied().unwrap_or(advanced(key, ADVANCED, key, None, ""))
 }

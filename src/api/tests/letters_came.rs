@@ -190,3 +190,17 @@ async fn a_conversation_has_both_sides_and_is_deleted() {
     let (_, body) = delete(json!({"with": bob, "everywhere": true})).await;
     assert_eq!(body, counts(4, 1, 1, 0));
 }
+
+#[actix::test]
+async fn a_conversation_is_searched_page_by_page_ignoring_case() {
+    let fake = Fake::default();
+    fake.mail.arrive(bob_says(5, "die TÜR"));
+    fake.mail.arrive(samples::came(6, id(2), b"\xff\0"));
+    let search = format!("/api/v1/conversation/{}?contains=", id(2));
+    let (_, body) = get(&fake, &format!("{search}T%C3%BCr")).await;
+    assert_eq!(body["letters"].as_array().unwrap().len(), 1, "{body:#}");
+    assert_eq!(body["letters"][0]["text"], "die TÜR");
+    let (_, body) = get(&fake, &format!("{search}absent&limit=1")).await;
+    assert!(body["letters"] == json!([]) && body["older"].is_string(), "{body:#}");
+    assert_eq!(get(&fake, &format!("{search}{}", "a".repeat(257))).await.0, 400);
+}

@@ -427,12 +427,26 @@ pub fn facts() -> DaemonInfo {
         token: Token::new(TOKEN),
         tally: Arc::default(),
         alarms: Alarms::default(),
+        restart: Arc::new(Restartable),
         entrance: JoinInfo {
             network: "home".into(),
             secret: "hush".to_owned().into(),
             advertise: Vec::new(),
             hosts: Vec::new(),
         },
+    }
+}
+
+#[derive(Debug)]
+struct Restartable;
+
+impl super::RestartCheck for Restartable {
+    fn unavailable(&self) -> Option<String> {
+        None
+    }
+
+    fn check(&self, _: &[std::net::SocketAddr], _: std::net::SocketAddr) -> Result<(), Refused> {
+        Ok(())
     }
 }
 

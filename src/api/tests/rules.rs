@@ -53,6 +53,7 @@ async fn without_the_token_nothing_is_told_or_done() {
         for (method, path) in [
             (Method::GET, "/api/v1/peers"),
             (Method::POST, "/api/v1/stop"),
+            (Method::POST, "/api/v1/restart"),
             (Method::GET, "/api/v1/nothing"),
         ] {
             let mut asks = TestRequest::with_uri(path)

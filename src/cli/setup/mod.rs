@@ -3,6 +3,7 @@
 //! Reading order: `up` (the steps), `profile` (the configuration), `runner` (service or background process),
 //! `preflight` and `restart` (replacing a running daemon), `logs`.
 
+mod in_place;
 mod logs;
 mod preflight;
 mod profile;
@@ -10,6 +11,7 @@ mod restart;
 mod runner;
 mod up;
 
+pub use self::in_place::InPlaceRestart;
 pub use self::logs::logs;
 pub use self::preflight::{listen_problem, listen_warning, warn_of_listen_address};
 pub use self::restart::{relaunch, restart};

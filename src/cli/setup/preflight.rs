@@ -24,17 +24,26 @@ pub fn check(node: &OwnNode) -> Result<(), CliError> {
     let Ok(running) = daemon::find(&node.flags) else { return Ok(()) };
     let Some(client) = daemon::answering(&node.flags) else { return Ok(()) };
     let listening = client.call(&op::status())?.listen;
-    // The daemon moves on from a default port that is in use.
-    let is_default = loaded.origin("network.controller.listen.port") == Some("default");
-    let port = if is_default { 0 } else { loaded.settings.network.controller.listen.port };
-    check_listener(&loaded, port, &listening).map_err(unusable)?;
-    check_address(loaded.settings.control.listen, &[running.addr]).map_err(unusable)?;
-    check_key(&loaded)?;
+    check_settings(&loaded, &listening, running.addr)?;
     match &loaded.state_dir {
         // The directories of a system service belong to another user.
         Some(dir) if node.environment.is_none() => check_state(dir, running.dir.as_deref()),
         _ => Ok(()),
     }
+}
+
+/// Fails if the addresses or the key are unusable. The old daemon gives up `listening` and `control`.
+pub fn check_settings(
+    loaded: &Loaded,
+    listening: &[SocketAddr],
+    control: SocketAddr,
+) -> Result<(), CliError> {
+    // The daemon moves on from a default port that is in use.
+    let is_default = loaded.origin("network.controller.listen.port") == Some("default");
+    let port = if is_default { 0 } else { loaded.settings.network.controller.listen.port };
+    check_listener(loaded, port, listening).map_err(unusable)?;
+    check_address(loaded.settings.control.listen, &[control]).map_err(unusable)?;
+    check_key(loaded)
 }
 
 /// Fails if the program of a service is gone, or is a kith that cannot run or rejects the settings.

@@ -43,8 +43,12 @@ pub(crate) fn same_file(a: &Path, b: &Path) -> Option<bool> {
 }
 
 pub(crate) fn detach() -> io::Result<()> {
-    rustix::process::setsid()?;
-    Ok(())
+    match rustix::process::setsid() {
+        Ok(_) => Ok(()),
+        // A daemon that has restarted in place leads its session already.
+        Err(_) if !is_attached(std::process::id()) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
 }
 
 pub(crate) fn redirect_output(file: &fs::File) -> io::Result<()> {
