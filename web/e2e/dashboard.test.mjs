@@ -4,26 +4,15 @@ import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { ails } from "./harness/axe.mjs";
+import { inspect, SCREENS } from "./harness/inspect.mjs";
 import { suite } from "./harness/suite.mjs";
 import { until } from "./harness/wait.mjs";
 
 const SYNC_MS = 60_000;
-const SCREENS = { desktop: {}, phone: { width: 390, height: 844, phone: true, dark: true } };
 /** The size of the large directory. `FILES=100000` measures the full size. */
 const FILES = Number(process.env.FILES ?? 3000);
 const ELEMENTS_MAX = 2000;
 const world = suite();
-
-/** Checks that the view is accessible and fits the screen, and leaves a screenshot. */
-async function inspect(visit, name) {
-  const { page } = visit;
-  await page.evaluate(() => document.getElementById("toasts").replaceChildren());
-  await until("nothing moves", () => page.evaluate(() => document.getAnimations().every((one) => one.playState !== "running")));
-  await visit.shot(name);
-  assert.deepEqual((await ails(page)).found, [], name);
-  assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), page.viewportSize().width, name);
-}
 
 const contains = (path, text) => until(`${path} has "${text}"`, () => readFileSync(path, "utf8") === text, SYNC_MS);
 
@@ -65,6 +54,7 @@ for (const [screen, options] of Object.entries(SCREENS)) {
     await five.alice.ask("folder", "move", name, mine);
 
     await page.click("[data-attention=file] [data-fix=download]");
+    await page.waitForSelector(`.toast:has-text("Downloaded lake-${screen}.jpg to ${five.home}/")`, { state: "attached" });
     const file = await until("it is downloaded", async () => (await five.alice.json("pieces")).pieces.find((one) => one.name === `lake-${screen}.jpg` && one.pieces_held));
     await contains(file.path, screen);
     await page.click("[data-attention=message] button");
@@ -93,6 +83,11 @@ for (const [screen, options] of Object.entries(SCREENS)) {
     await entry("plan.txt").locator(".versions").click();
     await page.waitForSelector("dialog .restore");
     await inspect(visit, `versions-${screen}`);
+    await page.click("dialog .copy");
+    await page.fill('[name="save copy"] [name=to]', `~/copy-${screen}`);
+    await page.keyboard.press("Enter");
+    await contains(join(five.home, `copy-${screen}`, "plan.txt"), "first\n");
+    assert.equal(readFileSync(join(mine, "a&b #1/plan.txt"), "utf8"), "the second\n");
     await page.click("dialog .restore");
     await page.waitForSelector("dialog [name=undo]");
     await contains(join(mine, "a&b #1/plan.txt"), "first\n");

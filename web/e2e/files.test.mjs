@@ -23,11 +23,12 @@ test("a file shared on another node is got on the page, its progress seen, and v
   assert.match(ticket, /^kith1[a-z0-9]+$/);
 
   await visit.tab("files");
+  await page.click("[name=get-ticket]");
   await page.locator("form[name=get] [name=ticket]").fill(ticket);
   const seen = page.evaluate(() => new Promise((done) => {
     const seen = [];
     const look = () => {
-      const row = document.querySelector("#panel-transfers [data-transfer]");
+      const row = document.querySelector("#panel-files [data-transfer]");
       const percent = Number(row?.querySelector("[role=progressbar]").getAttribute("aria-valuenow") ?? 0);
       if (row && seen.at(-1) !== percent) seen.push(percent);
       if (!["done", "failed", "stopped"].includes(row?.dataset.phase)) return;
@@ -35,12 +36,12 @@ test("a file shared on another node is got on the page, its progress seen, and v
       done(seen);
     };
     const observer = new MutationObserver(look);
-    observer.observe(document.querySelector("#panel-transfers"), { subtree: true, childList: true, attributes: true });
+    observer.observe(document.querySelector("#panel-files"), { subtree: true, childList: true, attributes: true });
   }));
-  await page.locator("form[name=get] button").click();
-  const row = page.locator("#panel-transfers [data-transfer]");
+  await page.locator("form[name=get] [type=submit]").click();
+  const row = page.locator("#panel-files [data-transfer]");
   await until("half of it is there", async () => Number(await row.locator("[role=progressbar]").getAttribute("aria-valuenow")) >= 40, 30_000);
-  assert.equal(await page.locator("#tab-transfers .badge").textContent(), "1");
+  assert.equal(await page.locator("#tab-files .badge").textContent(), "1");
   assert.match(await row.locator(".numbers").textContent(), /^download · \d+ % · .+ of 16 MiB · .+\/s · \d+:\d\d left/);
   assert.match(await row.locator(".sources").textContent(), /^from dave: \d+ pieces(, [1-9][\d.]* [KM]iB\/s)?$/);
   await visit.shot("transfer-running");
@@ -68,9 +69,10 @@ test("a transfer is stopped after a question, and a file shared on the page is g
   writeFileSync(theirs, randomBytes(BYTES * 4));
   const ticket = (await five.bob.ask("share", theirs, "--progress", "none")).trim();
   await visit.tab("files");
+  await page.click("[name=get-ticket]");
   await page.locator("form[name=get] [name=ticket]").fill(ticket);
-  await page.locator("form[name=get] button").click();
-  const row = page.locator("#panel-transfers [data-transfer]", { hasText: "film.mkv" });
+  await page.locator("form[name=get] [type=submit]").click();
+  const row = page.locator("#panel-files [data-transfer]", { hasText: "film.mkv" });
   await until("it runs", async () => Number(await row.locator("[role=progressbar]").getAttribute("aria-valuenow")) > 0, 30_000);
   await row.locator(".stop").click();
   await page.locator("dialog[open] [name=yes]").click();
@@ -79,6 +81,7 @@ test("a transfer is stopped after a question, and a file shared on the page is g
   assert.equal(transfers.find((one) => one.name === "film.mkv").phase, "stopped");
 
   await visit.tab("files");
+  await page.click("[name=share-path]");
   await page.locator("form[name=share] [name=path]").fill(mine);
   await page.locator("form[name=share] button[type=submit]").click();
   const shared = await until("node pieces has it", async () => (await five.alice.json("pieces")).pieces.find((file) => file.name === "notes.txt"));
@@ -95,10 +98,10 @@ test("who gets a shared file is named, with the rate while it goes on", world.pa
   await five.erin.ask("get", ticket, "--out", join(five.home, "garden-copy.mkv"), "--progress", "none");
   const to = (tab, row) => page.locator(`#panel-${tab} ${row}`, { hasText: "garden.mkv" }).locator(".receivers");
   const says = (tab, row, words) => until(`${tab} say it`, async () => words.test(await to(tab, row).textContent()));
-  await visit.tab("transfers");
-  await says("transfers", ".transfer", /^to erin: 16 MiB, [1-9][\d.]* [KM]iB\/s$/);
+  await visit.tab("files");
+  await says("files", ".transfer", /^to erin: 16 MiB, [1-9][\d.]* [KM]iB\/s$/);
   await visit.shot("uploads");
-  await says("transfers", ".transfer", /^to erin: 16 MiB$/);
+  await says("files", ".transfer", /^to erin: 16 MiB$/);
   await visit.tab("files");
   await says("files", ".file", /^to erin: 16 MiB$/);
 }));
@@ -109,16 +112,17 @@ test("a file is sent to a person in four steps, and one that came with a letter 
   writeFileSync(mine, "flour, eggs, milk\n");
   writeFileSync(theirs, randomBytes(MIB));
   await visit.tab("files");
+  await page.click("[name=share-path]");
   await page.locator("form[name=share] [name=path]").fill(mine);
-  await page.locator("form[name=share] [name=to]").fill("bob");
+  await page.locator("form[name=share] [name=to]").selectOption("bob");
   await page.locator("form[name=share] button[type=submit]").click();
   const [letter] = await until("bob has a letter", async () => {
     const { letters } = await five.bob.json("pull");
     return letters.length && letters;
   }, 30_000);
   assert.match(letter.text, /^recipe\.txt \(18 B\)\nkith1[a-z2-7]+$/);
-  await visit.tab("transfers");
-  const state = page.locator("[data-sent]", { hasText: "recipe.txt" }).locator(".pill");
+  await visit.tab("files");
+  const state = page.locator(".file", { hasText: "recipe.txt" }).locator("[data-sent] .pill");
   assert.equal(await state.textContent(), "waiting");
   const out = join(five.home, "got.txt");
   await five.bob.ask("get", letter.text.split("\n")[1], "--out", out, "--progress", "none");
@@ -183,8 +187,9 @@ test("a ticket that is none is refused beside its field, and nothing written is 
   const { page } = visit;
   visit.allow(/the server responded with a status of 4\d\d/);
   await visit.tab("files");
+  await page.click("[name=get-ticket]");
   await page.locator("form[name=get] [name=ticket]").fill("kith1nonsense");
-  await page.locator("form[name=get] button").click();
+  await page.locator("form[name=get] [type=submit]").click();
   const problem = page.locator("form[name=get] [role=alert]");
   await until("it says why", async () => (await problem.innerText()).trim().split(/\n+/).length >= 2);
   assert.equal(await page.locator("form[name=get] [name=ticket]").inputValue(), "kith1nonsense");

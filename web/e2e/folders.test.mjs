@@ -10,7 +10,7 @@ import { until } from "./harness/wait.mjs";
 const SYNC_MS = 60_000;
 const world = suite();
 
-test("a folder is added, joined through a letter, and a deleted file comes back from the trash", world.page({}, async (visit, t, five) => {
+test("a folder is added, joined through a letter, and a deleted file comes back from the history", world.page({}, async (visit, t, five) => {
   const { page } = visit;
   const [mine, theirs] = ["notes", "notes-of-bob"].map((name) => join(five.home, name));
   mkdirSync(mine);
@@ -21,8 +21,9 @@ test("a folder is added, joined through a letter, and a deleted file comes back 
   await page.click("dialog [type=submit]");
   const folder = page.locator(`[data-folder="${mine}"]`);
   await until("it was read", async () => /1 file/.test(await folder.textContent()), SYNC_MS);
+  await folder.locator(".opener").click();
   await folder.locator(".send").click();
-  await page.fill("dialog [name=to]", "bob");
+  await page.selectOption("dialog [name=to]", "bob");
   await page.click("dialog [type=submit]");
   const [letter] = await until("bob has the letter", async () => {
     const { letters } = await five.bob.json("pull");
@@ -41,6 +42,7 @@ test("a folder is added, joined through a letter, and a deleted file comes back 
   await until("it is back", () => existsSync(join(mine, "todo.txt")), SYNC_MS);
   assert.equal(readFileSync(join(mine, "todo.txt"), "utf8"), "buy milk\n");
   await visit.shot("folders");
+  await folder.locator(".opener").click();
   await folder.locator(".leave").click();
   await page.click("dialog [name=yes]");
   await folder.waitFor({ state: "detached" });

@@ -60,7 +60,7 @@ test("labels are text in the picture, the tables, the card, the search and the q
   await inert(visit, "question");
   await visit.shot("hostile");
   await page.keyboard.press("Escape");
-  for (const name of ["dashboard", "relays", "letters", "files", "log", "transfers", "peers"]) {
+  for (const name of ["dashboard", "relays", "letters", "files", "log", "peers"]) {
     await visit.tab(name);
     await inert(visit, name);
   }
@@ -84,9 +84,10 @@ test("letters, file names and shouts are text", world.page({}, async (visit, t, 
   writeFileSync(path, "harmless\n");
   const ticket = (await five.dave.ask("share", path, "--progress", "none")).trim();
   await visit.tab("files");
+  await page.click("[name=get-ticket]");
   await page.locator("form[name=get] [name=ticket]").fill(ticket);
-  await page.locator("form[name=get] button").click();
-  const row = page.locator("#panel-transfers [data-transfer]");
+  await page.locator("form[name=get] [type=submit]").click();
+  const row = page.locator("#panel-files [data-transfer]");
   await until("it is got", async () => (await row.getAttribute("data-phase")) === "done", 30_000);
   assert.equal(await row.locator(".name").textContent(), FILE);
   await inert(visit, "transfer");

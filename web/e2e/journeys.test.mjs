@@ -69,8 +69,7 @@ async function journeys(visit, t, five, name) {
   await five.carol.ask("get", ticket, "--out", join(dir, `lake-${name}.mkv`), "--progress", "none");
   await tab("files");
   await until("what was given is counted", async () => /3\.0 MiB uploaded/.test(await page.locator(".file", { hasText: `film-${name}` }).first().textContent()), 40_000);
-  await tab("transfers");
-  const taker = page.locator(".transfer", { hasText: `film-${name}` }).locator(".receivers");
+  const taker = page.locator(".file", { hasText: `film-${name}` }).locator(".receivers");
   await until("it says who has it", async () => /^to carol: 3\.0 MiB/.test(await taker.textContent()));
   await arrived("follow a transfer from both ends");
 

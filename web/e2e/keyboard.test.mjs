@@ -8,7 +8,7 @@ import { until } from "./harness/wait.mjs";
 
 /** Of a file that nobody has. */
 const TICKET = "kith1dm5z4l2kwfyxojry24mm73uw6mbjhpvxon3pjgh6sh3zysdxq45mbouzayasxhjze3qygbf57exicknvmyepgyeol6bbuxfqcrqueflpmxt37oybaaaaaaaaaaaaaaaaaaaaaaaaagnd6xstarfq";
-const PANELS = ["dashboard", "folders", "peers", "letters", "files", "transfers", "network", "members", "relays", "log", "settings"];
+const PANELS = ["dashboard", "folders", "peers", "letters", "files", "network", "settings", "relays", "log"];
 const world = suite();
 const focused = (page) => page.evaluate(() => document.activeElement?.getAttribute("data-node") ?? document.activeElement?.id);
 
@@ -41,9 +41,9 @@ test("? shows the keys, Esc closes them, and keys do nothing behind a dialog or 
   await page.keyboard.press("Escape");
   assert.equal(await dialog.count(), 0);
   await page.keyboard.press("4");
-  await page.locator("form[name=write-to] [name=to]").fill("");
+  await page.locator("[name=message-search]").fill("");
   await page.keyboard.type("x?1/t");
-  assert.equal(await page.locator("form[name=write-to] [name=to]").inputValue(), "x?1/t");
+  assert.equal(await page.locator("[name=message-search]").inputValue(), "x?1/t");
   assert.equal(await dialog.count(), 0);
 }));
 
@@ -69,13 +69,15 @@ test("arrows go to each node of the picture, Enter opens it", world.page({ graph
   await page.keyboard.press("Enter");
   await until("the card of it opens", async () => (await page.locator("#card:not([hidden])").getAttribute("data-card-for")) === at);
   for (const [number, name] of PANELS.entries()) {
-    await page.keyboard.press("1234567890s"[number]);
+    await page.keyboard.press("123456790"[number]);
     assert.equal(await page.locator(`#panel-${name}`).isVisible(), true, `${number + 1} shows ${name}`);
   }
+  await page.keyboard.press("s");
+  assert.ok(await page.locator("#panel-settings").isVisible());
 }));
 
 /** Waits for the views that load their content when they are shown. */
-const loaded = (page, name) => page.waitForSelector({ settings: ".setting", members: "[name=accept-list]", relays: ".summary:not(:empty)" }[name] ?? `#panel-${name}`);
+const loaded = (page, name) => page.waitForSelector({ settings: ".setting", peers: "[name=accept-list]", relays: ".summary:not(:empty)" }[name] ?? `#panel-${name}`);
 
 /** Everything that can be used with a mouse now, by a number put on it. */
 const controls = (page) => page.evaluate(() => {
@@ -141,8 +143,8 @@ for (const dark of [false, true]) {
     await look("invitation");
     await page.keyboard.press("Escape");
     await visit.tab("letters");
-    await page.locator("form[name=write-to] [name=to]").fill("bob");
-    await page.keyboard.press("Enter");
+    await page.locator("form[name=write-to] [name=to]").selectOption("bob");
+    await page.click("form[name=write-to] button");
     await page.locator("form[name=letter] textarea").fill(`the film: ${TICKET}`);
     await page.keyboard.press("Enter");
     await page.waitForSelector("[data-shared]");

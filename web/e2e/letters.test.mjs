@@ -12,8 +12,8 @@ test("a letter written on the page is read on another node, and the page tells s
   const { page } = visit;
   const text = "lunch at twelve?\nUnder the clock — as always";
   await visit.tab("letters");
-  await page.locator("form[name=write-to] [name=to]").fill("bob");
-  await page.keyboard.press("Enter");
+  await page.locator("form[name=write-to] [name=to]").selectOption("bob");
+  await page.click("form[name=write-to] button");
   await page.locator("form[name=letter] textarea").fill(text);
   const sent = Date.now();
   await page.locator("form[name=letter] button[type=submit]").click();
@@ -60,9 +60,7 @@ test("letters that come are counted, shown, and then seen", world.page({}, async
 test("a letter to nobody known is refused with what to do", world.page({}, async (visit) => {
   const { page } = visit;
   visit.allow(/the server responded with a status of 4\d\d/);
-  await visit.tab("letters");
-  await page.locator("form[name=write-to] [name=to]").fill("zaphod");
-  await page.keyboard.press("Enter");
+  await page.goto(`${visit.origin}/#/messages?with=zaphod`);
   await page.locator("form[name=letter] textarea").fill("are you there?");
   await page.keyboard.press("Control+Enter");
   const problem = page.locator("form[name=letter] [role=alert]");

@@ -22,12 +22,12 @@ test("a file that is sent is served to its recipients only", world.page({}, asyn
   await page.click("#tab-files");
   const [chooser] = await Promise.all([page.waitForEvent("filechooser"), page.click("[name=choose-files]")]);
   await chooser.setFiles({ name: "payslip.txt", mimeType: "text/plain", buffer: Buffer.from("private\n") });
-  await page.fill("dialog [name=to]", "bob");
+  await page.selectOption("dialog [name=to]", "bob");
   await page.click("dialog [type=submit]");
   await page.waitForSelector('.toast:has-text("Sent payslip.txt to bob")');
   assert.deepEqual(await audience(), [five.bob.id]);
   await page.click('[data-file]:has-text("private, shared with bob") .send');
-  await page.fill("dialog [name=to]", "carol");
+  await page.selectOption("dialog [name=to]", "carol");
   await page.click("dialog [type=submit]");
   await page.waitForSelector('.toast:has-text("Sent payslip.txt to carol")');
   assert.deepEqual(await audience(), [five.bob.id, five.carol.id].sort());
@@ -35,7 +35,7 @@ test("a file that is sent is served to its recipients only", world.page({}, asyn
 
 test("a list is enabled, an invitation is made and revoked, and a member is removed", world.page({}, async (visit, t, five) => {
   const { page } = visit;
-  await visit.tab("members");
+  await visit.tab("peers");
   await page.click("[name=enable-members]");
   await page.click("dialog [name=yes]");
   const code = await page.locator("dialog .line code").textContent();
@@ -50,8 +50,8 @@ test("a list is enabled, an invitation is made and revoked, and a member is remo
 
   const list = await page.locator(".list-id code").textContent();
   await Promise.all([five.bob, five.carol, five.erin].map((node) => node.ask("members", "accept", list)));
-  await page.waitForSelector(`[data-member="${five.bob.id}"][data-state=confirmed]`);
-  await page.waitForSelector('#panel-members .advice:has-text("Not enforced on dave.")');
+  await page.waitForSelector(`[data-peer="${five.bob.id}"][data-list-state=confirmed]`);
+  await page.waitForSelector('#members .advice:has-text("Not enforced on dave.")');
   await accessible(visit, "members");
 
   const invitations = async () => (await five.alice.json("invite", "--list")).invitations;
@@ -68,7 +68,8 @@ test("a list is enabled, an invitation is made and revoked, and a member is remo
   await page.keyboard.press("Escape");
 
   const roleOfErin = async () => (await five.bob.json("members")).members.find(({ id }) => id === five.erin.id).role;
-  await page.click(`[data-member="${five.erin.id}"] [name=remove]`);
+  await page.click(`[data-peer="${five.erin.id}"]`);
+  await page.click("[data-action=remove]");
   await page.waitForSelector('dialog .plan:has-text("This removes erin")');
   await accessible(visit, "members-remove");
   assert.equal(await roleOfErin(), "member", "the preview changes nothing");
@@ -95,7 +96,8 @@ test("an offered folder is accepted, shared with another member and unshared", w
   await page.waitForSelector("[data-folder-offer]", { state: "detached" });
 
   await page.click(`[data-folder="${mine}"] .share`);
-  await page.fill("dialog [name=to]", "carol");
+  assert.deepEqual(await page.locator(".picker label").allTextContents(), ["bob", "carol", "dave"], "a removed device is not offered");
+  await page.getByRole("checkbox", { name: "carol" }).check();
   await page.check("dialog [name=read_only]");
   await page.click("dialog [type=submit]");
   await until("carol has a read-only offer", async () => (await five.carol.json("folders")).offers[0]?.read_only);

@@ -55,7 +55,7 @@ export async function answer(world, method, path, asked, query) {
       const letter = world.outbox.find((row) => row.id === arg);
       return letter ? [200, { ...letter, label: label(letter.to) }] : unknown(arg);
     }
-    if (head === "conversation") return [200, conversation(world, arg, label)];
+    if (head === "conversation") return [200, conversation(world, arg, label, query.get("contains") ?? "")];
     if (head === "inbox") return [200, inbox(world, query, label)];
     if (head === "relays") return [200, relays(world)];
     if (path === "folders/conflict") {
@@ -68,6 +68,7 @@ export async function answer(world, method, path, asked, query) {
     if (path === "folders/files") return files(query);
     if (head === "folders") return [200, { folders: world.folders, offers: world.membership.offers }];
     if (head === "browse") return browse(query.get("path") ?? "/home/alice");
+    if (head === "restart") return [200, { settings: SETTINGS.filter((row) => row.restart && row.chosen).map(({ key, title }) => ({ key, title })), unavailable: "it is a mock" }];
     if (head === "settings") return [200, { settings: SETTINGS }];
     if (head === "forwards") return [200, { forwards: world.forwards, offers: world.offers }];
   }
@@ -281,10 +282,10 @@ function letters(world, label) {
   return { letters: world.outbox.map((row) => ({ ...row, label: label(row.to) })), conversations };
 }
 
-function conversation(world, who, label) {
+function conversation(world, who, label, wanted) {
   const came = world.inbox.filter((row) => row.from === who).map(({ id, text, created_ms, order, received_ms, read, request }) => ({ id, sent: false, at_ms: received_ms, created_ms, order, text, state: null, why: "", read, request }));
   const sent = world.outbox.filter((row) => row.to === who).map(({ id, text, created_ms, state, why }) => ({ id, sent: true, at_ms: created_ms, created_ms, order: 0, text, state, why, read: state === "read", request: false }));
-  return { with: who, label: label(who), letters: [...came, ...sent].sort((a, b) => a.at_ms - b.at_ms), older: null };
+  return { with: who, label: label(who), letters: [...came, ...sent].filter(({ text }) => (text ?? "").toLowerCase().includes(wanted.toLowerCase())).sort((a, b) => a.at_ms - b.at_ms), older: null };
 }
 
 function inbox(world, query, label) {

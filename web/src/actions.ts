@@ -18,7 +18,7 @@ export async function disconnect(id: string, name: string): Promise<void> {
 }
 
 export async function ban(id: string, name: string): Promise<void> {
-  const words = `A ban is local: this device refuses its connections until you unban it. ${name} can still reach other devices, and synced folders through them. To remove it everywhere, open Members.`;
+  const words = `A ban is local: this device refuses its connections until you unban it. ${name} can still reach other devices, and synced folders through them. To exclude it everywhere, remove it from the member list.`;
   if (!(await confirmed(`Ban ${name}?`, words, "Ban"))) return;
   await attempt(post<Steered>("ban", { who: id }), () => `${name} is banned`);
 }
@@ -34,8 +34,8 @@ export const unpin = (id: string, name: string): Promise<unknown> =>
 
 export async function stopTransfer(number: number, name: string): Promise<void> {
   const words = `Downloaded parts of ${name} are kept, so you can resume later.`;
-  if (!(await confirmed(`Stop transfer ${number}?`, words, "Stop"))) return;
-  await attempt(post(`transfers/${number}/stop`), () => `Stopped transfer ${number}`);
+  if (!(await confirmed(`Stop the transfer of ${name}?`, words, "Stop"))) return;
+  await attempt(post(`transfers/${number}/stop`), () => `Stopped the transfer of ${name}`);
 }
 
 /** Goes on with a download that was stopped; what has arrived is still there. */

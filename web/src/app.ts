@@ -1,7 +1,9 @@
 // What the parts of the page need from each other.
 
+import type { Choice } from "./devices/choices";
 import type { Picture } from "./network/picture";
 import type { Offline } from "./offline";
+import type { Member } from "./shapes";
 import type { Store } from "./store";
 import type { Uploads } from "./uploads";
 import type { Written } from "./written";
@@ -12,6 +14,10 @@ export interface App {
   picture?: Picture;
   /** The id of the node whose card is open. */
   chosen: string;
+  /** The devices that a picker offers. */
+  devices: () => Choice[];
+  /** A device's entry in the member list. */
+  member: (id: string) => Member | undefined;
   offline: Offline;
   /** The texts of letters sent from this page. The daemon only keeps them encrypted. */
   written: Written;

@@ -1,12 +1,14 @@
 // The card of a node: details, route, evidence and actions.
 
-import { ban, disconnect, pin, ping, unban, unpin } from "./actions";
 import { get, Refused } from "./api";
 import type { App } from "./app";
+import { actionGroups, type Device } from "./devices/actions";
 import { byId, h, setAttr, setText } from "./dom";
 import { icon } from "./icons";
+import { standingOf } from "./members/standing";
+import { LIST_STATES, memberFacts } from "./members/words";
 import type { Polled } from "./poll";
-import type { Link, Path, Peer, Peers, Why } from "./shapes";
+import type { Link, Members, Path, Peers, Why } from "./shapes";
 import type { Ports } from "./panels/ports";
 import { indirectOf, reachOf, routerOf } from "./reach";
 import { linkKey, type State } from "./store";
@@ -26,12 +28,13 @@ export class Card {
   #facts = h("dl");
   #way = h("p", { class: "way" });
   #evidence = h("ul", { class: "evidence" });
-  #buttons = h("div", { class: "buttons" });
+  #buttons = h("div", { class: "stack" });
   #timer = 0;
 
   constructor(
     readonly app: App,
     readonly peers: Polled<Peers>,
+    readonly members: Polled<Members>,
     readonly ports: Ports,
   ) {
     this.#element.append(
@@ -39,10 +42,10 @@ export class Card {
         this.#name, this.#state,
         h("button", { type: "button", class: "icon", "aria-label": "Close", title: "Close (Esc)", onclick: () => app.choose("") }, icon("close")),
       ),
+      this.#buttons,
       this.#facts,
       this.#way,
-      this.#buttons,
-      h("details", {}, h("summary", {}, "History"), this.#evidence),
+      h("details", {}, h("summary", {}, "Events"), this.#evidence),
     );
   }
 
@@ -71,7 +74,7 @@ export class Card {
     const beside = getComputedStyle(this.#element).position === "absolute";
     this.app.picture?.view.cover(beside ? this.#element.offsetLeft + this.#element.offsetWidth : 0);
     void this.#ask();
-    void this.peers.now().then(() => this.show());
+    this.#reload();
   }
 
   update(state: State, before: State): void {
@@ -93,7 +96,8 @@ export class Card {
     const { state } = this.app.store;
     const node = state.nodes.get(this.#id);
     const peer = this.peers.value?.peers.find((one) => one.id === this.#id);
-    const name = nameOf(node ?? (peer ? { id: this.#id, label: peer.label } : undefined), this.#id);
+    const member = this.app.member(this.#id);
+    const name = nameOf({ id: this.#id, label: member?.name ?? node?.label ?? peer?.label ?? "" });
     const self = this.#id === state.me;
     setText(this.#name, name);
     const word = node?.state ?? peer?.state ?? "unknown";
@@ -109,16 +113,18 @@ export class Card {
       ["Address", (node?.addrs ?? []).map((addr) => visible(addr, 60)).join(", ") || visible(peer?.addr ?? "–", 60)],
       ["Services", offers.join(", ") || "none"],
     ];
-    const none = word === "alive" ? "indirect" : (peer?.link ?? "none");
+    const none = word === "alive" ? "indirect" : peer ? reachOf(peer, state.nodes) : "none";
     const carried = peer?.over?.length ? `${rtt(peer.rtt_us)}, ${reachOf(peer, state.nodes)}; ${direction}` : "";
     if (!self) facts.push(["Connection", link ? `${rtt(link.rtt_us)}, direct; ${direction}` : carried || none]);
     if (!self && !link && peer?.indirect) facts.push(["Not direct", indirectOf(peer)]);
     if (self && state.status?.router) facts.push(["Router", routerOf(state.status.router)]);
+    if (member) facts.push(["Role", [member.role, member.state && LIST_STATES[member.state], memberFacts(member, state.me)].filter(Boolean).join(" · ")]);
     const marks = [peer?.pinned && "pinned", peer?.banned && "banned"].filter(Boolean).join(", ");
     if (marks) facts.push(["Trust", marks]);
     if (peer?.problem) facts.push(["Problem", visible(peer.problem, 300)]);
     this.#fill(facts);
-    this.#actions(self, name, peer, link !== undefined);
+    const listed = member && this.members.value ? { role: member.role, standing: standingOf(this.members.value) } : null;
+    this.#actions({ id: this.#id, name, isSelf: self, isConnected: link !== undefined, isPinned: peer?.pinned ?? false, isBanned: peer?.banned ?? false, listed });
   }
 
   #fill(facts: readonly [string, string][]): void {
@@ -136,29 +142,18 @@ export class Card {
     facts.forEach(([, words], at) => setText(this.#facts.children[at * 2 + 1]?.firstElementChild as Element, words));
   }
 
-  #actions(self: boolean, name: string, peer: Peer | undefined, linked: boolean): void {
-    const shape = [this.#id, self, name, peer?.pinned, peer?.banned, linked].join();
+  #actions(device: Device): void {
+    const shape = JSON.stringify(device);
     if (this.#buttons.dataset["shape"] === shape) return;
     this.#buttons.dataset["shape"] = shape;
-    const id = this.#id;
-    const again = (work: Promise<unknown>): void => void work.then(() => this.peers.now()).then(() => this.show());
-    const button = (action: string, words: string, click: () => void, kind = ""): HTMLElement =>
-      h("button", { type: "button", "data-action": action, class: kind, onclick: click }, words);
-    const buttons = [
-      button("letter", "Send message", () => this.app.writeTo(id), "primary"),
-      button("send", "Send a file…", () => this.app.uploads.choose(id, name)),
-      button("ping", "Ping", () => void ping(id, name)),
-      button("port", "Forward a port…", () => this.ports.open(id, name, () => this.app.showTab("peers"))),
-      button("offer", "Offer a port…", () => this.ports.offers.add(id, name, () => this.app.showTab("peers"))),
-      peer?.pinned
-        ? button("unpin", "Unpin", () => again(unpin(id, name)))
-        : button("pin", "Pin", () => again(pin(id, name))),
-      linked && button("disconnect", "Disconnect…", () => again(disconnect(id, name)), "hurts"),
-      peer?.banned
-        ? button("unban", "Unban", () => again(unban(id, name)))
-        : button("ban", "Ban locally…", () => again(ban(id, name)), "hurts"),
-    ];
-    this.#buttons.replaceChildren(...(self ? [] : buttons.filter((one) => one !== false)));
+    const hadFocus = this.#buttons.contains(document.activeElement);
+    this.#buttons.replaceChildren(...actionGroups(this.app, this.ports, device, () => this.#reload()));
+    if (hadFocus) this.focus();
+  }
+
+  #reload(): void {
+    void this.peers.now();
+    void this.members.now();
   }
 
   async #ask(): Promise<void> {

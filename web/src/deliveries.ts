@@ -4,11 +4,18 @@ import { call } from "./operations";
 import { Polled } from "./poll";
 import type { Delivery } from "./shapes";
 import { attempt } from "./toast";
-import { visible } from "./words";
+import { nameOf, visible } from "./words";
 
 /** The reason for a state, or the progress. */
 export function detailOf({ state, why, bytes, bytes_done }: Pick<Delivery, "state" | "why" | "bytes" | "bytes_done">): string {
   return state === "transferring" ? `${Math.floor((100 * bytes_done) / Math.max(1, bytes))} %` : visible(why, 300);
+}
+
+/** What has become of a file, and with whom. */
+export function deliveryLine(delivery: Pick<Delivery, "with" | "label" | "state" | "why" | "bytes" | "bytes_done">, direction: "sent" | "incoming"): string {
+  const name = nameOf({ id: delivery.with, label: delivery.label });
+  const sent = { waiting: `Waiting for ${name} to download it`, transferring: `Sending to ${name}`, received: `Received by ${name}`, failed: `Not received by ${name}` };
+  return [direction === "sent" ? sent[delivery.state] : `From ${name}`, detailOf(delivery)].filter(Boolean).join(": ");
 }
 
 /** Downloads a file of a received message into the download directory. */

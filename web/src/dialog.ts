@@ -11,8 +11,6 @@ export interface Field {
   hint?: string;
   required?: boolean;
   max?: number;
-  /** Values to choose from, each with its description. Looked up when the field is entered. */
-  suggest?: () => [string, string][];
   /** The only values allowed, each with its description. The first is the default. */
   choices?: readonly [string, string][];
   /** What stands beside the input. */
@@ -22,28 +20,23 @@ export interface Field {
 let lists = 0;
 
 /** A form field with a label. */
-export function field({ name, label, kind = "text", hint, required, max, suggest, choices, beside }: Field): HTMLElement {
+export function field({ name, label, kind = "text", hint, required, max, choices, beside }: Field): HTMLElement {
   const shared = { name, required: required ?? false, maxlength: max, placeholder: hint };
   if (kind === "check") return h("label", { class: "check" }, h("input", { type: "checkbox", name, required }), label);
   if (choices) {
     const options = choices.map(([value, words]) => h("option", { value }, words));
-    return h("label", { class: "field" }, h("span", {}, label), h("select", { name }, ...options));
+    return h("label", { class: "field" }, h("span", {}, label), h("select", { name, required }, ...options));
   }
   const input =
     kind === "lines"
       ? h("textarea", { ...shared, rows: 4 })
       : h("input", { type: kind === "time" ? "datetime-local" : "text", autocomplete: "off", spellcheck: "false", ...shared });
-  const known = suggest && h("datalist", { id: `known-${(lists += 1)}` });
-  if (known) {
-    input.setAttribute("list", known.id);
-    input.addEventListener("focus", () => known.replaceChildren(...suggest().map(([value, words]) => h("option", { value }, words))));
-  }
   // A button in a label would be part of its text.
   if (beside && input instanceof HTMLInputElement) {
     input.id = `beside-${(lists += 1)}`;
     return h("div", { class: "field" }, h("label", { for: input.id }, label), h("div", { class: "beside" }, input, beside(input)));
   }
-  return h("label", { class: "field" }, h("span", {}, label), input, known);
+  return h("label", { class: "field" }, h("span", {}, label), input);
 }
 
 /** The trimmed text of a form field; empty if the form has none of that name. */
@@ -127,7 +120,7 @@ export function formDialog(
     dialog.close();
   });
   dialog.append(form);
-  form.querySelector("input, textarea")?.setAttribute("autofocus", "");
+  form.querySelector("input, select, textarea")?.setAttribute("autofocus", "");
   open(dialog);
   return dialog;
 }

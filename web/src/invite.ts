@@ -30,7 +30,7 @@ export function replaceMachine(member: Member): void {
   const name = visible(member.name);
   const box = h("div", { class: "invitation" });
   box.append(
-    h("p", {}, `The device that joins with this invitation takes over the name, grants and forwards of ${name}. The old key is removed at that moment.`),
+    h("p", {}, `The device that joins with this invitation takes over the name, offered ports and forwards of ${name}, but not its access to web UIs. The old key is removed at that moment.`),
     invitationForm((invitation) => show(box, invitation), member));
   sheet(`Replace ${name}`, box);
 }

@@ -4,7 +4,8 @@ import { sheet } from "./dialog";
 import { h, muted } from "./dom";
 
 export const KEYS: readonly [string, string][] = [
-  ["1 … 9, 0", "Switch view, in menu order"],
+  ["1 … 7", "Switch view, in menu order"],
+  ["9, 0", "Relays, log"],
   ["s", "Settings"],
   ["/", "Find a device by name, ID or address"],
   ["Esc", "Close"],

@@ -8,6 +8,7 @@ import { whenOver } from "./api";
 import type { App } from "./app";
 import { Card } from "./card";
 import { dashboardPanel } from "./dashboard/panel";
+import { choicesOf } from "./devices/choices";
 import { byId } from "./dom";
 import { shutLeft, shutOut, shutOver } from "./gate";
 import { help, listen } from "./keyboard";
@@ -16,18 +17,17 @@ import { filesPanel } from "./panels/files";
 import { foldersPanel } from "./panels/folders";
 import { lettersPanel } from "./panels/letters";
 import { logPanel } from "./panels/log";
-import { membersPanel } from "./panels/members";
 import { networkPanel } from "./panels/network";
 import { peersPanel } from "./panels/peers";
 import { Ports } from "./panels/ports";
 import { relaysPanel } from "./panels/relays";
 import { settingsPanel } from "./panels/settings";
-import { transfersPanel } from "./panels/transfers";
 import { Polled } from "./poll";
+import { RestartBanner } from "./restart";
 import { go } from "./route";
 import { searchBox } from "./search";
 import { enter, keyInAddress, leave } from "./session";
-import type { Folders, Peers } from "./shapes";
+import type { Folders, Members, Peers } from "./shapes";
 import { StatusLine } from "./status";
 import { Store } from "./store";
 import { follow } from "./stream";
@@ -50,6 +50,8 @@ function build(store: Store, left: AbortController): void {
     uploads: new Uploads(),
     wanted: "",
     chosen: "",
+    devices: () => choicesOf(store.state, peers.value?.peers ?? [], members.value?.members ?? []),
+    member: (id) => members.value?.members.find((member) => member.id === id),
     fold: (shown) => {
       app.offline.shown = shown;
       app.offline.update(store.state);
@@ -57,7 +59,7 @@ function build(store: Store, left: AbortController): void {
     },
     find: (wanted) => {
       app.wanted = wanted;
-      if (wanted && !tabs.isShown("peers", "network", "members")) go("peers");
+      if (wanted && !tabs.isShown("peers", "network")) go("peers");
       refresh();
     },
     choose: (id) => {
@@ -69,13 +71,16 @@ function build(store: Store, left: AbortController): void {
     showTab: go,
     writeTo: (id) => go("letters", { with: id }),
   };
-  const peers = new Polled<Peers>("peers", () => !document.hidden, () => {
+  const showDevices = (): void => {
     refresh();
     card.show();
-  });
+  };
+  const peers = new Polled<Peers>("peers", () => !document.hidden, showDevices);
+  const members = new Polled<Members>("members", () => !document.hidden, showDevices);
   const folders = new Polled<Folders>("folders", watched("dashboard", "folders"), refresh);
   const ports = new Ports(() => tabs.isShown("peers"));
-  const card = new Card(app, peers, ports);
+  const card = new Card(app, peers, members, ports);
+  const restart = new RestartBanner();
   const letters = lettersPanel(app, () => {
     refresh();
     status.count(letters.unread());
@@ -84,15 +89,11 @@ function build(store: Store, left: AbortController): void {
   const panels = [
     dashboardPanel(app, { folders, peers, letters }),
     foldersPanel(app, folders),
-    peersPanel(app, peers, ports),
+    peersPanel(app, peers, members, ports),
     letters,
-    filesPanel(app),
-    transfersPanel(app),
-    network,
-    membersPanel(app, watched("members")),
-    relaysPanel(app, watched("relays")),
-    logPanel(app),
-    settingsPanel(),
+    filesPanel(app, watched("files")),
+    { ...network, sections: { title: "Graph", others: [relaysPanel(app, watched("relays")), logPanel(app)] } },
+    settingsPanel(() => void restart.refresh()),
   ];
   const tabs: Tabs = new Tabs(panels, () => store.state, () => app.chosen && app.choose(""));
   app.uploads.begin(app);
@@ -117,7 +118,9 @@ function build(store: Store, left: AbortController): void {
     },
     t: theme,
     s: () => go("settings"),
-    ...Object.fromEntries([..."1234567890"].map((key, at) => [key, () => tabs.showNumber(at + 1)])),
+    9: () => go("relays"),
+    0: () => go("log"),
+    ...Object.fromEntries([..."1234567"].map((key, at) => [key, () => tabs.showNumber(at + 1)])),
     ...network.graph()?.keys,
   }));
   // Following the link would replace the address of the view.
@@ -130,7 +133,9 @@ function build(store: Store, left: AbortController): void {
     status.update(state);
     tabs.update(state, before);
     card.update(state, before);
-    tellNews(state, before);
+    if (state.stream === "live" && before.stream !== "live") void restart.refresh();
+    // A lost connection is no news during a restart.
+    if (!restart.isRestarting) tellNews(state, before);
   });
   tabs.follow();
 }

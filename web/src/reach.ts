@@ -10,7 +10,8 @@ export function reachOf(peer: Peer, nodes: Nodes): string {
   if (peer.over?.length) return `relayed via ${peer.over.map((id) => nameOf(nodes.get(id), id)).join(", ")}`;
   if (peer.link === "up") return "direct";
   const alive = (peer.id && nodes.get(peer.id)?.state) === "alive";
-  return peer.link === "down" && alive ? "indirect" : peer.link;
+  if (peer.link === "connecting") return "connecting";
+  return alive ? "indirect" : "none";
 }
 
 /** Why there is no direct link; empty if there is one, or none is needed. */

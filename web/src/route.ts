@@ -5,6 +5,9 @@ type Query = Record<string, string>;
 /** Views whose name in the address differs from the name of their panel. */
 const SLUGS: Query = { dashboard: "", peers: "devices", letters: "messages" };
 
+/** Former views, and the views that have absorbed them. */
+const MOVED = new Map([["members", "peers"], ["transfers", "files"]]);
+
 /** Empty values are left out. */
 export function addressOf(view: string, query: Query = {}): string {
   const text = new URLSearchParams(Object.entries(query).filter(([, value]) => value)).toString();
@@ -13,7 +16,7 @@ export function addressOf(view: string, query: Query = {}): string {
 
 export function routeOf(hash: string): { view: string; query: URLSearchParams } {
   const [, slug = "", query] = /^#\/([^?]*)\??(.*)/.exec(hash) ?? [];
-  return { view: Object.keys(SLUGS).find((view) => SLUGS[view] === slug) ?? slug, query: new URLSearchParams(query) };
+  return { view: Object.keys(SLUGS).find((view) => SLUGS[view] === slug) ?? MOVED.get(slug) ?? slug, query: new URLSearchParams(query) };
 }
 
 /** Shows a view at once, and adds it to the browser's history. */

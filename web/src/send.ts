@@ -2,7 +2,8 @@
 
 import { post } from "./api";
 import type { App } from "./app";
-import { formDialog, textIn, type Field } from "./dialog";
+import { recipientField } from "./devices/picker";
+import { formDialog, textIn } from "./dialog";
 import type { Pushed, ShareBegun } from "./shapes";
 import { attempt, noted, said } from "./toast";
 import { nameOf, size, visible } from "./words";
@@ -13,32 +14,12 @@ interface Sent {
   ticket: string;
 }
 
-/** Most nodes that a field suggests. */
-const SUGGESTED_MAX = 200;
-
-/** A field for a person, which suggests the nodes that are known. */
-export const whoField = (app: App, more: Partial<Field>): Field => ({
-  name: "to",
-  label: "To",
-  hint: "Device name or ID",
-  max: 260,
-  ...more,
-  suggest: () => {
-    const { me, nodes } = app.store.state;
-    const others = [...nodes.values()].filter((node) => node.id !== me).slice(0, SUGGESTED_MAX);
-    const labels = others.map((node) => node.label);
-    const isClear = (label: string): boolean =>
-      label !== "" && nameOf({ id: "", label }) === label && labels.indexOf(label) === labels.lastIndexOf(label);
-    return others.map((node) => [isClear(node.label) ? node.label : node.id, nameOf(node)]);
-  },
-});
-
 /** Asks who gets a shared file. The recipient of a private file is first added to its audience. */
 export function askWhoGets(app: App, fileId: string, file: Sent): void {
   const row = app.store.state.files.get(fileId);
-  const access = row?.audience ? "Only its recipients can download it." : "The file is public: every member with its ticket can download it.";
+  const access = row?.audience ? "Only its recipients can download it." : "The file is public: every device with its ticket can download it.";
   const words = `The recipient gets a message with a button to download ${file.name}. ${row ? access : ""}`;
-  const fields = [whoField(app, { required: true }), { name: "text", label: "Message (optional)", kind: "lines", max: 10_000 } as const];
+  const fields = [recipientField(app), { name: "text", label: "Message (optional)", kind: "lines", max: 10_000 } as const];
   formDialog("Send file", words, fields, "Send", async (data) => {
     const to = textIn(data, "to");
     const message = textIn(data, "text");
@@ -53,7 +34,7 @@ export function askWhoGets(app: App, fileId: string, file: Sent): void {
 /** Asks who may take part in a folder. */
 export function askWhoJoins(app: App, { name, ticket }: { name: string; ticket: string }): void {
   const words = `Sends an invitation to join ${name}. Anyone with its ticket can read and change everything in the folder.`;
-  formDialog("Send ticket", words, [whoField(app, { required: true })], "Send", async (data) => {
+  formDialog("Send ticket", words, [recipientField(app)], "Send", async (data) => {
     const text = `Folder ${name}\n${ticket}`;
     const letter = await post<Pushed>("letters", { to: String(data.get("to")).trim(), text });
     app.written.keep(letter.id, text);
@@ -77,7 +58,7 @@ export async function sendWhenShared(app: App, transfer: number, to: string, mes
     return row && ["done", "failed", "stopped"].includes(row.phase) ? row : undefined;
   });
   const name = visible(row.name, 200);
-  if (!row.ticket) return noted(`${name} was not sent; see Transfers`);
+  if (!row.ticket) return noted(`${name} was not sent; see Files`);
   await sendFile(app, to, { name, bytes: row.bytes, ticket: row.ticket }, message);
   if (app.store.state.files.get(row.file_id ?? "")?.audience === null) noted(`${name} was public already and stays public. To restrict it, stop sharing it and send it again.`);
 }

@@ -1,7 +1,7 @@
 // The state of the page: a pure function of the daemon's events. Knows neither the DOM nor the network.
 
 import type { FileRow, Gone, Link, LogLine, NodeRow, OutboxEvent, Status, Transfer } from "./shapes";
-import { nameOf, stateName } from "./words";
+import { nameOf, stateName, visible } from "./words";
 
 export const LOG_MAX = 1000;
 const OUTBOX_MAX = 500;
@@ -182,10 +182,12 @@ export function reduce(before: State, events: readonly Event[]): State {
     const old = next.transfers.get(row.transfer);
     table("transfers").set(row.transfer, row);
     tell(`transfer ${row.transfer}`);
-    if (!old || old.phase === row.phase) return;
-    const what = row.kind === "get" ? "Downloaded" : "Shared";
-    if (row.phase === "done") say(`${what} ${nameOf({ id: row.file_id ?? "", label: row.name })}`);
-    if (row.phase === "failed") say(`Transfer ${row.transfer} failed`, true);
+    // A small download is over before its first event. The start of a stream repeats old transfers.
+    const isNews = old ? old.phase !== row.phase : next.whole && !next.told && row.kind === "get";
+    if (!isNews) return;
+    const name = nameOf({ id: row.file_id ?? "", label: row.name });
+    if (row.phase === "done") say(row.kind === "get" ? `Downloaded ${name} to ${visible(row.path, 200)}` : `Shared ${name}`);
+    if (row.phase === "failed") say(`The transfer of ${name || visible(row.path, 200)} failed`, true);
   }
 
   function gone(row: Gone): void {

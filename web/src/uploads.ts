@@ -1,12 +1,13 @@
 // Files of this computer that are handed over to kith, shared, and sent to somebody.
 
-import { get, post, put, Refused, remove } from "./api";
+import { post, put, Refused, remove } from "./api";
 import type { App } from "./app";
-import { formDialog } from "./dialog";
+import { optionalRecipientField } from "./devices/picker";
+import { formDialog, textIn } from "./dialog";
 import { button, byId, h, keyed, partOf, setText } from "./dom";
 import { bar, fillBar } from "./panels/parts";
-import { sendWhenShared, whoField } from "./send";
-import type { SharedUpload, Upload, Why } from "./shapes";
+import { sendWhenShared } from "./send";
+import type { SharedUpload, Upload } from "./shapes";
 import { attempt, failed, noted, said } from "./toast";
 import { count, size, visible } from "./words";
 
@@ -62,11 +63,9 @@ export class Uploads {
     const app = this.#app as App;
     const title = files.length === 1 ? `Share ${visible(files[0]?.name, 80)}` : `Share ${files.length} files`;
     const words = `${size(files.reduce((sum, file) => sum + file.size, 0))} will be uploaded to the device that runs kith.`;
-    formDialog(title, words, [whoField(app, { label: "Send to (optional)" })], "Share", async (data) => {
-      const to = String(data.get("to")).trim();
-      // An unknown name is refused before anything is copied.
-      const reader = to && (await get<Why>(`why/${encodeURIComponent(to)}`)).id;
-      this.#give(files, reader, to);
+    formDialog(title, words, [optionalRecipientField(app)], "Share", async (data) => {
+      const to = textIn(data, "to");
+      this.#give(files, to, app.devices().find(({ id }) => id === to)?.name ?? to);
     }, "share files");
   }
 
@@ -156,7 +155,7 @@ export class Uploads {
       mark(false);
       const items = Array.from(event.dataTransfer?.items ?? []).filter((item) => item.kind === "file");
       const files = items.filter((item) => !item.webkitGetAsEntry()?.isDirectory).map((item) => item.getAsFile());
-      if (files.length < items.length) noted("Folders cannot be uploaded. To share one, use Browse… in Files.");
+      if (files.length < items.length) noted("Directories cannot be uploaded. To send one, use “Send by path…” in Files.");
       const whole = files.filter((file) => file !== null);
       if (whole.length) this.#ask(whole);
     });

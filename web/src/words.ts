@@ -43,7 +43,9 @@ const STATES: Record<string, string> = {
   alive: "online",
   suspect: "not responding",
   failed: "offline",
-  left: "stopped",
+  unreachable: "offline",
+  unknown: "offline",
+  left: "offline",
 };
 
 /** The display name of a device's state. The API's values stay in `data-state`. */
@@ -56,6 +58,10 @@ export function nameOf(node: { id: string; label: string } | undefined, id = "",
   const label = node ? visible(node.label, max).trim() : "";
   return label || short(node?.id ?? id);
 }
+
+const collator = new Intl.Collator(undefined, { numeric: true });
+
+export const byName = (a: { name: string }, b: { name: string }): number => collator.compare(a.name, b.name);
 
 export function rtt(us: number | null | undefined): string {
   if (!us) return "–";

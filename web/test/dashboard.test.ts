@@ -13,7 +13,7 @@ const labels = (facts: Partial<Facts>): string[][] => attention({ ...NOTHING, ..
 
 it("gives every problem a button, also one that the page does not know", () => {
   const state = withProblems("bob uses another member list", "no link to any peer", "something new");
-  expect(labels({ state })).toEqual([["Open members"], ["Show devices"], ["Show log"]]);
+  expect(labels({ state })).toEqual([["Show devices"], ["Show devices"], ["Show log"]]);
   const notices = [{ kind: "other", problem: true, text: "new", fixes: [{ action: "other", effect: "do it", command: "" }] }];
   expect(labels({ folders: [{ name: "a", notices } as Folder] })).toEqual([["Show details"]]);
 });

@@ -1,12 +1,12 @@
 import { describe, expect, it } from "vitest";
 import { termsOf } from "../src/members/invitations";
-import { actionsOn, removalNeedsCode } from "../src/members/standing";
+import { actionsOn, isBlocked, removalNeedsCode, standingOf } from "../src/members/standing";
 import { memberFacts, names } from "../src/members/words";
 import type { Member } from "../src/shapes";
 
 const member = (more: Partial<Member> = {}): Member =>
   ({ id: "b".repeat(64), name: "bob", role: "member", has_owner_key: false, online: false, state: "offline", ...more });
-const plain = { me: "a".repeat(64), isAdmin: false, isRemoved: false, hasKey: false };
+const plain = { me: "a".repeat(64), isAdmin: false, isOnlyAdmin: false, isRemoved: false, hasKey: false };
 const admin = { ...plain, isAdmin: true };
 
 function form(fields: Record<string, string>): FormData {
@@ -20,6 +20,14 @@ describe("the member list", () => {
     expect(actionsOn(member(), plain)).toEqual(["remove"]);
     expect(actionsOn(member({ role: "admin" }), admin)).toEqual(["rename", "demote", "remove"]);
     expect(actionsOn(member({ role: "removed" }), admin)).toEqual(["replace"]);
+  });
+
+  it("keeps the only admin from demoting or removing itself", () => {
+    const me = member({ id: plain.me, role: "admin" });
+    const blocked = (other: Member) => actionsOn(me, admin).filter((action) =>
+      isBlocked(action, me.id, standingOf({ me: me.id, list: "1", members: [me, other], offered: [], problems: [] })));
+    expect(blocked(member())).toEqual(["demote", "remove"]);
+    expect(blocked(member({ role: "admin" }))).toEqual([]);
   });
 
   it("asks for the recovery code only where a removal needs it", () => {

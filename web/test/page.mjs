@@ -12,7 +12,7 @@ if (!existsSync(executablePath)) throw new Error(`no ${executablePath}: install 
 const args = ["--headless", "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"];
 const browser = await chromium.launch({ executablePath, args });
 const open = [];
-const VIEWS = ["dashboard", "folders", "peers", "letters", "files", "transfers", "network", "members", "relays", "log", "settings"];
+const VIEWS = ["dashboard", "folders", "peers", "letters", "files", "network", "relays", "log", "settings"];
 const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true, isMobile: true };
 
 /** A mock of its own, and a page that is not there yet; `odd` are things that must not have happened. */
@@ -33,6 +33,10 @@ async function stand(flags = [], context = {}) {
 
 /** Opens a view. On a phone, most are behind "More". */
 async function tab(page, name) {
+  if (["relays", "log"].includes(name)) {
+    await tab(page, "network");
+    return await page.click(`#section-${name}`);
+  }
   await page.waitForSelector(`#tab-${name}`, { state: "attached" });
   if (await page.locator(`#tab-${name}`).isHidden()) await page.click("#more");
   await page.click(`#tab-${name}`);
@@ -339,12 +343,15 @@ const tests = {
   async "a file is shared and a ticket got; the progress is seen; a stop is asked about first"() {
     const { page, odd } = await enter(["--still"]);
     await page.click("#tab-files");
+    await page.click("[name=share-path]");
     await page.fill('form[name="share"] [name="path"]', "/srv/new.iso");
     await page.click('form[name="share"] button[type="submit"]');
+    await page.click('summary:text-is("Finished transfers")');
     await page.waitForSelector('[data-transfer]:has-text("new.iso")[data-phase="done"]');
     await page.click("#tab-files");
+    await page.click("[name=get-ticket]");
     await page.fill('form[name="get"] [name="ticket"]', "kith1abc");
-    await page.click('form[name="get"] button');
+    await page.click('form[name="get"] [type=submit]');
     const got = page.locator('[data-transfer]:has-text("photos.tar")');
     await got.waitFor();
     assert.equal(await got.locator(".bar").getAttribute("aria-valuenow"), "0");
@@ -460,14 +467,15 @@ const tests = {
   async "a file is sent to a person in one step, and a ticket in a letter is a button"() {
     const { page, act, odd } = await enter(["--still"]);
     await page.click("#tab-files");
+    await page.click("[name=share-path]");
     await page.fill('form[name="share"] [name="path"]', "/srv/notes.txt");
-    await page.fill('form[name="share"] [name="to"]', "bob");
+    await page.selectOption('form[name="share"] [name="to"]', "bob");
     await page.click('form[name="share"] button[type="submit"]');
     await page.waitForSelector('.toast:has-text("Sent notes.txt to bob")');
     await page.click("#tab-files");
     await page.waitForSelector('[data-file]:has-text("notes.txt"):has-text("private, shared with bob")');
     await page.locator('[data-file]:has-text("holiday.tar") .send').click();
-    await page.fill('dialog [name="to"]', "bob");
+    await page.selectOption('dialog [name="to"]', "bob");
     await page.fill('dialog [name="text"]', "The pictures!");
     await page.click("dialog button.primary");
     await page.waitForSelector("dialog", { state: "detached" });
@@ -486,7 +494,7 @@ const tests = {
     assert.match(await box.textContent(), /^Shared file12 MiB/);
     await box.locator('button:text("Download")').click();
     await page.waitForSelector('.toast:has-text("Download started")');
-    await page.waitForFunction(() => document.querySelector("#tab-transfers .badge").textContent === "3");
+    await page.waitForFunction(() => document.querySelector("#tab-files .badge").textContent === "3");
     assert.deepEqual(odd, []);
   },
 
@@ -525,21 +533,26 @@ const tests = {
 
   async "an admin renames, promotes and replaces members, and a changed removal is previewed again"() {
     const { page, odd } = await enter(["--still"], PHONE);
-    const member = (name) => page.locator(`[data-member]:has(.name:text-is("${name}"))`);
-    await tab(page, "members");
+    const action = async (name, what) => {
+      await page.waitForSelector("dialog", { state: "detached" });
+      await page.keyboard.press("Escape");
+      await page.click(`[data-peer] .peer:text-is("${name}")`);
+      return page.locator(`[data-action=${what}]`);
+    };
+    await tab(page, "peers");
     await page.click("[name=enable-members]");
     await page.click("dialog [name=yes]");
     await page.click('dialog:has-text("Store this code") .dismiss');
-    await member("bob").locator("[name=rename]").click();
+    await (await action("bob", "rename")).click();
     await page.fill("dialog [name=name]", "<b>attic</b>");
     await page.keyboard.press("Enter");
-    await member("<b>attic</b>").locator("[name=promote]").click();
+    await (await action("<b>attic</b>", "promote")).click();
     await page.click("dialog [type=submit]");
-    await member("<b>attic</b>").locator("[name=demote]").waitFor();
-    await member("carol").locator("[name=replace]").click();
+    await (await action("<b>attic</b>", "demote")).waitFor();
+    await (await action("carol", "replace")).click();
     await page.click("dialog [type=submit]");
     await page.click('dialog:has-text("replaces carol") .dismiss');
-    await member("<b>attic</b>").locator("[name=remove]").click();
+    await (await action("<b>attic</b>", "remove")).click();
     await page.waitForSelector('.plan:has-text("Revokes 1 open invitation")');
     await page.click("dialog summary");
     await page.check("[name=keep_invitations]");
@@ -553,16 +566,18 @@ const tests = {
 
   async "a list is accepted only by its id, and a member needs the recovery code to act as an admin"() {
     const { page, odd } = await enter(["--still"]);
-    await tab(page, "members");
+    await tab(page, "peers");
     await page.click("[name=accept-list]");
     assert.equal(await page.inputValue("dialog [name=list]"), "");
     await page.fill("dialog [name=list]", LIST);
     await page.keyboard.press("Enter");
-    await page.waitForSelector('#panel-members :text("Only an admin (bob)")');
-    assert.equal(await page.locator("[name=rename], [name=promote], [name=invite-member], [name=recovery-code]").count(), 0);
+    await page.waitForSelector('#members :text("Only an admin (bob)")');
+    await page.click('[data-peer]:has(.pill:text-is("admin"))');
+    await page.waitForSelector("[data-action=remove]");
+    assert.equal(await page.locator("[data-action=rename], [data-action=promote], [data-action=demote], [name=invite-member], [name=recovery-code]").count(), 0);
     await page.click("#connect");
     await page.click('dialog:has-text("Only an admin can invite a device: bob.") .dismiss');
-    await page.click("[data-role=admin] [name=remove]");
+    await page.click("[data-action=remove]");
     await page.fill("dialog [name=recovery_code]", RECOVERY_CODE);
     await page.keyboard.press("Enter");
     await page.click('dialog:has-text("The owner key is on the disk of bob") .dismiss');
@@ -695,6 +710,7 @@ const tests = {
     await page.click("dialog [name=choose]");
     await page.click("dialog [type=submit]");
     await page.waitForSelector('[data-folder="/home/alice/Documents"]');
+    await page.click('[data-folder="/home/alice/Documents"] .opener');
     await page.click('[data-folder="/home/alice/Documents"] .leave');
     await page.click("dialog [name=yes]");
     await page.waitForSelector('[data-folder="/home/alice/Documents"]', { state: "detached" });
@@ -713,11 +729,13 @@ const tests = {
     assert.deepEqual(await restored(page.locator("dialog [name=restore]")), { ...preview, dry_run: false });
     await page.waitForSelector("dialog [name=undo]");
     await page.keyboard.press("Escape");
+    await folder.locator(".opener").click();
     await folder.locator(".changes").click();
     await page.click("dialog .versions");
     assert.deepEqual(await restored(page.locator("dialog .restore")), { path: "/home/alice/thesis/chapter 1.tex", version: 1 });
     await page.waitForSelector("dialog [name=undo]");
     await page.keyboard.press("Escape");
+    await folder.locator(".opener").click();
     await folder.locator(".wait").click();
     await page.waitForSelector('dialog :text("lacks up to 41 changes")');
     await page.keyboard.press("Escape");
@@ -726,7 +744,9 @@ const tests = {
     await folder.locator("summary").click();
     await folder.locator(".include").click();
     await folder.locator(".include").waitFor({ state: "detached" });
+    await folder.locator(".opener").click();
     await folder.locator(".pause").click();
+    await folder.locator(".opener").click();
     await page.waitForSelector('[data-folder="/home/alice/thesis"][data-state="paused"] .pause:text-is("Resume")');
     assert.deepEqual(odd, []);
   },
@@ -753,7 +773,7 @@ const tests = {
     await page.click("[name=choose-files]");
     await (await chooser).setFiles({ name: "lake.jpg", mimeType: "image/jpeg", buffer: Buffer.alloc(300_000) });
     assert.match(await page.locator("dialog").textContent(), /Share lake\.jpg292 KiB/);
-    await page.fill("dialog [name=to]", "bob");
+    await page.selectOption("dialog [name=to]", "bob");
     await page.click("dialog [type=submit]");
     await page.waitForSelector('.toast:has-text("Sent lake.jpg to bob")');
     await page.evaluate(() => {
@@ -771,7 +791,6 @@ const tests = {
     assert.match(await page.locator("form[name=forget]").textContent(), /Also delete the copy \/home\/alice\/received\/note\.txt/);
     await page.click("form[name=forget] [type=submit]");
     await file.waitFor({ state: "detached" });
-    await page.click("#tab-transfers");
     await page.click(".clear");
     await drawn(page, ".transfer", 2);
     assert.deepEqual(odd, []);
@@ -799,6 +818,27 @@ const tests = {
     assert.ok(await page.locator('[name="network.secret"]').isDisabled());
     assert.match(await page.locator('[data-setting="label"]').textContent(), /requires a restart/);
     assert.deepEqual(odd.filter((one) => !one.includes("409")), []);
+  },
+
+  async "a daemon that cannot restart itself says why, and offers no restart"() {
+    const { page, odd } = await enter(["--still"]);
+    await tab(page, "settings");
+    await page.fill("[name=label]", "attic");
+    await page.keyboard.press("Tab");
+    await page.waitForSelector('#restart:has-text("cannot restart itself: it is a mock")');
+    assert.ok(await page.locator("#restart button").isHidden());
+    assert.deepEqual(odd, []);
+  },
+
+  async "there are seven tabs, and the addresses of former ones lead to their content"() {
+    const { page, origin, odd } = await enter(["--still"]);
+    assert.equal(await page.getByRole("tab").count(), 7);
+    for (const [slug, selected, content] of [["members", "peers", "#members"], ["transfers", "files", ".transfer"], ["relays", "network", "#panel-relays td"], ["log", "network", "ol.log"]]) {
+      await page.goto(`${origin}/#/${slug}`);
+      await page.waitForSelector(content);
+      assert.equal(await page.getAttribute("[aria-selected=true]", "id"), `tab-${selected}`);
+    }
+    assert.deepEqual(odd, []);
   },
 
   async "a phone shows all of it without scrolling sideways"() {

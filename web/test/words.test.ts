@@ -65,6 +65,6 @@ describe("numbers", () => {
   });
 
   it("shows device states in everyday terms, and unknown ones as they are", () => {
-    expect(["alive", "suspect", "failed", "left", "unreachable"].map(stateName)).toEqual(["online", "not responding", "offline", "stopped", "unreachable"]);
+    expect(["alive", "suspect", "failed", "left", "unreachable", "asleep"].map(stateName)).toEqual(["online", "not responding", "offline", "offline", "offline", "asleep"]);
   });
 });

@@ -11,7 +11,7 @@ const SHOTS = fileURLToPath(new URL("../shots/", import.meta.url));
 const PATHS = ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"];
 const ARGS = ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync",
   // Whatever tries to leave this machine finds no names.
-  "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"];
+  "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE *.localhost"];
 
 export function chromiumPath() {
   const path = [process.env.CHROMIUM, ...PATHS].find((path) => path && existsSync(path));
@@ -118,6 +118,10 @@ export class Visit {
 
   /** Opens a view. On a phone, most are behind "More". */
   async tab(name) {
+    if (["relays", "log"].includes(name)) {
+      await this.tab("network");
+      return await this.page.click(`#section-${name}`);
+    }
     const tab = this.page.locator(`#tab-${name}`);
     await tab.waitFor({ state: "attached" });
     if (await tab.isHidden()) await this.page.click("#more");

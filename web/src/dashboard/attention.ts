@@ -36,7 +36,7 @@ const TEXT_MAX = 600;
 /** The status reports problems as text only, so its words choose the view that helps. */
 const VIEWS: [RegExp, string, string][] = [
   [/\bhook/i, "log", "Show log"],
-  [/\bmember|\badmin|owner key/i, "members", "Open members"],
+  [/\bmember|\badmin|owner key/i, "peers", "Show devices"],
   [/\bsetting|\bconfig|restart/i, "settings", "Open settings"],
   [/\bdial|\blink|connect|\bpeer|\bport\b/i, "peers", "Show devices"],
 ];

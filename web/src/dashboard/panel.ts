@@ -15,7 +15,7 @@ import { addressOf, go } from "../route";
 import type { Folder, FolderChange, FolderLog, Folders, NodeRow, Peers } from "../shapes";
 import type { Panel } from "../tabs";
 import { addDevice } from "../tools";
-import { ago, count, lasting, nameOf, rtt, size, stateName, visible } from "../words";
+import { ago, byName, count, lasting, nameOf, rtt, size, stateName, visible } from "../words";
 import { attention, type Item, type Remedy } from "./attention";
 
 /** Most rows of each card. */
@@ -147,7 +147,7 @@ export function dashboardPanel(app: App, { folders, peers, letters }: Sources): 
 
   function show(): void {
     const { state } = app.store;
-    const all = folders.value?.folders ?? [];
+    const all = folders.value?.folders.toSorted(byName) ?? [];
     const devices = [...state.nodes.values()]
       .filter(({ id }) => id !== state.me && !app.offline.isRemoved(id))
       .sort((a, b) => Number(b.state === "alive") - Number(a.state === "alive") || a.label.localeCompare(b.label));

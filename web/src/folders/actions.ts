@@ -41,8 +41,8 @@ const dismiss = simple("dismiss", "alerts dismissed");
 
 const confirm: Action = async (folder, changed) => {
   const words = folder.stopped === "root_missing"
-    ? "The folder's directory is missing here. All its files will be deleted on all members."
-    : `${count(folder.local_changes ?? 0, "held change")}, including deletions, will be applied on all members.`;
+    ? "The folder's directory is missing here. All its files will be deleted on all devices."
+    : `${count(folder.local_changes ?? 0, "held change")}, including deletions, will be applied on all devices.`;
   if (!(await confirmed(`Confirm the changes in ${nameOf(folder)}?`, words, "Confirm"))) return;
   await control("confirm", { folder: folder.path }, changed, (done) => `Confirmed ${count(done.count, "change")}`);
 };
@@ -50,7 +50,7 @@ const confirm: Action = async (folder, changed) => {
 const revert: Action = async (folder, changed) => {
   const plan = await post<Reverted>("folders/revert", { folder: folder.path, dry_run: true }).catch(failed);
   if (!plan) return;
-  const words = `This discards ${revertLine(plan)}. The members' files are downloaded, and local files go to the history.`;
+  const words = `This discards ${revertLine(plan)}. The other devices' files are downloaded, and local files go to the history.`;
   if (!(await confirmed(`Revert ${nameOf(folder)}?`, words, "Revert"))) return;
   const ask = { folder: folder.path, shown: plan.changes, shown_count: plan.count };
   await attempt(post<Reverted>("folders/revert", ask), (done) => `Reverting ${revertLine(done)}`);
@@ -61,6 +61,12 @@ export const purge: Action = async (folder, changed) => {
   const words = `All stored versions on this device (${size(folder.history?.bytes ?? 0)}) are deleted, including deleted files. This cannot be undone.`;
   if (!(await confirmed(`Purge the history of ${nameOf(folder)}?`, words, "Purge"))) return;
   await control("purge", { folder: folder.path }, changed, (done) => `Purged ${count(done.count, "version")} (${size(done.bytes)})`);
+};
+
+export const leave: Action = async (folder, changed) => {
+  const words = "This device stops syncing the folder. Its files stay here and on the other devices.";
+  if (!(await confirmed(`Remove ${nameOf(folder)} from kith?`, words, "Remove"))) return;
+  await control("leave", { folder: folder.path }, changed, () => `Removed ${nameOf(folder)}; its files were kept`);
 };
 
 export const include = (path: string, changed: () => void): Promise<void> =>
@@ -92,7 +98,7 @@ export const exclude: Action = (folder, changed) => {
   formDialog(`Exclude from ${nameOf(folder)}`, words, fields, "Exclude", async (data) => {
     const { copies = [] } = await post<Excluded>("folders/exclude", { path: pathIn(folder.path, String(data.get("path"))) });
     const members = copies.map(({ label }) => visible(label)).join(", ");
-    said(members ? `Excluded. Except for ignored ones, its files are also on ${members}.` : "Excluded. Keep its local files: no other member has confirmed a copy.");
+    said(members ? `Excluded. Except for ignored ones, its files are also on ${members}.` : "Excluded. Keep its local files: no other device has confirmed a copy.");
     changed();
   }, "exclude path");
 };
@@ -116,11 +122,11 @@ export const options: Action = (folder, changed) => {
 };
 
 export const wait: Action = async (folder, changed) => {
-  const result = h("div", { class: "result", role: "status" }, "Scanning, then waiting for the other members…");
+  const result = h("div", { class: "result", role: "status" }, "Scanning, then waiting for the other devices…");
   sheet(`Check the sync of ${nameOf(folder)}`, result);
   try {
     const { synced, folders } = await post<FolderWaited>("folders/wait", { folder: folder.path, timeout_ms: WAIT_MS });
-    const success = folder.receive_only ? "This device has received every change." : "Every change is on the other members' disks.";
+    const success = folder.receive_only ? "This device has received every change." : "Every change is on the other devices' disks.";
     const lines = folders.flatMap((one) => [...one.pending, ...one.warnings.map((warning) => `Warning: ${warning}`)]);
     result.replaceChildren(
       h("p", {}, synced ? success : "Not synced after a minute. Syncing continues."),

@@ -1,11 +1,12 @@
 // The history of a synced folder: versions of a path, restore, and the change log.
 
-import { get, post } from "../api";
+import { get, post, Refused } from "../api";
 import { browseButton } from "../browse";
-import { field, sheet } from "../dialog";
+import { field, formDialog, sheet, textIn } from "../dialog";
 import { button, h, muted } from "../dom";
 import { failureOf } from "../failure";
 import type { AskRestore, Folder, FolderChange, FolderLog, FolderVersions, PathVersion, Restored } from "../shapes";
+import { said } from "../toast";
 import { size, time, visible } from "../words";
 import { localInput, pathIn, restoreLine, unaskedLine, versionLine } from "./words";
 
@@ -29,6 +30,17 @@ async function show(box: HTMLElement, controls: HTMLFieldSetElement | null, work
   }
   if (controls) controls.disabled = false;
   if (focused instanceof HTMLElement) focused.focus();
+}
+
+/** Writes an old version to another directory, so that it can be looked at without restoring it. */
+function saveCopy(folder: Folder, { path, number }: PathVersion): void {
+  const directory = { name: "to", label: "Directory", hint: "~/restored", required: true, max: 4096, beside: browseButton({ title: "Choose a directory", folders: true }) };
+  formDialog(`Save a copy of version ${number}`, "The copy is saved on the device that runs kith. The current version stays as it is.", [directory], "Save", async (data) => {
+    const to = textIn(data, "to");
+    const { failures = [] } = await post<Restored>("folders/restore", { path: `${folder.path}/${path}`, version: number, to });
+    if (failures[0]) throw new Refused({ code: "refused", what: "cannot save the copy", why: failures[0].why, try: "" });
+    said(`Saved a copy of ${visible(path, PATH_MAX)} in ${visible(to, PATH_MAX)}`);
+  }, "save copy");
 }
 
 /** Opens the versions of one file, given by its absolute path. */
@@ -91,7 +103,8 @@ export function openHistory(folder: Folder, changed: () => void, { path = "", fi
 
   function versionRow(version: PathVersion): HTMLElement {
     const onclick = (): void => restore({ path: `${folder.path}/${version.path}`, version: version.number, ...target() });
-    return row(file ? "" : version.path, versionLine(version), version.number > 0 && button("Restore", "small restore", onclick));
+    return row(file ? "" : version.path, versionLine(version), version.number > 0 && button("Save a copy…", "small copy", () => saveCopy(folder, version)),
+      version.number > 0 && button("Restore", "small restore", onclick));
   }
 
   function listVersions(): void {

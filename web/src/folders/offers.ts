@@ -56,8 +56,8 @@ export class FolderOffers {
   }
 
   accept({ id, name, upgrade, read_only: readOnly }: FolderOffer): void {
-    const words = upgrade ? "Changes made here are then sent to all members." : "The directory is created if it is missing.";
-    const merge: Field = { name: "merge", label: `Merge with files that are already there${readOnly ? "" : ", and send them to all members"}`, kind: "check" };
+    const words = upgrade ? "Changes made here are then sent to all devices." : "The directory is created if it is missing.";
+    const merge: Field = { name: "merge", label: `Merge with files that are already there${readOnly ? "" : ", and send them to all devices"}`, kind: "check" };
     const fields = upgrade ? [] : [directoryField("path", "Directory"), merge, ...(readOnly ? [] : [RECEIVE_ONLY])];
     const dialog = formDialog(`Accept ${visible(name, 80)}`, words, fields, "Accept", async (data) => {
       const place = upgrade ? {} : { path: textIn(data, "path"), merge: data.has("merge") };

@@ -2,15 +2,18 @@
 
 import { get, post } from "../api";
 import type { App } from "../app";
-import { confirmed, field, onSubmit, sheet, textIn } from "../dialog";
+import { deviceBoxes } from "../devices/picker";
+import { confirmed, field, type Field, formDialog, onSubmit, sheet } from "../dialog";
 import { alertBox, h, keyed, partOf, setText } from "../dom";
 import { failureOf } from "../failure";
+import { call, read } from "../operations";
 import { Polled } from "../poll";
-import { whoField } from "../send";
 import type { Folder, FolderParticipant, FolderParticipants, FolderShared, OfferState, ShareOutcome } from "../shapes";
-import { ago, nameOf, visible } from "../words";
+import { attempt, noted } from "../toast";
+import { ago, byName, nameOf, visible } from "../words";
 
 const REFRESH_MS = 2000;
+const READ_ONLY: Field = { name: "read_only", label: "Read-only", kind: "check" };
 
 const OFFER_STATES: Record<OfferState, string> = {
   queued: "offer not delivered yet",
@@ -40,6 +43,19 @@ function outcomes({ nodes }: FolderShared): HTMLElement[] {
   ]);
 }
 
+/** Asks which folder to share with a device. */
+export async function shareWithDevice(id: string, name: string): Promise<void> {
+  const listed = await attempt(read("folders", {}));
+  if (!listed) return;
+  if (listed.folders.length === 0) return noted("There is no folder to share yet. Add one in Folders.");
+  const folders = listed.folders.toSorted(byName).map((folder): [string, string] => [folder.path, `${visible(folder.name, 80)} (${visible(folder.path, 200)})`]);
+  const picker: Field = { name: "folder", label: "Folder", required: true, choices: [["", "Choose a folder"], ...folders] };
+  formDialog(`Share a folder with ${name}`, `${name} gets an offer, and chooses where to keep the folder.`, [picker, READ_ONLY], "Share", async (data) => {
+    const shared = await call("folders/share", { folder: String(data.get("folder")), with: [id], read_only: data.has("read_only") });
+    for (const line of outcomes(shared)) noted(line.textContent);
+  }, "share with device");
+}
+
 export function openSharing(app: App, folder: Folder, changed: () => void): void {
   const list = h("ul", { class: "trash participants" });
   const none = h("p", { class: "muted", hidden: true }, "Not shared with anyone yet.");
@@ -47,10 +63,10 @@ export function openSharing(app: App, folder: Folder, changed: () => void): void
   const problem = alertBox();
   const button = h("button", { type: "submit", class: "primary" }, "Share");
   const form = h("form", { name: "share folder" },
-    field(whoField(app, { label: "Share with, or change the access of", required: true })),
-    field({ name: "read_only", label: "Read-only", kind: "check" }),
+    deviceBoxes(app, "Share with, or change the access of"),
+    field(READ_ONLY),
     h("div", {}, button), problem, result);
-  const dialog = sheet(`Share ${visible(folder.name, 80)}`, form, h("h3", {}, "Members"), none, list);
+  const dialog = sheet(`Share ${visible(folder.name, 80)}`, form, h("h3", {}, "Shared with"), none, list);
 
   const path = `folders/members?folder=${encodeURIComponent(folder.path)}`;
   const show = ({ members }: FolderParticipants): void => {
@@ -77,7 +93,8 @@ export function openSharing(app: App, folder: Folder, changed: () => void): void
       member.access !== "excluded" && h("button", { type: "button", class: "small unshare", onclick: () => unshare(member).catch(showFailure) }, "Unshare…"));
 
   onSubmit(form, button, problem, async (data) => {
-    await change("folders/share", { with: [textIn(data, "to")], read_only: data.has("read_only") });
+    if (!data.has("to")) return problem.append("Choose at least one device.");
+    await change("folders/share", { with: data.getAll("to"), read_only: data.has("read_only") });
     form.reset();
   });
   get<FolderParticipants>(path).then(show, showFailure);

@@ -29,7 +29,7 @@ export function fillNotices(list: HTMLElement, folder: Folder, run: Run): void {
 
 export function fillMembers(list: HTMLElement, folder: Folder): void {
   keyed(list, folder.members ?? [], (member) => member.id, () => h("li"),
-    (item, member) => setText(item, folder.paused ? `${nameOf(member)}: unknown while paused` : memberLine(member)));
+    (item, member) => setText(item, folder.paused ? `${nameOf(member)}: ${member.presence === "offline" ? "offline" : "online"}` : memberLine(member)));
 }
 
 /** Lists the history usage, the unpublished changes, and the paths that are not synced. */

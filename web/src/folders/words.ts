@@ -7,10 +7,11 @@ import { ago, count, nameOf, size, time, visible } from "../words";
 const EDITS_NAMED = 20;
 
 /** The state of a folder, in the words of the command line. */
-export function stateWords({ state, wanted, stopped, restriction }: Folder): string {
+export function stateWords({ state, wanted, stopped, restriction, members = [] }: Folder): string {
   if (state === "syncing") return `${wanted.toLocaleString("en")} to sync`;
   if (state === "missing" && stopped && stopped !== "root_missing") return "stopped";
-  if (state === "alone") return restriction === "excluded" ? "unshared" : "no peers connected";
+  if (state === "alone" && restriction === "excluded") return "unshared";
+  if (state === "alone") return members.length === 0 ? "not shared" : "not connected";
   return state === "up_to_date" ? "up to date" : state;
 }
 

@@ -24,13 +24,13 @@ export async function enable(changed: () => void): Promise<void> {
 }
 
 export async function reset(changed: () => void): Promise<void> {
-  const words = "This starts a new list with a new recovery code, and this device as its only admin. Members and folders are kept, but every other device must accept the new list.";
+  const words = "This starts a new list with a new recovery code, and this device as its only admin. Devices and folders are kept, but every other device must accept the new list.";
   if (await confirmed("Reset the member list?", words, "Reset")) await startList("members/reset", changed);
 }
 
 /** The id is never filled in: any node that knows the network's secret can offer a list. */
 export function accept(changed: () => void): void {
-  const words = "The admins of a list decide who can connect to this device. Enter the ID that an admin's own device shows, under Members or with kith members.";
+  const words = "The admins of a list decide who can connect to this device. Enter the ID that an admin's own device shows, under Devices or with kith members.";
   formDialog("Accept a member list", words, [{ name: "list", label: "List ID", required: true, max: 200 }], "Accept", async (data) => {
     await post<Members>("members/accept", { list: textIn(data, "list") });
     said("This device now enforces the member list");
@@ -40,7 +40,7 @@ export function accept(changed: () => void): void {
 
 export function addById(changed: () => void): void {
   const words = "Admits a device without an invitation; it must then accept the list. To get its full ID, run kith status --json there.";
-  formDialog("Add a member by ID", words, [{ name: "id", label: "Device ID", hint: "64 hex digits", required: true, max: 200 }, NAME_FIELD], "Add", async (data) => {
+  formDialog("Add a device by ID", words, [{ name: "id", label: "Device ID", hint: "64 hex digits", required: true, max: 200 }, NAME_FIELD], "Add", async (data) => {
     const name = textIn(data, "name");
     await post<Members>("members/add", { id: textIn(data, "id").replace(/\s/g, ""), name });
     said(`Added ${visible(name)}`);
@@ -63,7 +63,7 @@ export function switchRole(member: Member, { hasKey }: Standing, changed: () => 
   const name = visible(member.name);
   const promotes = member.role !== "admin";
   const verb = promotes ? "Promote" : "Demote";
-  const words = `${name} can ${promotes ? "then" : "no longer"} invite, rename and remove members.`;
+  const words = `${name} can ${promotes ? "then" : "no longer"} invite, rename and remove devices.`;
   formDialog(`${verb} ${name}?`, words, hasKey ? [] : [CODE_FIELD], verb, async (data) => {
     await post<Members>(`members/${verb.toLowerCase()}`, { who: member.id, ...codeIn(data) });
     said(`${name} is ${promotes ? "now" : "no longer"} an admin`);

@@ -5,6 +5,7 @@ import type { Member, Members } from "../shapes";
 export interface Standing {
   me: string;
   isAdmin: boolean;
+  isOnlyAdmin: boolean;
   isRemoved: boolean;
   hasKey: boolean;
 }
@@ -13,15 +14,21 @@ export type MemberAction = "rename" | "promote" | "demote" | "replace" | "remove
 
 export function standingOf({ me, members }: Members): Standing {
   const own = members.find((member) => member.id === me);
-  return { me, isAdmin: own?.role === "admin", isRemoved: own?.role === "removed", hasKey: own?.has_owner_key ?? false };
+  const isAdmin = own?.role === "admin";
+  const isOnlyAdmin = isAdmin && !members.some(({ id, role }) => role === "admin" && id !== me);
+  return { me, isAdmin, isOnlyAdmin, isRemoved: own?.role === "removed", hasKey: own?.has_owner_key ?? false };
 }
 
 /** The actions on a member. Any node may remove one, because the recovery code works everywhere. */
-export function actionsOn(member: Member, { isAdmin }: Standing): MemberAction[] {
+export function actionsOn(member: Pick<Member, "role">, { isAdmin }: Standing): MemberAction[] {
   if (member.role === "removed") return isAdmin ? ["replace"] : [];
   if (!isAdmin) return ["remove"];
   return member.role === "admin" ? ["rename", "demote", "remove"] : ["rename", "promote", "replace", "remove"];
 }
+
+/** Whether the action would leave the list without an admin. */
+export const isBlocked = (action: MemberAction, id: string, { me, isOnlyAdmin }: Standing): boolean =>
+  isOnlyAdmin && id === me && (action === "demote" || action === "remove");
 
 /** Whether removing the member needs the recovery code, even without undoing its changes. */
 export function removalNeedsCode(member: Member, { me, isAdmin, hasKey }: Standing): boolean {

@@ -1,6 +1,6 @@
-// The content of the Members tab.
+// The member list, below the devices: its state, its actions and the removed devices.
 
-import { button, h, keyed, partOf, setAttr, setText } from "../dom";
+import { button, h, keyed, partOf, setText } from "../dom";
 import { addMachine, replaceMachine } from "../invite";
 import { hint } from "../panels/parts";
 import type { Member, Members } from "../shapes";
@@ -10,12 +10,12 @@ import { adviceBox, copyable } from "./parts";
 import { showRecoveryCode } from "./recovery";
 import { removeMember } from "./remove";
 import { actionsOn, type MemberAction, type Standing, standingOf } from "./standing";
-import { type Advice, adminNames, LIST_STATES, memberFacts, unenforced } from "./words";
+import { type Advice, adminNames, memberFacts, unenforced } from "./words";
 
-/** Most members that are shown. The search finds the others. */
+/** Most removed devices that are shown. The search finds the others. */
 const SHOWN_MAX = 400;
 
-const ACTIONS: Record<MemberAction, (member: Member, standing: Standing, changed: () => void) => void> = {
+export const ACTIONS: Record<MemberAction, (member: Member, standing: Standing, changed: () => void) => void> = {
   rename: (member, _, changed) => rename(member, changed),
   promote: switchRole,
   demote: switchRole,
@@ -26,11 +26,10 @@ const ACTIONS: Record<MemberAction, (member: Member, standing: Standing, changed
 export class MembersView {
   readonly #head = h("div");
   readonly #notices = h("div", { class: "stack" });
-  readonly #members = h("div", { class: "list" });
   readonly #more = h("p", { class: "muted more" });
   readonly #removed = h("div", { class: "list" });
-  readonly #fold = h("details", { class: "removed" }, h("summary", {}, "Removed devices"), this.#removed);
-  readonly element = h("div", { class: "stack" }, this.#head, this.#notices, this.#members, this.#more, this.#fold);
+  readonly #fold = h("details", { class: "removed" }, h("summary", {}, "Removed devices"), this.#removed, this.#more);
+  readonly element = h("section", { id: "members", class: "part" }, h("h3", {}, "Member list"), h("div", { class: "stack" }, this.#notices, this.#head, this.#fold));
 
   constructor(readonly changed: () => void) {}
 
@@ -41,13 +40,11 @@ export class MembersView {
     keyed(this.#head, [all], () => headKey, () => (all.list ? this.#withList(all, all.list, standing) : this.#withoutList(all)), () => undefined);
     keyed(this.#notices, noticesOf(all), (notice) => JSON.stringify(notice), adviceBox, () => undefined);
     const text = wanted.trim().toLowerCase();
-    const found = all.members.filter((member) => member.name.toLowerCase().includes(text) || member.id.startsWith(text));
-    const current = found.filter((member) => member.role !== "removed");
-    const removed = found.filter((member) => member.role === "removed");
-    this.#fill(this.#members, current, standing);
-    this.#fill(this.#removed, removed, standing);
-    const rest = all.members.length - Math.min(current.length, SHOWN_MAX) - Math.min(removed.length, SHOWN_MAX);
-    setText(this.#more, rest > 0 ? `${rest} more; change the search to see them` : "");
+    const removed = all.members.filter(({ id, name, role }) => role === "removed" && (name.toLowerCase().includes(text) || id.startsWith(text)));
+    const key = ({ id, name }: Member): string => JSON.stringify([id, name, standing]);
+    keyed(this.#removed, removed.slice(0, SHOWN_MAX), key, (member) => this.#removedCard(member, standing),
+      (card, member) => setText(partOf(card, ".numbers"), memberFacts(member, standing.me)));
+    setText(this.#more, removed.length > SHOWN_MAX ? `${removed.length - SHOWN_MAX} more; use the search` : "");
     this.#fold.hidden = removed.length === 0;
   }
 
@@ -74,32 +71,16 @@ export class MembersView {
         !isAdmin && !isRemoved && this.#button("recover", "Recover admin access…", (changed) => recover(standing, changed)),
         all.offered.length > 0 && this.#button("accept-list", "Accept another list…", accept),
         !isRemoved && this.#button("reset-members", "Reset…", reset, "hurts")),
-      !isAdmin && h("p", { class: "muted peer" }, `Only an admin (${adminNames(all) || "none is known yet"}) can invite, rename and replace members. Removing another member here needs the recovery code.`),
+      !isAdmin && h("p", { class: "muted peer" }, `Only an admin (${adminNames(all) || "none is known yet"}) can invite, rename and replace devices. Removing another device here needs the recovery code.`),
       h("div", { class: "field list-id" }, h("span", {}, "List ID"), copyable(list, "List ID")));
   }
 
-  #fill(list: HTMLElement, members: Member[], standing: Standing): void {
-    // A card is rebuilt when anything changes that its buttons depend on.
-    const key = ({ id, name, role }: Member): string => JSON.stringify([id, name, role, standing]);
-    keyed(list, members.slice(0, SHOWN_MAX), key, (member) => this.#card(member, standing), (card, member) => {
-      const state = partOf(card, ".state");
-      setText(state, member.state ? LIST_STATES[member.state] : "");
-      setAttr(state, "data-kind", member.state ?? null);
-      setAttr(card, "data-state", member.state ?? null);
-      setText(partOf(card, ".numbers"), memberFacts(member, standing.me));
-    });
-  }
-
-  #card(member: Member, standing: Standing): HTMLElement {
+  #removedCard(member: Member, standing: Standing): HTMLElement {
     const buttons = actionsOn(member, standing).map((action) =>
-      this.#button(action, `${capitalized(action)}…`, (changed) => ACTIONS[action](member, standing, changed), action === "remove" ? "small hurts" : "small"));
-    return h("article", { class: "item member", "data-member": member.id, "data-role": member.role },
-      h("header", {},
-        h("strong", { class: "peer name" }, visible(member.name)),
-        h("span", { class: "pill", "data-kind": member.role }, member.role),
-        h("span", { class: "pill state" })),
-      h("p", { class: "numbers peer" }),
-      h("div", { class: "buttons" }, ...buttons));
+      this.#button(action, `${capitalized(action)}…`, (changed) => ACTIONS[action](member, standing, changed), "small"));
+    return h("article", { class: "item", "data-removed": member.id },
+      h("header", {}, h("strong", { class: "peer name" }, visible(member.name)), ...buttons),
+      h("p", { class: "numbers peer" }));
   }
 }
 

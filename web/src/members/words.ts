@@ -51,7 +51,7 @@ export function unenforced(members: readonly Member[], list: string): Advice[] {
   const waiting = inState(members, "not-accepted");
   const old = inState(members, "too-old");
   return present([
-    waiting && { text: `Not enforced on ${waiting}. There, accept the list under Members, or run:`, command, warning: true },
+    waiting && { text: `Not enforced on ${waiting}. There, accept the list under Devices, or run:`, command, warning: true },
     old && { text: `Not enforced on ${old}. Upgrade kith there, then run:`, command, warning: true },
   ]);
 }
@@ -83,8 +83,8 @@ export function removalResult(removed: RemovedMember): Advice[] {
   const old = inState(members, "too-old");
   return present([
     confirmed && { text: `Confirmed: ${confirmed}.` },
-    pending && { text: `Not confirmed yet: ${pending}. The Members tab shows when they have.` },
-    offline && { text: `Offline: ${offline}. If they have accepted the list, they learn of it from any member when they return.` },
+    pending && { text: `Not confirmed yet: ${pending}. Devices shows when they have.` },
+    offline && { text: `Offline: ${offline}. If they have accepted the list, they learn of it from any device when they return.` },
     old && { text: `Too old to enforce it: ${old}. Until they are upgraded, ban it there; a new key gets past a ban.`, command: `kith ban ${removed.id}`, warning: true },
     ...unenforced(members, removed.list),
     ...consequences(removed),

@@ -25,7 +25,7 @@ export class TextTable {
       { name: "from", title: "From", class: "grow", by: (row) => name(row.from).toLowerCase(), fill: (cell, row) => fillNode(cell, row.from, app.store.state.nodes.get(row.from)?.label ?? "") },
       { name: "to", title: "To", class: "grow", by: (row) => name(row.to).toLowerCase(), fill: (cell, row) => fillNode(cell, row.to, app.store.state.nodes.get(row.to)?.label ?? "") },
       { name: "rtt", title: "RTT", class: "number", by: (row) => row.rtt_us || Infinity, fill: (cell, row) => setText(cell, rtt(row.rtt_us)) },
-      { name: "state", title: "State", by: (row) => row.state, fill: (cell, row) => setText(cell, row.state) },
+      { name: "state", title: "State", by: (row) => row.state, fill: (cell, row) => setText(cell, row.state === "confirmed" ? "confirmed" : "unconfirmed") },
     ], (row) => linkKey(row.from, row.to), undefined, (element, row) => setAttr(element, "data-link-row", linkKey(row.from, row.to)));
     const close = button(icon("close"), "icon dismiss", () => this.toggle(), { "aria-label": "Back to the graph", title: "Back to the graph (x)" });
     this.#box.append(close, h("h2", {}, "Devices"), this.#nodes.element, h("h2", {}, "Connections"), this.#links.element);

@@ -2,10 +2,9 @@
 
 import { get, post } from "../api";
 import type { App } from "../app";
-import { confirmed } from "../dialog";
 import { button, h, keyed, muted, setAttr, setText } from "../dom";
 import { failureOf } from "../failure";
-import { type Action, addFolder, exclude, move, options, pause, purge, rescan, resume, wait } from "../folders/actions";
+import { type Action, addFolder, exclude, leave, move, options, pause, purge, rescan, resume, wait } from "../folders/actions";
 import { FileBrowser } from "../folders/browser";
 import { openHistory, openLog } from "../folders/history";
 import { FolderOffers } from "../folders/offers";
@@ -13,14 +12,15 @@ import { openSharing } from "../folders/sharing";
 import { fillDetails, fillMembers, fillNotices, type Run } from "../folders/status";
 import { progressOf, stateWords } from "../folders/words";
 import { joinFolder } from "../join";
+import { menu } from "../menu";
 import type { Polled } from "../poll";
 import { addressOf, go } from "../route";
 import { save } from "../save";
 import { askWhoJoins } from "../send";
-import type { Folder, Folders, FoundFile, Leftovers, LeftFolder, LostVersion, Restored, TrashedFile } from "../shapes";
+import type { Folder, Folders, FoundFile, Leftovers, LostVersion, Restored, TrashedFile } from "../shapes";
 import type { Panel } from "../tabs";
 import { attempt, copy, failed } from "../toast";
-import { ago, count, nameOf, size, time, visible } from "../words";
+import { ago, byName, count, nameOf, size, time, visible } from "../words";
 import { bar, fillBar, fillPlace, hint } from "./parts";
 
 /** Most files of the trash that a card lists. The file browser has the others. */
@@ -60,7 +60,7 @@ export function foldersPanel(app: App, folders: Polled<Folders>): Panel {
       if (!folders.value) return;
       const { folders: rows, offers: offered = [] } = folders.value;
       offers.show(offered);
-      keyed(list, rows, (row) => row.path, (row) => make(app, row, changed), (item, row) => {
+      keyed(list, rows.toSorted(byName), (row) => row.path, (row) => make(app, row, changed), (item, row) => {
         change(item, row);
         if (row.path !== expanded) return;
         (item.querySelector("details") as HTMLDetailsElement).open = true;
@@ -77,14 +77,7 @@ function make(app: App, row: Folder, changed: () => void): HTMLElement {
   const card = { row, run: (action: Action): void => void action(card.row, changed) };
   const act = (name: string, words: string, action: Action): HTMLElement => button(words, `small ${name}`, () => card.run(action));
   const kept = h("div", { class: "leftovers" });
-  const details = h("details", {}, h("summary"),
-    h("div", { class: "buttons" },
-      act("rescan", "Rescan", rescan),
-      act("move", "Move…", move),
-      act("exclude", "Exclude…", exclude),
-      act("options", "Settings…", options),
-      act("purge", "Purge history…", purge)),
-    h("ul", { class: "trash differences" }), kept);
+  const details = h("details", {}, h("summary"), h("ul", { class: "trash differences" }), kept);
   const look = async (): Promise<void> => {
     try {
       fill(kept, path, await get<Leftovers>(`folders/leftovers?folder=${encodeURIComponent(path)}`), () => void look());
@@ -98,27 +91,24 @@ function make(app: App, row: Folder, changed: () => void): HTMLElement {
     h("p", { class: "place" }), bar(), h("p", { class: "numbers" }), h("p", { class: "problem" }),
     h("ul", { class: "notices" }), h("ul", { class: "sources members" }), h("ul", { class: "sources files" }),
     h("div", { class: "buttons" },
-      act("browse", "Browse files", () => go("folders", { folder: path })),
-      act("versions", "Restore…", (now) => openHistory(now, changed)),
-      act("changes", "Changes…", openLog),
-      act("wait", "Check sync…", wait),
-      act("pause", "Pause", (now) => (now.paused ? resume : pause)(now, changed)),
+      act("browse", "Browse", () => go("folders", { folder: path })),
       act("share", "Share…", (now) => openSharing(app, now, changed)),
-      button("Send ticket…", "small send"),
-      button("Copy ticket", "small ticket"),
-      button("Leave…", "small leave")),
+      menu(`More actions for ${visible(row.name, 80)}`, [
+        act("pause", "Pause", (now) => (now.paused ? resume : pause)(now, changed)),
+        act("wait", "Check sync…", wait),
+        act("rescan", "Rescan", rescan),
+        act("changes divided", "Recent changes…", openLog),
+        act("versions", "Restore from history…", (now) => openHistory(now, changed)),
+        act("send divided", "Send ticket…", ({ name, ticket }) => askWhoJoins(app, { name: visible(name, 80), ticket })),
+        act("ticket", "Copy ticket", ({ ticket }) => copy(ticket, "Ticket")),
+        act("options divided", "Settings…", options),
+        act("exclude", "Exclude…", exclude),
+        act("move", "Move…", move),
+        act("purge divided hurts", "Purge history…", purge),
+        act("leave hurts", "Remove…", leave),
+      ])),
     details);
   cards.set(item, card);
-  const now = (): { name: string; ticket: string } => ({ name: item.dataset["name"] ?? "", ticket: item.dataset["ticket"] ?? "" });
-  const part = (selector: string): HTMLElement => item.querySelector(selector) as HTMLElement;
-  part(".send").onclick = () => askWhoJoins(app, now());
-  part(".ticket").onclick = () => void copy(now().ticket, "Ticket");
-  part(".leave").onclick = async () => {
-    const words = "This device stops syncing the folder. Its files stay here and on the other devices.";
-    if (!(await confirmed(`Leave ${now().name}?`, words, "Leave"))) return;
-    await attempt(post<LeftFolder>("folders/leave", { folder: path }), () => `Left ${now().name}; its files were kept`);
-    changed();
-  };
   return item;
 }
 
@@ -128,8 +118,6 @@ function change(item: HTMLElement, row: Folder): void {
   if (!card) return;
   card.row = row;
   const name = visible(row.name, 80);
-  item.dataset["name"] = name;
-  item.dataset["ticket"] = row.ticket;
   setAttr(item, "data-state", row.state);
   setText(part(".name"), name);
   setText(part(".pill"), stateWords(row));
@@ -151,7 +139,7 @@ function change(item: HTMLElement, row: Folder): void {
   const why = (word: string) => (file: string) => `${word}: ${visible(file, 400)}`;
   const files = [...(row.waiting ?? []).filter((file) => file !== row.problem).map(why("Pending")), ...(row.left_out ?? []).map(why("Not synced"))];
   keyed(part(".files"), files, (file) => file, () => h("li"), setText);
-  setText(part("summary"), row.conflicts ? `${count(row.conflicts, "conflict")}, trash and more` : "Trash and more");
+  setText(part("summary"), row.conflicts ? `${count(row.conflicts, "conflict")}, history and details` : "History and details");
 }
 
 function fill(box: HTMLElement, root: string, { conflicts, trash, more }: Leftovers, changed: () => void): void {
@@ -176,7 +164,7 @@ function fill(box: HTMLElement, root: string, { conflicts, trash, more }: Leftov
       button("Restore", "small restore", () => void restore(file)));
   box.replaceChildren(
     ...(conflicts.length ? [muted("These files were changed on two devices at once. The newer version kept the name."), ...conflicts.map(conflict)] : []),
-    muted(trash.length ? "Recently replaced or deleted:" : "The trash is empty."),
+    muted(trash.length ? "Recently replaced or deleted:" : "The history is empty."),
     h("ul", { class: "trash" }, ...trash.slice(0, TRASH_MAX).map(trashed)),
     more || trash.length > TRASH_MAX ? muted("This list is incomplete. Browse the folder to see more.") : "",
   );

@@ -1,13 +1,14 @@
 // The panel of letters: the list of conversations, one open conversation, and a form for new letters.
 
 import type { App } from "../app";
+import { deviceOptions } from "../devices/picker";
 import { field } from "../dialog";
-import { h, keyed, setAttr, setText } from "../dom";
+import { h, keyed, partOf, setAttr, setText } from "../dom";
+import { MessageSearch } from "../messages/search";
 import { noticesSwitch, notify } from "../notices";
 import { Polled } from "../poll";
 import { PREVIEWED_MAX, Previews, summaryOf } from "../previews";
 import type { Conversation, Letter, Letters } from "../shapes";
-import { whoField } from "../send";
 import type { Panel } from "../tabs";
 import { go } from "../route";
 import { Tickets } from "../tickets";
@@ -26,14 +27,15 @@ export interface LettersPanel extends Panel {
 export function lettersPanel(app: App, changed: () => void): LettersPanel {
   const list = h("div", { class: "list" });
   const none = hint("No messages yet. Messages are end-to-end encrypted, and are delivered when an offline device returns.");
-  const to = field(whoField(app, { label: "New message to", required: true }));
-  const begin = h("form", { name: "write-to", class: "inline" }, to, h("button", { type: "submit" }, "Open"));
+  const to = field({ name: "to", label: "New message to", required: true, choices: [] });
+  const begin = h("form", { name: "write-to", class: "inline" }, to, h("button", { type: "submit" }, "Write"));
   begin.addEventListener("submit", (event) => {
     event.preventDefault();
     app.writeTo(String(new FormData(begin).get("to")).trim());
     begin.reset();
   });
-  const overview = h("div", {}, begin, none, list, noticesSwitch());
+  const search = new MessageSearch(h("div", {}, none, list));
+  const overview = h("div", {}, h("div", { class: "toolbar" }, begin, search.input), search.results, search.replaced, noticesSwitch());
   let previews = new Previews();
   const tickets = new Tickets(() => show(letters.value?.conversations ?? []));
   const thread = new Thread(app, () => go("letters"), () => letters.stale());
@@ -103,11 +105,22 @@ export function lettersPanel(app: App, changed: () => void): LettersPanel {
     },
     previews: () => previews,
     conversations: () => letters.value?.conversations ?? [],
-    open: (query) => (query.get("with") ? open(query.get("with") ?? "") : close()),
+    open: (query) => {
+      search.input.value = query.get("search") ?? "";
+      search.run();
+      if (query.get("with")) open(query.get("with") ?? "");
+      else close();
+    },
     update: (state, before) => {
+      if (state === before || state.nodes !== before?.nodes) {
+        keyed(partOf(to, "select"), deviceOptions(app), ([id]) => id, ([value]) => h("option", { value }), (option, [, text]) => setText(option, text));
+      }
       if (state.files !== before?.files || state.transfers !== before?.transfers) thread.show();
       if (state.outbox !== before?.outbox) thread.turned(state.outbox);
-      if (before && state.deletions !== before.deletions) thread.again();
+      if (before && state.deletions !== before.deletions) {
+        thread.again();
+        search.run();
+      }
       if (!before || state.letterNews !== before.letterNews) thread.came();
     },
   };

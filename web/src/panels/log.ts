@@ -3,12 +3,12 @@
 import type { App } from "../app";
 import { h, keyed, setText } from "../dom";
 import type { LogLine } from "../shapes";
-import type { Panel } from "../tabs";
+import type { View } from "../tabs";
 import { time, visible } from "../words";
 
 const LEVELS = ["error", "warn", "info", "debug", "trace"];
 
-export function logPanel(app: App): Panel {
+export function logPanel(app: App): View {
   const lines = h("ol", { class: "log", tabindex: 0, "aria-label": "Log" });
   const level = h("select", { name: "level", "aria-label": "Log level" }, ...LEVELS.map((one) => h("option", { value: one }, one)));
   level.value = "info";

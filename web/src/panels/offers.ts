@@ -38,7 +38,7 @@ export class Offers {
       await attempt(post("offer/stop", { port }), () => `Port ${port} is no longer offered`);
       await this.refresh();
     };
-    const audience = to.length === 0 ? "all members" : visible(to.join(", "), 300);
+    const audience = to.length === 0 ? "all devices" : visible(to.join(", "), 300);
     return h("article", { class: "item port", "data-offer": port },
       h("header", {},
         h("strong", { class: "peer name" }, `Port ${port} (${visible(service, 300)}) for ${audience}`),

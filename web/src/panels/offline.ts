@@ -1,7 +1,7 @@
 // The nodes that are gone for a while, folded into one line below the others.
 
 import type { App } from "../app";
-import { button, h, keyed, setAttr, setText } from "../dom";
+import { button, h, keyed, partOf, setAttr, setText } from "../dom";
 import type { Peer } from "../shapes";
 import { count, lasting, nameOf, stateName } from "../words";
 
@@ -26,12 +26,13 @@ export class OfflineList {
     this.element.hidden = rows.length === 0;
     setText(this.#fold, `${rows.length} offline`);
     setAttr(this.#fold, "aria-expanded", String(open));
-    this.#all.hidden = !open || rows.length < 2;
+    this.#all.hidden = !open || rows.length < 2 || rows.some(({ id }) => this.app.member(id ?? ""));
     this.#list.hidden = !open;
     setText(this.#more, open && rows.length > SHOWN_MAX ? `${count(rows.length - SHOWN_MAX, "more device")}; use the search` : "");
     if (!open) return this.#list.replaceChildren();
     keyed(this.#list, rows.slice(0, SHOWN_MAX), (row) => row.id ?? "", (row) => this.#make(row), (item, row) => {
       const { nodes } = this.app.store.state;
+      partOf(item, ".remove").hidden = this.app.member(row.id ?? "") !== undefined;
       const node = nodes.get(row.id ?? "");
       setText(item.children[0] as Element, nameOf({ id: row.id ?? "", label: row.label }));
       setText(item.children[1] as Element, `${stateName(node?.state ?? row.state)} for ${lasting(node?.since_ms ?? row.since_ms)}`);

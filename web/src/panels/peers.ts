@@ -1,14 +1,17 @@
-// The panel of the other nodes.
+// The panel of devices, with their ports and the member list.
 
 import type { App } from "../app";
-import { h, setAttr, setText } from "../dom";
+import { h, partOf, setAttr, setText } from "../dom";
+import type { MembersView } from "../members/view";
+import { LIST_STATES } from "../members/words";
 import { stepOf } from "../network/colours";
 import { Polled } from "../poll";
 import { matches, type Searched } from "../search";
 import { indirectOf, reachOf } from "../reach";
-import type { Peer, Peers } from "../shapes";
+import type { Members, Peer, Peers } from "../shapes";
 import type { Panel } from "../tabs";
 import { Table } from "../table";
+import { failed } from "../toast";
 import { ago, nameOf, rtt, stateName, visible } from "../words";
 import { fillNode, fillPill, hint } from "./parts";
 import { OfflineList } from "./offline";
@@ -16,19 +19,23 @@ import type { Ports } from "./ports";
 
 const DIALLED = { out: "outgoing", in: "incoming" };
 
-/** `peers` is shared with the card, which shows pins and bans. */
-export function peersPanel(app: App, peers: Polled<Peers>, ports: Ports): Panel {
+const adminPill = (): HTMLElement => h("span", { class: "pill", "data-kind": "admin" });
+
+/** `peers` and `members` are shared with the card. */
+export function peersPanel(app: App, peers: Polled<Peers>, members: Polled<Members>, ports: Ports): Panel {
   const table = new Table<Peer>(
     "Devices",
     [
       {
         name: "node", title: "Device", class: "grow", by: (peer) => nameOf({ id: peer.id ?? "", label: peer.label }).toLowerCase(),
         fill: (cell, peer) => {
-          fillNode(cell, peer.id ?? "", peer.label || (peer.id ? "" : (peer.addr ?? "")));
+          fillNode(cell, peer.id ?? "", app.member(peer.id ?? "")?.name || peer.label || (peer.id ? "" : (peer.addr ?? "")));
           const indirect = indirectOf(peer);
-          const marks = [peer.pinned && "pinned", peer.banned && "banned", peer.problem && visible(peer.problem, 120), indirect && `no direct connection: ${indirect}`];
-          if (cell.children.length < 3) cell.append(h("span", { class: "problem" }));
-          setText(cell.children[2] as Element, marks.filter(Boolean).join(", "));
+          const { role, state } = app.member(peer.id ?? "") ?? {};
+          const marks = [state && state !== "confirmed" && state !== "offline" && LIST_STATES[state], peer.pinned && "pinned", peer.banned && "banned", peer.problem && visible(peer.problem, 120), indirect && `no direct connection: ${indirect}`];
+          if (cell.children.length < 3) cell.append(adminPill(), h("span", { class: "problem" }));
+          setText(cell.children[2] as Element, role === "admin" ? role : "");
+          setText(cell.children[3] as Element, marks.filter(Boolean).join(", "));
         },
       },
       { name: "state", title: "State", by: (peer) => peer.state, fill: (cell, peer) => fillPill(cell, stateName(stateOf(app, peer)), stateOf(app, peer)) },
@@ -53,31 +60,53 @@ export function peersPanel(app: App, peers: Polled<Peers>, ports: Ports): Panel 
     (row, peer) => {
       setAttr(row, "data-peer", peer.id ?? "");
       setAttr(row, "data-state", stateOf(app, peer));
+      setAttr(row, "data-list-state", app.member(peer.id ?? "")?.state ?? null);
       row.classList.toggle("chosen", peer.id !== null && app.chosen === peer.id);
     },
   );
   const none = hint("No other devices yet. Choose “Add device” to invite one.");
   const unmatched = hint("No matching devices.");
   const offline = new OfflineList(app);
+  const self = h("button", { type: "button", id: "this-device", class: "item", onclick: () => app.choose(app.store.state.me) },
+    h("strong", { class: "peer" }), h("span", { class: "muted" }, "this device"), adminPill());
+  const element = h("div", {}, h("p", { class: "muted summary" }, "Select a device to send to it, share with it or manage it."),
+    self, none, unmatched, table.element, offline.element, ports.element, ports.offers.element);
+  let memberList: MembersView | null = null;
+  const loadMemberList = async (): Promise<void> => {
+    const { MembersView } = await import("../members/view");
+    memberList ??= new MembersView(() => void members.now());
+    element.append(memberList.element);
+    show();
+  };
+  // A member is never hidden, because it has access until it is removed.
+  const isHidden = ({ id }: Peer): boolean => app.offline.isRemoved(id) && !app.member(id ?? "");
+  const isFolded = ({ id }: Peer): boolean => app.offline.has(id) || app.offline.isRemoved(id);
   const show = (): void => {
-    const all = peers.value?.peers ?? [];
-    const rows = all.filter((peer) => !app.offline.isRemoved(peer.id) && matches(searchedOf(app, peer), app.wanted));
+    const { me, nodes } = app.store.state;
+    setText(partOf(self, ".peer"), nameOf(nodes.get(me), me));
+    setText(partOf(self, ".pill"), app.member(me)?.role === "admin" ? "admin" : "");
+    if (members.value) memberList?.show(members.value, app.wanted);
+    const all = (peers.value?.peers ?? []).filter(({ id }) => app.member(id ?? "")?.role !== "removed");
+    const rows = all.filter((peer) => !isHidden(peer) && matches(searchedOf(app, peer), app.wanted));
     none.hidden = all.length > 0 || !peers.value;
     unmatched.hidden = rows.length > 0 || app.wanted.trim() === "";
-    table.show(rows.filter((peer) => !app.offline.has(peer.id)));
-    offline.show(rows.filter((peer) => app.offline.has(peer.id)), app.wanted.trim() !== "");
+    table.show(rows.filter((peer) => !isFolded(peer)));
+    offline.show(rows.filter(isFolded), app.wanted.trim() !== "");
   };
   return {
     name: "peers",
     title: "Devices",
-    element: h("div", {}, none, unmatched, table.element, offline.element, ports.element, ports.offers.element),
-    badge: () => "",
+    element,
     // A link that others carry is in no event, but is counted.
     hear: (state, before) => {
-      if (state.status?.links !== before.status?.links) peers.stale();
+      if (state.status?.links === before.status?.links) return;
+      peers.stale();
+      members.stale();
     },
     update: (state, before) => {
       const news = !before || state.nodes !== before.nodes || state.status !== before.status;
+      if (!before && !memberList) loadMemberList().catch(failed);
+      if (news) members.stale();
       if (news || state.links !== before.links) peers.stale();
       if (!before || state.status !== before.status) ports.stale();
       // If the state is the same, the list itself or the selection has changed.

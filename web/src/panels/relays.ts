@@ -4,12 +4,12 @@ import type { App } from "../app";
 import { h, setText } from "../dom";
 import { Polled } from "../poll";
 import type { Relay, Relays } from "../shapes";
-import type { Panel } from "../tabs";
+import type { View } from "../tabs";
 import { Table } from "../table";
 import { count, nameOf, visible } from "../words";
 import { fillNode, hint } from "./parts";
 
-export function relaysPanel(app: App, shown: () => boolean): Panel {
+export function relaysPanel(app: App, shown: () => boolean): View {
   const words = h("p", { class: "summary" });
   const table = new Table<Relay>(
     "Relays",

@@ -10,20 +10,21 @@ import { withoutUnit, withUnit } from "../units";
 import { visible } from "../words";
 import { hint } from "./parts";
 
-export function settingsPanel(): Panel {
+/** `changed` is called after a setting was saved. */
+export function settingsPanel(changed: () => void): Panel {
   const content = h("div", { class: "settings" }, hint("Loading…"));
   return {
     name: "settings",
     title: "Settings",
     element: h("div", {}, content),
-    open: () => void get<Settings>("settings").then(({ settings }) => fill(content, settings), (error) => content.replaceChildren(failureOf(error))),
+    open: () => void get<Settings>("settings").then(({ settings }) => fill(content, settings, changed), (error) => content.replaceChildren(failureOf(error))),
     update: () => undefined,
   };
 }
 
-function fill(content: HTMLElement, all: readonly ExplainedSetting[]): void {
+function fill(content: HTMLElement, all: readonly ExplainedSetting[], changed: () => void): void {
   const find = h("input", { type: "search", name: "settings-filter", placeholder: "Search settings", "aria-label": "Search settings" });
-  const rows = new Map(all.map((row) => [row, make(row)]));
+  const rows = new Map(all.map((row) => [row, make(row, changed)]));
   const none = hint("No matching settings.");
   const groups = (advanced: boolean): HTMLElement[] => {
     const chosen = [...rows].filter(([row]) => row.advanced === advanced);
@@ -42,11 +43,11 @@ function fill(content: HTMLElement, all: readonly ExplainedSetting[]): void {
     none.hidden = [...rows.values()].some((element) => !element.hidden);
   });
   content.replaceChildren(
-    muted("Changes apply immediately and are saved. Your configuration files are not modified."),
+    muted("Changes are saved at once. Your configuration files are not modified."),
     find, noticesSwitch() ?? "", none, ...groups(false), advanced);
 }
 
-function make(initial: ExplainedSetting): HTMLElement {
+function make(initial: ExplainedSetting, changed: () => void): HTMLElement {
   let row = initial;
   const shown = (value: string): string => withUnit(value, row.unit);
   const id = `setting-${row.key.replaceAll(".", "-")}`;
@@ -79,6 +80,7 @@ function make(initial: ExplainedSetting): HTMLElement {
     problem.replaceChildren();
     try {
       await post<Reload>("settings", { key: row.key, value });
+      changed();
       const { settings } = await get<Settings>("settings");
       row = settings.find((one) => one.key === row.key) ?? row;
       show("saved");

@@ -1,0 +1,77 @@
+// The card of a file: who sent or gets it, where it is, and its actions.
+
+import { forget, resume } from "../actions";
+import type { App } from "../app";
+import { deliveryLine, receive } from "../deliveries";
+import { button, h, keyed, partOf, setAttr, setText } from "../dom";
+import { fillPlace, fillReceivers } from "../panels/parts";
+import { save } from "../save";
+import { askWhoGets } from "../send";
+import type { Delivery, FileRow } from "../shapes";
+import { copy } from "../toast";
+import { ago, count, nameOf, short, size, visible } from "../words";
+import type { Entry } from "./entries";
+import { isRunning } from "./transfers";
+
+/** Most deliveries of a file that are shown in each direction; the latest ones. */
+const DELIVERIES_MAX = 20;
+
+export const makeCard = ({ id }: Entry): HTMLElement =>
+  h("article", { class: "item file", "data-file": id },
+    h("header", {}, h("strong", { class: "peer name" }), h("div", { class: "buttons" })),
+    h("ul", { class: "deliveries incoming" }), h("ul", { class: "deliveries sent" }),
+    h("p", { class: "numbers" }), h("p", { class: "place" }), h("p", { class: "problem" }), h("ul", { class: "receivers" }));
+
+function audienceOf({ served, audience }: FileRow): string {
+  if (audience?.length === 0) return "private, not shared";
+  if (!served) return "not shared";
+  return audience ? `private, shared with ${audience.map((device) => nameOf(device)).join(", ")}` : "shared with every device";
+}
+
+const isComplete = (file: FileRow): boolean => file.pieces_held === file.pieces;
+
+const factsOf = (file: FileRow): (string | false)[] => [
+  isComplete(file) ? "complete" : `${Math.floor((100 * file.pieces_held) / file.pieces)} % downloaded`,
+  audienceOf(file),
+  file.bytes_given > 0 && `${size(file.bytes_given)} uploaded`,
+  file.holders.length > 0 && `complete on ${count(file.holders.length, "other device")}`,
+];
+
+function buttonsOf(app: App, { id, file, incoming }: Entry, name: string): HTMLElement[] {
+  const isIdle = ![...app.store.state.transfers.values()].some((one) => one.file_id === id && isRunning(one));
+  const waiting = incoming.findLast(({ state, removed }) => state !== "received" && !removed);
+  const download = isIdle && waiting && button("Download", "small primary download", () => receive(waiting.with, waiting.message, waiting.ticket ?? ""));
+  const local = !file ? [] : [
+    // A private file that was received is served to nobody until it is sent on.
+    (file.served || (isComplete(file) && file.audience?.length === 0)) && button("Send to…", "small send", () => askWhoGets(app, id, { ...file, name })),
+    button("Copy ticket", "small ticket", () => copy(file.ticket, "Ticket")),
+    isComplete(file) && button("Save", "small save", () => save(file.path, name), { title: "Save to this computer" }),
+    !isComplete(file) && isIdle && !waiting && button("Resume", "small resume", () => resume(file.ticket, file.path, name)),
+    button("Stop sharing", "small forget", () => forget(id, name)),
+  ];
+  return [download, ...local].filter((one) => one instanceof HTMLElement);
+}
+
+function fillDeliveries(card: HTMLElement, entry: Entry, direction: "sent" | "incoming"): void {
+  const make = (one: Delivery): HTMLElement => h("li", { [`data-${direction}`]: one.with }, h("span", { class: "pill" }), h("span", { class: "peer" }));
+  keyed(partOf(card, `.${direction}`), entry[direction].slice(-DELIVERIES_MAX), (one) => one.with + one.message, make, (item, one) => {
+    setText(partOf(item, ".pill"), one.state);
+    setAttr(partOf(item, ".pill"), "data-kind", one.state);
+    setText(partOf(item, ".peer"), `${deliveryLine(one, direction)} · sent ${ago(one.at_ms)} ago`);
+  });
+}
+
+export function fillCard(app: App, card: HTMLElement, entry: Entry): void {
+  const { file } = entry;
+  const name = visible(entry.name, 80) || short(entry.id);
+  setText(partOf(card, ".name"), name);
+  fillDeliveries(card, entry, "incoming");
+  fillDeliveries(card, entry, "sent");
+  setText(partOf(card, ".numbers"), [size(entry.bytes), ...(file ? factsOf(file) : [])].filter(Boolean).join(" · "));
+  fillPlace(partOf(card, ".place"), file?.path ?? "");
+  setText(partOf(card, ".problem"), visible(file?.problem, 400));
+  fillReceivers(partOf(card, ".receivers"), file?.receivers ?? []);
+  // A button is kept, with its focus, until something changes that its action uses.
+  const used = JSON.stringify([name, file?.path, file?.ticket, entry.incoming.map(({ message, state }) => message + state)]);
+  keyed(partOf(card, ".buttons"), buttonsOf(app, entry, name), (one) => one.className + used, (one) => one, () => undefined);
+}

@@ -1,0 +1,33 @@
+// The dialogs that send a path of this device, and download a ticket.
+
+import type { App } from "../app";
+import { browseButton } from "../browse";
+import { optionalRecipientField } from "../devices/picker";
+import { type Field, formDialog, textIn } from "../dialog";
+import { call } from "../operations";
+import { sendWhenShared } from "../send";
+import { attempt, said } from "../toast";
+import { visible } from "../words";
+
+export function sharePath(app: App): void {
+  const path = { name: "path", label: "File or directory", hint: "~/film.mkv", required: true, max: 4096, beside: browseButton({ title: "Choose a file or directory" }) };
+  const words = "The path is on the device that runs kith. It is not copied, so leave it unchanged until it is received.";
+  formDialog("Send by path", words, [path, optionalRecipientField(app)], "Share", async (data) => {
+    const to = textIn(data, "to");
+    const { transfer } = await call("share", { path: textIn(data, "path"), ...(to ? { to } : {}) });
+    if (to) void attempt(sendWhenShared(app, transfer, to));
+    said(to ? "Preparing the file; keep this page open until it is sent" : "Preparing the file and its ticket");
+  }, "share");
+}
+
+export function downloadTicket(directory: string): void {
+  const fields: Field[] = [
+    { name: "ticket", label: "Ticket", hint: "kith1…", required: true, max: 8192 },
+    { name: "out", label: "Save in (optional)", hint: visible(directory, 400), max: 4096 },
+    { name: "force", label: "Overwrite an existing file", kind: "check" },
+  ];
+  formDialog("Download with a ticket", "The file is saved on the device that runs kith.", fields, "Download", async (data) => {
+    await call("get", { ticket: textIn(data, "ticket"), out: textIn(data, "out") || null, force: data.has("force") });
+    said("Download started");
+  }, "get");
+}
