@@ -58,9 +58,6 @@ for (const [screen, options] of Object.entries(SCREENS)) {
     await page.click(`[data-peer="${five.dave.id}"]`);
     await inspect(visit, `device-card-${screen}`);
     await page.click("[data-action=rename]");
-    await page.fill("dialog [name=name]", "bob");
-    await page.keyboard.press("Enter");
-    assert.match(await page.textContent("dialog .failure strong"), /^cannot rename dave/);
     await page.fill("dialog [name=name]", `dave-${screen}`);
     await page.keyboard.press("Enter");
     await page.waitForSelector(`#card h2:text-is("dave-${screen}")`);
@@ -87,7 +84,7 @@ for (const [screen, options] of Object.entries(SCREENS)) {
     const card = page.locator(".folder", { hasText: names[0] });
     await card.waitFor();
     assert.deepEqual(await page.locator(".folder .name", { hasText: `(${screen})` }).allTextContents(), names);
-    assert.deepEqual(await card.locator("> .buttons button:visible").allTextContents(), ["Browse", "Share…", ""]);
+    assert.deepEqual(await card.locator("button:visible").allTextContents(), ["Browse", "Share…", ""]);
     assert.doesNotMatch(await card.textContent(), /trash/i);
 
     const opener = `More actions for ${names[0]}`;
@@ -171,6 +168,16 @@ for (const [screen, options] of Object.entries(SCREENS)) {
     await page.waitForSelector('#hits :text("2 messages found")');
   }));
 }
+
+test("a refused rename names the device", world.page({}, async (visit, t, five) => {
+  const { page } = visit;
+  visit.allow(REFUSED);
+  await page.click(`[data-device="${five.dave.id}"] button`);
+  await page.click("[data-action=rename]");
+  await page.fill("dialog [name=name]", "bob");
+  await page.keyboard.press("Enter");
+  assert.match(await page.textContent("dialog .failure strong"), /^cannot rename dave/);
+}));
 
 test("a conflict is resolved on the dashboard, and an undo elsewhere ends its alert", world.page({}, async (visit, t, five) => {
   const { page } = visit;

@@ -40,17 +40,18 @@ test("the link lets in, its key leaves the address bar, and a reload needs no ne
   assert.deepEqual([cookie.httpOnly, cookie.sameSite], [true, "Strict"]);
 }));
 
-test("the policy is in force: a script in the page and a request elsewhere are stopped", world.page({}, async (visit) => {
+test("the policy is in force: a script in the page and a request elsewhere are stopped", world.page({}, async (visit, t, five) => {
+  const elsewhere = `${five.bob.origin}/`;
   const { page } = visit;
-  await page.evaluate(async () => {
+  await page.evaluate(async (url) => {
     const script = document.createElement("script");
     script.textContent = "globalThis.ran = true";
     document.body.append(script);
-    await fetch("http://127.0.0.1:9/").catch(() => {});
-  });
+    await fetch(url).catch(() => {});
+  }, elsewhere);
   assert.equal(await page.evaluate(() => globalThis.ran), undefined);
   const violations = await until("both were stopped", () => page.evaluate(() => globalThis.violations.length >= 2 && globalThis.violations.splice(0)));
-  assert.deepEqual(violations, ["script-src-elem inline", "connect-src http://127.0.0.1:9/"]);
+  assert.deepEqual(violations, ["script-src-elem inline", `connect-src ${elsewhere}`]);
   assert.ok(visit.complaints.length >= 2, "and this harness sees such things");
   visit.complaints.splice(0);
 }));

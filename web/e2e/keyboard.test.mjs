@@ -77,7 +77,7 @@ test("arrows go to each node of the picture, Enter opens it", world.page({ graph
 }));
 
 /** Waits for the views that load their content when they are shown. */
-const loaded = (page, name) => page.waitForSelector({ settings: ".setting", peers: "[name=accept-list]", relays: ".summary:not(:empty)" }[name] ?? `#panel-${name}`);
+const loaded = (page, name) => page.waitForSelector({ settings: ".setting", peers: "[name=accept-list]", relays: "#panel-relays .summary:not(:empty)" }[name] ?? `#panel-${name}`);
 
 /** Everything that can be used with a mouse now, by a number put on it. */
 const controls = (page) => page.evaluate(() => {

@@ -72,7 +72,7 @@ export class RestartBanner {
     this.#problem.replaceChildren();
     setText(this.#text, "Restarting kith…");
     try {
-      await call("restart", undefined);
+      await call("restart", null);
       if (await hasRestarted(Date.now() + RESTART_MS)) {
         this.#pending = { settings: [] };
         said("kith has restarted");

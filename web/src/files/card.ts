@@ -18,9 +18,10 @@ const DELIVERIES_MAX = 20;
 
 export const makeCard = ({ id }: Entry): HTMLElement =>
   h("article", { class: "item file", "data-file": id },
-    h("header", {}, h("strong", { class: "peer name" }), h("div", { class: "buttons" })),
+    h("header", {}, h("strong", { class: "peer name" })),
     h("ul", { class: "deliveries incoming" }), h("ul", { class: "deliveries sent" }),
-    h("p", { class: "numbers" }), h("p", { class: "place" }), h("p", { class: "problem" }), h("ul", { class: "receivers" }));
+    h("p", { class: "numbers" }), h("p", { class: "place" }), h("p", { class: "problem" }), h("ul", { class: "receivers" }),
+    h("div", { class: "buttons" }));
 
 function audienceOf({ served, audience }: FileRow): string {
   if (audience?.length === 0) return "private, not shared";
@@ -30,8 +31,9 @@ function audienceOf({ served, audience }: FileRow): string {
 
 const isComplete = (file: FileRow): boolean => file.pieces_held === file.pieces;
 
-const factsOf = (file: FileRow): (string | false)[] => [
-  isComplete(file) ? "complete" : `${Math.floor((100 * file.pieces_held) / file.pieces)} % downloaded`,
+/** A sent file is not called complete, which would sound as if it had arrived. */
+const factsOf = (file: FileRow, isSent: boolean): (string | false)[] => [
+  isComplete(file) ? !isSent && "complete" : `${Math.floor((100 * file.pieces_held) / file.pieces)} % downloaded`,
   audienceOf(file),
   file.bytes_given > 0 && `${size(file.bytes_given)} uploaded`,
   file.holders.length > 0 && `complete on ${count(file.holders.length, "other device")}`,
@@ -67,7 +69,7 @@ export function fillCard(app: App, card: HTMLElement, entry: Entry): void {
   setText(partOf(card, ".name"), name);
   fillDeliveries(card, entry, "incoming");
   fillDeliveries(card, entry, "sent");
-  setText(partOf(card, ".numbers"), [size(entry.bytes), ...(file ? factsOf(file) : [])].filter(Boolean).join(" · "));
+  setText(partOf(card, ".numbers"), [size(entry.bytes), ...(file ? factsOf(file, entry.sent.length > 0) : [])].filter(Boolean).join(" · "));
   fillPlace(partOf(card, ".place"), file?.path ?? "");
   setText(partOf(card, ".problem"), visible(file?.problem, 400));
   fillReceivers(partOf(card, ".receivers"), file?.receivers ?? []);

@@ -21,7 +21,7 @@ import type { Folder, Folders, FoundFile, Leftovers, LostVersion, Restored, Tras
 import type { Panel } from "../tabs";
 import { attempt, copy, failed } from "../toast";
 import { ago, byName, count, nameOf, size, time, visible } from "../words";
-import { bar, fillBar, fillPlace, hint } from "./parts";
+import { bar, fillBar, hint } from "./parts";
 
 /** Most files of the trash that a card lists. The file browser has the others. */
 const TRASH_MAX = 20;
@@ -88,7 +88,7 @@ function make(app: App, row: Folder, changed: () => void): HTMLElement {
   details.addEventListener("toggle", () => details.open && void look());
   const item = h("article", { class: "item folder", "data-folder": path },
     h("header", {}, h("a", { class: "peer name", href: addressOf("folders", { folder: path }) }), h("span", { class: "pill" })),
-    h("p", { class: "place" }), bar(), h("p", { class: "numbers" }), h("p", { class: "problem" }),
+    h("p", { class: "place peer" }), bar(), h("p", { class: "numbers" }), h("p", { class: "problem" }),
     h("ul", { class: "notices" }), h("ul", { class: "sources members" }), h("ul", { class: "sources files" }),
     h("div", { class: "buttons" },
       act("browse", "Browse", () => go("folders", { folder: path })),
@@ -101,6 +101,7 @@ function make(app: App, row: Folder, changed: () => void): HTMLElement {
         act("versions", "Restore from history…", (now) => openHistory(now, changed)),
         act("send divided", "Send ticket…", ({ name, ticket }) => askWhoJoins(app, { name: visible(name, 80), ticket })),
         act("ticket", "Copy ticket", ({ ticket }) => copy(ticket, "Ticket")),
+        act("copy-place", "Copy path", () => copy(path, "Path")),
         act("options divided", "Settings…", options),
         act("exclude", "Exclude…", exclude),
         act("move", "Move…", move),
@@ -122,7 +123,7 @@ function change(item: HTMLElement, row: Folder): void {
   setText(part(".name"), name);
   setText(part(".pill"), stateWords(row));
   setAttr(part(".pill"), "data-kind", row.state);
-  fillPlace(part(".place"), row.path);
+  setText(part(".place"), visible(row.path, 400));
   fillBar(part(".bar"), progressOf(row), name);
   part(".bar").hidden = row.wanted === 0;
   const others = row.with.map((member) => nameOf(member)).join(", ");
