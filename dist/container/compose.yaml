@@ -1,7 +1,7 @@
 # Four nodes on one network, as four hosts would run them:
 #   export KITH_SECRET=$(openssl rand -hex 32)
 #   docker compose -f dist/container/compose.yaml up --build --detach
-#   docker compose -f dist/container/compose.yaml exec seed kith peers
+#   docker compose -f dist/container/compose.yaml exec seed kith devices
 #
 # All nodes are alike; seed is only the first address that the others connect to. Each keeps its key in its own
 # volume, so it keeps its identity when its container is recreated.

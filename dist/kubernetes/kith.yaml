@@ -2,7 +2,7 @@
 #   kubectl create namespace kith
 #   kubectl -n kith create secret generic kith --from-literal=secret="$(openssl rand -hex 32)"
 #   kubectl -n kith apply -f dist/kubernetes/kith.yaml
-#   kubectl -n kith exec kith-0 -- kith peers
+#   kubectl -n kith exec kith-0 -- kith devices
 #
 # More nodes: kubectl -n kith scale statefulset kith --replicas=5. To connect external nodes, see the end of the file.
 apiVersion: v1

@@ -36,8 +36,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} has no peers connected"
-          description: "None of its configured peers is reachable; kith peers shows why."
+          summary: "{{ $labels.instance }} is connected to no other device"
+          description: "None of its configured devices is reachable; kith devices shows why."
 
       - alert: KithNodesUnreachable
         expr: kith_nodes{state="unreachable"} > 0
