@@ -22,17 +22,16 @@ use common::ports::free_port;
 use tempfile::TempDir;
 
 /// Commands whose result depends on another daemon. They are repeated until they have printed the expected output.
-const EVENTUAL: [&str; 7] =
-    [" peers", " ping ", " status", " pull", " inbox", " --list", " accept --all"];
-/// The ports in the manual, which are replaced by free ones.
-const PORTS: [&str; 3] = ["2222", "8090", "8091"];
+const EVENTUAL: [&str; 6] = [" status", " inbox", " receive", " accept --all", " PULL", " ping "];
+/// The ports in the manual and in the five profiles, which are replaced by free ones.
+const PORTS: [&str; 7] = ["2222", "8085", "8090", "8095", "8100", "8105", "9001"];
 /// What the test's server on "port 22" sends.
 const BANNER: &str = "SSH-2.0-manual";
 /// Stands in for the ssh client: connects in the way that its options say, and succeeds if it reads the banner.
-const SSH: &str = r#"
+const SSH: &str = r#"#!/usr/bin/env bash
 case $1 in
 -p) read -r banner <"/dev/tcp/127.0.0.1/$2" ;;
--o) proxy=${2#ProxyCommand=}; proxy=${proxy//%h/$3}; banner=$(${proxy//%p/$SSH_PORT}) ;;
+-o) proxy=${2#ProxyCommand=}; proxy=${proxy//%[hn]/$3}; banner=$(sh -c "${proxy//%p/$SSH_PORT}") ;;
 esac
 [[ $banner == "$SSH_BANNER" ]]
 "#;
@@ -121,7 +120,7 @@ struct Machine {
     shell: Child,
     stdin: ChildStdin,
     lines: Lines<BufReader<ChildStdout>>,
-    _home: TempDir,
+    home: TempDir,
 }
 
 impl Machine {
@@ -153,9 +152,10 @@ impl Machine {
         // The trap also runs if the test process is killed, which closes the shell's input.
         let clean_up = "exec >/dev/null 2>&1; kith -p home stop; kill -9 $(jobs -p)";
         writeln!(stdin, "exec 2>&1; trap '{clean_up}' EXIT").unwrap();
+        // The shell makes the executable, because one that this process has written can be busy while it forks.
         fs::write(bin.join("ssh.sh"), SSH).unwrap();
-        writeln!(stdin, "ssh() {{ bash ~/bin/ssh.sh \"$@\"; }}").unwrap();
-        Machine { shell, stdin, lines, _home: home }
+        writeln!(stdin, "install ~/bin/ssh.sh ~/bin/ssh").unwrap();
+        Machine { shell, stdin, lines, home }
     }
 
     /// Runs a command. Returns whether it succeeded, and its output.
@@ -212,7 +212,26 @@ impl Reader {
     fn after_readme() -> Reader {
         let mut reader = Reader::new();
         reader.follow("README.md");
+        reader.type_in("nas$ kith folder accept notes ~/notes");
         reader.type_in("laptop$ kith folder wait notes --for desk --for nas --timeout 40s");
+        reader
+    }
+
+    /// A reader in a checkout where the five profiles run, as after `scripts/start.sh`, but on free IPv4 ports.
+    fn with_cluster() -> Reader {
+        let mut reader = Reader::new();
+        reader.type_in("$ mkdir -p config/network profiles");
+        let home = reader.machines[""].home.path().to_owned();
+        let defaults = "config/network/default.toml";
+        fs::copy(root().join(defaults), home.join(defaults)).unwrap();
+        for name in ["alice", "bob", "carol", "dave", "erin"] {
+            for file in [format!("config/network/{name}.toml"), format!("profiles/{name}.json")] {
+                let text = read(&root().join(&file)).replace("[::1]", "127.0.0.1");
+                fs::write(home.join(file), reader.with_free_ports(&text)).unwrap();
+            }
+            reader.type_in(&format!("$ kith -c config -p {name} >>daemons.log 2>&1 &"));
+            reader.type_in(&format!("$ kith -c config -p {name} status"));
+        }
         reader
     }
 
@@ -256,14 +275,21 @@ impl Reader {
         self.clipboard.extend(tickets);
     }
 
-    /// Replaces a placeholder for a ticket, or a port at the end of a word.
+    /// Replaces a placeholder for a ticket, or a port.
     fn fill_in(&self, word: &str) -> String {
         if let Some(prefix) = word.strip_suffix('…') {
             let pasted = self.clipboard.iter().rfind(|ticket| ticket.starts_with(prefix));
             return pasted.unwrap_or_else(|| panic!("nothing has printed {word}")).clone();
         }
-        let (host, port) = word.split_at(word.rfind(':').map_or(0, |at| at + 1));
-        self.ports.get(port).map_or_else(|| word.into(), |free| format!("{host}{free}"))
+        self.with_free_ports(word)
+    }
+
+    /// Replaces each number that is one of the manual's ports.
+    fn with_free_ports(&self, text: &str) -> String {
+        let runs = text.as_bytes().chunk_by(|a, b| a.is_ascii_digit() == b.is_ascii_digit());
+        runs.map(|run| str::from_utf8(run).unwrap())
+            .map(|run| self.ports.get(run).map_or_else(|| run.into(), u16::to_string))
+            .collect()
     }
 }
 
@@ -276,17 +302,19 @@ fn read(path: &Path) -> String {
 }
 
 /// The pages whose `console` blocks the tests below run.
-const FOLLOWED: [&str; 14] = [
+const FOLLOWED: [&str; 16] = [
     "README.md",
     "backup.md",
     "devices.md",
     "files.md",
+    "folders.md",
     "messages.md",
     "nas.md",
+    "predecessors.md",
+    "reach.md",
     "settings.md",
     "setup.md",
     "ssh.md",
-    "sync.md",
     "troubleshooting.md",
     "tutorial.md",
     "undo.md",
@@ -296,13 +324,33 @@ const FOLLOWED: [&str; 14] = [
 #[test]
 fn what_the_readme_sets_up_survives_a_restart_of_every_machine() {
     Reader::after_readme().type_in(
-        "laptop$ kith stop\ndesk$ kith stop\nnas$ kith stop\n\
+        "laptop$ kith forward 2222 nas:22 --save\n\
+         laptop$ kith stop\ndesk$ kith stop\nnas$ kith stop\n\
          laptop$ kith up\ndesk$ kith up\nnas$ kith up\n\
          laptop$ kith status\ndevices 2 online (desk, nas)\n\
-         laptop$ ssh -p 2222 localhost\n\
+         laptop$ kith ssh nas\nlaptop$ ssh -p 2222 localhost\n\
          desk$ echo 'call home' >> ~/notes/todo.txt\n\
          desk$ kith folder wait notes --for nas --timeout 40s\n\
          nas$ cat ~/notes/todo.txt\nbuy milk\ncall home",
+    );
+}
+
+#[test]
+fn a_conflict_is_resolved_and_a_device_removed_as_the_readme_says() {
+    Reader::after_readme().type_in(
+        "desk$ kith folder pause notes\n\
+         desk$ echo 'buy tea' > ~/notes/todo.txt && touch -d '1 hour ago' ~/notes/todo.txt\n\
+         laptop$ echo 'buy bread' > ~/notes/todo.txt\n\
+         desk$ kith folder resume notes\n\
+         laptop$ kith status && cat ~/notes/todo.conflict-*\nbuy tea\n\
+         laptop$ kith folder wait notes --timeout 40s\n\
+         laptop$ kith folder conflicts | grep todo.conflict-desk\n\
+         laptop$ kith folder resolve ~/notes/todo.txt\n\
+         laptop$ kith folder resolve ~/notes/todo.txt --keep copy\n\
+         laptop$ kith folder wait notes --timeout 40s\n\
+         nas$ cat ~/notes/todo.txt\nbuy tea\n\
+         laptop$ kith remove nas --yes\n\
+         desk$ kith status\ndevices 1 online (laptop)",
     );
 }
 
@@ -313,21 +361,26 @@ fn the_setup_page_works() {
 
 #[test]
 fn the_tutorial_works() {
-    Reader::new().follow("docs/tutorial.md");
+    Reader::with_cluster().follow("docs/tutorial.md");
+}
+
+#[test]
+fn the_page_on_the_predecessors_works() {
+    Reader::with_cluster().follow("docs/predecessors.md");
 }
 
 #[test]
 fn the_pages_on_folders_work() {
     let mut reader = Reader::after_readme();
-    for page in ["docs/undo.md", "docs/nas.md", "docs/sync.md"] {
+    for page in ["docs/undo.md", "docs/nas.md", "docs/folders.md"] {
         reader.follow(page);
     }
 }
 
 #[test]
-fn the_pages_on_ssh_files_messages_settings_and_troubleshooting_work() {
+fn the_pages_on_ssh_files_messages_troubleshooting_settings_and_connectivity_work() {
     let mut reader = Reader::after_readme();
-    for page in ["ssh", "messages", "files", "settings", "troubleshooting"] {
+    for page in ["ssh", "messages", "files", "troubleshooting", "settings", "reach"] {
         reader.follow(&format!("docs/{page}.md"));
     }
 }
@@ -343,7 +396,9 @@ fn the_pages_on_backups_uninstalling_and_devices_work() {
 #[test]
 fn the_backup_page_names_every_file_in_the_state_directory() {
     let mut reader = Reader::after_readme();
-    reader.type_in("laptop$ kith open --grant desk\nlaptop$ kith stop");
+    reader.type_in(
+        "laptop$ kith open --grant desk\nlaptop$ kith members recovery-code\nlaptop$ kith stop",
+    );
     let laptop = reader.machines.get_mut("laptop").unwrap();
     let (_, files) = laptop.run("ls -A ~/.local/share/kith/home");
     assert!(files.contains(&"folders.redb".into()), "{files:?}");
@@ -412,8 +467,10 @@ fn commands(page: &str) -> Vec<Vec<String>> {
             let piece = piece.split([';', '|', '<', '>', '&', '[']).next().unwrap_or_default();
             let words = words(piece.split(" #").next().unwrap_or_default());
             let [program, first, ..] = words.as_slice() else { continue };
-            let is_ours = ["node", "kith", "target/release/node"].contains(&program.as_str());
-            if is_ours && first.chars().all(|c| c.is_ascii_lowercase() || c == '-') {
+            let is_ours = ["node", "kith", "target/debug/node", "target/release/node"]
+                .contains(&program.as_str());
+            let is_command = first.chars().all(|c| c.is_ascii_lowercase() || c == '-');
+            if is_ours && (is_command || first.starts_with('-')) {
                 found.push(words);
             }
         }
