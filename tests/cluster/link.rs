@@ -317,3 +317,16 @@ fn the_link_uses_a_private_address_and_never_a_public_one() {
     machine.run("ip addr add 192.168.7.2/24 dev eth1");
     assert!(Served::spawn(&mut command).addr.starts_with("192.168.7.2:"));
 }
+
+#[test]
+fn the_plain_dates_in_a_zip_archive_are_local_time() {
+    let home = tempdir().unwrap();
+    let dir = home.path().join("d");
+    fs::create_dir(&dir).unwrap();
+    let three_utc = UNIX_EPOCH + Duration::from_secs(20_000 * 86_400 + 3 * 3600);
+    fs::File::open(&dir).unwrap().set_modified(three_utc).unwrap();
+    let mut share = program(home.path());
+    share.env("TZ", "JST-9").arg("share").arg(&dir).args(["--link", "--listen", "127.0.0.1"]);
+    let zip = Served::spawn(&mut share).get("@/files/0", &[]).body;
+    assert_eq!(zip[11] >> 3, 12, "the hour of the first entry");
+}

@@ -5,7 +5,7 @@
 //! written as uncompressed deflate blocks (RFC 1951, section 3.2.4). That keeps the archive's length known in advance.
 //! The `zip` crate cannot write these: it has no deflate level 0, and its streamed stored entries have that trailer.
 
-use jiff::{Timestamp, tz::Offset};
+use jiff::{Timestamp, tz::TimeZone};
 
 /// The types of entries in [`Entry::mode`], as on Unix.
 pub(super) const DIRECTORY: u32 = 0o040_000;
@@ -118,10 +118,12 @@ impl Entry {
         name | content
     }
 
-    /// Version, flags, method, time and date. Time and date have no time zone and steps of two seconds; an extra field
+    /// Version, flags, method, time and date. Time and date are local, in steps of two seconds; an extra field
     /// has the exact time.
     fn beginning(&self, version: u16) -> [u16; 5] {
-        let at = Timestamp::from_second(self.modified_s).ok().map(|at| Offset::UTC.to_datetime(at));
+        let at = Timestamp::from_second(self.modified_s)
+            .ok()
+            .map(|at| TimeZone::system().to_datetime(at));
         let at = at.filter(|at| (1980..=2107).contains(&at.year()));
         let (time, date) = at.map_or((0, 1 << 5 | 1), |at| {
             let [month, day, hour, minute, second] =
