@@ -11,9 +11,10 @@ use rcgen::{
 };
 use zeroize::Zeroizing;
 
-use super::certificate::{self, Validity};
+use super::certificate::{self, BadCertificate, Validity};
 pub use super::key_file::IdentityError;
 use super::key_file::{FileAccess, read_certificate, read_key};
+use super::private_key::{NodeKey, OriginalKey};
 use super::state_dir::{Durability, StateDir};
 use crate::mesh::NodeId;
 use crate::mesh::record::Crypto;
@@ -45,13 +46,15 @@ impl Identity {
         Identity::of(Ed25519KeyPair::generate().map_err(|_| IdentityError::Crypto)?)
     }
 
-    /// Reads a key from a PEM file (PKCS#8) that only its owner may read. Reads the certificate from its
+    /// Reads a key from a PEM file that only its owner may read. Reads the certificate from its
     /// file, or creates one if there is none. `Err` names the file, the problem and the remedy.
     pub fn from_pem(key: &Path, certificate: Option<&Path>) -> Result<Identity, IdentityError> {
-        let identity = Identity::of(read_key(key, FileAccess::OwnerOnly)?)?;
-        match certificate {
-            Some(path) => identity.with_certificate(key, path),
-            None => Ok(identity),
+        let NodeKey { pair, original } = read_key(key, FileAccess::OwnerOnly)?;
+        let identity = Identity::of(pair)?;
+        match (certificate, original) {
+            (Some(cert), Some(original)) => check_original(&original, key, cert).map(|()| identity),
+            (Some(cert), None) => identity.with_certificate(key, cert),
+            (None, _) => Ok(identity),
         }
     }
 
@@ -85,7 +88,7 @@ impl Identity {
                     key.display(),
                     mode & 0o777
                 );
-                Identity::of(read_key(&key, FileAccess::Anyone)?)?
+                Identity::of(read_key(&key, FileAccess::Anyone)?.pair)?
             }
             Err(other) => return Err(other),
         };
@@ -155,6 +158,19 @@ impl Identity {
 
     fn key_pem(&self) -> Result<Zeroizing<String>, IdentityError> {
         Ok(Zeroizing::new(pem_text("PRIVATE KEY", self.pkcs8()?.as_ref())))
+    }
+}
+
+/// Checks the certificate of a key from which the node's key is derived. Peers never see it, but a mismatch suggests that
+/// the wrong key was given.
+fn check_original(original: &OriginalKey, key: &Path, cert: &Path) -> Result<(), IdentityError> {
+    match x509_parser::parse_x509_certificate(&read_certificate(cert)?) {
+        Ok((_, parsed)) if original.matches(parsed.public_key().raw) => Ok(()),
+        Ok(_) => Err(IdentityError::Foreign { key: key.to_owned(), cert: cert.to_owned() }),
+        Err(_) => Err(IdentityError::Certificate {
+            path: cert.to_owned(),
+            bad: BadCertificate::Malformed,
+        }),
     }
 }
 

@@ -4,10 +4,10 @@ use std::fs::File;
 use std::io::{self, ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
-use aws_lc_rs::signature::Ed25519KeyPair;
 use zeroize::Zeroizing;
 
 use super::certificate::BadCertificate;
+use super::private_key::{self, BadKey, NodeKey};
 use super::state_dir::StateError;
 use crate::os::private;
 use crate::os::shell::make_private;
@@ -88,26 +88,21 @@ pub enum IdentityError {
     },
     /// The key is encrypted; a daemon cannot ask for a passphrase.
     #[error(
-        "{} is encrypted; remove the passphrase: openssl pkey -in {} -out key.pem",
+        "{} is encrypted; remove the passphrase: openssl pkey -in {} -out key.pem, or ssh-keygen -p on a copy of an \
+         OpenSSH key",
         .0.display(), .0.display()
     )]
     Encrypted(PathBuf),
     /// The key is of another type.
     #[error(
-        "{} contains {kind}, but kith needs an Ed25519 key in PKCS#8; generate one with: openssl genpkey \
-         -algorithm ed25519 -out key.pem && openssl req -x509 -key key.pem -out cert.pem -days 3650 -subj \
-         /CN=kith",
-        path.display()
+        "{} is not an Ed25519, RSA, ECDSA or Ed448 key; generate one with: openssl genpkey -algorithm ed25519 -out \
+         key.pem && openssl req -x509 -key key.pem -out cert.pem -days 3650 -subj /CN=kith",
+        .0.display()
     )]
-    NotEd25519 {
-        /// The file.
-        path: PathBuf,
-        /// What the file contains, with an article.
-        kind: &'static str,
-    },
-    /// The key claims to be Ed25519 but cannot be parsed.
+    Unsupported(PathBuf),
+    /// The key cannot be parsed.
     #[error(
-        "the Ed25519 key in {} is damaged; restore it, or generate a new identity with: openssl genpkey \
+        "the key in {} is damaged; restore it, or generate a new identity with: openssl genpkey \
          -algorithm ed25519 -out key.pem",
         .0.display()
     )]
@@ -156,32 +151,21 @@ pub enum IdentityError {
     Crypto,
 }
 
-/// Reads an Ed25519 key pair from the first private key in a PEM file.
-pub(super) fn read_key(path: &Path, guard: FileAccess) -> Result<Ed25519KeyPair, IdentityError> {
+/// Reads the first private key in a PEM file. EC parameters or certificates may precede it.
+pub(super) fn read_key(path: &Path, guard: FileAccess) -> Result<NodeKey, IdentityError> {
     let wanted = "PRIVATE KEY";
     let sections = sections(path, guard, wanted)?;
-    let not_ed25519 = |kind| IdentityError::NotEd25519 { path: path.to_owned(), kind };
-    for section in &sections {
-        let encrypted = section.headers().iter().any(|(_, value)| value.contains("ENCRYPTED"));
-        return match section.tag() {
-            "ENCRYPTED PRIVATE KEY" => Err(IdentityError::Encrypted(path.to_owned())),
-            tag if encrypted && tag.ends_with(wanted) => {
-                Err(IdentityError::Encrypted(path.to_owned()))
-            }
-            "PRIVATE KEY" => match other_algorithm(section.contents()) {
-                Some(kind) => Err(not_ed25519(kind)),
-                None => Ed25519KeyPair::from_pkcs8_maybe_unchecked(section.contents())
-                    .map_err(|_| IdentityError::Damaged(path.to_owned())),
-            },
-            "RSA PRIVATE KEY" => Err(not_ed25519("an RSA key")),
-            "EC PRIVATE KEY" => Err(not_ed25519("an EC key")),
-            "OPENSSH PRIVATE KEY" => Err(not_ed25519("an OpenSSH key")),
-            tag if tag.ends_with(wanted) => Err(not_ed25519("a key in a legacy format")),
-            // This section has EC parameters or a certificate. The key may follow.
-            _ => continue,
-        };
+    let Some(section) = sections.iter().find(|section| section.tag().ends_with(wanted)) else {
+        return Err(instead(path, &sections, wanted));
+    };
+    if section.headers().iter().any(|(_, value)| value.contains("ENCRYPTED")) {
+        return Err(IdentityError::Encrypted(path.to_owned()));
     }
-    Err(instead(path, &sections, wanted))
+    private_key::parse(section.tag(), section.contents()).map_err(|bad| match bad {
+        BadKey::Damaged => IdentityError::Damaged(path.to_owned()),
+        BadKey::Encrypted => IdentityError::Encrypted(path.to_owned()),
+        BadKey::Unsupported => IdentityError::Unsupported(path.to_owned()),
+    })
 }
 
 /// Describes a file that lacks the `wanted` section.
@@ -266,21 +250,4 @@ fn is_der(bytes: &[u8]) -> bool {
         }
         _ => false,
     }
-}
-
-/// Reads the algorithm id of a PKCS#8 key. Returns the type of the key if it is certainly not Ed25519.
-fn other_algorithm(pkcs8: &[u8]) -> Option<&'static str> {
-    const NAMED: [(&[u8], &str); 6] = [
-        (&[0x06, 0x09, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01, 0x01], "an RSA key"),
-        (&[0x06, 0x09, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01, 0x0a], "an RSA-PSS key"),
-        (&[0x06, 0x07, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x02, 0x01], "an EC key"),
-        (&[0x06, 0x03, 0x2b, 0x65, 0x6e], "an X25519 key"),
-        (&[0x06, 0x03, 0x2b, 0x65, 0x6f], "an X448 key"),
-        (&[0x06, 0x03, 0x2b, 0x65, 0x71], "an Ed448 key"),
-    ];
-    let beginning = &pkcs8[..pkcs8.len().min(24)];
-    NAMED
-        .iter()
-        .find(|(oid, _)| beginning.windows(oid.len()).any(|bytes| bytes == *oid))
-        .map(|(_, kind)| *kind)
 }

@@ -21,6 +21,7 @@ pub mod log_file;
 pub mod members;
 pub mod paths;
 pub mod pieces;
+mod private_key;
 pub mod recovery_mark;
 pub mod runtime;
 pub mod state_dir;

@@ -53,14 +53,11 @@ fn daemon(home: &TempDir, args: &[&str]) -> Done {
 }
 
 #[test]
-fn keys_that_are_not_ed25519_are_refused_with_the_command_that_makes_one() {
+fn a_key_of_an_unusual_kind_is_refused_with_the_command_that_makes_one() {
     let home = home();
-    let rsa = key(&home, "rsa.pem", &["RSA", "-pkeyopt", "rsa_keygen_bits:1024"]);
-    let ec = key(&home, "ec.pem", &["EC", "-pkeyopt", "ec_paramgen_curve:P-256"]);
-    for (file, kind) in [(rsa, "an RSA key"), (ec, "an EC key")] {
-        let done = daemon(&home, &["--key", &file]);
-        failed(&done, 2, &[kind, &file, "openssl genpkey -algorithm ed25519"]);
-    }
+    let file = key(&home, "x25519.pem", &["X25519"]);
+    let done = daemon(&home, &["--key", &file]);
+    failed(&done, 2, &["is not an Ed25519, RSA", &file, "openssl genpkey -algorithm ed25519"]);
 }
 
 #[test]

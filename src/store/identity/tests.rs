@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 
-use rcgen::{KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_RSA_SHA256, date_time_ymd};
+use rcgen::date_time_ymd;
 use sha2::{Digest, Sha256};
 use tempfile::TempDir;
 use x509_parser::prelude::FromDer;
@@ -84,31 +84,45 @@ fn a_key_that_others_can_read_is_refused_with_the_command_that_helps() {
 }
 
 #[test]
-fn keys_of_other_kinds_are_named_with_the_command_that_makes_a_right_one() {
+fn every_encoding_of_a_key_is_the_same_node() {
     let tmp = tempfile::tempdir().unwrap();
-    let ec = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).unwrap();
-    let rsa = KeyPair::generate_for(&PKCS_RSA_SHA256).unwrap();
-    for (text, kind) in [
-        (section("PRIVATE KEY", ec.serialized_der()), "an EC key"),
-        (section("PRIVATE KEY", rsa.serialized_der()), "an RSA key"),
-        (section("RSA PRIVATE KEY", b"as openssl genrsa -traditional"), "an RSA key"),
-        (
-            section("EC PARAMETERS", b"a curve")
-                + &section("EC PRIVATE KEY", b"as openssl ecparam"),
-            "an EC key",
-        ),
-        (section("OPENSSH PRIVATE KEY", b"as ssh-keygen"), "an OpenSSH key"),
-        (section("DSA PRIVATE KEY", b"old"), "a legacy format"),
-    ] {
-        let path = write(&tmp, "key.pem", &text);
-        let text = message(Identity::from_pem(&path, None));
-        assert!(text.contains(kind), "{text}");
-        assert!(text.contains("openssl genpkey -algorithm ed25519 -out key.pem"), "{text}");
-        assert!(
-            text.contains("openssl req -x509 -key key.pem -out cert.pem -days 3650 -subj /CN=kith")
-        );
-        assert!(text.contains(&path.display().to_string()), "{text}");
+    let script = "umask 077
+        ssh-keygen -N '' -f rsa.ssh -t rsa -b 2048
+        ssh-keygen -N '' -f p256.ssh -t ecdsa -b 256
+        ssh-keygen -N '' -f p521.ssh -t ecdsa -b 521
+        for key in rsa p256 p521; do
+            cp $key.ssh $key.old
+            ssh-keygen -p -N '' -m PEM -f $key.old
+            openssl pkcs8 -topk8 -nocrypt -in $key.old -out $key.pkcs8
+            openssl req -x509 -key $key.old -out $key.crt -subj /CN=kith
+        done
+        ssh-keygen -N '' -f ed25519 -t ed25519
+        ssh-keygen -N passphrase -a 1 -f locked -t ed25519";
+    let done = Command::new("sh").args(["-ec", script]).current_dir(tmp.path()).output().unwrap();
+    if done.status.code() == Some(127) {
+        return crate::tests::skipped("there is no openssl or ssh-keygen here");
     }
+    assert!(done.status.success(), "{done:?}");
+    let file = |name: &str| tmp.path().join(name);
+    let mut ids = std::collections::BTreeSet::new();
+    for (name, other) in [("rsa", "p256.crt"), ("p256", "p521.crt"), ("p521", "rsa.crt")] {
+        let id = Identity::from_pem(&file(name).with_extension("old"), None).unwrap().id();
+        assert!(ids.insert(id));
+        for encoding in ["ssh", "old", "pkcs8"] {
+            let key = file(name).with_extension(encoding);
+            let identity = Identity::from_pem(&key, Some(&key.with_extension("crt"))).unwrap();
+            assert_eq!(identity.id(), id, "{name}.{encoding}");
+            assert_eq!(certificate::key_of(identity.certificate()), Ok(identity.key()));
+            assert!(
+                message(Identity::from_pem(&key, Some(&file(other)))).contains("does not match")
+            );
+        }
+    }
+    let public = fs::read_to_string(file("ed25519.pub")).unwrap();
+    let public =
+        data_encoding::BASE64.decode(public.split(' ').nth(1).unwrap().as_bytes()).unwrap();
+    assert!(public.ends_with(&Identity::from_pem(&file("ed25519"), None).unwrap().key()));
+    assert!(message(Identity::from_pem(&file("locked"), None)).contains("is encrypted"));
 }
 
 #[test]
@@ -126,6 +140,7 @@ fn every_other_way_a_key_file_can_be_wrong_has_its_line() {
         ("-----BEGIN PRIVATE KEY-----\nAAAA\n", "no PEM section"),
         (section("CERTIFICATE", good.certificate()).as_str(), "no PEM section PRIVATE KEY"),
         (section("ENCRYPTED PRIVATE KEY", b"x").as_str(), "remove the passphrase"),
+        (section("DSA PRIVATE KEY", b"old").as_str(), "openssl genpkey -algorithm ed25519"),
         (legacy, "remove the passphrase"),
         (truncated.as_str(), "damaged"),
         (section("PRIVATE KEY", b"").as_str(), "damaged"),
@@ -201,8 +216,7 @@ fn the_commands_in_the_messages_work() {
     Identity::from_pem(&file("key.pem"), Some(&file("cert.pem"))).unwrap();
     let load = |name: &str| Identity::from_pem(&file(name), None);
     assert!(matches!(load("locked.pem"), Err(IdentityError::Encrypted(_))));
-    assert!(matches!(load("rsa.pem"), Err(IdentityError::NotEd25519 { kind: "an RSA key", .. })));
-    assert!(matches!(load("ec.pem"), Err(IdentityError::NotEd25519 { kind: "an EC key", .. })));
+    assert_ne!(load("rsa.pem").unwrap().id(), load("ec.pem").unwrap().id());
 }
 
 #[test]
