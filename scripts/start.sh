@@ -282,8 +282,31 @@ toggle_logs() {
     say 'logs on; l switches them off'
 }
 
+# Prints the graph of a running node. With many nodes, prints only how many agree and the number of links.
+graph() {
+    local name
+    [[ -z $many ]] || { LOOKS=1 judge || true; return; }
+    for name in "${names[@]}"; do
+        alive "${pid[$name]:-}" || continue
+        say "as $name sees it:"
+        ask "$name" graph || true
+        break
+    done
+}
+
+# Gives the nodes a few seconds to agree on the graph.
+wait_for_graph() {
+    local agreed lines until=$((SECONDS + 5))
+    while ((SECONDS < until)); do
+        read_graphs
+        compare && break
+        sleep 0.2
+    done
+}
+
 key_loop() {
     local key name code
+    [[ -n $many ]] || { wait_for_graph; say ''; graph; }
     pages
     say 'a b c d e stop or start that node · g graph · t table · o web UIs · l logs · q quit'
     while :; do
@@ -294,15 +317,7 @@ key_loop() {
         ((code == 0)) || return 0  # the terminal is gone
         case $key in
         [abcde]) for name in "${names[@]}"; do [[ $name == "$key"* ]] && toggle "$name"; done ;;
-        g)
-            # With two hundred nodes, prints only how many agree and the number of links.
-            [[ -z $many ]] || { LOOKS=1 judge || true; continue; }
-            for name in "${!pid[@]}"; do
-                say "as $name sees it:"
-                ask "$name" graph || true
-                break
-            done
-            ;;
+        g) graph ;;
         t) table ;;
         o) pages ;;
         l) toggle_logs ;;
