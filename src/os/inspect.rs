@@ -27,6 +27,20 @@ pub struct SocketOwner {
     pub name: String,
 }
 
+/// The client's end of a TCP connection within this machine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LocalClient {
+    /// A process of this user has it open.
+    OwnUser {
+        /// Whether the client has read all that was sent to it.
+        has_read_all: bool,
+    },
+    /// A process of another user has it open.
+    OtherUser,
+    /// It is closed, or was not found.
+    Gone,
+}
+
 /// A systemd unit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SystemdUnit {
@@ -86,6 +100,11 @@ pub fn conditions(pid: Option<u32>) -> Conditions {
 /// All listening TCP sockets.
 pub fn tcp_listeners() -> Option<Vec<ListeningSocket>> {
     sys::tcp_listeners()
+}
+
+/// The client's end of the connection from `client` to `server`.
+pub fn local_client(client: SocketAddr, server: SocketAddr) -> Option<LocalClient> {
+    sys::local_client(client, server)
 }
 
 /// The processes that use a UDP port. An unknown process is `None`, and so is the only entry if the system lists no

@@ -9,7 +9,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 pub(crate) use self::machine::conditions;
-pub(crate) use self::sockets::{tcp as tcp_listeners, udp as udp_users};
+pub(crate) use self::sockets::{local_client, tcp as tcp_listeners, udp as udp_users};
 use crate::inspect::content;
 
 /// Takes no lock, which could keep a daemon from starting.

@@ -1,10 +1,11 @@
 //! Facts from `sysctl`.
 
+use std::net::SocketAddr;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::Command;
 
-use crate::inspect::{Conditions, ListeningSocket, SocketOwner};
+use crate::inspect::{Conditions, ListeningSocket, LocalClient, SocketOwner};
 use crate::processes::{is_locked, recorded_pid};
 use crate::unix::command::output;
 
@@ -15,6 +16,10 @@ pub(crate) fn conditions(_pid: Option<u32>) -> Conditions {
 }
 
 pub(crate) fn tcp_listeners() -> Option<Vec<ListeningSocket>> {
+    None
+}
+
+pub(crate) fn local_client(_client: SocketAddr, _server: SocketAddr) -> Option<LocalClient> {
     None
 }
 

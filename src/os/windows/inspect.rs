@@ -1,11 +1,12 @@
 //! Facts about the machine.
 
+use std::net::SocketAddr;
 use std::path::Path;
 
 use windows_sys::Win32::System::SystemInformation::{GlobalMemoryStatusEx, MEMORYSTATUSEX};
 
 use super::registry::Key;
-use crate::inspect::{Conditions, ListeningSocket, SocketOwner};
+use crate::inspect::{Conditions, ListeningSocket, LocalClient, SocketOwner};
 use crate::processes::{is_locked, recorded_pid};
 
 const VERSION_KEY: &str = r"SOFTWARE\Microsoft\Windows NT\CurrentVersion";
@@ -19,6 +20,10 @@ pub(crate) fn conditions(_pid: Option<u32>) -> Conditions {
 }
 
 pub(crate) fn tcp_listeners() -> Option<Vec<ListeningSocket>> {
+    None
+}
+
+pub(crate) fn local_client(_client: SocketAddr, _server: SocketAddr) -> Option<LocalClient> {
     None
 }
 
