@@ -36,8 +36,8 @@ fn get(node: &OwnNode, key: &str) -> Result<(), CliError> {
 }
 
 fn set(node: &OwnNode, key: &str, value: &str) -> Result<(), CliError> {
-    let key = edit::full_key(key).map_err(|error| invalid(&error))?;
     let value = edit::parse_value(key, value).map_err(|error| invalid(&error))?;
+    let key = edit::full_key(key).map_err(|error| invalid(&error))?;
     let mut draft = Draft::open(node)?;
     draft.set(key, &value)?;
     let Some(loaded) = draft.save()? else { return Ok(()) };
@@ -52,6 +52,10 @@ fn set(node: &OwnNode, key: &str, value: &str) -> Result<(), CliError> {
     } else {
         print(&format!("set {key} in {}\n", escape_to(&file, COLUMNS_MAX)))?;
         warn_of_override(&loaded, key);
+    }
+    for warning in loaded.warnings.iter().filter(|warning| warning.starts_with(&format!("{key} ")))
+    {
+        print_note(&format!("warning: {warning}"));
     }
     if key == "label"
         && loaded.state_dir.as_ref().is_some_and(|dir| dir.join(MEMBERS_FILE).exists())

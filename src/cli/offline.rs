@@ -18,8 +18,12 @@ use crate::actors::messages::SettingRow;
 use crate::api::requests::{Checked, Config, Wrong};
 use crate::api::shapes::Shaped;
 use crate::os::{access, canonical};
-use crate::settings::{Problems, Sources, config_home, in_settings, ports, process_environment};
+use crate::settings::{
+    ALIASES, Problems, Sources, check_profile_name, config_home, edit, in_settings, ports,
+    process_environment,
+};
 use crate::store;
+use crate::text::program::KITH;
 use crate::text::{escape_to, in_shell, tame};
 
 /// Port of the first profile in a directory. Other profiles get the next free ports.
@@ -103,7 +107,7 @@ pub fn config(
     print(&as_json(config)?)
 }
 
-/// Formats settings as a table: key, value, and the origin if there is one.
+/// Formats settings as a table: key, value, and the origin if there is one. A terminal also shows the aliases.
 pub fn table(config: &Config, style: TerminalStyle) -> String {
     let origins = config.settings.iter().any(|s| s.origin.is_some());
     // Keys and file names are cut at the front, because their ends are more specific. 38 columns
@@ -121,7 +125,15 @@ pub fn table(config: &Config, style: TerminalStyle) -> String {
         let row = [Some(setting.key.clone()), Some(value), from];
         table.row(row.into_iter().flatten().map(Into::into));
     }
-    table.lines()
+    if style.terminal { format!("{}\n{}", table.lines(), aliases(style)) } else { table.lines() }
+}
+
+fn aliases(style: TerminalStyle) -> String {
+    let mut table = Table::new(&[Column::new("ALIAS"), Column::new("KEY").cut_front(18)], style);
+    for (alias, key) in ALIASES {
+        table.row([alias, key].map(|text| text.to_string().into()));
+    }
+    format!("{}\ntry: {KITH} config set upload_limit 2MB\n", table.lines())
 }
 
 /// `node init`: creates a profile in `dir` or in the user's own settings, with its state in `state` if
@@ -148,6 +160,16 @@ fn write_profile(
     state: Option<&Path>,
 ) -> Result<String, CliError> {
     let profile = flags.profile.as_deref().unwrap_or(HOME);
+    check_profile_name(profile).map_err(|problem| {
+        CliError::usage("cannot write the profile", &problem.to_string(), "choose another name")
+    })?;
+    for (key, path) in [("network.controller.target.path", Some(dir)), ("state.dir", state)] {
+        let Some(path) = path else { continue };
+        let quoted = toml::Value::from(path.to_string_lossy().as_ref()).to_string();
+        edit::parse_value(key, &quoted).map_err(|error| {
+            CliError::usage("cannot write the profile", &error.to_string(), "choose another path")
+        })?;
+    }
     let files = [format!("network/{profile}.toml"), format!("peers/{profile}.json")];
     for file in &files {
         let file = dir.join(file);
@@ -353,5 +375,32 @@ mod tests {
     label           "al\\u001bice"  default
     network.period  5               default
     "#);
+    }
+
+    #[test]
+    fn only_a_terminal_shows_the_aliases() {
+        for terminal in [true, false] {
+            let style = TerminalStyle { terminal, ..TerminalStyle::default() };
+            let text = table(&Config::of(Vec::new(), false), style);
+            assert_eq!(text.contains("download_dir     pieces.dir"), terminal, "{text}");
+        }
+    }
+
+    #[test]
+    fn init_writes_nothing_that_the_daemon_would_refuse() {
+        let dir = tempfile::tempdir().unwrap();
+        for (profile, config, state) in [
+            ("büro", "c", "s"),
+            ("../x", "c", "s"),
+            ("", "c", "s"),
+            ("a", "c\n", "s"),
+            ("a", "c", "s\t"),
+        ] {
+            let flags = Flags { profile: Some(profile.into()), ..Flags::default() };
+            let written =
+                write_profile(&flags, &dir.path().join(config), false, Some(Path::new(state)));
+            assert_eq!(written.unwrap_err().exit(), Exit::Usage);
+            assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
+        }
     }
 }

@@ -28,6 +28,8 @@ pub(super) enum ValueType {
     Whole { least: i64, most: i64 },
     /// A number of bytes.
     Bytes { least: i64, most: i64 },
+    /// Bytes per second; 0 means no limit.
+    Rate { most: i64 },
     /// A duration in seconds; fractions are allowed.
     Seconds { least: f64, most: f64 },
     /// `"auto"`, or a duration in seconds.
@@ -95,6 +97,9 @@ impl ValueType {
             ValueType::Whole { least, most } | ValueType::Bytes { least, most } => {
                 format!("a whole number from {least} to {most}")
             }
+            ValueType::Rate { most } => format!(
+                "a rate such as \"2MB\" or \"10Mbit\", or bytes per second from 0 to {most}"
+            ),
             ValueType::Seconds { least, most } => format!("seconds from {least} to {most}"),
             ValueType::Period { least, most } => {
                 format!("\"auto\" or seconds from {least} to {most}")
@@ -142,6 +147,14 @@ impl ValueType {
         }
     }
 
+    /// Explains the unit of a rate if it could mean bits or bytes.
+    pub fn ambiguous_unit(&self, value: &Value) -> Option<String> {
+        match (self, amount::bytes_per_second(value.as_str()?)) {
+            (ValueType::Rate { .. }, Err(error @ AmountError::BitsOrBytes(_))) => hint(error),
+            _ => None,
+        }
+    }
+
     /// Returns the normalised value, or a hint about the mistake.
     ///
     /// Numbers, words and addresses may be in quotes or have a unit. Blanks and punctuation that were copied with them
@@ -151,6 +164,7 @@ impl ValueType {
         match self {
             ValueType::Whole { least, most } => within(whole(value)?, *least, *most),
             ValueType::Bytes { least, most } => within(bytes(value)?, *least, *most),
+            ValueType::Rate { most } => within(rate(value)?, 0, *most),
             ValueType::Period { .. } | ValueType::Switch
                 if text.is_some_and(|text| word(text).eq_ignore_ascii_case("auto")) =>
             {
@@ -232,6 +246,15 @@ fn bytes(value: &Value) -> Result<i64, Option<String>> {
     })
 }
 
+/// Whatever is a valid size counts as bytes per second.
+fn rate(value: &Value) -> Result<i64, Option<String>> {
+    let Some(text) = value.as_str() else { return whole(value) };
+    match amount::bytes_per_second(text) {
+        Ok(rate) => Ok(i64::try_from(rate).unwrap_or(i64::MAX)),
+        Err(error) => bytes(value).map_err(|_| hint(error)),
+    }
+}
+
 fn seconds(value: &Value) -> Result<f64, Option<String>> {
     match value {
         Value::Integer(number) => Ok(*number as f64),
@@ -244,7 +267,13 @@ fn seconds(value: &Value) -> Result<f64, Option<String>> {
 /// The hint for a wrong number. None if the text is not a number. The error message then already names the expected
 /// type.
 fn hint(error: AmountError) -> Option<String> {
-    (error != AmountError::NoNumber).then(|| shown_text(&error.to_string()))
+    match error {
+        AmountError::NoNumber => None,
+        AmountError::NotAUnit(unit, valid) => {
+            Some(AmountError::NotAUnit(shown_text(&unit), valid).to_string())
+        }
+        error => Some(error.to_string()),
+    }
 }
 
 /// The hint for a number with a comma.

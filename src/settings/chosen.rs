@@ -75,6 +75,7 @@ pub fn choose(text: &str, key: &str, value: Option<&str>) -> Result<String, Stri
         return Err("use a path that starts with / or ~/".into());
     }
     let mut chosen: Table = text.parse().map_err(|error| format!("{CHOSEN_FILE}: {error}"))?;
+    chosen.retain(|name, _| name == row.key || find(name).is_none_or(|other| other.key != row.key));
     match value {
         Some(value) => chosen.insert(row.key.to_owned(), from_plain_text(row.key, value.trim())),
         None => chosen.remove(row.key),
@@ -111,7 +112,7 @@ impl Loaded {
                     ValueType::Switch => vec!["auto", "true", "false"],
                     _ => Vec::new(),
                 },
-                bytes: matches!(row.kind, ValueType::Bytes { .. }),
+                bytes: matches!(row.kind, ValueType::Bytes { .. } | ValueType::Rate { .. }),
                 origin: won.layer.clone(),
                 chosen: self.is_chosen(row.key),
                 restart: row.on_reload == OnReload::Restart,

@@ -39,7 +39,7 @@ pub enum EditError {
     NotASection(String),
 }
 
-/// The full key for a typed one, which may be an older name or an unambiguous end such as `listen.port`.
+/// The full key for a typed one, which may be an alias, an older name or an unambiguous end such as `listen.port`.
 pub fn full_key(key: &str) -> Result<&'static str, EditError> {
     let key = key.trim();
     if let Some(row) = find(key) {
@@ -54,9 +54,10 @@ pub fn full_key(key: &str) -> Result<&'static str, EditError> {
 
 /// Parses a value as `-s KEY=VALUE` does. A relative path becomes absolute, because a file has another base directory.
 pub fn parse_value(key: &str, text: &str) -> Result<Value, EditError> {
-    let value = anchored(key, from_plain_text(key, text.trim()));
-    let Some(row) = find(key) else { return Ok(value) };
-    match row.kind.accept(&value) {
+    let full = full_key(key)?;
+    let value = anchored(full, from_plain_text(full, text.trim()));
+    let Some(row) = find(full) else { return Ok(value) };
+    match row.accept(key.trim(), &value) {
         Ok(flag @ Value::Boolean(_)) => Ok(flag),
         Ok(_) => Ok(value),
         Err(hint) => {
@@ -77,8 +78,13 @@ pub fn is_secret(key: &str) -> bool {
     find(key).is_some_and(|row| row.kind.is_secret())
 }
 
-/// Sets the setting with this full key, under whichever name the file already has it.
+/// Sets the setting with this full key, under whichever name the file already has it. Of several names, one stays.
 pub fn set(text: &str, key: &str, value: &Value) -> Result<String, EditError> {
+    if let Some(rest) = unset_first(text, key)?
+        && locate(parse(&rest)?.as_table(), "", key).is_some()
+    {
+        return set(&rest, key, value);
+    }
     let mut document = parse(text)?;
     let parsed = value.to_string().parse::<toml_edit::Value>();
     let mut value = parsed.map_err(|error| EditError::Syntax(error.message().into()))?;
@@ -95,8 +101,14 @@ pub fn set(text: &str, key: &str, value: &Value) -> Result<String, EditError> {
     Ok(with_line_ends_of(text, &document.to_string()))
 }
 
-/// Removes a key, which need not be a valid one. Comments around it stay. `None` if the file does not have it.
+/// Removes a key under all of its names; it need not be a valid one. Comments around it stay. `None` if the file does
+/// not have it.
 pub fn unset(text: &str, key: &str) -> Result<Option<String>, EditError> {
+    let Some(rest) = unset_first(text, key)? else { return Ok(None) };
+    Ok(unset(&rest, key)?.or(Some(rest)))
+}
+
+fn unset_first(text: &str, key: &str) -> Result<Option<String>, EditError> {
     let mut document = parse(text)?;
     let Some(path) = locate(document.as_table(), "", key) else { return Ok(None) };
     let (table, name) = parent(&mut document, &path)?;

@@ -76,7 +76,7 @@ pub(super) fn from_environment(variables: &[(String, OsString)]) -> Environment 
         }
     }
     if let Some(text) = shared
-        && !read.entries.iter().any(|entry| entry.key == LEVELS)
+        && !read.entries.iter().any(|entry| find(&entry.key).is_some_and(|row| row.key == LEVELS))
     {
         match levels(text) {
             Ok(Value::String(levels)) if levels.is_empty() => {}

@@ -16,6 +16,6 @@ pub fn explained() -> String {
         |file: &&str| read_to_string(file).is_ok_and(|text| text.lines().next() == first);
     match FILES.into_iter().find(explains) {
         Some(file) => format!("{file} explains every setting"),
-        None => format!("correct them, then run {KITH} check"),
+        None => format!("correct the configuration, then run {KITH} check"),
     }
 }

@@ -86,6 +86,15 @@ impl Directory {
     }
 }
 
+/// Refuses a name that no profile can have.
+pub fn check_profile_name(name: &str) -> Result<(), SettingProblem> {
+    if is_profile_name(name) {
+        Ok(())
+    } else {
+        Err(SettingProblem::BadProfileName { name: shown_text(name) })
+    }
+}
+
 /// Whether the name of a profile is a valid file name on all systems.
 pub(super) fn is_profile_name(name: &str) -> bool {
     (1..=64).contains(&name.len())

@@ -10,13 +10,13 @@ use toml::Value;
 
 use super::chosen::{self, CHOSEN_FILE};
 use super::environment::from_environment;
-use super::files::{Directory, is_profile_name, read_directory, read_own};
+use super::files::{Directory, check_profile_name, read_directory, read_own};
 use super::home::expand;
 use super::hooks::{Hook, HookReader};
 use super::layer::{RawSetting, duplicates, embedded, from_set, from_toml};
 use super::locations::{config_home, make_absolute, state_dir, unused_state};
 use super::merge::{Effective, check, check_together, name_after_profile, redacted, typed};
-use super::problem::{Problems, SettingProblem, shown_text};
+use super::problem::{Problems, SettingProblem};
 use super::sections::Settings;
 use super::table::{ROWS, find};
 use super::targets::read_targets;
@@ -143,9 +143,7 @@ fn load_with(sources: &Sources, chosen: Option<(PathBuf, String)>) -> Result<Loa
     let mut problems = Vec::new();
     let mut entries = embedded();
 
-    if let Some(name) = sources.profile.as_ref().filter(|name| !is_profile_name(name)) {
-        problems.push(SettingProblem::BadProfileName { name: shown_text(name) });
-    }
+    problems.extend(sources.profile.as_deref().and_then(|name| check_profile_name(name).err()));
     let mut warnings = Vec::new();
     let written = sources.config_dir.as_deref().and_then(Path::to_str);
     let config = written.map(|config| expand(config, &sources.env)).transpose();

@@ -6,13 +6,14 @@ use std::ffi::OsString;
 use toml::Value;
 
 use super::check::ValueType;
+use super::edit::is_transient;
 use super::environment::variable;
 use super::home::expand;
 use super::hooks::is_hook_key;
 use super::layer::{RawSetting, embedded};
 use super::problem::{SettingProblem, shown, shown_text};
 use super::sections::Settings;
-use super::table::{find, nearest, section};
+use super::table::{find, is_alias, nearest, section};
 use super::values::REDACTED;
 use crate::text::typed::is_blank;
 
@@ -69,7 +70,7 @@ pub(super) fn check(
             checked.problems.push(unknown(&key, &value, layer));
             continue;
         };
-        let accepted = row.kind.accept(&value).and_then(|value| match (&row.kind, &value) {
+        let accepted = row.accept(&key, &value).and_then(|value| match (&row.kind, &value) {
             (ValueType::Path, Value::String(path)) => {
                 let path = expand(path, environment).map_err(|why| Some(why.to_owned()))?;
                 let told =
@@ -80,13 +81,16 @@ pub(super) fn check(
             _ => Ok(value),
         });
         match accepted {
-            Ok(value) => {
-                checked.effective.insert(row.key, EffectiveValue { value, layer });
+            Ok(accepted) => {
+                if let Some(why) = row.kind.ambiguous_unit(&value) {
+                    checked.warnings.push(format!("{key} (from {layer}) is read as bytes: {why}"));
+                }
+                checked.effective.insert(row.key, EffectiveValue { value: accepted, layer });
             }
             Err(why) => {
                 let secret = row.kind.is_secret();
                 checked.problems.push(SettingProblem::WrongValue {
-                    key: row.key.to_string(),
+                    key: if is_alias(&key) { key } else { row.key.to_string() },
                     value: if secret { REDACTED.to_string() } else { shown(&value) },
                     layer,
                     expected: row.kind.expected(),
@@ -129,18 +133,21 @@ fn unknown(key: &str, value: &Value, layer: String) -> SettingProblem {
     if !names.is_empty() {
         return SettingProblem::Section { key: shown_text(key), layer, names };
     }
-    let near = nearest(key).and_then(find);
+    let near = nearest(key);
     // The value of a misspelt key may be a secret, which must not be shown.
-    let secret = near.is_some_and(|row| row.kind.is_secret()) || key.contains("secret");
+    let secret =
+        near.and_then(find).is_some_and(|row| row.kind.is_secret()) || key.contains("secret");
     let harmless = matches!(value, Value::Integer(_) | Value::Float(_) | Value::Boolean(_));
     SettingProblem::UnknownKey {
         key: shown_text(key),
         value: (harmless && !secret).then(|| shown(value)),
-        nearest: near.map(|row| {
-            let variable = layer.to_lowercase().starts_with("kith__").then(|| variable(row.key));
+        nearest: near.map(|near| {
+            let variable = layer.to_lowercase().starts_with("kith__").then(|| variable(near));
             let variable =
                 variable.map_or_else(String::new, |name| format!(" The variable is {name}"));
-            format!("did you mean {}?{variable}", row.key)
+            let in_section = is_alias(near) && key.contains('.') && !is_transient(&layer);
+            let place = if in_section { " Put it above the first [section]" } else { "" };
+            format!("did you mean {near}?{variable}{place}")
         }),
         layer,
     }

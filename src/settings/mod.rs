@@ -37,6 +37,7 @@ mod tests;
 pub use chosen::{CHOSEN_FILE, ExplainedSetting, choose};
 pub use environment::process_environment;
 pub use explained::explained;
+pub use files::check_profile_name;
 pub use hooks::{DEFAULT_HOLD, EventKind, HOOKS_MAX, Hook, HookCommand};
 pub use load::{Loaded, SettingLine, Sources, load};
 pub use locations::{
@@ -47,5 +48,6 @@ pub use overrides::{OverriddenSetting, overridden};
 pub use problem::{ProblemParts, Problems, SettingProblem};
 pub use reload::{SettingChange, SettingsDiff, diff, in_force};
 pub use sections::*;
+pub use table::ALIASES;
 pub use targets::read_targets;
 pub use values::{Advertised, Period, ProxySetting, Secret, Switch};

@@ -197,6 +197,8 @@ pub struct PiecesSettings {
 pub struct ControlSettings {
     /// Loopback address of the control API; port 0 means any free one.
     pub listen: SocketAddr,
+    /// Loopback port of the Hermes text socket; 0 turns it off.
+    pub hermes_port: u16,
 }
 
 /// `[log]`

@@ -1,5 +1,7 @@
 //! The table of all settings: key, type and range, and whether a running daemon can apply a change.
 
+use toml::Value;
+
 use super::check::ValueType;
 use crate::mail::keys::MAILBOXES_MAX;
 use crate::mail::onion::HOPS_MAX;
@@ -28,6 +30,17 @@ pub(super) struct SettingSpec {
     pub on_reload: OnReload,
 }
 
+impl SettingSpec {
+    /// Checks a value that was given under the name `key`. Only the full key tolerates an ambiguous unit, because released
+    /// versions did.
+    pub fn accept(&self, key: &str, value: &Value) -> Result<Value, Option<String>> {
+        match self.kind.ambiguous_unit(value) {
+            Some(why) if is_alias(key) => Err(Some(why)),
+            _ => self.kind.accept(value),
+        }
+    }
+}
+
 const fn row(key: &'static str, kind: ValueType, on_reload: OnReload) -> SettingSpec {
     SettingSpec { key, kind, on_reload }
 }
@@ -41,7 +54,7 @@ const fn seconds(least: f64, most: f64) -> ValueType {
 }
 
 /// Bytes per second; 0 means no limit.
-const RATE: ValueType = ValueType::Bytes { least: 0, most: 1_000_000_000_000 };
+const RATE: ValueType = ValueType::Rate { most: 1_000_000_000_000 };
 /// Disk space for letters of other nodes. The minimum holds a few dozen of the largest packets.
 const KEPT_BYTES: ValueType = ValueType::Bytes { least: 1_048_576, most: 1_099_511_627_776 };
 
@@ -108,6 +121,7 @@ pub(super) const ROWS: &[SettingSpec] = &[
     row("pieces.index_max", count(1_048_576), Applied),
     row("pieces.quota_bytes", Bytes { least: 0, most: 1_125_899_906_842_624 }, Applied),
     row("control.listen", Loopback, Restart),
+    row("control.hermes_port", Whole { least: 0, most: 65_535 }, Restart),
     row("log.format", Choice(&["text", "json"]), Applied),
     row("log.levels", ValueType::Levels { most: 1024 }, Applied),
     row("state.dir", Path, Restart),
@@ -139,7 +153,20 @@ pub(super) const ROWS: &[SettingSpec] = &[
     row("forward.resume_timeout", seconds(1.0, 604_800.0), Applied),
     row("forward.connections_max", Whole { least: 1, most: 10_000 }, Applied),
     row("carry.links_max", Whole { least: 0, most: 1024 }, Applied),
-    row("carry.bytes_per_second", Bytes { least: 0, most: 4_294_967_295 }, Applied),
+    row("carry.bytes_per_second", ValueType::Rate { most: 4_294_967_295 }, Applied),
+];
+
+/// Short names of everyday settings, each with its full key.
+pub const ALIASES: &[(&str, &str)] = &[
+    ("device_name", "label"),
+    ("listen_port", "network.controller.listen.port"),
+    ("download_dir", "pieces.dir"),
+    ("download_quota", "pieces.quota_bytes"),
+    ("download_limit", "pieces.download_bytes_per_second"),
+    ("upload_limit", "pieces.upload_bytes_per_second"),
+    ("relay_limit", "carry.bytes_per_second"),
+    ("local_discovery", "network.discovery.mdns"),
+    ("log_level", "log.levels"),
 ];
 
 /// Old names of keys.
@@ -152,9 +179,15 @@ const SIMILARITY_MIN: f64 = 0.6;
 /// name.
 const COMPARED_BYTES_MAX: usize = 200;
 
-/// The setting of a key, which may be an old name.
+/// Whether a key is one of the [`ALIASES`].
+pub(super) fn is_alias(key: &str) -> bool {
+    ALIASES.iter().any(|(alias, _)| *alias == key)
+}
+
+/// The setting of a key, which may be an alias or an old name.
 pub(super) fn find(key: &str) -> Option<&'static SettingSpec> {
-    let key = OLD_NAMES.iter().find(|(older, _)| *older == key).map_or(key, |(_, today)| today);
+    let mut names = ALIASES.iter().chain(OLD_NAMES);
+    let key = names.find(|(name, _)| *name == key).map_or(key, |(_, full)| full);
     ROWS.iter().find(|row| row.key == key)
 }
 
@@ -192,7 +225,9 @@ pub(super) fn nearest(key: &str) -> Option<&'static str> {
     };
     let today = ROWS.iter().map(|row| (row.key, row.key));
     let older = OLD_NAMES.iter().map(|(older, today)| (*today, *older));
-    let all = today.chain(older).filter_map(|(key, spelled)| Some((key, alike(spelled)?)));
+    let aliases = ALIASES.iter().map(|(alias, _)| (*alias, *alias));
+    let all =
+        today.chain(older).chain(aliases).filter_map(|(key, spelled)| Some((key, alike(spelled)?)));
     all.reduce(|best, next| if next.1 > best.1 { next } else { best }).map(|(key, _)| key)
 }
 

@@ -1,6 +1,10 @@
-//! The file of initial peers: a JSON array of addresses (`["[::1]:8090", "host.example:8100"]`).
+//! The file of initial peers: a JSON array of addresses (`["[::1]:8090", "host.example:8100"]`), or the `peers.json` of
+//! a node.
 
 use std::path::Path;
+
+use serde::Deserialize;
+use serde_json::Value;
 
 use super::files::read_text;
 use super::problem::{SettingProblem, shown_text};
@@ -8,6 +12,27 @@ use crate::text::address::dialable;
 
 /// Maximum number of addresses in the file.
 const TARGETS_MAX: usize = 4096;
+
+/// The part of a `peers.json` that says where its nodes are.
+#[derive(Deserialize)]
+struct GraphFile {
+    nodes: Vec<GraphFileNode>,
+}
+
+#[derive(Deserialize)]
+struct GraphFileNode {
+    addrs: Vec<String>,
+}
+
+fn entries(text: &str) -> serde_json::Result<Vec<Value>> {
+    if !text.trim_start().starts_with('{') {
+        return serde_json::from_str(text);
+    }
+    let graph: GraphFile = serde_json::from_str(text)?;
+    let addrs = graph.nodes.into_iter().flat_map(|node| node.addrs);
+    // Other nodes have chosen these addresses, and must not be able to keep this one from starting.
+    Ok(addrs.filter(|addr| dialable(addr).is_ok()).take(TARGETS_MAX).map(Value::from).collect())
+}
 
 /// Reads the addresses in the file at `path`. `layer` says where the path was written. Returns all errors,
 /// not only the first.
@@ -28,9 +53,9 @@ pub fn read_targets(path: &Path, layer: &str) -> Result<Vec<String>, Vec<Setting
             "expected a JSON array of addresses, but the file is empty; write [] for no addresses";
         return Err(vec![wrong(message.into())]);
     }
-    let items: Vec<serde_json::Value> = serde_json::from_str(&text).map_err(|error| {
+    let items = entries(&text).map_err(|error| {
         let error = shown_text(&error.to_string());
-        vec![wrong(format!("expected a JSON array of addresses: {error}"))]
+        vec![wrong(format!("expected a JSON array of addresses, or a node's peers.json: {error}"))]
     })?;
     if items.len() > TARGETS_MAX {
         let message = format!("expected at most {TARGETS_MAX} addresses, not {}", items.len());
@@ -99,5 +124,11 @@ mod tests {
             problems[0].to_string(),
             "no/such.json (network.controller.target.path, from -s): no such file"
         );
+    }
+
+    #[test]
+    fn a_graph_gives_the_usable_addresses_of_its_nodes() {
+        let graph = r#"{"nodes": [{"addrs": ["[::1]:1", "[::1]:0"]}, {"addrs": []}, {"addrs": ["[::1]:2"]}]}"#;
+        assert_eq!(read(graph).unwrap(), ["[::1]:1", "[::1]:2"]);
     }
 }

@@ -1,6 +1,7 @@
 //! Tests of the whole loader: the precedence of layers, older spellings, and equal keys in `default.toml`, the table
 //! and the typed settings.
 
+mod aliases;
 mod bad;
 
 use std::fs;
