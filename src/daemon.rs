@@ -1,7 +1,7 @@
 //! Builds a daemon from settings and runs it. Uses all other modules; only `main` uses this module.
 
 use std::collections::BTreeSet;
-use std::net::{SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -437,6 +437,14 @@ fn listen(settings: &Settings, any_port: bool) -> Result<(TcpListener, SocketAdd
     Ok((socket, addr))
 }
 
+/// Opens the Hermes text socket, unless its port is 0.
+fn hermes_socket(port: u16) -> Result<Option<Arc<TcpListener>>, CliError> {
+    let addr = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+    (port != 0).then(|| bind(addr).map(Arc::new)).transpose().map_err(|error| {
+        failed(&format!("cannot listen on {addr}"), &error, "choose another control.hermes_port")
+    })
+}
+
 fn control(
     flags: &Flags,
     loaded: &Loaded,
@@ -470,6 +478,7 @@ fn control(
     let token = token.map_err(unwritten)?;
     Ok(ControlConfig {
         listen: loaded.settings.control.listen,
+        hermes: hermes_socket(loaded.settings.control.hermes_port)?,
         facts: DaemonInfo {
             id,
             label: said.card.label.to_string(),

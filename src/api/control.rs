@@ -1,6 +1,6 @@
 //! The Control actor: serves the API, and writes the files that verbs and people read.
 
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -19,10 +19,12 @@ use crate::actors::boot::{ControlHandle, ControlParts, StartControl};
 use crate::actors::messages::{Answers, Stop};
 use crate::actors::{Lifeline, send_unbounded, to};
 use crate::api::http::server::{Endpoint, serve_at};
+use crate::api::messages::hermes;
 use crate::api::peers::export;
 use crate::api::ui::remote_ui;
 use crate::mesh::view::View;
 use crate::net::cadence::{self, Cadence};
+use crate::net::interfaces::dialable;
 use crate::store::runtime;
 use crate::store::state_dir::{Durability, StateDir, StateError, TOKEN};
 
@@ -45,6 +47,8 @@ const WRITE_SHARE: u32 = 50;
 pub struct ControlConfig {
     /// The address to listen on; port 0 takes any free one.
     pub listen: SocketAddr,
+    /// The Hermes text socket, if it is enabled.
+    pub hermes: Option<Arc<TcpListener>>,
     /// The facts about the daemon that the API reports.
     pub facts: DaemonInfo,
     /// Directory for the address, the token and, if configured, the graph files.
@@ -109,6 +113,12 @@ impl Control {
             }
             ctx.stop();
         }));
+        if let Some(socket) = &self.plan.hermes {
+            let serving = hermes::serve(socket, context.clone());
+            ctx.spawn(
+                serving.map_err(|e| format!("the Hermes text socket: {e}"))?.into_actor(self),
+            );
+        }
         ctx.spawn(remote_ui::server::serve(context).into_actor(self));
         // Scripts wait for a new file after a start, even if the address is the same. `stay_found` reports failures.
         if let Err(error) =
@@ -118,7 +128,8 @@ impl Control {
         }
         self.stay_found(addr, false, ctx);
         if graph_files {
-            ctx.spawn(keep_files(dir, view).into_actor(self));
+            let listen = self.plan.facts.listen.first().copied();
+            ctx.spawn(keep_files(dir, view, listen).into_actor(self));
         }
         send_unbounded(&answers, Answers);
         Ok(())
@@ -161,12 +172,16 @@ impl Control {
 }
 
 /// Writes the graph files after each change of the graph.
-async fn keep_files(dir: Arc<StateDir>, mut view: watch::Receiver<Arc<View>>) {
+async fn keep_files(
+    dir: Arc<StateDir>,
+    mut view: watch::Receiver<Arc<View>>,
+    listen: Option<SocketAddr>,
+) {
     let mut failing = false;
     loop {
         let now = view.borrow_and_update().clone();
         let (to, begun) = (dir.clone(), Instant::now());
-        let written = tokio::task::spawn_blocking(move || write_files(&to, &now)).await;
+        let written = tokio::task::spawn_blocking(move || write_files(&to, &now, listen)).await;
         match written {
             Ok(Ok(())) => failing = false,
             Ok(Err(error)) if !std::mem::replace(&mut failing, true) => {
@@ -185,8 +200,20 @@ async fn keep_files(dir: Arc<StateDir>, mut view: watch::Receiver<Arc<View>>) {
     }
 }
 
-fn write_files(dir: &StateDir, view: &View) -> Result<(), String> {
-    let graph = Shaped::new(shapes::Graph::from(view));
+fn write_files(dir: &StateDir, view: &View, listen: Option<SocketAddr>) -> Result<(), String> {
+    let mut graph = shapes::Graph::from(view);
+    // A node on all interfaces announces no address before its first link, but its file may be another's target file.
+    if let Some(listen) = listen.filter(|listen| listen.ip().is_unspecified())
+        && let Some(me) =
+            graph.nodes.iter_mut().find(|node| node.id.0 == view.me && node.addrs.is_empty())
+    {
+        me.addrs = dialable(listen, &[]).unwrap_or_else(|error| {
+            log::debug!("cannot list the addresses of this machine: {error}");
+            Vec::new()
+        });
+        me.addrs.push((Ipv4Addr::LOCALHOST, listen.port()).into());
+    }
+    let graph = Shaped::new(graph);
     let json = serde_json::to_vec_pretty(&graph).map_err(|e| e.to_string())?;
     let write = |name, bytes: &[u8]| {
         dir.write_atomic(name, bytes, 0o644, Durability::Cached).map_err(|e| e.to_string())

@@ -1,5 +1,6 @@
 //! Several real daemons on loopback: they find, lose and find each other again, and follow commands.
 
+mod area_net;
 #[path = "../common/mod.rs"]
 mod common;
 mod directory;
@@ -7,6 +8,7 @@ mod doctor;
 mod elsewhere;
 mod failing;
 mod forwarding;
+mod hermes;
 mod hooks;
 mod inviting;
 mod joining;

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use crate::actors::messages::{Connect, PeersWanted, PinsWanted, Refused};
+use crate::actors::messages::{Connect, PeerRow, PeersWanted, PinsWanted, Refused};
 use crate::api::common::answers::ask;
 use crate::api::common::context::ApiContext;
 use crate::api::common::failure::Failure;
@@ -35,7 +35,9 @@ async fn named(context: &ApiContext, text: &str) -> Result<(Addressee, String), 
         // This node sends no letters to itself. If another node has the same IP, the IP means that other node.
         known.retain(|known| known.id != context.facts.id);
     }
-    let reader = resolve_node::reader(&text, &known, &pins).map_err(|error| {
+    let reader = resolve_node::reader(&text, &known, &pins)
+        .or_else(|error| connected_at(&text, &error, &rows).map(Addressee::Certain).ok_or(error));
+    let reader = reader.map_err(|error| {
         let unknown_ip = error == NodeLookupError::Nobody && text.parse::<IpAddr>().is_ok();
         let is_former = error == NodeLookupError::Nobody && context.view().find(&text).is_ok();
         let failure = Failure::who(&text, error);
@@ -48,6 +50,28 @@ async fn named(context: &ApiContext, text: &str) -> Result<(Addressee, String), 
         }
     })?;
     Ok((reader, text))
+}
+
+/// The IP at the other end of a direct connection.
+pub(super) fn connected_ip(row: &PeerRow) -> Option<IpAddr> {
+    let addr = row.addr.filter(|_| row.direction.is_some() && row.carriers.is_empty())?;
+    Some(addr.ip().to_canonical())
+}
+
+/// The only node that is connected at the IP `text`, after a lookup has failed with `error`. It may be behind NAT, and
+/// advertise another IP. Or it has taken over the port of the other matches, as a restarted node without state does.
+fn connected_at(text: &str, error: &NodeLookupError, rows: &[PeerRow]) -> Option<NodeId> {
+    let ip = text.parse::<IpAddr>().ok()?.to_canonical();
+    let mut connected = rows.iter().filter(|row| connected_ip(row) == Some(ip));
+    let id = connected.next()?.id.filter(|_| connected.next().is_none())?;
+    let NodeLookupError::Ambiguous(matches) = error else { return Some(id) };
+    let addrs = &matches.iter().find(|node| node.id == id)?.addrs;
+    let mut others = matches.iter().filter(|node| node.id != id);
+    others
+        .all(|node| {
+            !node.alive && node.addrs.iter().any(|addr| addr.ip() == ip && addrs.contains(addr))
+        })
+        .then_some(id)
 }
 
 /// Finds the node that `text` names, for requests about letters that exist already. Never dials.

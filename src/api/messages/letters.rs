@@ -125,7 +125,10 @@ fn body_of(asked: &mut AskPush) -> Result<Vec<u8>, Failure> {
     }
 }
 
-async fn push(context: web::Data<ApiContext>, body: web::Json<AskPush>) -> Answer<Pushed> {
+pub(super) async fn push(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskPush>,
+) -> Answer<Pushed> {
     let mut asked = body.into_inner();
     let body = body_of(&mut asked)?;
     let AskPush { to, hops, ttl_s, id: key, .. } = asked;

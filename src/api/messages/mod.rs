@@ -2,4 +2,5 @@
 
 pub(super) mod conversations;
 pub(super) mod correspondents;
+pub(super) mod hermes;
 pub mod letters;
