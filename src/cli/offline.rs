@@ -133,7 +133,8 @@ fn aliases(style: TerminalStyle) -> String {
     for (alias, key) in ALIASES {
         table.row([alias, key].map(|text| text.to_string().into()));
     }
-    format!("{}\ntry: {KITH} config set upload_limit 2MB\n", table.lines())
+    let hint = format!("change one with: {KITH} config set ALIAS VALUE");
+    format!("{}\n{hint}\n", table.lines())
 }
 
 /// `node init`: creates a profile in `dir` or in the user's own settings, with its state in `state` if

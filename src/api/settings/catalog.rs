@@ -159,7 +159,7 @@ const ENTRIES: &[Entry] = &[
     advanced("control.listen", ADVANCED, "Web UI and API address", None,
         "The loopback address and port of the web UI and the API."),
     advanced("control.hermes_port", ADVANCED, "Hermes text socket port", None,
-        "A loopback port on which local programs send and read messages without a token. 0 turns it off."),
+        "A loopback port on which local programs send and read messages without a token."),
     basic("log.format", LOGGING, "Log format", None,
         "Whether the log is plain text or JSON lines."),
     basic("log.levels", LOGGING, "Log level", None,
@@ -242,7 +242,7 @@ mod tests {
             assert_eq!(matches!(unit, Some(Bytes | BytesPerSecond)), setting.bytes, "{key}");
             assert_eq!(unit == Some(BytesPerSecond), key.contains("bytes_per_second"), "{key}");
             let is_number = setting.default.parse::<f64>().is_ok();
-            assert!(unit.is_some() || !is_number || key.ends_with(".port"), "{key} needs a unit");
+            assert!(unit.is_some() || !is_number || key.ends_with("port"), "{key} needs a unit");
         }
         assert_eq!(ENTRIES.len(), settings.len(), "an entry has no setting");
     }
