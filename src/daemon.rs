@@ -437,12 +437,13 @@ fn listen(settings: &Settings, any_port: bool) -> Result<(TcpListener, SocketAdd
     Ok((socket, addr))
 }
 
-/// Opens the Hermes text socket, unless its port is 0.
-fn hermes_socket(port: u16) -> Result<Option<Arc<TcpListener>>, CliError> {
+/// Opens the Hermes text socket, unless its port is 0. The daemon starts without it rather than stay down after a restart.
+fn hermes_socket(port: u16) -> Option<Arc<TcpListener>> {
     let addr = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-    (port != 0).then(|| bind(addr).map(Arc::new)).transpose().map_err(|error| {
-        failed(&format!("cannot listen on {addr}"), &error, "choose another control.hermes_port")
-    })
+    let bound = (port != 0).then(|| bind(addr))?.inspect_err(|error| {
+        log::error!("cannot listen on {addr}: {error}; choose another control.hermes_port");
+    });
+    bound.ok().map(Arc::new)
 }
 
 fn control(
@@ -478,7 +479,7 @@ fn control(
     let token = token.map_err(unwritten)?;
     Ok(ControlConfig {
         listen: loaded.settings.control.listen,
-        hermes: hermes_socket(loaded.settings.control.hermes_port)?,
+        hermes: hermes_socket(loaded.settings.control.hermes_port),
         facts: DaemonInfo {
             id,
             label: said.card.label.to_string(),

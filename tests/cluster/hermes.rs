@@ -73,6 +73,13 @@ fn pushed_messages_are_pulled_once_and_outlive_a_client_that_goes_away() {
 }
 
 #[test]
+fn a_port_in_use_is_reported_and_does_not_stop_the_node() {
+    let (_alice, port) = with_socket(node("alice"));
+    let bob = node("bob").set(&format!("control.hermes_port={port}")).start();
+    wait_until("the log says why", || bob.stderr().contains("choose another control.hermes_port"));
+}
+
+#[test]
 fn another_user_is_refused() {
     if !rustix::process::geteuid().is_root() {
         return skipped("only root can start a client as another user");
