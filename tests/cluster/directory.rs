@@ -87,6 +87,10 @@ fn a_newcomer_lists_a_member_that_is_off_and_connects_to_it_without_the_inviter(
 #[test]
 fn members_with_new_addresses_find_each_other_and_a_stranger_learns_no_id() {
     let Some(lan) = lan_of(3) else { return };
+    // A connection between link-local IPv6 addresses would outlast the change.
+    lan.hosts
+        .iter()
+        .for_each(|host| host.script("echo 1 > /proc/sys/net/ipv6/conf/eth0/disable_ipv6"));
     let stranger = machine(&lan, 2, "stranger").set("network.discovery.mdns=true").start();
     let laptop = found(machine(&lan, 0, "laptop").set("network.secret=hush"));
     let desk = join(machine(&lan, 1, "desk"), &laptop);
