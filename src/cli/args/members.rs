@@ -22,8 +22,9 @@ Examples:
   kith remove desk --recovery-code --since '2d ago'";
 
 pub const LEAVE: &str = "\
-The removal is permanent, and needs another device to be online. Your files stay. In a network without a member list,
-and in a script without --yes, kith only forgets the other devices and stops. To pause instead, use kith down.";
+The removal is permanent, and your files stay. If no other device confirms it, kith keeps running to tell them, and the
+exit status is 4. In a network without a member list, and in a script without --yes, kith only forgets the other devices
+and stops. To pause instead, use kith down.";
 
 pub const RENAME: &str = "\
 Run this on an admin. Offers and forwards that use the old name keep working.

@@ -1,19 +1,25 @@
 //! `kith leave`
 
 use std::io::{self, IsTerminal};
+use std::time::Duration;
 
 use super::{last_admin, prompt};
 use crate::api::members::{AskRemoveMember, Member, MemberRole, Members};
 use crate::api::op;
 use crate::api::requests::Rejoin;
+use crate::api::shapes::Peer;
 use crate::cli::args::{Flags, LeaveArgs};
-use crate::cli::client::Client;
+use crate::cli::client::{Client, poll};
 use crate::cli::error::{CliError, Exit};
 use crate::cli::table::sentence;
 use crate::cli::terminal_style::print;
 use crate::cli::{daemon, ssh};
+use crate::mesh::peers::REFUSED_AS_REMOVED;
 use crate::text::program::{KITH, PROGRAM};
 use crate::text::{escape, in_shell};
+
+/// How long to wait until another device shows that it knows of the removal.
+const CONFIRM_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Removes this device from the member list, forgets the other devices, and stops the daemon.
 ///
@@ -22,79 +28,82 @@ pub fn leave(flags: &Flags, args: LeaveArgs) -> Result<(), CliError> {
     let client = Client::to(daemon::find(flags)?);
     ssh::confirm_departure(flags, args.yes)?;
     let list = client.call(&op::list_members());
-    let shared = list.as_ref().ok().filter(|list| others(list).next().is_some());
+    let shared = list.as_ref().ok().filter(|list| has_others(list));
     let own = shared.and_then(Members::own);
-    let outcome = match shared.zip(own) {
-        Some((_, own)) if own.role == MemberRole::Removed => {
-            Some("this device was already removed from the network, and kith is stopped".into())
+    if let Some((list, own)) = shared.zip(own)
+        && (args.yes || io::stdin().is_terminal())
+    {
+        if own.role != MemberRole::Removed {
+            remove_self(&client, list, own, args)?;
         }
-        Some((list, own)) if args.yes || io::stdin().is_terminal() => {
-            Some(remove_self(&client, list, own, args)?)
-        }
-        _ => {
-            last_admin::confirm_listed(list.as_ref(), args.yes)?;
-            None
-        }
-    };
+        let other = await_confirmation(&client, own)?;
+        client.stop(&op::leave())?;
+        return print(&format!(
+            "{} has left the network (confirmed by {}), and kith is stopped\n\
+             Your files stay here. To remove the service too: {KITH} uninstall\n",
+            escape(&own.name),
+            escape(&other)
+        ));
+    }
+    last_admin::confirm_listed(list.as_ref(), args.yes)?;
     let leaving = client.stop(&op::leave())?.body()?;
-    let stopped = "forgot the other devices and stopped";
-    print(&match (outcome, own) {
-        (Some(outcome), _) => {
-            format!(
-                "{outcome}\nYour files stay here. To remove the service too: {KITH} uninstall\n"
-            )
-        }
-        (None, Some(_)) => format!(
-            "{stopped}\nThis device is still a member, and can rejoin at its next start. To remove it permanently, start it \
-             and run: {KITH} leave --yes\n"
+    let outlook = match own.map(|own| own.role) {
+        Some(MemberRole::Removed) => "This device was already removed from the network.".into(),
+        Some(_) => format!(
+            "This device is still a member, and can rejoin at its next start. To remove it permanently, start it and run: \
+             {KITH} leave --yes"
         ),
-        (None, None) => format!("{stopped}\n{}\n", rejoin(leaving.rejoin.as_ref())),
-    })
+        None => rejoin(leaving.rejoin.as_ref()),
+    };
+    print(&format!("forgot the other devices and stopped\n{outlook}\n"))
 }
 
-fn others(list: &Members) -> impl Iterator<Item = &Member> {
-    list.members.iter().filter(|member| member.id != list.me && member.role != MemberRole::Removed)
+fn has_others(list: &Members) -> bool {
+    list.members.iter().any(|member| member.id != list.me && member.role != MemberRole::Removed)
 }
 
-/// Asks, removes this device, and returns what to report once the daemon has stopped.
 fn remove_self(
     client: &Client,
     list: &Members,
     own: &Member,
     args: LeaveArgs,
-) -> Result<String, CliError> {
-    let name = escape(&own.name);
-    let on_admin = format!("run on an admin: {PROGRAM} remove {}", escape(&in_shell(&own.name)));
+) -> Result<(), CliError> {
     let ask = AskRemoveMember {
         who: own.id.0.to_string(),
         recovery_code: args.recovery_code.then(prompt::recovery_code).transpose()?,
         since_ms: None,
         keep_invitations: true,
-        dry_run: false,
+        dry_run: true,
     };
-    // A removed device gets no further connection over which it could tell the others.
-    let check = || {
-        let plan =
-            client.call(&op::remove_member(&AskRemoveMember { dry_run: true, ..ask.clone() }))?;
-        if plan.members.iter().any(|member| member.online) {
-            return Ok(());
-        }
-        let why = "no other device is online, so none would learn of it".into();
-        let remedy = format!("wait until one is online, or {on_admin}");
-        Err(CliError::new(Exit::Failed, "cannot leave the network", why, &remedy))
-    };
-    check()?;
+    client.reply(&op::remove_member(&ask))?;
     last_admin::confirm_listed(Ok(list), true)?;
     let plan = format!(
-        "This removes {name} from the network, permanently. Changes and messages that no other device has yet stay only here.\n"
+        "This removes {} from the network, permanently. Unsynced changes and unsent messages will not be sent.\n",
+        escape(&own.name)
     );
     prompt::confirm(args.yes, &plan, "Leave the network?")?;
-    // The question may have been open for a long time.
-    check()?;
-    client.reply(&op::remove_member(&ask))?;
-    Ok(format!(
-        "{name} has left the network, and kith is stopped\nIf the other devices still list it, {on_admin}"
-    ))
+    client.reply(&op::remove_member(&AskRemoveMember { dry_run: false, ..ask })).map(drop)
+}
+
+/// The name of a device that knows of the removal. It shows that by refusing this one.
+fn await_confirmation(client: &Client, own: &Member) -> Result<String, CliError> {
+    let knows = |peer: &Peer| peer.problem.as_deref() == Some(REFUSED_AS_REMOVED);
+    let found =
+        poll(CONFIRM_TIMEOUT, || Ok(client.call(&op::peers())?.peers.into_iter().find(knows)))?;
+    found.map(|peer| peer.label).ok_or_else(|| {
+        let why =
+            "it is recorded here, and kith keeps running to tell the first device that it reaches";
+        let remedy = format!(
+            "run {KITH} leave again later, or on an admin: {PROGRAM} remove {}",
+            in_shell(&own.name)
+        );
+        CliError::new(
+            Exit::TimedOut,
+            "no other device has confirmed the removal yet",
+            why.into(),
+            &remedy,
+        )
+    })
 }
 
 /// Whether a node that has left will be back in the network after its next start, and how to prevent that.

@@ -50,6 +50,7 @@ use super::neighbor_selection::MeshMode;
 use super::seeded_rng::SeededRng;
 use super::{ClockReading, ConnId, Core, Time};
 
+pub use self::reasons::REFUSED_AS_REMOVED;
 use absent::AbsentMembers;
 use addresses::PeerAddresses;
 use carried::CarriedLinks;

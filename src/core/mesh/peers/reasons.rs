@@ -8,6 +8,9 @@ use crate::mesh::access::Access;
 use crate::mesh::trust::DenialReason;
 use crate::text::program::{KITH, PROGRAM};
 
+/// The problem of a peer that refuses this node because it knows of its removal.
+pub const REFUSED_AS_REMOVED: &str = "this device was removed from the network";
+
 /// Released versions know no reasons about the member list, so the closest one that they know is sent.
 impl From<DenialReason> for CloseReason {
     fn from(reason: DenialReason) -> CloseReason {
@@ -96,7 +99,7 @@ pub(super) fn explain(
 ) -> String {
     let remedy = match how {
         ConnectionEnd::Said(CloseReason::NotNamed, _) if access.is_removed(me) => {
-            return "this device was removed from the network".into();
+            return REFUSED_AS_REMOVED.into();
         }
         ConnectionEnd::Said(CloseReason::NotNamed, _) if access.roster.is_some() => {
             return "this node is not on its member list, or is not pinned there".into();
