@@ -351,7 +351,7 @@ fn letters_that_are_none_are_told_with_what_to_do() {
         (&["--msg", "hi", "--ttl", "7"], &["from 1s to 30d"]),
         (&["--msg", "hi", "--id", ""], &["1 to 128 bytes"]),
         (&["--msg", "hi", "--timeout", "1"], &["--wait"]),
-        (&["--msg", "hi", "--wait", "--timeout", "0"], &["0 is not in 1"]),
+        (&["--msg", "hi", "--wait", "--timeout", "0"], &["above 0"]),
         (&["--msg", "hi", "--json", "--plain"], &["cannot be used with"]),
     ] {
         let done = run(home.path(), &[&to[..], args].concat());

@@ -127,7 +127,7 @@ fn a_shout_reaches_everyone_once() {
     let nodes = [first, second, third];
     wait_for_full_mesh(&nodes);
     let said = nodes[0].tell(&["shout", "the", "king\x1b[2J", "is", "dead"]);
-    assert!(said.contains("2 links"), "{said}");
+    assert!(said.contains("2 connections"), "{said}");
     let line = format!("shout from alice ({}): \"the king\\u{{1b}}[2J is dead\"", nodes[0].short());
     for node in &nodes[1..] {
         wait_or_say("the shout", || node.stdout().contains(&line), || node.stdout());
