@@ -97,7 +97,7 @@ show_death() {
 table() {
     local name status few=$count
     [[ -z $many ]] || few=5
-    printf '%-8s  %-8s  %-14s  %-16s  %s\n' LABEL ID 'MESH ADDRESS' CONTROL PID
+    printf '%-8s  %-8s  %-14s  %-16s  %s\n' NAME ID ADDRESS CONTROL PID
     for name in "${names[@]:0:few}"; do
         if ! alive "${pid[$name]:-}"; then
             printf '%-8s  stopped\n' "$name"

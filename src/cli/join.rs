@@ -169,8 +169,11 @@ pub fn read_invitation(words: &[String]) -> Result<Line, CliError> {
             PasteError::Several
             | PasteError::Invalid(BadInvitation::Ticket | BadInvitation::Folder) => String::new(),
             PasteError::Invalid(BadInvitation::Newer) => "upgrade kith on this device".into(),
+            PasteError::Invalid(BadInvitation::Checksum | BadInvitation::Character { .. }) => {
+                format!("copy the whole line that {PROGRAM} invite prints")
+            }
             _ => format!(
-                "copy the whole line that {PROGRAM} invite prints on a member; a network without a secret needs only \
+                "copy the whole line that {PROGRAM} invite prints on the other device; a network without a secret needs only \
                  an address: {PROGRAM} --connect ADDRESS"
             ),
         };

@@ -21,7 +21,7 @@ pub fn show(client: &Client, verb: &Verb, style: TerminalStyle) -> Option<Result
     Some(match verb {
         Verb::Status { show } => {
             live(client, &op::status(), *show, style, |status: Status, _, style| {
-                Ok(table::status(&status, &summary::rows(client), style))
+                Ok(table::status(&status, &summary::rows(client, &status.version), style))
             })
         }
         Verb::Peers { show } => {

@@ -19,7 +19,7 @@ const NAMES_MAX: usize = 5;
 const FAILURE_MS: u64 = 30 * 24 * 3600 * 1000;
 
 /// The rows as pairs of key and escaped text. A part that the daemon cannot report shows the reason and hides no other.
-pub fn rows(client: &Client) -> Vec<(&'static str, String)> {
+pub fn rows(client: &Client, version: &str) -> Vec<(&'static str, String)> {
     let conversations = client.call(&op::letters().with("limit", 1)).map(|all| all.conversations);
     let unread = conversations.map(|all| all.iter().map(|with| with.unread).sum());
     let deliveries = client.call(&op::deliveries());
@@ -29,7 +29,24 @@ pub fn rows(client: &Client) -> Vec<(&'static str, String)> {
         ("messages", unread.map(|unread| pending(unread, "unread", "inbox"))),
         ("files", deliveries.map(|all| files(&all))),
     ];
-    rows.into_iter().map(|(key, text)| (key, text.unwrap_or_else(unavailable))).collect()
+    let rows = rows.into_iter().map(|(key, text)| (key, text.unwrap_or_else(unavailable)));
+    rows.chain(pending_restart(client, version).map(|text| ("restart", text))).collect()
+}
+
+/// What a restart of a daemon of this version would apply.
+fn pending_restart(client: &Client, version: &str) -> Option<String> {
+    let installed = env!("CARGO_PKG_VERSION");
+    if version != installed {
+        return Some(format!("this command is version {installed}; to run that: {KITH} restart"));
+    }
+    match client.call(&op::pending_restart()) {
+        Ok(pending) if pending.settings.is_empty() => None,
+        Ok(pending) => {
+            let settings = quantity(pending.settings.len() as u64, "changed setting");
+            Some(format!("to apply {settings}: {KITH} restart"))
+        }
+        Err(error) => Some(unavailable(error)),
+    }
 }
 
 fn unavailable(error: CliError) -> String {

@@ -314,7 +314,9 @@ impl Attempt<'_> {
                 let afresh = self.key.start_afresh();
                 cannot(
                     rejection,
-                    &format!("to join as a new device, {afresh}; then use a new invitation"),
+                    &format!(
+                        "to join as a new device, {afresh}; then use an invitation from {PROGRAM} invite --replace NAME"
+                    ),
                 )
             }
             Rejection::Expired => {

@@ -14,6 +14,7 @@ use crate::cli::args::{Flags, RelaunchArgs};
 use crate::cli::client::{Client, poll};
 use crate::cli::config_file::shown;
 use crate::cli::error::{CliError, Exit};
+use crate::cli::letters::print_note;
 use crate::cli::own_node::{HOME, OwnNode, user_config_dir};
 use crate::cli::program_name::selecting_flags;
 use crate::cli::{daemon, ssh};
@@ -173,7 +174,12 @@ impl<'a> Runner<'a> {
     ) -> Result<Client, CliError> {
         match (self.running(dir)?, manager) {
             (Some(client), _) if keeps(&client)? => Ok(client),
-            (Some(_), _) => self.relaunch(dir, manager),
+            (Some(_), _) => {
+                let client = self.relaunch(dir, manager)?;
+                let version = client.call(&op::status())?.version;
+                print_note(&format!("restarted kith, which now runs version {version}"));
+                Ok(client)
+            }
             (None, Some(manager)) => self.start_service(manager, dir).or_else(|error| {
                 // Otherwise the manager would retry every few seconds.
                 self.service.disable(Some(manager)).map_err(service_failed)?;

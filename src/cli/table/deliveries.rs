@@ -1,8 +1,10 @@
 //! The table of sent files, and a line about each for a user who waits.
 
+use std::collections::BTreeSet;
+
 use super::super::terminal_style::TerminalStyle;
 use super::{Cell, Color, Column, Table, ago, sentence, transfers};
-use crate::api::shapes::{Delivery, DeliveryState, Transfers};
+use crate::api::shapes::{Delivery, DeliveryState, Kind, Phase, Transfers};
 use crate::text::{escape, size};
 
 const SENT: [Column; 6] = [
@@ -16,7 +18,19 @@ const SENT: [Column; 6] = [
 
 /// `kith transfers`: the shares and downloads, then the sent files.
 pub fn all_transfers(all: &Transfers, now_ms: u64, style: TerminalStyle) -> String {
-    match (&all.transfers[..], &all.sent[..]) {
+    let mut shown = all.transfers.clone();
+    if style.is_for_people() {
+        // Such a share is done once the file is read, which a person takes for its arrival.
+        let sent = BTreeSet::from_iter(all.sent.iter().map(|file| Some(file.file_id)));
+        shown.retain(|one| {
+            let is_read = one.kind == Kind::Share && one.phase == Phase::Done;
+            !(is_read
+                && one.problem.is_none()
+                && one.left_out.is_empty()
+                && sent.contains(&one.file_id))
+        });
+    }
+    match (&shown[..], &all.sent[..]) {
         (running, []) => transfers(running, style),
         ([], sent) => sent_files(sent, now_ms, style),
         (running, sent) => transfers(running, style) + "\n" + &sent_files(sent, now_ms, style),

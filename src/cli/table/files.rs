@@ -38,8 +38,8 @@ const PIECES: [Column; 7] = [
 pub fn transfers(transfers: &[Transfer], style: TerminalStyle) -> String {
     if transfers.is_empty() {
         return format!(
-            "no shares or downloads yet; {KITH} share PATH shares a file and prints its ticket, and {KITH} \
-             get TICKET downloads one\n"
+            "no shares or downloads yet; {KITH} send FILE --to WHO sends a file, and {KITH} share PATH prints a \
+             ticket for any device\n"
         );
     }
     let mut table = Table::new(&TRANSFERS, style);
@@ -323,7 +323,7 @@ mod tests {
           ! 2 disc.iso: 33333333 sent 2 pieces with a wrong hash
           ! 4 disc.iso: the disk failed: input/output error; try another directory
         "#);
-        insta::assert_snapshot!(transfers(&[], TerminalStyle::default()), @"no shares or downloads yet; kith share PATH shares a file and prints its ticket, and kith get TICKET downloads one");
+        insta::assert_snapshot!(transfers(&[], TerminalStyle::default()), @"no shares or downloads yet; kith send FILE --to WHO sends a file, and kith share PATH prints a ticket for any device");
     }
 
     #[test]

@@ -272,7 +272,7 @@ impl Table {
             return String::new();
         }
         let most = self.style.columns.unwrap_or(usize::MAX);
-        fold(&format!("(no room for {})", names.join(", ")), most).join("\n") + "\n"
+        fold(&format!("(not shown: {})", names.join(", ")), most).join("\n") + "\n"
     }
 }
 
@@ -397,13 +397,13 @@ mod tests {
         LABEL          ID        STATE         RTT ms
         my old laptop  3f2a91bc  alive           0.32
         電腦電腦電腦   3f2a91bc  connecting  12045.00  nobody liste…
-        (no room for ADDRESS)
+        (not shown: ADDRESS)
         "#);
         insta::assert_snapshot!(table(Some(40), false).lines(), @r#"
         LABEL   ID        STATE
         my ol…  3f2a91bc  alive
         電腦…   3f2a91bc  connecting  nobody li…
-        (no room for RTT ms, ADDRESS)
+        (not shown: RTT ms, ADDRESS)
         "#);
         for columns in 30..120 {
             let text = table(Some(columns), false).lines();

@@ -292,7 +292,7 @@ pub enum PushError {
     Denied(DenialReason),
     /// This node was removed from the member list.
     #[error(
-        "this device was removed from the network; to join again, get a new invitation from an admin"
+        "this device was removed from the network; to join again, it needs a new key and a new invitation"
     )]
     Removed,
     /// The letter has no text.

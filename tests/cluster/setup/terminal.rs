@@ -92,7 +92,7 @@ fn a_folder_is_shared_without_a_ticket_and_a_taken_directory_is_explained() {
 }
 
 #[test]
-fn leave_removes_a_device_only_if_that_is_confirmed_and_another_device_can_learn_it() {
+fn leave_removes_a_device_only_on_request_and_succeeds_only_if_another_device_knows() {
     let desk = Home::first("desk");
     let [nas, laptop] = ["nas", "laptop"].map(|name| desk.add(name));
     assert_eq!(desk.run(&["leave", "--yes"]).code, Some(1), "the only admin must stay");
@@ -100,23 +100,38 @@ fn leave_removes_a_device_only_if_that_is_confirmed_and_another_device_can_learn
     let in_script = nas.ok(&["leave"]);
     assert!(in_script.contains("still a member") && !in_script.contains("left"), "{in_script}");
 
-    desk.ok(&["stop"]);
-    laptop.ok(&["stop"]);
-    nas.ok(&["up"]);
-    let alone = nas.run(&["leave", "--yes"]);
-    assert!(
-        alone.code == Some(1) && alone.stderr.contains("no other device is online"),
-        "{alone:?}"
-    );
-    assert_eq!(role(&nas, "nas"), "member");
+    let left = on_terminal(&laptop, "kith leave", "y\n");
+    assert!(left.code == Some(0) && left.stdout.contains("confirmed by desk"), "{left:?}");
+    assert_eq!(role(&desk, "laptop"), "removed");
+    assert_eq!(laptop.run(&["status"]).code, Some(3));
 
+    desk.ok(&["stop"]);
+    nas.ok(&["up"]);
+    assert_eq!(role(&nas, "nas"), "member");
+    let alone = nas.run(&["leave", "--yes"]);
+    assert!(alone.code == Some(4) && alone.stdout.is_empty(), "{alone:?}");
     desk.ok(&["up"]);
-    wait_until("a connection", || nas.run(&["ping", "desk"]).code == Some(0));
-    wait_until("desk online", || nas.json("members")["members"][0]["online"] == true);
-    let left = on_terminal(&nas, "kith leave", "y\n");
-    assert!(left.code == Some(0) && left.stdout.contains("nas has left"), "{left:?}");
-    assert_eq!(nas.run(&["status"]).code, Some(3));
-    laptop.ok(&["up"]);
-    wait_until("the removal", || [&desk, &laptop].iter().all(|at| role(at, "nas") == "removed"));
+    wait_until("the removal", || role(&desk, "nas") == "removed");
+    assert!(nas.ok(&["leave", "--yes"]).contains("nas has left"));
     assert!(nas.run(&["up"]).stderr.contains("was removed"));
+}
+
+#[test]
+fn a_file_that_is_sent_but_not_received_is_not_shown_as_done() {
+    let desk = Home::first("desk");
+    let _nas = desk.add("nas");
+    desk.write("trip.txt", "Lisbon");
+    desk.ok(&["send", "trip.txt", "--to", "nas"]);
+    let shown = on_terminal(&desk, "stty cols 100; kith transfers", "").stdout;
+    assert!(shown.contains("waiting") && !shown.contains("100 %"), "{shown}");
+    assert!(desk.ok(&["transfers"]).contains("100 %"), "a pipe keeps all rows");
+}
+
+#[test]
+fn status_names_a_pending_restart_and_up_reports_it() {
+    let desk = Home::first("desk");
+    desk.ok(&["config", "set", "download_dir", "incoming"]);
+    assert!(desk.ok(&["status"]).contains("to apply 1 changed setting"));
+    assert!(desk.run(&["up"]).stderr.contains("restarted kith"));
+    assert!(!desk.ok(&["status"]).contains("restart"));
 }

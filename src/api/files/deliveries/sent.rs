@@ -132,7 +132,7 @@ fn why_waiting(
         _ if !to.online => format!("{name} is offline"),
         _ if !confirms => format!("{name} has an older version, which sends no receipts for files"),
         Some(state) if !state.is_over() => "the message is on its way".into(),
-        _ => format!("{name} has not accepted the file yet"),
+        _ => format!("{name} has not downloaded the file yet"),
     };
     (DeliveryState::Waiting, why)
 }
