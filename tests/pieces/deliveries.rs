@@ -117,7 +117,7 @@ fn states_survive_restarts_and_an_offline_sender_is_called_offline() {
     assert!(offline.code == Some(1) && offline.stderr.contains("laptop is offline"), "{offline:?}");
 
     let laptop = node("laptop").at(home).joins(desk.addr).start();
-    wait_sent(&laptop, &["waiting: desk has not accepted"]);
+    wait_sent(&laptop, &["waiting: desk has not downloaded"]);
     wait_until("the sender's return", || desk.sees(&id) == "alive");
     desk.tell(&["receive"]);
     let (laptop_home, desk_home) = (laptop.kill(), desk.kill());

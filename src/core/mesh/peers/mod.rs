@@ -50,7 +50,6 @@ use super::neighbor_selection::MeshMode;
 use super::seeded_rng::SeededRng;
 use super::{ClockReading, ConnId, Core, Time};
 
-pub use self::reasons::REFUSED_AS_REMOVED;
 use absent::AbsentMembers;
 use addresses::PeerAddresses;
 use carried::CarriedLinks;
@@ -71,6 +70,7 @@ use meeting::Meetings;
 pub use policy::{IncomingPolicy, OutgoingPolicy, PeerPolicy, Policy};
 pub use public_address::Nat;
 use public_address::PublicAddress;
+pub use reasons::REFUSED_AS_REMOVED;
 use refusals::Refusals;
 use requested_dials::RequestedDials;
 pub use router_port::{ForwardedPort, PortError, PortProtocol, RouterPort};
