@@ -8,6 +8,7 @@ use super::client::{Client, parse};
 use super::daemon;
 use super::error::CliError;
 use super::queries::once;
+use super::send::recipients::rejoined;
 use crate::api::op;
 use crate::api::remote_ui::{
     AskRemoteUi, LINK_TIMEOUT, WebUiGrant, WebUiGrantChanged, WebUiGrants,
@@ -21,11 +22,11 @@ pub fn open(flags: &Flags, args: &OpenArgs) -> Result<(), CliError> {
     let daemon = daemon::find(flags)?;
     let control = daemon.addr;
     let client = Client::to(daemon);
-    for who in &args.grant {
+    for who in &rejoined(&client, &args.grant) {
         let answer = client.reply(&op::grant_web_ui(&AskRemoteUi { who: who.clone() }));
         once(answer, args.json, |changed| Ok(granted(&changed)))?;
     }
-    for who in &args.revoke {
+    for who in &rejoined(&client, &args.revoke) {
         let answer = client.reply(&op::revoke_web_ui(&AskRemoteUi { who: who.clone() }));
         once(answer, args.json, |changed| {
             Ok(format!("revoked the web UI access of {}\n", describe(&changed.grant)))

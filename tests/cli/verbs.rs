@@ -294,3 +294,15 @@ fn twenty_mistakes_are_named_with_key_value_range_and_layer() {
     assert_eq!(good.code, Some(0), "{good:?}");
     assert!(good.stdout.ends_with(" settings, all valid\n"), "{good:?}");
 }
+
+#[test]
+fn a_name_with_a_comma_is_not_taken_for_a_list() {
+    let desk = node("desk").start();
+    let nas = node("nas").set("label=nas, attic").joins(desk.addr).start();
+    wait_until("its name", || desk.tell(&["graph"]).contains("nas, attic") && desk.linked(&nas.id));
+    fs::create_dir(desk.home.path().join("notes")).unwrap();
+    desk.tell(&["folder", "add", "notes"]);
+    assert!(
+        desk.tell(&["folder", "share", "notes", "--with", "nas, attic"]).contains("to nas, attic")
+    );
+}

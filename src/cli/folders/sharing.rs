@@ -16,6 +16,7 @@ use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::letters::print_note;
 use crate::cli::members::prompt;
+use crate::cli::send::recipients::rejoined;
 use crate::cli::table::{folder_members, sentence};
 use crate::cli::terminal_style::TerminalStyle;
 use crate::store::unix_ms;
@@ -24,12 +25,10 @@ use crate::text::{escape, in_shell};
 
 pub fn share(client: &Client, args: &ShareArgs, read_only: bool) -> Result<(), CliError> {
     let access = FolderAccess::of(!read_only);
+    let names = rejoined(client, &args.with);
     for_each_folder(client, args, |folder| {
-        let with = if args.all {
-            unrestricted(client, &folder, &args.with, access)?
-        } else {
-            args.with.clone()
-        };
+        let with =
+            if args.all { unrestricted(client, &folder, &names, access)? } else { names.clone() };
         if with.is_empty() {
             return Ok(());
         }
@@ -68,7 +67,7 @@ fn unrestricted(
 pub fn unshare(client: &Client, args: &ShareArgs) -> Result<(), CliError> {
     let describe = |done: &FolderShared| outcomes(done, FolderAccess::Excluded);
     for_each_folder(client, args, |folder| {
-        let ask = AskUnshareFolder { folder, with: args.with.clone() };
+        let ask = AskUnshareFolder { folder, with: rejoined(client, &args.with) };
         call_and_print(client, &op::unshare_folder(&ask), args.json, describe).map(drop)
     })
 }

@@ -10,6 +10,7 @@ use crate::api::op;
 use crate::cli::args::WaitArgs;
 use crate::cli::client::{ASK_TIMEOUT, Client};
 use crate::cli::error::{CliError, Exit};
+use crate::cli::send::recipients::rejoined;
 use crate::cli::table::sentence;
 use crate::text::program::KITH;
 
@@ -17,7 +18,7 @@ pub fn wait(client: &Client, args: &WaitArgs) -> Result<(), CliError> {
     let folder = args.folder.as_deref().map(|text| around(client, text)).transpose()?;
     let ask = AskFolderWait {
         folder: folder.map(|folder| folder.key().to_owned()),
-        members: args.members.clone(),
+        members: rejoined(client, &args.members),
         timeout_ms: Some(args.timeout_ms),
     };
     // A daemon that hangs cannot keep the timeout.

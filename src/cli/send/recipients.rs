@@ -1,4 +1,4 @@
-//! The recipients of `send`, `msg` and `push`: one name, or several with commas between them.
+//! The recipients of a command: one name, or several with commas between them.
 
 use std::collections::BTreeSet;
 
@@ -21,9 +21,21 @@ pub fn checked<'a>(client: &Client, to: &'a str) -> Result<Vec<&'a str>, CliErro
     }
     split(to).and_then(|names| distinct(client, names)).or_else(|error| {
         // Without a member list, a name may contain a comma. The list counts first, so such a name cannot capture it.
-        let is_name = look_up(client, to).is_ok_and(|one| folded(&one.label) == folded(bare(to)));
-        if is_name { Ok(vec![to]) } else { Err(error) }
+        if is_name(client, to) { Ok(vec![to]) } else { Err(error) }
     })
+}
+
+/// The names of a list that is already split. As in [`checked`], they are one name with commas if only that is known.
+pub fn rejoined(client: &Client, names: &[String]) -> Vec<String> {
+    let whole = names.join(",");
+    let is_one = names.len() > 1
+        && is_name(client, &whole)
+        && names.iter().any(|name| look_up(client, name).is_err());
+    if is_one { vec![whole] } else { names.to_vec() }
+}
+
+fn is_name(client: &Client, text: &str) -> bool {
+    look_up(client, text).is_ok_and(|one| folded(&one.label) == folded(bare(text)))
 }
 
 fn split(list: &str) -> Result<Vec<&str>, CliError> {
