@@ -123,8 +123,11 @@ pub fn receive(flags: &Flags, args: &ReceiveArgs, style: TerminalStyle) -> Resul
             }
         }
     }
-    // The files are there, so this is no reason to fail.
-    if let Err(error) = senders.into_iter().try_for_each(|id| mark_read(&client, HexId(id))) {
+    // Scripts expect to find the messages in `inbox` afterwards.
+    if style.is_for_people()
+        && let Err(error) = senders.into_iter().try_for_each(|id| mark_read(&client, HexId(id)))
+    {
+        // The files are there, so this is no reason to fail.
         error.in_json(in_json).report();
     }
     if failed { Err(CliError::silent(Exit::Failed)) } else { Ok(()) }

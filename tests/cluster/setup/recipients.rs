@@ -55,7 +55,7 @@ fn each_recipient_gets_one_copy_and_an_offline_one_holds_up_no_other() {
 }
 
 #[test]
-fn receiving_a_file_marks_its_message_as_read_unless_it_has_text() {
+fn receiving_a_file_on_a_terminal_marks_its_message_as_read_unless_it_has_text() {
     let laptop = Home::first("laptop");
     let nas = laptop.add("nas");
     laptop.write("bare", "one");
@@ -63,10 +63,16 @@ fn receiving_a_file_marks_its_message_as_read_unless_it_has_text() {
     laptop.ok(&["send", "bare", "--to", "nas"]);
     laptop.ok(&["send", "contract", "--to", "nas", "--msg", "please sign"]);
     nas.wait_for(&["status"], "2 waiting");
-    nas.ok(&["receive"]);
+    super::wording::on_terminal(&nas, "receive");
     let inbox = nas.run(&["inbox"]);
     assert!(inbox.stdout.contains("please sign") && !inbox.stdout.contains("bare ("), "{inbox:?}");
     assert_eq!(inbox.stderr, "");
+
+    laptop.write("scripted", "three");
+    laptop.ok(&["send", "scripted", "--to", "nas"]);
+    nas.wait_for(&["status"], "1 waiting");
+    nas.ok(&["receive"]);
+    assert!(nas.ok(&["inbox"]).contains("scripted ("));
 }
 
 #[test]

@@ -11,7 +11,7 @@ const BANNED: &str = "alive carried courier fetching hashed holder label letter 
 
 /// Runs a command on a terminal, checks its words, and returns its output and errors.
 #[track_caller]
-fn on_terminal(home: &Home, args: &str) -> String {
+pub(super) fn on_terminal(home: &Home, args: &str) -> String {
     let kith = home.command(&[]);
     let line = format!("stty cols 100 rows 24; exec '{}' {args}", kith.get_program().display());
     let mut script = Command::new("script");
