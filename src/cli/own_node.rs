@@ -13,6 +13,8 @@ use crate::text::program::PROGRAM;
 
 /// The name of the default profile.
 pub const HOME: &str = "home";
+/// The end of the name of a state directory that the user was told to move aside.
+pub const SET_ASIDE: &str = ".old";
 /// The configuration directory of the system service, as in dist/systemd/kith.service.
 const SYSTEM_CONFIG: &str = "/etc/kith";
 
@@ -23,6 +25,7 @@ pub fn profiles() -> BTreeSet<String> {
     let configured = files.filter_map(|path| Some(name(&path)?.strip_suffix(".toml")?.to_owned()));
     let states = entries(data_dir(&environment)).filter(|dir| dir.join(BOOK_FILE).exists());
     let used = states.filter_map(|dir| name(&dir).map(str::to_owned));
+    let used = used.filter(|name| !name.ends_with(SET_ASIDE));
     configured.filter(|name| name != "default").chain(used).collect()
 }
 

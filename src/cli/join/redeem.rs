@@ -13,7 +13,7 @@ use super::waiting::Waiting;
 use crate::api::op;
 use crate::cli::daemon;
 use crate::cli::error::{CliError, Exit};
-use crate::cli::own_node::OwnNode;
+use crate::cli::own_node::{OwnNode, SET_ASIDE};
 use crate::members::frame::{Redemption, Rejection};
 use crate::members::invitation::MemberInvitation;
 use crate::members::statement::Name;
@@ -130,7 +130,7 @@ impl NodeKey {
     /// How a machine gets rid of this key.
     fn start_afresh(&self) -> String {
         let Some(dir) = &self.state_dir else { return "set another network.key".into() };
-        let aside = format!("{}.old", dir.display());
+        let aside = format!("{}{SET_ASIDE}", dir.display());
         format!(
             "run {KITH} down, move the synced folders aside, and move {} to {}",
             in_shell(dir.display()),

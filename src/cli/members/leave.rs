@@ -29,6 +29,14 @@ pub fn leave(flags: &Flags, args: LeaveArgs) -> Result<(), CliError> {
     ssh::confirm_departure(flags, args.yes)?;
     let list = client.call(&op::list_members());
     let shared = list.as_ref().ok().filter(|list| has_others(list));
+    if io::stdout().is_terminal()
+        && shared.is_none()
+        && list.as_ref().is_ok_and(|list| list.own().is_some())
+    {
+        let why = "this is its only device".into();
+        let remedy = format!("to stop kith: {KITH} down");
+        return Err(CliError::new(Exit::Failed, "cannot leave the network", why, &remedy));
+    }
     let own = shared.and_then(Members::own);
     if let Some((list, own)) = shared.zip(own)
         && (args.yes || io::stdin().is_terminal())

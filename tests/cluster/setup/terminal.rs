@@ -1,5 +1,6 @@
 //! Commands that ask a person, or that print something else for a person than for a script.
 
+use std::fs;
 use std::io::Write;
 use std::process::{Command, Stdio};
 
@@ -114,6 +115,12 @@ fn leave_removes_a_device_only_on_request_and_succeeds_only_if_another_device_kn
     wait_until("the removal", || role(&desk, "nas") == "removed");
     assert!(nas.ok(&["leave", "--yes"]).contains("nas has left"));
     assert!(nas.run(&["up"]).stderr.contains("was removed"));
+
+    nas.ok(&["down"]);
+    fs::rename(nas.path(".local/share/kith/home"), nas.path(".local/share/kith/home.old")).unwrap();
+    fs::remove_file(nas.profile()).unwrap();
+    assert!(nas.up(&[]).contains("created a private network"));
+    assert!(on_terminal(&nas, "kith leave", "").stdout.contains("its only device"));
 }
 
 #[test]
