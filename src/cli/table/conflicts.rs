@@ -12,6 +12,11 @@ use crate::text::{in_shell, size, written};
 
 const CONFLICTS: [Column; 3] =
     [Column::new("CONFLICT COPY"), Column::new("COPY").spare(1), Column::new("CURRENT").spare(0)];
+const CONFLICTS_FOR_PEOPLE: [Column; 3] = [
+    Column::new("CONFLICT COPY"),
+    Column::new("COPY SAVED").spare(0),
+    Column::new("CURRENT FILE SAVED").spare(1),
+];
 
 /// `folder conflicts`
 pub fn conflicts(
@@ -23,7 +28,7 @@ pub fn conflicts(
     if all.is_empty() && unlisted == 0 {
         return "no conflicts\n".into();
     }
-    let mut table = Table::new(&CONFLICTS, style);
+    let mut table = Table::new(style.word(&CONFLICTS_FOR_PEOPLE, &CONFLICTS), style);
     for LostVersion { lost, stayed } in all {
         table.row([
             sentence(&lost.path).into(),
