@@ -113,7 +113,7 @@ export function lettersPanel(app: App, changed: () => void): LettersPanel {
     },
     update: (state, before) => {
       if (state === before || state.nodes !== before?.nodes) {
-        keyed(partOf(to, "select"), deviceOptions(app), ([id]) => id, ([value]) => h("option", { value }), (option, [, text]) => setText(option, text));
+        keyed(partOf(to, "select"), deviceOptions(app), ([id]) => id, ([value]) => h("option", { value }), (option, [, text]) => option.setAttribute("label", text));
       }
       if (state.files !== before?.files || state.transfers !== before?.transfers) thread.show();
       if (state.outbox !== before?.outbox) thread.turned(state.outbox);
