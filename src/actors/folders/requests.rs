@@ -6,7 +6,8 @@ use actix::{Context, Handler, MessageResult, ResponseFuture};
 use tokio::sync::oneshot;
 
 use super::super::messages::{
-    AddFolder, FolderLogWanted, FoldersWanted, LeaveFolder, LeftoversWanted, Refused, ShownFolder,
+    AddFolder, FolderLogWanted, FoldersWanted, LeaveFolder, LeftoversWanted, LogScope, Refused,
+    ShownFolder,
 };
 use super::Folders;
 use super::commands::Caller;
@@ -139,13 +140,30 @@ impl Handler<FolderLogWanted> for Folders {
 
     fn handle(
         &mut self,
-        FolderLogWanted { folder, limit }: FolderLogWanted,
+        FolderLogWanted { scope, limit }: FolderLogWanted,
         ctx: &mut Context<Self>,
     ) -> Self::Result {
-        self.with_folder(Path::new(&folder), ctx, move |actor, folder, path, caller, ctx| {
-            let call = move |store: &FolderStore| store.log(&folder.key.id(), &path, limit);
+        let read = move |actor: &mut Self,
+                         id,
+                         path: &str,
+                         caller: Caller<_>,
+                         ctx: &mut Context<Self>| {
+            let path = path.to_owned();
+            let call = move |store: &FolderStore| store.log(&id, &path, limit);
             actor.ports.quick.run(ctx, call, |_, lines, _| caller.answer(lines.map_err(refused)));
-        })
+        };
+        match scope {
+            LogScope::Named(name) => {
+                self.with_folder(Path::new(&name), ctx, move |actor, folder, path, caller, ctx| {
+                    read(actor, folder.key.id(), &path, caller, ctx);
+                })
+            }
+            LogScope::Folder(id) => {
+                let (caller, later) = Caller::new();
+                read(self, id, "", caller, ctx);
+                later
+            }
+        }
     }
 }
 

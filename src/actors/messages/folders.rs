@@ -111,10 +111,18 @@ pub struct VersionsWanted {
 #[derive(Message)]
 #[rtype(result = "Result<Vec<LogEntry>, Refused>")]
 pub struct FolderLogWanted {
-    /// The folder. If this is a path in a folder, only changes at or below that path are listed.
-    pub folder: String,
+    /// Whose changes to list.
+    pub scope: LogScope,
     /// Maximum number of changes. The log keeps 10,000.
     pub limit: usize,
+}
+
+/// A part of the change log.
+pub enum LogScope {
+    /// A folder as the user names it. If this is a path in a folder, only changes at or below that path.
+    Named(String),
+    /// A whole folder, even if it has just been moved.
+    Folder(FolderId),
 }
 
 /// To the Folders actor: act on a folder.

@@ -7,9 +7,11 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::list::labelled;
-use super::{FolderMember, PathAction, current};
-use crate::actors::messages::{FolderLogWanted, Refused, RestoreFile, VersionsWanted};
-use crate::api::common::answers::{Answer, answer, ask_patiently};
+use super::{FolderMember, PathAction};
+use crate::actors::messages::{
+    FolderLogWanted, FoldersWanted, LogScope, Refused, RestoreFile, VersionsWanted,
+};
+use crate::api::common::answers::{Answer, answer, ask, ask_patiently};
 use crate::api::common::context::ApiContext;
 use crate::api::common::failure::Failure;
 use crate::api::common::local_path::{absolute, expand_home, portable};
@@ -306,11 +308,13 @@ async fn folder_log(
         return Err(Failure::usage("limit is out of range", "use a number from 1 to 10000"));
     }
     if let Some(folder) = &query.folder {
-        return answer(FolderLog { changes: changes_in(&context, folder, None, limit).await? });
+        let scope = LogScope::Named(expand_home(folder)?.into());
+        return answer(FolderLog { changes: changes_in(&context, folder, scope, limit).await? });
     }
     let mut changes = Vec::new();
-    for folder in current(&context).await? {
-        changes.extend(changes_in(&context, folder.key(), Some(&folder.name), limit).await?);
+    for folder in ask("folders", &context.services.folders, FoldersWanted).await? {
+        let scope = LogScope::Folder(folder.row.folder);
+        changes.extend(changes_in(&context, &folder.name, scope, limit).await?);
         changes.sort_by_key(|change| Reverse(change.at_ms));
         changes.truncate(limit);
     }
@@ -320,10 +324,11 @@ async fn folder_log(
 async fn changes_in(
     context: &ApiContext,
     folder: &str,
-    name: Option<&str>,
+    scope: LogScope,
     limit: usize,
 ) -> Result<Vec<FolderChange>, Failure> {
-    let message = FolderLogWanted { folder: expand_home(folder)?.into(), limit };
+    let name = matches!(scope, LogScope::Folder(_)).then_some(folder);
+    let message = FolderLogWanted { scope, limit };
     let log = ask_patiently(context, "folders", &context.services.folder_log, message).await?;
     let log =
         log.map_err(|why| Failure::refused(&format!("cannot read the log of {folder}"), why))?;

@@ -339,3 +339,11 @@ async fn a_stale_or_impossible_resolution_changes_nothing() {
         assert!(!last_asked(&fake).starts_with("resolve"));
     }
 }
+
+#[actix::test]
+async fn the_log_of_all_folders_does_not_rely_on_paths_that_a_move_changes() {
+    let fake = Fake::default();
+    let (_, body) = get(&fake, "/api/v1/folders/log?limit=8").await;
+    assert_eq!(body["changes"][0]["folder"], "notes");
+    assert_eq!(last_asked(&fake), "log by id 8");
+}

@@ -291,16 +291,23 @@ answers!(
     |fake, m| format!("versions {}", m.path.display()),
     fake.result(Versions { versions: vec![samples::file_version()], ..Versions::default() })
 );
-answers!(FolderLogWanted, |fake, m| format!("log {} {}", m.folder, m.limit), {
-    let entry = LogEntry {
-        at_ms: 5,
-        path: "todo.txt".into(),
-        action: Action::Added,
-        by: "bob".into(),
-        bytes: 9,
-    };
-    fake.result(vec![entry])
-});
+answers!(
+    FolderLogWanted,
+    |fake, m| match &m.scope {
+        LogScope::Named(name) => format!("log {name} {}", m.limit),
+        LogScope::Folder(_) => format!("log by id {}", m.limit),
+    },
+    {
+        let entry = LogEntry {
+            at_ms: 5,
+            path: "todo.txt".into(),
+            action: Action::Added,
+            by: "bob".into(),
+            bytes: 9,
+        };
+        fake.result(vec![entry])
+    }
+);
 answers!(
     ControlFolder,
     |fake, m| format!("control {} {:?}", m.folder, m.action),
