@@ -6,7 +6,7 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
-use crate::common::{Done, LONG, Node, node, program, run, wait_or_say, wait_until};
+use crate::common::{Done, LONG, Node, node, program, run, terminal, wait_or_say, wait_until};
 use serde_json::Value;
 
 /// What a child process has printed so far.
@@ -46,17 +46,12 @@ struct Terminal {
 impl Terminal {
     fn run(node: &Node, verb: &str, size: (u16, u16), env: &[(&str, &str)]) -> Terminal {
         let (columns, rows) = size;
-        let exe = program(node.home.path()).get_program().to_string_lossy().into_owned();
+        let kith = program(node.home.path());
+        let exe = kith.get_program().display();
         // `exec` replaces the shell, so the printed pid is that of the verb.
         let line = format!("stty cols {columns} rows {rows}; echo pid=$$.; exec '{exe}' {verb}");
-        let mut command = Command::new("script");
-        command.args(["--quiet", "--return", "--command", &line, "/dev/null"]);
-        command.env_clear().env("PATH", std::env::var_os("PATH").unwrap_or_default());
-        command
-            .env("TERM", "xterm-256color")
-            .env("SHELL", "/bin/sh")
-            .env("KITH_STATE", &node.state);
-        command.envs(env.iter().copied()).current_dir(node.home.path());
+        let mut command = terminal(&line, &kith);
+        command.env("KITH_STATE", &node.state).envs(env.iter().copied());
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::inherit());
         let mut script = command.spawn().expect("script, of the package bsdutils");
         let printed = Printed::of(script.stdout.take().expect("piped"));

@@ -27,6 +27,16 @@ use tempfile::TempDir;
 /// A timeout that is only reached when a test fails.
 pub const LONG: Duration = Duration::from_secs(40);
 
+/// A command that runs a shell line on its own terminal, with the directory and variables of `like`.
+pub fn terminal(line: &str, like: &Command) -> Command {
+    let mut script = Command::new("script");
+    script.args(["--quiet", "--return", "--command", line, "/dev/null"]);
+    script.env_clear().envs(like.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    script.env("PATH", std::env::var_os("PATH").unwrap()).env("SHELL", "/bin/bash");
+    script.env("TERM", "xterm-256color").current_dir(like.get_current_dir().unwrap());
+    script
+}
+
 /// Waits until `done` returns true. Panics after [`LONG`].
 pub fn wait_until(what: &str, done: impl FnMut() -> bool) {
     wait_or_say(what, done, String::new);

@@ -1,9 +1,7 @@
 //! What the everyday commands say to people.
 
-use std::process::Command;
-
 use super::Home;
-use crate::common::Done;
+use crate::common::{Done, terminal};
 
 /// Internal terms, and second names for things that have one.
 const BANNED: &str = "alive carried courier fetching hashed holder label letter link linked machine mail peer \
@@ -14,11 +12,8 @@ const BANNED: &str = "alive carried courier fetching hashed holder label letter 
 pub(super) fn on_terminal(home: &Home, args: &str) -> String {
     let kith = home.command(&[]);
     let line = format!("stty cols 100 rows 24; exec '{}' {args}", kith.get_program().display());
-    let mut script = Command::new("script");
-    script.args(["--quiet", "--command", &line, "/dev/null"]).current_dir(home.path(""));
-    script.env_clear().envs(kith.get_envs().filter_map(|(name, value)| Some((name, value?))));
-    script.env("PATH", std::env::var_os("PATH").unwrap()).env("TERM", "xterm").env("NO_COLOR", "1");
-    let text = Done::of(script.output().unwrap()).stdout.replace('\r', "");
+    let output = terminal(&line, &kith).env("NO_COLOR", "1").output().unwrap();
+    let text = Done::of(output).stdout.replace('\r', "");
     assert!(!text.is_empty() && !text.contains("Usage:"), "{args}: {text}");
     assert_eq!(jargon(&text), None, "{args}:\n{text}");
     text
