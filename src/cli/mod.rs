@@ -44,8 +44,6 @@ mod terminal_style;
 mod top;
 mod watch;
 
-use std::io::IsTerminal;
-
 pub use args::{Cli, Flags, Verb};
 use args::{LettersArgs, OneLetter};
 pub use daemon::{start_line, state_dir};
@@ -74,7 +72,7 @@ pub fn parse(words: impl IntoIterator<Item = std::ffi::OsString>) -> Result<Cli,
 fn wants_help() -> bool {
     let mut variables = std::env::vars_os().map(|(name, _)| name.to_ascii_uppercase());
     called() == program_name::KITH
-        && std::io::stdout().is_terminal()
+        && terminal_style::TerminalStyle::of_stdout().is_for_people()
         && !variables.any(|name| name.as_encoded_bytes().starts_with(b"KITH__"))
 }
 

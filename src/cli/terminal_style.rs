@@ -5,6 +5,9 @@ use std::io::{Error, ErrorKind, IsTerminal, Write};
 use super::error::CliError;
 use crate::os::stdio::{is_stdout_ansi, is_stdout_closed, stdout_columns, stdout_file};
 
+/// The width of a dumb terminal that reports none.
+const DUMB_COLUMNS: usize = 80;
+
 /// The capabilities of stdout.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TerminalStyle {
@@ -22,7 +25,7 @@ impl TerminalStyle {
         let terminal = std::io::stdout().is_terminal();
         let refused = std::env::var_os("NO_COLOR").is_some_and(|v| !v.is_empty());
         let dumb = std::env::var_os("TERM").is_some_and(|v| v == "dumb") || !is_stdout_ansi();
-        let columns = stdout_columns().filter(|_| terminal);
+        let columns = stdout_columns().or(dumb.then_some(DUMB_COLUMNS)).filter(|_| terminal);
         TerminalStyle { terminal: terminal && !dumb, color: terminal && !refused && !dumb, columns }
     }
 }

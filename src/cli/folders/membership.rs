@@ -1,6 +1,5 @@
 //! `folder add`, `join`, `ticket` and `leave`.
 
-use std::io::{self, IsTerminal};
 use std::path::Path;
 
 use super::naming::{SANDBOXED, absolute, is_missing, whole};
@@ -10,7 +9,7 @@ use crate::cli::args::FolderMode;
 use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::table::sentence;
-use crate::cli::terminal_style::print;
+use crate::cli::terminal_style::{TerminalStyle, print};
 use crate::text::in_shell;
 use crate::text::program::KITH;
 
@@ -32,7 +31,7 @@ pub fn add(client: &Client, dir: &Path, mode: FolderMode) -> Result<(), CliError
         result => result,
     }?;
     // Scripts read the ticket. It is a secret, so a person gets it only from `folder ticket`.
-    if !io::stdout().is_terminal() {
+    if !TerminalStyle::of_stdout().is_for_people() {
         return print(&format!("{}\n", added.ticket));
     }
     let name = whole(client, &ask.path).map_or(ask.path, |folder| folder.name);

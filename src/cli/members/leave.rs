@@ -12,7 +12,7 @@ use crate::cli::args::{Flags, LeaveArgs};
 use crate::cli::client::{Client, poll};
 use crate::cli::error::{CliError, Exit};
 use crate::cli::table::sentence;
-use crate::cli::terminal_style::print;
+use crate::cli::terminal_style::{TerminalStyle, print};
 use crate::cli::{daemon, ssh};
 use crate::mesh::peers::REFUSED_AS_REMOVED;
 use crate::text::program::{KITH, PROGRAM};
@@ -29,17 +29,15 @@ pub fn leave(flags: &Flags, args: LeaveArgs) -> Result<(), CliError> {
     ssh::confirm_departure(flags, args.yes)?;
     let list = client.call(&op::list_members());
     let shared = list.as_ref().ok().filter(|list| has_others(list));
-    if io::stdout().is_terminal()
-        && shared.is_none()
-        && list.as_ref().is_ok_and(|list| list.own().is_some())
-    {
+    let is_attended = TerminalStyle::of_stdout().is_for_people() && io::stdin().is_terminal();
+    if is_attended && shared.is_none() && list.as_ref().is_ok_and(|list| list.own().is_some()) {
         let why = "this is its only device".into();
         let remedy = format!("to stop kith: {KITH} down");
         return Err(CliError::new(Exit::Failed, "cannot leave the network", why, &remedy));
     }
     let own = shared.and_then(Members::own);
     if let Some((list, own)) = shared.zip(own)
-        && (args.yes || io::stdin().is_terminal())
+        && (args.yes || is_attended)
     {
         if own.role != MemberRole::Removed {
             remove_self(&client, list, own, args)?;
@@ -53,7 +51,7 @@ pub fn leave(flags: &Flags, args: LeaveArgs) -> Result<(), CliError> {
             escape(&other)
         ));
     }
-    last_admin::confirm_listed(list.as_ref(), args.yes)?;
+    last_admin::confirm_listed(list.as_ref(), args.yes || !is_attended)?;
     let leaving = client.stop(&op::leave())?.body()?;
     let outlook = match own.map(|own| own.role) {
         Some(MemberRole::Removed) => "This device was already removed from the network.".into(),

@@ -2,19 +2,16 @@
 
 use std::fs;
 use std::io::Write;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use super::Home;
-use crate::common::{Done, wait_until};
+use crate::common::{Done, terminal, wait_until};
 
 /// Runs a shell line on a terminal, on which `typed` is pasted.
 fn on_terminal(home: &Home, line: &str, typed: &str) -> Done {
     let line = format!("kith() {{ '{}' \"$@\"; }}; {line}", env!("CARGO_BIN_EXE_kith"));
-    let mut command = Command::new("script");
-    command.args(["--quiet", "--return", "--command", &line, "/dev/null"]);
-    command.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).env("SHELL", "/bin/bash");
-    command.envs(home.command(&[]).get_envs().filter_map(|(name, value)| Some((name, value?))));
-    command.current_dir(home.path("")).stdin(Stdio::piped()).stdout(Stdio::piped());
+    let mut command = terminal(&line, &home.command(&[]));
+    command.stdin(Stdio::piped()).stdout(Stdio::piped());
     let mut script = command.spawn().unwrap();
     let mut keyboard = script.stdin.take().unwrap();
     keyboard.write_all(typed.as_bytes()).unwrap();
@@ -98,7 +95,9 @@ fn leave_removes_a_device_only_on_request_and_succeeds_only_if_another_device_kn
     let [nas, laptop] = ["nas", "laptop"].map(|name| desk.add(name));
     assert_eq!(desk.run(&["leave", "--yes"]).code, Some(1), "the only admin must stay");
     assert_eq!(on_terminal(&nas, "kith leave", "n\n").code, Some(1));
-    let in_script = nas.ok(&["leave"]);
+    let in_script = on_terminal(&nas, "set -o pipefail; kith leave | cat", "y\n");
+    assert_eq!(in_script.code, Some(0));
+    let in_script = in_script.stdout;
     assert!(in_script.contains("still a member") && !in_script.contains("left"), "{in_script}");
 
     let left = on_terminal(&laptop, "kith leave", "y\n");
