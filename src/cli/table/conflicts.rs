@@ -69,15 +69,17 @@ pub fn conflict(sides: &ConflictSides, zone: &TimeZone) -> String {
     lines.push(String::new());
     let keep = if current.is_some() { "keep the current file" } else { "discard the copy" };
     let choices = [(keep, "--keep current"), ("keep the copy", "--keep copy")];
-    for (effect, flags) in
-        choices.into_iter().chain(diff.as_ref().map(|_| ("merge both", "--merge")))
-    {
-        let path = in_shell(&copy.path);
-        let resolve = format!("{KITH} folder resolve {path}");
+    let merge = ("merge both, unless they changed the same or adjacent lines", "--merge");
+    let resolve = format!("{KITH} folder resolve {}", in_shell(&copy.path));
+    for (effect, flags) in choices.into_iter().chain(diff.as_ref().map(|_| merge)) {
         lines.push(format!(
             "to {effect}: {}",
             command(&format!("{resolve} {flags} --if-unchanged {state}"))
         ));
+    }
+    if current.is_some() {
+        let keep = command(&format!("{resolve} --keep current"));
+        lines.push(format!("to merge by hand, edit the current file, then: {keep}"));
     }
     lines.join("\n") + "\n"
 }
@@ -117,5 +119,6 @@ mod tests {
         assert!(text.contains("by bob, 140 B\n+++ copy:"), "{text}");
         assert!(text.contains("\n-milk\n+tea\\u{1b}\n"), "{text}");
         assert_eq!(text.matches("--if-unchanged 0123456789abcdef\n").count(), 3, "{text}");
+        assert!(text.ends_with(" --keep current\n"), "an edit must not be refused: {text}");
     }
 }
