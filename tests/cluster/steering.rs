@@ -100,7 +100,8 @@ fn the_verbs_that_look_show_what_is() {
         serde_json::from_str(&first.tell(&["path", "bob", "--json"])).expect("JSON");
     assert_eq!(path["to"], second.id);
     assert_eq!(path["schema"], 1);
-    assert!(first.tell(&["why", "bob"]).contains("connected, "));
+    let why = first.tell(&["why", "bob"]);
+    assert!(why.contains("connected to ") || why.contains("connected from "), "{why}");
     assert_eq!(first.json("status")["nodes_alive"], 2);
     assert_eq!(first.json("status")["links"], 1);
     for verb in ["status", "peers", "graph"] {

@@ -263,9 +263,9 @@ impl Peers {
         self.refusals.remove(&id);
         self.refusals.remove_foreign(addr);
         out.push(Effect::Remember { urgent: pinned || !known });
-        let how = if dir == Direction::Out { "connected to" } else { "accepted from" };
+        let how = if dir == Direction::Out { "connected to" } else { "connected from" };
         self.conns.counts.link_up(dir);
-        self.known.note(now, id, format!("connected, {how} {addr}"));
+        self.known.note(now, id, format!("{how} {addr}"));
         let speaks = card.speaks(STREAMS);
         out.push(Effect::Up { peer: id, conn, dir, rtt_us, addr, card: record });
         if speaks && dir == Direction::In && !met {
