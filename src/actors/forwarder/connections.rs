@@ -19,12 +19,6 @@ use crate::streams::offer::Service;
 use crate::streams::tunnel::{Outcome, Role};
 use crate::text::escape;
 
-/// The reasons, as both ends get them, that only say that the client has left. That is no problem of the forward: ssh
-/// kills its ProxyCommand after every session.
-const CLIENT_LEFT: [&str; 2] = [
-    "the client reset the connection",
-    "the client closed the connection before it had read all data",
-];
 /// Maximum number of failed stdio targets whose reason is kept for `kith forwards`.
 const STDIO_PROBLEMS_MAX: usize = 16;
 
@@ -125,7 +119,8 @@ impl Connections {
         }
         let Some(record) = self.records.get_mut(&origin) else { return };
         record.open = record.open.saturating_sub(1);
-        let problem = outcome.err().filter(|why| !CLIENT_LEFT.contains(&why.as_str()));
+        // ssh kills its ProxyCommand after every session, which is no problem of the forward.
+        let problem = outcome.err().filter(|why| !tunnel::says_client_left(why));
         record.problem = problem.or(record.problem.take());
         if matches!(origin, Origin::Stdio(..)) {
             let mut room = STDIO_PROBLEMS_MAX;

@@ -10,6 +10,15 @@ use tokio::time::Sleep;
 use super::{DRAIN_WITHIN, Meters};
 use crate::streams::tunnel::{Outcome, Role};
 
+const CLIENT: &str = "the client";
+const RESET: &str = "reset the connection";
+const CLOSED_EARLY: &str = "closed the connection before it had read all data";
+
+/// Whether the reason for a reset, which both ends get as text, only says that the client has left.
+pub fn says_client_left(why: &str) -> bool {
+    why.strip_prefix(CLIENT).is_some_and(|rest| [RESET, CLOSED_EARLY].contains(&rest.trim_start()))
+}
+
 /// The connection to a program on this machine.
 pub trait LocalEnd: Send {
     /// Reads the next bytes; `None` at the EOF.
@@ -147,13 +156,13 @@ impl<E: LocalEnd> LocalIo<E> {
 
     fn explain(&self, error: &io::Error) -> String {
         let program = match self.role {
-            Role::Opener => "the client",
+            Role::Opener => CLIENT,
             Role::Acceptor => "the service",
         };
         match error.kind() {
-            ErrorKind::ConnectionReset => format!("{program} reset the connection"),
+            ErrorKind::ConnectionReset => format!("{program} {RESET}"),
             ErrorKind::BrokenPipe | ErrorKind::NotConnected => {
-                format!("{program} closed the connection before it had read all data")
+                format!("{program} {CLOSED_EARLY}")
             }
             _ => format!("the connection to {program} failed: {error}"),
         }

@@ -16,8 +16,8 @@ use std::time::Duration;
 
 pub use self::control::{Attachment, Commands, Control, control};
 use self::control::{Command, Stop};
-pub use self::local::LocalEnd;
 use self::local::LocalIo;
+pub use self::local::{LocalEnd, says_client_left};
 use crate::streams::tunnel::{Outcome, Role};
 
 /// How long the local program may take to read on, once a connection can only end in a reset.
