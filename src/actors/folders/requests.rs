@@ -14,7 +14,7 @@ use super::commands::Caller;
 use crate::folders::event::Event;
 use crate::folders::status::{LogEntry, Stop};
 use crate::folders::ticket::FolderTicket;
-use crate::folders::{FolderKey, FolderRow};
+use crate::folders::{FolderId, FolderKey, FolderRow};
 use crate::mesh::access::FolderRole;
 use crate::mesh::{NodeId, peers};
 use crate::pieces::names::portable;
@@ -135,6 +135,20 @@ impl Handler<LeaveFolder> for Folders {
     }
 }
 
+impl Folders {
+    fn read_log(
+        &mut self,
+        id: FolderId,
+        path: String,
+        limit: usize,
+        caller: Caller<Vec<LogEntry>>,
+        ctx: &mut Context<Self>,
+    ) {
+        let call = move |store: &FolderStore| store.log(&id, &path, limit);
+        self.ports.quick.run(ctx, call, |_, lines, _| caller.answer(lines.map_err(refused)));
+    }
+}
+
 impl Handler<FolderLogWanted> for Folders {
     type Result = Later<Vec<LogEntry>>;
 
@@ -143,24 +157,15 @@ impl Handler<FolderLogWanted> for Folders {
         FolderLogWanted { scope, limit }: FolderLogWanted,
         ctx: &mut Context<Self>,
     ) -> Self::Result {
-        let read = move |actor: &mut Self,
-                         id,
-                         path: &str,
-                         caller: Caller<_>,
-                         ctx: &mut Context<Self>| {
-            let path = path.to_owned();
-            let call = move |store: &FolderStore| store.log(&id, &path, limit);
-            actor.ports.quick.run(ctx, call, |_, lines, _| caller.answer(lines.map_err(refused)));
-        };
         match scope {
             LogScope::Named(name) => {
                 self.with_folder(Path::new(&name), ctx, move |actor, folder, path, caller, ctx| {
-                    read(actor, folder.key.id(), &path, caller, ctx);
+                    actor.read_log(folder.key.id(), path.to_string(), limit, caller, ctx);
                 })
             }
             LogScope::Folder(id) => {
                 let (caller, later) = Caller::new();
-                read(self, id, "", caller, ctx);
+                self.read_log(id, String::new(), limit, caller, ctx);
                 later
             }
         }
