@@ -160,6 +160,18 @@ impl CliError {
             .collect()
     }
 
+    /// Takes all results, returns the gravest error, and prints the other errors.
+    pub fn gravest(results: impl Iterator<Item = Result<(), CliError>>) -> Result<(), CliError> {
+        let mut errors: Vec<CliError> = results.filter_map(Result::err).collect();
+        errors.dedup();
+        errors.sort_by_key(|error| (error.exit() != Exit::Done, error.exit() != Exit::TimedOut));
+        let gravest = errors.pop();
+        for error in errors {
+            error.report();
+        }
+        gravest.map_or(Ok(()), Err)
+    }
+
     /// Prints the error to stderr and returns the exit status.
     pub fn report(&self) -> Exit {
         // If stderr is closed, only the exit status reports the error.

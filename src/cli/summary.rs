@@ -6,7 +6,6 @@ use super::client::Client;
 use super::error::CliError;
 use super::receive::unreceived;
 use crate::api::folders::{Folders, quantity};
-use crate::api::members::MemberRole;
 use crate::api::op;
 use crate::api::shapes::{Deliveries, Delivery, DeliveryState, NodeState, Peer};
 use crate::store::unix_ms;
@@ -57,9 +56,7 @@ fn devices_row(client: &Client) -> Result<String, CliError> {
     let peers = client.call(&op::peers())?.peers;
     // Older daemons have no member list.
     let is_removed = !peers.iter().any(Peer::is_online)
-        && client
-            .call(&op::list_members())
-            .is_ok_and(|list| list.own().is_some_and(|own| own.role == MemberRole::Removed));
+        && client.call(&op::list_members()).is_ok_and(|list| list.is_removed());
     Ok(if is_removed { "none".into() } else { devices(&peers) })
 }
 

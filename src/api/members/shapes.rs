@@ -168,6 +168,11 @@ impl Members {
         self.members.iter().find(|member| member.id == self.me)
     }
 
+    /// Whether this node was removed from the list.
+    pub fn is_removed(&self) -> bool {
+        self.own().is_some_and(|own| own.role == MemberRole::Removed)
+    }
+
     pub(super) fn of(report: &Report, view: &View) -> Members {
         let offered = |(list, node): (&crate::members::ListId, &NodeId)| OfferedList {
             list: list.to_string(),

@@ -5,8 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 
 use clap::Command;
 
-/// The port of a bootstrap node, and of an address that names none.
-const DEFAULT_PORT: u16 = 8100;
+use crate::text::address::DEFAULT_PORT;
 
 /// The same command line as clap reads it. Nothing after the command is changed.
 pub fn standardize(command: &Command, words: &[OsString]) -> Vec<OsString> {

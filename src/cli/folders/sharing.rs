@@ -1,6 +1,5 @@
 //! `folder share`, `unshare`, `members`, `accept` and `decline`.
 
-use std::io::{self, IsTerminal};
 use std::path::Path;
 
 use super::call_and_print;
@@ -66,8 +65,9 @@ fn unrestricted(
 
 pub fn unshare(client: &Client, args: &ShareArgs) -> Result<(), CliError> {
     let describe = |done: &FolderShared| outcomes(done, FolderAccess::Excluded);
+    let names = rejoined(client, &args.with);
     for_each_folder(client, args, |folder| {
-        let ask = AskUnshareFolder { folder, with: rejoined(client, &args.with) };
+        let ask = AskUnshareFolder { folder, with: names.clone() };
         call_and_print(client, &op::unshare_folder(&ask), args.json, describe).map(drop)
     })
 }
@@ -91,14 +91,7 @@ fn for_each_folder(
             &remedy,
         ));
     }
-    let results = all.iter().map(|folder| change(folder.key().to_owned()));
-    let mut errors: Vec<CliError> = results.filter_map(Result::err).collect();
-    errors.dedup();
-    let last = errors.pop();
-    for error in errors {
-        error.report();
-    }
-    last.map_or(Ok(()), Err)
+    CliError::gravest(all.iter().map(|folder| change(folder.key().to_owned())))
 }
 
 fn outcomes(done: &FolderShared, access: FolderAccess) -> String {
@@ -194,7 +187,7 @@ fn confirm_new_directories(client: &Client, wanted: Option<&str>) -> Result<(), 
                  other devices, use instead: {KITH} folder accept {name} {dir} --merge",
                 described(&offer)
             );
-            prompt::warn(&warning, !io::stdout().is_terminal())?;
+            prompt::warn(&warning, !TerminalStyle::of_stdout().is_for_people())?;
         }
     }
     Ok(())

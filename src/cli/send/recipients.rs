@@ -81,23 +81,14 @@ fn look_up(client: &Client, name: &str) -> Result<Correspondence, CliError> {
     client.call(&op::conversation(name).with("limit", 1))
 }
 
-/// Sends to all recipients before it waits for any, so that one that is offline or fails holds up no other. Returns the
-/// gravest error, and prints the rest.
+/// Sends to all recipients before it waits for any, so that one that is offline or fails holds up no other.
 pub fn send_to_all<T>(
     names: Vec<&str>,
     send: impl FnMut(&str) -> Result<T, CliError>,
     mut finish: impl FnMut(T) -> Result<(), CliError>,
 ) -> Result<(), CliError> {
     let sent: Vec<_> = names.into_iter().map(send).collect();
-    let mut errors: Vec<CliError> =
-        sent.into_iter().filter_map(|sent| sent.and_then(&mut finish).err()).collect();
-    errors.dedup();
-    errors.sort_by_key(|error| (error.exit() != Exit::Done, error.exit() != Exit::TimedOut));
-    let gravest = errors.pop();
-    for error in errors {
-        error.report();
-    }
-    gravest.map_or(Ok(()), Err)
+    CliError::gravest(sent.into_iter().map(|sent| sent.and_then(&mut finish)))
 }
 
 #[cfg(test)]

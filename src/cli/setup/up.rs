@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::runner::Runner;
 use super::{preflight, profile, user_node};
-use crate::api::members::{MemberRole, Members};
+use crate::api::members::Members;
 use crate::api::op;
 use crate::api::shapes::LinkWord;
 use crate::cli::args::{Flags, UpArgs};
@@ -63,7 +63,7 @@ pub fn up(flags: &Flags, args: &UpArgs) -> Result<(), CliError> {
     for problem in &members.problems {
         print_note(&format!("warning: {problem}"));
     }
-    if members.own().is_some_and(|own| own.role == MemberRole::Removed) && invitation.is_none() {
+    if members.is_removed() && invitation.is_none() {
         return Ok(());
     }
     if invitation.is_some() {

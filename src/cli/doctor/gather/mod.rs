@@ -16,7 +16,7 @@ use super::super::{daemon, setup};
 use super::facts::CheckedValues;
 use super::facts::{DaemonAnswer, DaemonFacts, Facts, SettingsFacts};
 use super::values::read;
-use crate::api::members::{MemberRole, Members};
+use crate::api::members::Members;
 use crate::api::op;
 use crate::api::requests::Setting;
 use crate::api::shapes::Status;
@@ -158,8 +158,7 @@ fn ask(flags: &Flags) -> (DaemonAnswer, Option<Asked>) {
         let folders = client.call(&op::folders()).map(|all| all.folders).unwrap_or_default();
         let members = client.call(&op::list_members()).ok().filter(|all| all.list.is_some());
         let has_member_list = members.is_some();
-        let own = members.as_ref().and_then(Members::own);
-        let is_removed = own.is_some_and(|own| own.role == MemberRole::Removed);
+        let is_removed = members.as_ref().is_some_and(Members::is_removed);
         let recovery_code_shown = members.and_then(|list| recovery_code_shown(&list, &status));
         Ok(DaemonFacts {
             addr,
