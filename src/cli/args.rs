@@ -578,13 +578,14 @@ pub(super) fn under(name: &'static str) -> Command {
 
 /// Parses the command line.
 pub fn read(words: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Error> {
-    let mut words = spellings::standardize(&command(), &Vec::from_iter(words));
+    let plain = command();
+    let mut words = spellings::standardize(&plain, &Vec::from_iter(words));
     let with_help = match &words[..] {
         [_, help, all] if (help == "help" || help == "--help") && all == "--all" => {
             words.pop();
-            overview::complete(command())
+            overview::complete(plain)
         }
-        _ => overview::everyday(command()),
+        _ => overview::everyday(plain),
     };
     let said = expanding_home(with_help).try_get_matches_from(words)?;
     let mut cli = Cli::from_arg_matches(&said).map_err(|error| error.format(&mut command()))?;

@@ -48,7 +48,7 @@ pub fn wait_or_say(what: &str, mut done: impl FnMut() -> bool, state: impl Fn() 
     while !done() {
         assert!(begun.elapsed() < LONG, "waited {LONG:?} in vain for: {what}\n{}", state());
         // Most checks start a process, which takes the processor from the daemons.
-        thread::sleep(Duration::from_millis(25).max(begun.elapsed() / 10).min(LONG / 100));
+        thread::sleep(Duration::from_millis(25).max(begun.elapsed() / 4).min(LONG / 100));
     }
 }
 
