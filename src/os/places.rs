@@ -3,6 +3,9 @@
 //! Linux and macOS follow the XDG Base Directory Specification. Windows uses `%LOCALAPPDATA%\kith`, which does not roam:
 //! two machines must never share a node's key.
 
+#[cfg(any(test, not(target_os = "linux")))]
+pub(crate) mod cloud;
+
 use std::ffi::OsString;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -56,6 +59,12 @@ pub fn create_pointer(entry: &Path, to: &Path) -> io::Result<()> {
 /// The path that an entry of [`create_pointer`] names.
 pub fn read_pointer(entry: &Path) -> io::Result<PathBuf> {
     sys::read_pointer(entry)
+}
+
+/// The cloud storage, such as "OneDrive", that may replace files in `dir` by placeholders. Reading a placeholder downloads
+/// it. Only the first entries of `dir` are examined, and it need not exist.
+pub fn cloud_provider(dir: &Path) -> Option<&'static str> {
+    crate::sys::inspect::cloud_provider(dir)
 }
 
 /// The value of a variable, if it is an absolute path.

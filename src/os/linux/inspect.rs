@@ -30,3 +30,7 @@ pub(crate) fn kernel_version() -> Option<String> {
 pub(crate) fn permissions(path: &Path) -> Option<u32> {
     Some(path.metadata().ok()?.mode() & 0o7777)
 }
+
+pub(crate) fn cloud_provider(_dir: &Path) -> Option<&'static str> {
+    None
+}

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::inspect::{Conditions, ListeningSocket, LocalClient, SocketOwner};
+use crate::places::cloud;
 use crate::processes::{is_locked, recorded_pid};
 use crate::unix::command::output;
 
@@ -41,6 +42,22 @@ pub(crate) fn kernel_version() -> Option<String> {
 
 pub(crate) fn permissions(path: &Path) -> Option<u32> {
     Some(path.metadata().ok()?.mode() & 0o7777)
+}
+
+/// iCloud Drive can also manage `~/Desktop` and `~/Documents`, where only the placeholders reveal it.
+pub(crate) fn cloud_provider(dir: &Path) -> Option<&'static str> {
+    const ICLOUD: &str = "iCloud Drive";
+    let library = std::env::home_dir()?.join("Library");
+    let roots = [
+        (library.join("Mobile Documents"), ICLOUD),
+        (library.join("CloudStorage"), cloud::UNKNOWN),
+    ];
+    cloud::provider(dir, roots, is_placeholder, ICLOUD)
+}
+
+fn is_placeholder(about: &std::fs::Metadata) -> bool {
+    const SF_DATALESS: u32 = 0x4000_0000;
+    std::os::macos::fs::MetadataExt::st_flags(about) & SF_DATALESS != 0
 }
 
 fn sysctl(name: &str) -> Option<String> {

@@ -1,12 +1,17 @@
 //! Facts about the machine.
 
 use std::net::SocketAddr;
+use std::os::windows::fs::MetadataExt;
 use std::path::Path;
 
+use windows_sys::Win32::Storage::FileSystem::{
+    FILE_ATTRIBUTE_OFFLINE, FILE_ATTRIBUTE_RECALL_ON_DATA_ACCESS,
+};
 use windows_sys::Win32::System::SystemInformation::{GlobalMemoryStatusEx, MEMORYSTATUSEX};
 
 use super::registry::Key;
 use crate::inspect::{Conditions, ListeningSocket, LocalClient, SocketOwner};
+use crate::places::cloud;
 use crate::processes::{is_locked, recorded_pid};
 
 const VERSION_KEY: &str = r"SOFTWARE\Microsoft\Windows NT\CurrentVersion";
@@ -46,4 +51,16 @@ pub(crate) fn kernel_version() -> Option<String> {
 
 pub(crate) fn permissions(path: &Path) -> Option<u32> {
     Some(if crate::private::is_exposed(path).ok()? { 0o744 } else { 0o700 })
+}
+
+pub(crate) fn cloud_provider(dir: &Path) -> Option<&'static str> {
+    let variables = ["OneDrive", "OneDriveConsumer", "OneDriveCommercial"];
+    let roots =
+        variables.into_iter().filter_map(std::env::var_os).map(|root| (root.into(), "OneDrive"));
+    let icloud = std::env::home_dir().map(|home| (home.join("iCloudDrive"), "iCloud Drive"));
+    cloud::provider(dir, roots.chain(icloud), is_placeholder, cloud::UNKNOWN)
+}
+
+fn is_placeholder(about: &std::fs::Metadata) -> bool {
+    about.file_attributes() & (FILE_ATTRIBUTE_RECALL_ON_DATA_ACCESS | FILE_ATTRIBUTE_OFFLINE) != 0
 }
