@@ -13,6 +13,7 @@ use super::daemon;
 use super::error::{CliError, Exit};
 use super::table::{Cell, Color, Column, Table, ago};
 use super::terminal_style::{TerminalStyle, print};
+use super::time_zone::local_zone;
 use crate::api::hooks::{AskHookTest, ConfiguredHook, HookTests, Hooks};
 use crate::api::op;
 use crate::api::shapes::Missed;
@@ -45,7 +46,7 @@ pub fn events(flags: &Flags, args: &EventsArgs) -> Result<(), CliError> {
 
 fn follow(flags: &Flags, args: &EventsArgs) -> Result<(), CliError> {
     let client = Client::to(daemon::find(flags)?);
-    let zone = TimeZone::system();
+    let zone = local_zone();
     let mut printed = 0;
     for event in client.stream(&op::follow_hook_events())? {
         let event = event.map_err(|error| stream_ended(error.to_string()))?;

@@ -41,6 +41,7 @@ mod ssh;
 mod summary;
 mod table;
 mod terminal_style;
+mod time_zone;
 mod top;
 mod watch;
 

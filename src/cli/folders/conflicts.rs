@@ -1,7 +1,5 @@
 //! `folder conflicts` and `folder resolve`.
 
-use jiff::tz::TimeZone;
-
 use super::call_and_print;
 use super::naming::{absolute, around, list};
 use crate::api::folders::{AskResolve, Folder, Keep, Leftovers, LostVersion};
@@ -13,6 +11,7 @@ use crate::cli::error::CliError;
 use crate::cli::queries::pretty;
 use crate::cli::table;
 use crate::cli::terminal_style::{TerminalStyle, print};
+use crate::cli::time_zone::local_zone;
 
 /// The first conflicts of a folder. A stopped folder has none that could be resolved.
 pub fn conflicts_in(client: &Client, folder: &Folder) -> Result<Vec<LostVersion>, CliError> {
@@ -45,7 +44,7 @@ pub fn conflicts(
         let all = serde_json::json!({"conflicts": conflicts, "unlisted": unlisted});
         return print(&pretty(&serde_json::json!(Shaped::new(all))));
     }
-    print(&table::conflicts(&conflicts, unlisted, &TimeZone::system(), style))
+    print(&table::conflicts(&conflicts, unlisted, &local_zone(), style))
 }
 
 pub fn resolve(client: &Client, args: &ResolveArgs) -> Result<(), CliError> {
@@ -57,7 +56,7 @@ pub fn resolve(client: &Client, args: &ResolveArgs) -> Result<(), CliError> {
         None => {
             let request = op::folder_conflict().with("path", path);
             call_and_print(client, &request, args.json, |sides| {
-                table::conflict(sides, &TimeZone::system())
+                table::conflict(sides, &local_zone())
             })?;
             return Ok(());
         }

@@ -3,7 +3,6 @@
 use std::path::Path;
 
 use jiff::Timestamp;
-use jiff::tz::TimeZone;
 
 use super::call_and_print;
 use super::naming::{SANDBOXED, absolute, is_missing, name_or_path, path_or_name};
@@ -16,6 +15,7 @@ use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::table;
 use crate::cli::terminal_style::TerminalStyle;
+use crate::cli::time_zone::local_zone;
 use crate::text::escape;
 
 pub fn versions(
@@ -25,7 +25,7 @@ pub fn versions(
     style: TerminalStyle,
 ) -> Result<(), CliError> {
     let request = op::folder_versions().with("path", path_or_name(client, path)?);
-    call_and_print(client, &request, json, |all| table::versions(all, &TimeZone::system(), style))?;
+    call_and_print(client, &request, json, |all| table::versions(all, &local_zone(), style))?;
     Ok(())
 }
 
@@ -38,9 +38,7 @@ pub fn log(
 ) -> Result<(), CliError> {
     let folder = folder.map(|folder| name_or_path(client, folder)).transpose()?;
     let request = op::folder_log().with("limit", limit).with_some("folder", folder);
-    call_and_print(client, &request, json, |log| {
-        table::folder_log(log, &TimeZone::system(), style)
-    })?;
+    call_and_print(client, &request, json, |log| table::folder_log(log, &local_zone(), style))?;
     Ok(())
 }
 
@@ -113,7 +111,7 @@ fn restore_path(
 }
 
 fn time_ms(text: &str) -> Result<u64, CliError> {
-    parse_time(text, Timestamp::now(), &TimeZone::system()).map_err(|error| {
+    parse_time(text, Timestamp::now(), &local_zone()).map_err(|error| {
         let remedy = "write it like \"2h ago\", yesterday, \"2026-12-24 14:30\" or @1798122600";
         CliError::usage(&format!("invalid time: {text}"), &error.to_string(), remedy)
     })

@@ -8,6 +8,7 @@ use crate::cli::client::Client;
 use crate::cli::error::CliError;
 use crate::cli::folders::parse_time;
 use crate::cli::terminal_style::print;
+use crate::cli::time_zone::local_zone;
 use crate::cli::{daemon, table};
 use crate::text::escape;
 
@@ -38,7 +39,7 @@ pub fn remove(flags: &Flags, args: &RemoveArgs) -> Result<(), CliError> {
 }
 
 fn since(text: &str) -> Result<u64, CliError> {
-    parse_time(text, jiff::Timestamp::now(), &jiff::tz::TimeZone::system()).map_err(|error| {
+    parse_time(text, jiff::Timestamp::now(), &local_zone()).map_err(|error| {
         CliError::usage("invalid --since", &error.to_string(), "write '2d ago' or 2026-05-01")
     })
 }
