@@ -5,11 +5,13 @@ use std::thread;
 use std::time::Duration;
 
 use windows_sys::Win32::Foundation::{
-    ERROR_ACCESS_DENIED, ERROR_BAD_NETPATH, ERROR_CALL_NOT_IMPLEMENTED, ERROR_INVALID_FUNCTION,
-    ERROR_INVALID_HANDLE, ERROR_INVALID_PARAMETER, ERROR_IO_DEVICE, ERROR_LOCK_VIOLATION,
-    ERROR_NETNAME_DELETED, ERROR_NO_UNICODE_TRANSLATION, ERROR_NOT_READY, ERROR_NOT_SUPPORTED,
-    ERROR_SHARING_VIOLATION, ERROR_STOPPED_ON_SYMLINK, NTSTATUS, RtlNtStatusToDosError,
-    STATUS_DELETE_PENDING, STATUS_FILE_IS_A_DIRECTORY,
+    ERROR_ACCESS_DENIED, ERROR_BAD_NET_NAME, ERROR_BAD_NETPATH, ERROR_CALL_NOT_IMPLEMENTED,
+    ERROR_CLOUD_FILE_NETWORK_UNAVAILABLE, ERROR_CLOUD_FILE_PROVIDER_NOT_RUNNING,
+    ERROR_DEV_NOT_EXIST, ERROR_DEVICE_NOT_CONNECTED, ERROR_INVALID_FUNCTION, ERROR_INVALID_HANDLE,
+    ERROR_INVALID_PARAMETER, ERROR_IO_DEVICE, ERROR_LOCK_VIOLATION, ERROR_NETNAME_DELETED,
+    ERROR_NO_UNICODE_TRANSLATION, ERROR_NOT_READY, ERROR_NOT_SUPPORTED, ERROR_SEM_TIMEOUT,
+    ERROR_SHARING_VIOLATION, ERROR_STOPPED_ON_SYMLINK, ERROR_UNEXP_NET_ERR, NTSTATUS,
+    RtlNtStatusToDosError, STATUS_DELETE_PENDING, STATUS_FILE_IS_A_DIRECTORY,
 };
 use windows_sys::core::BOOL;
 
@@ -24,10 +26,17 @@ pub(crate) const UNSUPPORTED: [i32; 3] = [
     ERROR_INVALID_FUNCTION.cast_signed(),
     ERROR_CALL_NOT_IMPLEMENTED.cast_signed(),
 ];
-pub(crate) const DISCONNECTED: [i32; 3] = [
+pub(crate) const DISCONNECTED: [i32; 10] = [
     ERROR_NOT_READY.cast_signed(),
     ERROR_BAD_NETPATH.cast_signed(),
     ERROR_NETNAME_DELETED.cast_signed(),
+    ERROR_UNEXP_NET_ERR.cast_signed(),
+    ERROR_SEM_TIMEOUT.cast_signed(),
+    ERROR_DEV_NOT_EXIST.cast_signed(),
+    ERROR_DEVICE_NOT_CONNECTED.cast_signed(),
+    ERROR_CLOUD_FILE_PROVIDER_NOT_RUNNING.cast_signed(),
+    ERROR_CLOUD_FILE_NETWORK_UNAVAILABLE.cast_signed(),
+    ERROR_BAD_NET_NAME.cast_signed(),
 ];
 pub(crate) const NO_DIRECTORY_SYNC: [i32; 5] =
     [DENIED, INVALID, ERROR_INVALID_HANDLE.cast_signed(), UNSUPPORTED[0], UNSUPPORTED[1]];
@@ -50,6 +59,9 @@ pub(super) fn unsupported() -> io::Error {
 pub(super) fn classified(error: io::Error) -> io::Error {
     if has_code(&error, &LOCKED) {
         io::Error::new(ErrorKind::ResourceBusy, "another program has locked it")
+    } else if error.kind() == ErrorKind::NotFound && has_code(&error, &DISCONNECTED) {
+        // std reports a server that is off as "not found", so its files would count as deleted.
+        io::Error::from_raw_os_error(ERROR_NETNAME_DELETED.cast_signed())
     } else {
         error
     }
@@ -92,4 +104,21 @@ pub(super) fn retrying<T>(change: impl Fn() -> io::Result<T>) -> io::Result<T> {
         }
     }
     change().map_err(classified)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn files_on_a_server_that_is_off_are_unreachable_and_not_gone() {
+        assert_eq!(
+            io::Error::from_raw_os_error(ERROR_BAD_NETPATH.cast_signed()).kind(),
+            ErrorKind::NotFound
+        );
+        for code in DISCONNECTED {
+            let error = classified(io::Error::from_raw_os_error(code));
+            assert!(crate::is_unreachable(&error) && !crate::is_gone(&error), "{code}");
+        }
+    }
 }
