@@ -16,8 +16,8 @@ use windows_sys::Win32::System::IO::DeviceIoControl;
 use windows_sys::Win32::System::Ioctl::{FILE_SET_SPARSE_BUFFER, FSCTL_SET_SPARSE};
 
 use super::error::{DENIED, classified, succeeded};
-use super::meta;
 use super::open::Request;
+use super::{meta, volume};
 use crate::error::has_code;
 
 /// A file that grows by at least this much becomes sparse. Otherwise NTFS allocates all of it at once, and writes zeros up
@@ -59,15 +59,36 @@ pub(crate) fn set_len(file: &File, bytes: u64) -> io::Result<()> {
     file.set_len(bytes)
 }
 
-/// Windows refuses to mount a disk image that is marked as sparse. The mark can only go if there are no holes.
+/// Windows refuses to mount a disk image that is marked as sparse. Removing the mark allocates the holes, so other files
+/// with holes keep it, and so does an image that would take most of the free space.
 pub(crate) fn seal(file: &File) -> io::Result<()> {
-    let about = meta::of_file(file)?;
-    if meta::basic(file)?.FileAttributes & FILE_ATTRIBUTE_SPARSE_FILE == 0
-        || about.allocated < about.bytes
-    {
+    if meta::basic(file)?.FileAttributes & FILE_ATTRIBUTE_SPARSE_FILE == 0 {
         return Ok(());
     }
+    let about = meta::of_file(file)?;
+    let holes = about.bytes.saturating_sub(about.allocated);
+    if holes > 0 && !is_disk_image(file, about.bytes)? {
+        return Ok(());
+    }
+    if holes > volume::space(file)?.free / 2 {
+        return Err(ErrorKind::StorageFull.into());
+    }
     set_sparse(&Request::existing(FILE_GENERIC_WRITE).again(file)?, false)
+}
+
+/// Looks for the signatures of VHDX, VHD, ISO 9660 and UDF, because a partial file does not have its name yet.
+fn is_disk_image(file: &File, bytes: u64) -> io::Result<bool> {
+    let footer = bytes.saturating_sub(512);
+    for (offset, signature) in
+        [(0, "vhdxfile"), (footer, "conectix"), (0x8001, "CD001"), (0x8001, "BEA01")]
+    {
+        let mut found = [0; 8];
+        let read = file.seek_read(&mut found, offset).map_err(classified)?;
+        if found[..read].starts_with(signature.as_bytes()) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 fn set_sparse(file: &File, sparse: bool) -> io::Result<()> {
@@ -150,7 +171,11 @@ pub(super) fn set_read_only(file: &File, read_only: bool) -> io::Result<()> {
     set_basic(
         file,
         &FILE_BASIC_INFO {
-            FileAttributes: new | FILE_ATTRIBUTE_NORMAL,
+            FileAttributes: match new & !FILE_ATTRIBUTE_NORMAL {
+                // It is only valid alone, and zero would change nothing.
+                0 => FILE_ATTRIBUTE_NORMAL,
+                others => others,
+            },
             ..FILE_BASIC_INFO::default()
         },
     )
@@ -180,4 +205,25 @@ pub(crate) fn try_lock(file: &File) -> Result<(), TryLockError> {
             }
         },
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn disk_images_are_recognised_by_their_content() {
+        for (bytes, offset, text, expected) in [
+            (65_536, 0, "vhdxfile", true),
+            (65_536, 65_024, "conectix", true),
+            (65_536, 32_768, "\x01CD001", true),
+            (65_536, 0, "CD001", false),
+            (4, 0, "vhdx", false),
+        ] {
+            let file = tempfile::tempfile().unwrap();
+            file.set_len(bytes).unwrap();
+            write_at(&file, text.as_bytes(), offset).unwrap();
+            assert_eq!(is_disk_image(&file, bytes).unwrap(), expected, "{text}");
+        }
+    }
 }
