@@ -126,6 +126,18 @@ impl Security {
         Security { owner: None, list: Some(list), protected: false }
     }
 
+    /// This list for a file server that knows `user` as `account`. Without a domain, the two have different SIDs.
+    pub fn on_server(&self, user: &Sid, account: &Sid) -> Security {
+        let mut security = self.clone();
+        // What an administrator creates belongs to the whole group, which does not identify the account.
+        if !account.is_trusted_by(user) {
+            for ace in security.list.iter_mut().flatten().filter(|ace| ace.subject == user.0) {
+                ace.subject.clone_from(&account.0);
+            }
+        }
+        security
+    }
+
     pub fn has_list(&self) -> bool {
         self.list.is_some()
     }
@@ -253,6 +265,19 @@ mod tests {
         assert_eq!(Security::parse(&expected.encode()), Some(expected));
         let nothing = with(vec![allow(users(), 0, GENERIC_ALL)]);
         assert_eq!(nothing.inherited_by_file(&user()), Security::private(&user(), false));
+    }
+
+    #[test]
+    fn on_a_server_the_rights_of_this_user_go_to_the_account_there() {
+        let account = Sid::new(5, &[21, 7, 8, 9, 1000]);
+        let private = Security::private(&user(), true);
+        assert_eq!(private.on_server(&user(), &account), Security::private(&account, true));
+        assert_eq!(private.on_server(&user(), &Sid::administrators()), private);
+        let share = with(vec![allow(Sid::creator_owner(), OBJECT_INHERIT_ACE, GENERIC_ALL)]);
+        assert_eq!(
+            share.inherited_by_file(&user()).on_server(&user(), &account),
+            share.inherited_by_file(&account)
+        );
     }
 
     proptest! {

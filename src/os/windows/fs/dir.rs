@@ -10,23 +10,21 @@ use std::path::Path;
 
 use windows_sys::Wdk::Storage::FileSystem::{
     FILE_CREATE, FILE_DIRECTORY_FILE, FILE_NON_DIRECTORY_FILE, FILE_OPEN, FILE_OPEN_IF,
-    FILE_RENAME_INFORMATION, FileRenameInformation, NtSetInformationFile,
 };
 use windows_sys::Win32::Foundation::{ERROR_FILE_NOT_FOUND, ERROR_NO_MORE_FILES};
 use windows_sys::Win32::Storage::FileSystem::{
-    DELETE, FILE_ATTRIBUTE_HIDDEN, FILE_DISPOSITION_FLAG_DELETE,
+    DELETE, FILE_ATTRIBUTE_HIDDEN, FILE_ATTRIBUTE_READONLY, FILE_DISPOSITION_FLAG_DELETE,
     FILE_DISPOSITION_FLAG_IGNORE_READONLY_ATTRIBUTE, FILE_DISPOSITION_FLAG_POSIX_SEMANTICS,
     FILE_DISPOSITION_INFO, FILE_DISPOSITION_INFO_EX, FILE_GENERIC_READ, FILE_GENERIC_WRITE,
     FILE_ID_BOTH_DIR_INFO, FILE_LIST_DIRECTORY, FILE_SHARE_DELETE, FILE_SHARE_READ,
     FileDispositionInfo, FileDispositionInfoEx, FileIdBothDirectoryInfo,
     GetFileInformationByHandleEx, READ_CONTROL,
 };
-use windows_sys::Win32::System::IO::IO_STATUS_BLOCK;
 
-use super::error::{completed, retrying, succeeded, unsupported};
+use super::error::{retrying, succeeded, unsupported};
 use super::file::{set_info, set_read_only};
 use super::open::{self, Request, wide};
-use super::security::{Descriptor, to_bytes};
+use super::security::{self, to_bytes};
 use super::{file, meta};
 use crate::error::has_code;
 use crate::path::parent;
@@ -76,13 +74,14 @@ pub(crate) fn child(dir: &File, name: &[u8]) -> io::Result<File> {
 }
 
 pub(crate) fn make_dir(dir: &File, name: &[u8], private: bool) -> io::Result<()> {
-    let security = private.then(|| Descriptor::private(true)).transpose()?;
-    let mut request =
-        Request { disposition: FILE_CREATE, security: security.as_ref(), ..directory(0) };
-    if private && name.starts_with(b".") {
+    let mut request = Request { disposition: FILE_CREATE, ..directory(0) };
+    if !private {
+        return request.entry(dir, name).map(drop);
+    }
+    if name.starts_with(b".") {
         request.attributes = FILE_ATTRIBUTE_HIDDEN;
     }
-    request.entry(dir, name).map(drop)
+    security::create_private(request, dir, name).map(drop)
 }
 
 pub(crate) fn make_plain_dir(dir: &File, name: &[u8]) -> io::Result<()> {
@@ -151,8 +150,7 @@ pub(crate) fn open_path(path: &Path, how: Open) -> io::Result<File> {
 }
 
 pub(crate) fn create_private(dir: &File, name: &[u8]) -> io::Result<File> {
-    Request { security: Some(&Descriptor::private(false)?), ..regular(Open::MakeNew) }
-        .entry(dir, name)
+    security::create_private(regular(Open::MakeNew), dir, name)
 }
 
 pub(crate) fn read_link(_: &File, _: &[u8]) -> io::Result<Vec<u8>> {
@@ -191,11 +189,16 @@ fn delete(file: &File) -> io::Result<()> {
     match unsafe { set_info(file, FileDispositionInfoEx, &at_once) } {
         // On FAT and network drives, the name stays until the last handle is closed.
         Err(error) if is_refused(&error) => {
+            let was_read_only = meta::basic(file)?.FileAttributes & FILE_ATTRIBUTE_READONLY != 0;
             set_read_only(file, false)?;
             // SAFETY: The structure belongs to the class.
-            unsafe {
+            let deleted = unsafe {
                 set_info(file, FileDispositionInfo, &FILE_DISPOSITION_INFO { DeleteFile: true })
+            };
+            if deleted.is_err() {
+                set_read_only(file, was_read_only)?;
             }
+            deleted
         }
         deleted => deleted,
     }
@@ -203,32 +206,7 @@ fn delete(file: &File) -> io::Result<()> {
 
 pub(crate) fn rename(dir: &File, name: &[u8], to: &File, new_name: &[u8]) -> io::Result<()> {
     let new_name = wide(new_name)?;
-    let name_bytes = size_of_val(&new_name[..]);
-    let bytes = size_of::<FILE_RENAME_INFORMATION>() + name_bytes;
-    let mut buffer = vec![0u64; bytes.div_ceil(size_of::<u64>())];
-    let info = buffer.as_mut_ptr().cast::<FILE_RENAME_INFORMATION>();
-    // SAFETY: The buffer is aligned, and has room for the structure with the name at its end. `ReplaceIfExists` stays false.
-    unsafe {
-        (*info).RootDirectory = to.as_raw_handle();
-        (*info).FileNameLength = name_bytes as u32;
-        new_name
-            .as_ptr()
-            .copy_to_nonoverlapping((&raw mut (*info).FileName).cast(), new_name.len());
-    }
-    retrying(|| {
-        let file = Request::existing(DELETE).entry(dir, name)?;
-        let status = &mut IO_STATUS_BLOCK::default();
-        // SAFETY: `info` leads to a complete structure of this class and size, and the handle is synchronous.
-        completed(unsafe {
-            NtSetInformationFile(
-                file.as_raw_handle(),
-                status,
-                info.cast(),
-                bytes as u32,
-                FileRenameInformation,
-            )
-        })
-    })
+    retrying(|| super::rename::into(&Request::existing(DELETE).entry(dir, name)?, to, &new_name))
 }
 
 pub(crate) fn rename_path(from: &Path, to: &Path) -> io::Result<()> {

@@ -16,6 +16,7 @@ mod open;
 pub(crate) mod ownership;
 pub(crate) mod path;
 pub(crate) mod private;
+mod rename;
 mod security;
 pub(crate) mod volume;
 

@@ -37,7 +37,8 @@ pub(super) struct Request<'a> {
 }
 
 impl Request<'_> {
-    /// Opens something that exists, and keeps no other program from using, renaming or deleting it.
+    /// Opens something that exists, and shares everything. Windows still refuses others an exclusive open while its data
+    /// is open, and the rename of a directory above it.
     pub fn existing(access: u32) -> Request<'static> {
         Request {
             access,

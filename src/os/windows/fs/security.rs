@@ -6,6 +6,7 @@ use std::os::windows::io::{AsRawHandle, FromRawHandle, OwnedHandle};
 use std::sync::OnceLock;
 use std::{io, ptr, slice};
 
+use windows_sys::Wdk::Storage::FileSystem::FILE_DIRECTORY_FILE;
 use windows_sys::Win32::Security::{
     DACL_SECURITY_INFORMATION, GetKernelObjectSecurity, GetTokenInformation,
     OWNER_SECURITY_INFORMATION, SetKernelObjectSecurity, TOKEN_QUERY, TokenUser,
@@ -16,7 +17,8 @@ use windows_sys::Win32::System::Threading::{GetCurrentProcess, OpenProcessToken}
 use super::acl::{Security, Sid};
 use super::error::succeeded;
 use super::open::Request;
-use crate::is_unsupported;
+use super::volume::is_remote;
+use crate::{is_refused, is_unsupported};
 
 /// A security descriptor, aligned for system calls.
 pub(super) struct Descriptor(Vec<u64>);
@@ -26,10 +28,6 @@ impl Descriptor {
         let mut bytes = security.encode();
         bytes.resize(bytes.len().next_multiple_of(size_of::<u64>()), 0);
         Descriptor(bytes.as_chunks().0.iter().copied().map(u64::from_ne_bytes).collect())
-    }
-
-    pub fn private(directory: bool) -> io::Result<Descriptor> {
-        Ok(Descriptor::new(&Security::private(user()?, directory)))
     }
 
     /// Valid while this value lives. The system only reads it.
@@ -106,10 +104,31 @@ pub(super) fn of(file: &File) -> io::Result<Security> {
     }
 }
 
+/// Creates a file or directory for this user only.
+pub(super) fn create_private(request: Request, dir: &File, name: &[u8]) -> io::Result<File> {
+    let security = Security::private(user()?, request.options & FILE_DIRECTORY_FILE != 0);
+    if !is_remote(dir)? {
+        return Request { security: Some(&Descriptor::new(&security)), ..request }.entry(dir, name);
+    }
+    // Only the owner of the new file tells which account this user has on the server.
+    let file = request.entry(dir, name)?;
+    match set(&file, &security) {
+        Err(error) if is_refused(&error) => {
+            log::debug!("a private file keeps the permissions that its server gave it: {error}")
+        }
+        set => set?,
+    }
+    Ok(file)
+}
+
 /// Replaces the access list. What a directory already contains keeps its own.
 pub(super) fn set(file: &File, security: &Security) -> io::Result<()> {
     let file = Request::existing(READ_CONTROL | WRITE_DAC).again(file)?;
-    let descriptor = Descriptor::new(security);
+    let account = if is_remote(&file)? { of(&file)?.owner } else { None };
+    let descriptor = match account {
+        Some(account) => Descriptor::new(&security.on_server(user()?, &account)),
+        None => Descriptor::new(security),
+    };
     // SAFETY: The descriptor is complete and outlives the call, which only reads it.
     succeeded(unsafe {
         SetKernelObjectSecurity(

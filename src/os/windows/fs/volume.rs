@@ -59,10 +59,14 @@ fn describe(dir: &File) -> io::Result<(String, u32)> {
     Ok((String::from_utf16_lossy(&name).trim_end_matches('\0').to_owned(), flags))
 }
 
-pub(crate) fn file_system(dir: &File) -> io::Result<FileSystem> {
+pub(super) fn is_remote(file: &File) -> io::Result<bool> {
     // FILE_FS_DEVICE_INFORMATION: the type, then the characteristics.
-    let [device] = query(dir, FileFsDeviceInformation)?;
-    if (device >> 32) & REMOTE != 0 {
+    let [device] = query(file, FileFsDeviceInformation)?;
+    Ok((device >> 32) & REMOTE != 0)
+}
+
+pub(crate) fn file_system(dir: &File) -> io::Result<FileSystem> {
+    if is_remote(dir)? {
         return Ok(FileSystem::Remote);
     }
     // The file ids of ReFS do not fit into 64 bits, and those of FAT change.
