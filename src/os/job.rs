@@ -25,7 +25,7 @@ pub fn shell(script: &str) -> io::Result<Command> {
 /// Passes untrusted text in an environment variable.
 ///
 /// `cmd.exe` parses a line after it has expanded the variables in it. If it runs the command, the characters that it
-/// would act on are replaced by U+FFFD.
+/// would act on are replaced by U+FFFD, and the text is cut to a length that it accepts.
 pub fn set_untrusted(command: &mut Command, name: &str, text: &str) {
     let text = sys::inert(command.as_std().get_program(), text);
     command.env(name, text);

@@ -26,6 +26,9 @@ use super::processes::threads_of;
 const PIPE_BYTES: u32 = 64 * 1024;
 /// How often an empty pipe is checked. An anonymous pipe cannot be awaited, and a blocking read could outlive the job.
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
+/// Maximum length of a variable for `cmd.exe`, in UTF-16 units. It ignores one of more than 8,191, and that is also the
+/// limit of the line into which the variable is expanded.
+const CMD_VARIABLE_UNITS_MAX: usize = 7000;
 
 pub(crate) fn shell(script: &str) -> io::Result<Command> {
     let script = script.trim();
@@ -44,10 +47,19 @@ pub(crate) fn inert(program: &OsStr, text: &str) -> String {
     // Windows ignores dots and spaces at the end of a name.
     let name = name.trim_end_matches(['.', ' ']);
     if matches!(name, "cmd" | "cmd.exe") || name.ends_with(".bat") || name.ends_with(".cmd") {
-        text.replace(|c: char| c.is_control() || "\"%!^&|<>".contains(c), "\u{fffd}")
+        truncated(text).replace(|c: char| c.is_control() || "\"%!^&|<>".contains(c), "\u{fffd}")
     } else {
         text.to_owned()
     }
+}
+
+fn truncated(text: &str) -> &str {
+    let mut units = 0;
+    let end = text.find(|c: char| {
+        units += c.len_utf16();
+        units > CMD_VARIABLE_UNITS_MAX
+    });
+    &text[..end.unwrap_or(text.len())]
 }
 
 pub(crate) fn spawn(mut command: Command) -> io::Result<(Child, Group, Output)> {
@@ -168,6 +180,13 @@ mod tests {
             assert_eq!(inert(program.as_ref(), "a (1)&b"), "a (1)\u{fffd}b", "{program}");
         }
         assert_eq!(inert("powershell.exe".as_ref(), "a&b"), "a&b");
+    }
+
+    #[test]
+    fn only_cmd_gets_a_long_text_cut() {
+        let text = "😀".repeat(4096);
+        assert_eq!(inert("cmd".as_ref(), &text), "😀".repeat(3500));
+        assert_eq!(inert("powershell".as_ref(), &text), text);
     }
 
     #[test]
