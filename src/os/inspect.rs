@@ -1,5 +1,8 @@
 //! Facts about the machine, for diagnosis. What a system does not tell is `None`. Nothing is changed.
 
+#[cfg(any(test, windows))]
+pub(crate) mod firewall;
+
 use std::io::Read;
 use std::net::SocketAddr;
 use std::path::Path;
@@ -90,6 +93,38 @@ pub enum Startup {
         /// Whether the user's crontab starts kith at boot.
         in_crontab: bool,
     },
+}
+
+/// What an operating system blocks unless the user allows it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Firewall {
+    /// Windows Defender Firewall, which filters incoming connections.
+    Windows {
+        /// The path by which rules name the program.
+        program: String,
+        /// On networks with the Private profile.
+        private: Inbound,
+        /// On networks with the Public profile.
+        public: Inbound,
+    },
+    /// From macOS 15 on, a launchd agent needs a permission to connect to the local network.
+    LocalNetworkPrivacy,
+}
+
+/// What a firewall does with incoming connections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Inbound {
+    /// A rule allows them, or the firewall is off.
+    Allowed,
+    /// A rule blocks them.
+    Blocked,
+    /// They are blocked by default.
+    NoRule,
+}
+
+/// What may block the connections of the process `pid`, which listens on `port`.
+pub fn firewall(pid: u32, port: u16) -> Option<Firewall> {
+    sys::firewall(pid, port)
 }
 
 /// The conditions of the process `pid`, or else of this one.

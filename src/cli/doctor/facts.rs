@@ -6,7 +6,9 @@ use std::path::PathBuf;
 use crate::api::folders::Folder;
 use crate::api::shapes::{NodeState, Peer, Peers, Status};
 use crate::mesh::proxy::Proxy;
-pub use crate::os::inspect::{Conditions, ListeningSocket, SocketOwner, Startup, SystemdUnit};
+pub use crate::os::inspect::{
+    Conditions, Firewall, Inbound, ListeningSocket, SocketOwner, Startup, SystemdUnit,
+};
 use crate::settings::{Advertised, Switch};
 
 use super::super::error::Exit;
@@ -46,6 +48,8 @@ pub struct Facts {
     pub proxy_variables: Vec<&'static str>,
     /// The conditions of the daemon if it runs, else of this process.
     pub machine: Conditions,
+    /// What may block the connections of the running daemon.
+    pub firewall: Option<Firewall>,
     /// The download directory.
     pub downloads: Option<DownloadDir>,
 }

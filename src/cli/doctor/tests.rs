@@ -69,6 +69,7 @@ fn well() -> Facts {
         listen_problem: None,
         unresolved: Vec::new(),
         downloads: downloads("profiles/alice/received", space),
+        firewall: None,
         machine: Conditions {
             synchronised: Some(true),
             files: Some((1024, 524_288)),
@@ -746,4 +747,56 @@ fn a_daemon_that_will_not_start_at_boot_gets_the_remedy_for_its_case() {
             Some(SystemdUnit { name: "kith.service".into(), of_user, restarts: None });
         assert_eq!(wrong(&facts).split_once("try: ").map(|(_, remedy)| remedy), remedy);
     }
+}
+
+fn firewall_warning(facts: &Facts) -> Option<Check> {
+    checks::all(facts)
+        .into_iter()
+        .find(|check| check.name == "firewall" && check.result == Outcome::Warning)
+}
+
+fn on_windows(private: Inbound, public: Inbound) -> Facts {
+    let program = r"C:\Program Files\kith-0.4.0-windows-x86_64\kith.exe".into();
+    Facts { firewall: Some(Firewall::Windows { program, private, public }), ..well() }
+}
+
+/// Puts a peer on the local network. `direction` is that of its connection.
+fn on_lan(facts: &mut Facts, index: usize, direction: Option<&str>) {
+    let peer = &mut answers(facts).peers.peers[index];
+    peer.addr = Some(([192, 168, 1, 7], 8100).into());
+    peer.direction = from_value(json!(direction)).expect("a direction");
+}
+
+#[test]
+fn the_windows_firewall_is_named_until_a_connection_comes_in() {
+    for private in [Inbound::Blocked, Inbound::NoRule] {
+        let mut facts = on_windows(private, Inbound::Blocked);
+        let text = wrong(&facts);
+        assert!(text.contains("kith.exe\" -Profile Private -Action Allow"), "{text}");
+        assert_eq!(text.contains("Remove-NetFirewallRule"), private == Inbound::Blocked);
+        on_lan(&mut facts, 0, Some("in"));
+        assert!(firewall_warning(&facts).is_none());
+    }
+}
+
+#[test]
+fn the_public_firewall_profile_is_suspected_only_without_connections() {
+    let mut facts = on_windows(Inbound::Allowed, Inbound::Blocked);
+    assert!(firewall_warning(&facts).is_none());
+    answers(&mut facts).status.links = 0;
+    assert!(firewall_warning(&facts).expect("a warning").remedy.contains("to Private"));
+}
+
+#[test]
+fn the_local_network_permission_is_named_until_the_daemon_reaches_a_local_device() {
+    let mut facts = Facts { firewall: Some(Firewall::LocalNetworkPrivacy), ..well() };
+    answers(&mut facts).status.links = 0;
+    assert!(firewall_warning(&facts).is_none(), "no device is on the local network");
+    let mut with_seed = facts.clone();
+    with_seed.seeds[0].target = "192.168.1.7:8100".into();
+    assert!(firewall_warning(&with_seed).is_some());
+    on_lan(&mut facts, 0, None);
+    assert!(firewall_warning(&facts).expect("a warning").remedy.contains("Local Network"));
+    on_lan(&mut facts, 1, Some("out"));
+    assert!(firewall_warning(&facts).is_none());
 }

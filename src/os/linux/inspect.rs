@@ -10,7 +10,7 @@ use std::path::Path;
 
 pub(crate) use self::machine::conditions;
 pub(crate) use self::sockets::{local_client, tcp as tcp_listeners, udp as udp_users};
-use crate::inspect::content;
+use crate::inspect::{Firewall, content};
 
 /// Takes no lock, which could keep a daemon from starting.
 pub(crate) fn lock_holder(path: &Path) -> Option<u32> {
@@ -32,5 +32,9 @@ pub(crate) fn permissions(path: &Path) -> Option<u32> {
 }
 
 pub(crate) fn cloud_provider(_dir: &Path) -> Option<&'static str> {
+    None
+}
+
+pub(crate) fn firewall(_pid: u32, _port: u16) -> Option<Firewall> {
     None
 }

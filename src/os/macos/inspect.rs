@@ -5,7 +5,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::Command;
 
-use crate::inspect::{Conditions, ListeningSocket, LocalClient, SocketOwner};
+use crate::inspect::{Conditions, Firewall, ListeningSocket, LocalClient, SocketOwner};
 use crate::places::cloud;
 use crate::processes::{is_locked, recorded_pid};
 use crate::unix::command::output;
@@ -42,6 +42,11 @@ pub(crate) fn kernel_version() -> Option<String> {
 
 pub(crate) fn permissions(path: &Path) -> Option<u32> {
     Some(path.metadata().ok()?.mode() & 0o7777)
+}
+
+pub(crate) fn firewall(_pid: u32, _port: u16) -> Option<Firewall> {
+    let major: u32 = sysctl("kern.osproductversion")?.split('.').next()?.parse().ok()?;
+    (major >= 15).then_some(Firewall::LocalNetworkPrivacy)
 }
 
 /// iCloud Drive can also manage `~/Desktop` and `~/Documents`, where only the placeholders reveal it.

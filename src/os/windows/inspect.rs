@@ -10,7 +10,7 @@ use windows_sys::Win32::Storage::FileSystem::{
 use windows_sys::Win32::System::SystemInformation::{GlobalMemoryStatusEx, MEMORYSTATUSEX};
 
 use super::registry::Key;
-use crate::inspect::{Conditions, ListeningSocket, LocalClient, SocketOwner};
+use crate::inspect::{Conditions, Firewall, ListeningSocket, LocalClient, SocketOwner};
 use crate::places::cloud;
 use crate::processes::{is_locked, recorded_pid};
 
@@ -51,6 +51,12 @@ pub(crate) fn kernel_version() -> Option<String> {
 
 pub(crate) fn permissions(path: &Path) -> Option<u32> {
     Some(if crate::private::is_exposed(path).ok()? { 0o744 } else { 0o700 })
+}
+
+pub(crate) fn firewall(pid: u32, port: u16) -> Option<Firewall> {
+    super::firewall::read(pid, port)
+        .inspect_err(|error| log::debug!("cannot read the firewall rules: {error}"))
+        .ok()
 }
 
 pub(crate) fn cloud_provider(dir: &Path) -> Option<&'static str> {

@@ -10,6 +10,7 @@ pub(crate) mod arguments;
 pub(crate) mod background;
 pub(crate) mod calls;
 pub(crate) mod clock;
+mod firewall;
 pub(crate) mod inspect;
 pub(crate) mod job;
 pub(crate) mod limits;

@@ -3,6 +3,7 @@
 //! PURE: depends on the facts only, so every problem can be tested without causing it.
 
 mod daemon;
+mod firewall;
 mod folders;
 mod machine;
 mod network;
@@ -23,6 +24,7 @@ pub fn all(facts: &Facts) -> Vec<Check> {
     precautions::checks(facts, &mut out);
     folders::checks(facts, &mut out);
     network::checks(facts, &mut out);
+    firewall::checks(facts, &mut out);
     machine::checks(facts, &mut out);
     out
 }

@@ -22,7 +22,7 @@ pub(super) fn checks(facts: &Facts, out: &mut Vec<Check>) {
 }
 
 /// Whether the mesh only listens on a loopback address.
-fn only_here(facts: &Facts) -> bool {
+pub(super) fn only_here(facts: &Facts) -> bool {
     facts.values.listen.ip().to_canonical().is_loopback()
 }
 

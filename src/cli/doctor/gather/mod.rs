@@ -91,6 +91,9 @@ pub fn gather(flags: &Flags) -> (Facts, Option<Client>) {
         proxy,
         proxy_variables: proxy_variables(),
         machine,
+        firewall: pid
+            .zip(listens.first())
+            .and_then(|(pid, addr)| inspect::firewall(pid, addr.port())),
         downloads,
     };
     (facts, client.map(|(client, _)| client))
