@@ -1,11 +1,28 @@
 //! Routes, and the socket options that differ between systems.
+//!
+//! Callers may rely only on this:
+//!
+//! - **Binding.** A plain `bind` fails only if a server has exactly the same address. [`listen()`] also respects servers on
+//!   a wildcard address. Only Linux keeps a later server from binding an overlapping address.
+//! - **Options.** Setting one may fail once a connection is reset or shut down in both directions, which can be before
+//!   `accept` returns it. A connection must work without the options that only tune it.
+//! - **Accepting.** `ConnectionAborted` concerns one client, not the listener.
+//! - **Closing.** After [`reset_on_close`], the peer sees an EOF only through [`send_eof`]. A reset may discard data that is
+//!   not yet sent or not yet read.
+//! - **Connecting.** A refusal may take seconds, even on loopback. A socket that has failed to connect cannot be used again,
+//!   and may hold its port until it is closed.
+
+pub mod hints;
+mod listen;
 
 use std::io;
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, Shutdown, SocketAddr};
 use std::time::Duration;
 
-use socket2::Socket;
+use socket2::{SockRef, Socket};
+use tokio::net::{TcpSocket, TcpStream};
 
+pub use self::listen::{listen, listen_on_localhost};
 use crate::sys::net as sys;
 
 /// The flag for `sendmsg` that keeps later writes out of the kernel buffer of this write. Only Linux has one for TCP.
@@ -53,9 +70,24 @@ pub fn is_bridge(interface: &str) -> bool {
     sys::is_bridge(interface)
 }
 
-/// Lets a TCP socket listen on a port whose earlier connections still linger, but not on one that is in use.
-pub fn prepare_listener(socket: &Socket) -> io::Result<()> {
-    sys::prepare_listener(socket)
+/// Makes closing a connected socket reset the connection, even if this process crashes.
+pub fn reset_on_close(socket: &Socket) -> io::Result<()> {
+    set_linger(socket, Some(Duration::ZERO))
+}
+
+/// Sends an EOF after the written bytes, which are then delivered even if the socket is closed.
+pub fn send_eof(socket: &Socket) -> io::Result<()> {
+    // The shutdown may end the last open direction, so the option comes first. A crash between them sends the same EOF.
+    set_linger(socket, None)?;
+    socket.shutdown(Shutdown::Write)
+}
+
+fn set_linger(socket: &Socket, time: Option<Duration>) -> io::Result<()> {
+    match socket.set_linger(time) {
+        // The connection has ended, and the next read or write reports how.
+        Err(_) if socket.peer_addr().is_err() => Ok(()),
+        set => set,
+    }
 }
 
 /// Lets a UDP socket share its port with other programs, as multicast needs.
@@ -68,9 +100,14 @@ pub fn poll_connect(socket: &Socket, addr: SocketAddr) -> io::Result<bool> {
     sys::poll_connect(socket, addr)
 }
 
-/// Limits the payload of the packets of a TCP socket, before it connects to `peer`.
-pub fn limit_segments(socket: &Socket, peer: SocketAddr, bytes: u32) -> io::Result<()> {
-    sys::limit_segments(socket, peer, bytes)
+/// Connects with packets whose payload is at most `bytes` in both directions, or the minimum of IPv6 if that is more.
+pub async fn connect_with_small_segments(peer: SocketAddr, bytes: u32) -> io::Result<TcpStream> {
+    let socket = if peer.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    sys::limit_segments(&SockRef::from(&socket), peer, bytes)?;
+    let stream = socket.connect(peer).await?;
+    #[cfg(target_os = "macos")]
+    sys::limit_sent_segments(&SockRef::from(&stream), bytes)?;
+    Ok(stream)
 }
 
 /// Makes a TCP socket writable only while fewer bytes than this are unsent. Windows does not support it.
@@ -95,6 +132,8 @@ pub(crate) fn parse_route_get(output: &str) -> Option<DefaultRoute> {
 
 #[cfg(test)]
 mod tests {
+    use std::io::Read;
+
     use socket2::{Domain, Type};
 
     use super::*;
@@ -105,7 +144,7 @@ mod tests {
 
     fn bound(addr: SocketAddr) -> io::Result<(Socket, SocketAddr)> {
         let socket = tcp();
-        prepare_listener(&socket)?;
+        sys::prepare_listener(&socket)?;
         socket.bind(&addr.into())?;
         let addr = socket.local_addr()?.as_socket().unwrap();
         Ok((socket, addr))
@@ -137,6 +176,45 @@ mod tests {
         assert_eq!(connect(addr).unwrap_err().kind(), io::ErrorKind::ConnectionRefused);
         socket.listen(1).unwrap();
         connect(addr).unwrap();
+    }
+
+    /// A client, and the accepted end of its connection, which resets when it is closed.
+    fn pair() -> (std::net::TcpStream, Socket) {
+        let (listener, addr) = bound((Ipv4Addr::LOCALHOST, 0).into()).unwrap();
+        listener.listen(1).unwrap();
+        let client = std::net::TcpStream::connect(addr).unwrap();
+        let (accepted, _) = listener.accept().unwrap();
+        reset_on_close(&accepted).unwrap();
+        (client, accepted)
+    }
+
+    #[test]
+    #[cfg_attr(windows, ignore = "under Wine, the reset arrives as an EOF")]
+    fn closing_without_an_eof_is_a_reset() {
+        let (mut client, accepted) = pair();
+        drop(accepted);
+        assert_eq!(client.read(&mut [0]).unwrap_err().kind(), io::ErrorKind::ConnectionReset);
+    }
+
+    #[test]
+    fn a_client_that_has_finished_sending_gets_the_answer_and_an_eof() {
+        let (client, mut accepted) = pair();
+        client.shutdown(Shutdown::Write).unwrap();
+        assert_eq!(accepted.read(&mut [0]).unwrap(), 0);
+        accepted.send(b"answer").unwrap();
+        send_eof(&accepted).unwrap();
+        assert_eq!(accepted.linger().unwrap(), None);
+        drop(accepted);
+        assert_eq!(io::read_to_string(client).unwrap(), "answer");
+    }
+
+    #[test]
+    #[cfg_attr(windows, ignore = "under Wine, the reset arrives as an EOF")]
+    fn a_connection_that_the_peer_has_reset_can_still_be_set_up() {
+        let (mut client, accepted) = pair();
+        drop(accepted);
+        client.read(&mut [0]).unwrap_err();
+        reset_on_close(&SockRef::from(&client)).unwrap();
     }
 
     #[test]

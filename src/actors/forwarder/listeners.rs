@@ -13,6 +13,7 @@ use super::Forwarder;
 use super::connections::Origin;
 use crate::actors::messages::ForwardSource;
 use crate::net::tunnel::tcp::{self, TcpEnd};
+use crate::os::net::reset_on_close;
 use crate::streams::forward_spec::ForwardSpec;
 
 /// Time between two attempts to listen on a port that the system has refused.
@@ -138,7 +139,7 @@ impl Forwarder {
         let (origin, port) = (Origin::Forward(*id), spec.port);
         let found = self.find(&spec.to);
         // A client that is turned away gets a reset, not an EOF.
-        SockRef::from(&socket).set_linger(Some(Duration::ZERO))?;
+        reset_on_close(&SockRef::from(&socket))?;
         match found {
             Ok(peer) => {
                 let socket = socket.into_std()?;
@@ -161,7 +162,9 @@ impl Forwarder {
             };
             let origin = Origin::Forward(*id);
             let Poll::Ready(accepted) = socket.poll_accept(cx) else { return };
-            if let Err(error) = accepted.and_then(|(socket, _)| self.accepted(index, socket, ctx)) {
+            if let Err(error) = accepted.and_then(|(socket, _)| self.accepted(index, socket, ctx))
+                && error.kind() != io::ErrorKind::ConnectionAborted
+            {
                 self.connections.not_started(origin, format!("cannot accept connections: {error}"));
                 self.listeners.paused = true;
                 ctx.run_later(PAUSE, |actor, _| {

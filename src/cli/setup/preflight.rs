@@ -1,6 +1,6 @@
 //! Checks that a daemon could start with the current settings, while the old one still runs.
 
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
@@ -11,6 +11,7 @@ use crate::cli::daemon;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::letters::print_note;
 use crate::cli::own_node::OwnNode;
+use crate::net::listening::bind;
 use crate::os::program::is_named;
 use crate::settings::{Loaded, load};
 use crate::store::identity::Identity;
@@ -102,7 +103,7 @@ fn check_address(wanted: SocketAddr, released: &[SocketAddr]) -> Result<(), Stri
         probe.set_port(0);
     }
     let place = if probe.port() == 0 { wanted.ip().to_string() } else { wanted.to_string() };
-    let bound = TcpListener::bind(probe).map(drop);
+    let bound = bind(probe).map(drop);
     bound.map_err(|error| format!("cannot listen on {place}: {error}"))
 }
 

@@ -1,7 +1,7 @@
 //! The configuration that `up` writes.
 
 use std::fs;
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 
 use data_encoding::HEXLOWER;
@@ -16,6 +16,7 @@ use crate::cli::error::{CliError, Exit};
 use crate::cli::own_node::OwnNode;
 use crate::cli::terminal_style::print;
 use crate::members::ListSetting;
+use crate::net::listening::bind;
 use crate::settings::edit::is_transient;
 use crate::settings::{Loaded, Sources, load};
 use crate::store::book_db::BOOK_FILE;
@@ -117,7 +118,7 @@ pub fn choose_port(node: &OwnNode) -> Result<(), CliError> {
         return Ok(());
     }
     let default = loaded.settings.network.controller.listen.port;
-    let is_free = |port: &u16| TcpListener::bind((Ipv4Addr::UNSPECIFIED, *port)).is_ok();
+    let is_free = |port: &u16| bind((Ipv4Addr::UNSPECIFIED, *port).into()).is_ok();
     let Some(port) =
         (default..=u16::MAX).take(PORTS_TRIED).find(is_free).filter(|port| *port != default)
     else {

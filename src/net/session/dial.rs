@@ -7,8 +7,8 @@ use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use futures_util::future::select_ok;
-use socket2::{Domain, SockRef, Socket, Type};
-use tokio::net::{TcpSocket, TcpStream};
+use socket2::{Domain, Socket, Type};
+use tokio::net::TcpStream;
 
 use super::tuning::configure;
 use super::{Encrypted, LinkContext, tls_error};
@@ -19,7 +19,7 @@ use crate::net::counted::Counted;
 use crate::net::stream::Stream;
 use crate::net::transport::Transport;
 use crate::net::{interfaces, proxy};
-use crate::os::net::{limit_segments, poll_connect};
+use crate::os::net::{connect_with_small_segments, hints, poll_connect};
 
 /// How long a handshake with packets of full size runs alone. After this time, a second handshake with small packets
 /// starts beside it. Some routers silently drop large packets: the connection opens, and the handshake hangs.
@@ -70,12 +70,15 @@ async fn dial_directly(
     answered: &(dyn Fn() + Sync),
 ) -> Result<Dialled, ConnectionEnd> {
     let begun = Instant::now();
-    let tcp = TcpStream::connect(addr).await.map_err(|e| dial_error(&e))?;
+    let tcp = TcpStream::connect(addr)
+        .await
+        .map_err(|e| dial_error(&hints::explain_connect(e, Some(addr.ip()))))?;
     answered();
     let rtt_us = u32::try_from(begun.elapsed().as_micros()).unwrap_or(u32::MAX).max(1);
     let full = pin!(encrypt(shared, tcp, expect));
     let small = async || {
-        let tcp = connect_small(addr).await.map_err(|e| dial_error(&e))?;
+        let tcp =
+            connect_with_small_segments(addr, SMALL_SEGMENT).await.map_err(|e| dial_error(&e))?;
         let done = encrypt(shared, tcp, expect).await?;
         log::info!(
             "{addr} is reachable only with small packets: a router on the path drops large ones (MTU black hole)"
@@ -154,6 +157,7 @@ async fn connect_simultaneously(port: u16, addr: SocketAddr) -> io::Result<TcpSt
             Ok(false) => {}
             // A router that has not seen the other dial yet may answer with a reset.
             Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
+                drop(socket);
                 socket = meeting_socket(port, addr)?;
             }
             Err(error) => return Err(error),
@@ -173,14 +177,6 @@ fn meeting_socket(port: u16, addr: SocketAddr) -> io::Result<Socket> {
     socket.set_reuse_address(true)?;
     socket.bind(&SocketAddr::new(any, port).into())?;
     Ok(socket)
-}
-
-/// Connects with a small segment size. The kernel announces this size to the peer, so it limits the packets in both
-/// directions.
-async fn connect_small(addr: SocketAddr) -> io::Result<TcpStream> {
-    let socket = if addr.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-    limit_segments(&SockRef::from(&socket), addr, SMALL_SEGMENT)?;
-    socket.connect(addr).await
 }
 
 /// Returns the result of `full` if it comes within `patience`. After that `small` runs, too, and the first success
@@ -220,6 +216,8 @@ fn dial_error(error: &io::Error) -> ConnectionEnd {
 
 #[cfg(test)]
 mod tests {
+    use socket2::SockRef;
+
     use super::*;
 
     #[tokio::test]
@@ -239,7 +237,8 @@ mod tests {
     async fn both_ends_of_a_connection_with_small_packets_send_small_ones() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let addr = listener.local_addr().expect("bound");
-        let (dialled, accepted) = tokio::join!(connect_small(addr), listener.accept());
+        let (dialled, accepted) =
+            tokio::join!(connect_with_small_segments(addr, SMALL_SEGMENT), listener.accept());
         let (dialled, (accepted, _)) = (dialled.expect("connected"), accepted.expect("accepted"));
         for end in [SockRef::from(&dialled), SockRef::from(&accepted)] {
             let size = end.tcp_mss().expect("it has one");

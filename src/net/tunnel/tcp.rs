@@ -9,11 +9,11 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncReadExt, AsyncWrite};
-use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::net::{TcpListener, TcpStream};
 use tokio::time::Interval;
 
 use super::{DRAIN_WITHIN, LocalEnd};
-use crate::os::net::{limit_unsent, prepare_listener};
+use crate::os::net::{hints, limit_unsent, listen_on_localhost, reset_on_close, send_eof};
 use crate::streams::offer::Service;
 use crate::streams::tunnel::Outcome;
 use crate::wire::FILLING_BYTES;
@@ -28,14 +28,11 @@ const CHECK_EVERY: Duration = Duration::from_secs(5);
 /// How long a reset waits for unsent bytes if the kernel cannot report when they are sent.
 const BLIND_FLUSH: Duration = Duration::from_secs(5);
 /// Maximum number of connections that wait to be accepted on a forwarded port.
-const BACKLOG: u32 = 4096;
+const BACKLOG: i32 = 4096;
 
 /// Listens on a port of the loopback interface; 0 means any free one.
 pub fn listen(port: u16) -> io::Result<TcpListener> {
-    let socket = TcpSocket::new_v4()?;
-    prepare_listener(&SockRef::from(&socket))?;
-    socket.bind((Ipv4Addr::LOCALHOST, port).into())?;
-    socket.listen(BACKLOG)
+    TcpListener::from_std(listen_on_localhost(port, BACKLOG)?)
 }
 
 /// A TCP connection to a client or a service.
@@ -51,7 +48,7 @@ impl TcpEnd {
     /// crash of the daemon cannot look like an EOF.
     pub fn new(socket: TcpStream) -> io::Result<TcpEnd> {
         let options = SockRef::from(&socket);
-        options.set_linger(Some(Duration::ZERO))?;
+        reset_on_close(&options)?;
         let keepalive = options.set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE_AFTER));
         if let Err(error) = keepalive.and(socket.set_nodelay(true)) {
             log::debug!("cannot tune the socket of a forwarded connection: {error}");
@@ -63,7 +60,9 @@ impl TcpEnd {
     pub async fn connect(service: &Service) -> io::Result<TcpEnd> {
         let connect = async {
             match &service.host {
-                Some(host) => TcpStream::connect((host.as_str(), service.port)).await,
+                Some(host) => TcpStream::connect((host.as_str(), service.port))
+                    .await
+                    .map_err(|error| hints::explain_connect(error, host.as_str().parse().ok())),
                 None => {
                     let v6 = SocketAddr::from((Ipv6Addr::LOCALHOST, service.port));
                     match TcpStream::connect((Ipv4Addr::LOCALHOST, service.port)).await {
@@ -114,10 +113,9 @@ impl LocalEnd for TcpEnd {
     }
 
     fn poll_shutdown(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        SockRef::from(&self.socket).shutdown(std::net::Shutdown::Write)?;
+        send_eof(&SockRef::from(&self.socket))?;
         self.eof_written = true;
-        // The program has all data now, and nothing may discard what the kernel has yet to send.
-        Poll::Ready(SockRef::from(&self.socket).set_linger(None))
+        Poll::Ready(Ok(()))
     }
 
     fn poll_failed(&mut self, cx: &mut Context<'_>) -> Poll<io::Error> {

@@ -1,6 +1,6 @@
 //! Routes and socket options.
 
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::time::Duration;
 use std::{fs, io};
@@ -8,7 +8,7 @@ use std::{fs, io};
 use socket2::Socket;
 
 use crate::net::{DefaultRoute, Interface};
-pub(crate) use crate::unix::sockets::{limit_segments, poll_connect, prepare_listener, share_port};
+pub(crate) use crate::unix::sockets::{poll_connect, prepare_listener, share_port};
 
 /// `MSG_EOR`.
 pub(crate) const END_OF_RECORD: Option<i32> = Some(0x80);
@@ -35,6 +35,10 @@ fn default_in(routes: &str) -> Option<DefaultRoute> {
 
 pub(crate) fn is_bridge(interface: &str) -> bool {
     Path::new("/sys/class/net").join(interface).join("bridge").exists()
+}
+
+pub(crate) fn limit_segments(socket: &Socket, _peer: SocketAddr, bytes: u32) -> io::Result<()> {
+    socket.set_tcp_mss(bytes)
 }
 
 pub(crate) fn limit_unsent(socket: &Socket, bytes: u32) -> io::Result<()> {

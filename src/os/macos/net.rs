@@ -3,6 +3,7 @@
 
 use std::ffi::c_int;
 use std::io;
+use std::net::SocketAddr;
 use std::os::fd::AsRawFd;
 use std::process::Command;
 use std::time::Duration;
@@ -12,7 +13,7 @@ use socket2::Socket;
 use crate::net::{DefaultRoute, parse_route_get};
 use crate::timeout::within;
 use crate::unix::command::output;
-pub(crate) use crate::unix::sockets::{limit_segments, poll_connect, prepare_listener, share_port};
+pub(crate) use crate::unix::sockets::{poll_connect, prepare_listener, share_port};
 
 pub(crate) const END_OF_RECORD: Option<i32> = None;
 /// Options from `netinet/tcp.h` that the crate `libc` lacks.
@@ -28,6 +29,17 @@ pub(crate) fn default_route() -> Option<DefaultRoute> {
 
 pub(crate) fn is_bridge(interface: &str) -> bool {
     interface.starts_with("bridge")
+}
+
+/// macOS announces the segment size of the route, whatever `TCP_MAXSEG` says. Without TCP options it announces none, and the
+/// peer assumes 536 bytes, or 1,220 for IPv6. The connection also loses window scaling.
+pub(crate) fn limit_segments(socket: &Socket, _peer: SocketAddr, _bytes: u32) -> io::Result<()> {
+    set_tcp_option(socket, libc::TCP_NOOPT, 1)
+}
+
+/// `TCP_MAXSEG` can only be lowered, and the handshake overwrites it.
+pub(crate) fn limit_sent_segments(connected: &Socket, bytes: u32) -> io::Result<()> {
+    connected.set_tcp_mss(bytes.min(connected.tcp_mss()?))
 }
 
 pub(crate) fn limit_unsent(socket: &Socket, bytes: u32) -> io::Result<()> {

@@ -24,7 +24,3 @@ pub(crate) fn poll_connect(socket: &Socket, addr: SocketAddr) -> io::Result<bool
         _ => Err(socket.take_error()?.unwrap_or(error)),
     }
 }
-
-pub(crate) fn limit_segments(socket: &Socket, _peer: SocketAddr, bytes: u32) -> io::Result<()> {
-    socket.set_tcp_mss(bytes)
-}
