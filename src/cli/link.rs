@@ -17,6 +17,7 @@ use super::terminal_style::{TerminalStyle, print};
 use crate::link::address::lan_addresses;
 use crate::link::{Content, Ending, Event, Inbox, Link, Shared};
 use crate::net::interfaces::is_public;
+use crate::os::net::hints;
 use crate::os::shell::expand_wildcards;
 use crate::os::signals::Signals;
 use crate::store::unix_ms;
@@ -147,6 +148,9 @@ fn explanation(purpose: &str, lifetime: Duration, addresses: &Addresses) -> Stri
         let others: Vec<String> =
             addresses.others.iter().map(|ip| format!("--listen {ip}")).collect();
         text += &format!("\nIf the page does not load, try {}.", others.join(" or "));
+    }
+    if let Some(hint) = hints::INBOUND {
+        text += &format!("\nIf the connection times out, {hint}.");
     }
     text
 }

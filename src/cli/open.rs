@@ -7,12 +7,14 @@ use super::args::{Flags, OpenArgs};
 use super::client::{Client, parse};
 use super::daemon;
 use super::error::CliError;
+use super::letters::print_note;
 use super::queries::once;
 use super::send::recipients::rejoined;
 use crate::api::op;
 use crate::api::remote_ui::{
     AskRemoteUi, LINK_TIMEOUT, WebUiGrant, WebUiGrantChanged, WebUiGrants,
 };
+use crate::os::net::hints;
 use crate::text::escape;
 use crate::text::program::{KITH, PROGRAM};
 
@@ -54,6 +56,12 @@ pub fn open(flags: &Flags, args: &OpenArgs) -> Result<(), CliError> {
             writeln!(std::io::stderr(), "on the device with the browser, run: {ssh}")
                 .map_err(|error| CliError::output(&error))?;
         }
+    }
+    if let Some(hint) = hints::LOCALHOST_SUBDOMAIN
+        && !args.json
+        && answer.body()?.url.contains(".localhost:")
+    {
+        print_note(hint);
     }
     once(Ok(answer), args.json, |link| Ok(format!("{}\n", link.url)))
 }

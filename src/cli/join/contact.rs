@@ -13,8 +13,9 @@ use crate::mesh::proxy::Proxy;
 use crate::text::escape;
 
 /// What to do if nobody answers.
-const REMEDY: &str = "check that kith runs on the other device and that its port is open; a private address only \
-                      works inside its own network. If only this device is reachable, connect from there";
+const REMEDY: &str = "check that kith runs on the other device and that its port is open (Windows Firewall blocks it \
+                      by default); a private address only works inside its own network. If only this device is \
+                      reachable, connect from there";
 
 /// Makes the running node dial the addresses. If that node already has links, only a note is printed.
 pub fn connect(client: &Client, addrs: &[String]) -> Result<(), CliError> {

@@ -251,7 +251,9 @@ impl Attempt<'_> {
             .map(|(place, text)| async move { (self.ask_patiently(&text).await, place, text) })
             .collect();
         let mut reasons = Vec::new();
+        let mut timed_out = false;
         while let Some((result, place, text)) = asked.next().await {
+            timed_out |= matches!(result, Err(RedeemError::Failed(ConnectionEnd::TimedOut)));
             match result {
                 Ok(sponsor) => return Ok(Found { sponsor, place: Some(place.clone()) }),
                 Err(RedeemError::Rejected(rejection)) if is_final(rejection) => {
@@ -259,6 +261,9 @@ impl Attempt<'_> {
                 }
                 Err(error) => reasons.push(format!("{}: {}", escape(&text), describe(&error))),
             }
+        }
+        if timed_out {
+            reasons.push("a firewall there, such as Windows Firewall, may block kith".into());
         }
         let remedy = "nothing was changed; check that kith runs on the inviting device and that this one can reach it, \
                       then use the same invitation again";

@@ -18,6 +18,7 @@ use crate::cli::own_node::OwnNode;
 use crate::net::interfaces::{dialable, is_public};
 use crate::net::listening::bind;
 use crate::net::session::RedeemError;
+use crate::os::net::hints;
 use crate::settings::Loaded;
 use crate::text::in_shell;
 use crate::text::program::{KITH, PROGRAM};
@@ -96,6 +97,9 @@ impl Waiting {
             "waiting for it to connect; run there, with the address at which it reaches this device:",
         );
         print_note(&format!("  {command}"));
+        if let Some(hint) = hints::INBOUND {
+            print_note(&format!("if that times out, {hint}"));
+        }
         let limit = if io::stderr().is_terminal() { WAIT_ON_TERMINAL } else { WAIT_IN_SCRIPT };
         let mut deadline = pin!(sleep(limit));
         let mut redial = pin!(redial(attempt));
