@@ -17,7 +17,9 @@ pub(crate) fn sync_disk(_: &File) -> io::Result<()> {
 /// std syncs with `F_FULLFSYNC`, which also flushes the drive's cache. Network volumes only have `fsync`.
 pub(crate) fn or_plain_sync(file: &File, synced: io::Result<()>) -> io::Result<()> {
     match synced.as_ref().map_err(Errno::from_io_error) {
-        Err(Some(Errno::NOTSUP | Errno::NOTTY | Errno::INVAL)) => Ok(rustix::fs::fsync(file)?),
+        Err(Some(Errno::NOTSUP | Errno::OPNOTSUPP | Errno::NOTTY | Errno::INVAL)) => {
+            Ok(rustix::fs::fsync(file)?)
+        }
         _ => synced,
     }
 }

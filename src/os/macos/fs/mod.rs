@@ -6,6 +6,7 @@ pub(crate) mod file_system;
 pub(crate) mod lease;
 pub(crate) mod meta;
 pub(crate) mod name;
+pub(crate) mod volume;
 
 use std::sync::LazyLock;
 
@@ -13,7 +14,7 @@ use rustix::fs::Mode;
 
 use crate::Capabilities;
 pub(crate) use crate::recursive_watch as watch;
-pub(crate) use crate::unix::fs::{access, dir, error, file, ownership, path, private, volume};
+pub(crate) use crate::unix::fs::{access, dir, error, file, ownership, path, private};
 
 /// Even case-sensitive volumes ignore the Unicode normalisation form.
 pub(crate) const CAPABILITIES: Capabilities =

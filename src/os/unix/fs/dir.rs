@@ -13,8 +13,8 @@ use rustix::io::Errno;
 use super::access::{SHARED_WITH_GROUP, bits, mode_below, mode_in, restore_group_access};
 use super::file::timespec;
 use crate::path::parent;
-use crate::sys::fs::name;
-use crate::{Open, path_bytes};
+use crate::sys::fs::{name, volume};
+use crate::{FileSystem, Open, path_bytes};
 
 const DIRECTORY: OFlags = OFlags::RDONLY.union(OFlags::DIRECTORY).union(OFlags::CLOEXEC);
 
@@ -138,6 +138,10 @@ pub(crate) fn exchange(
     other: &File,
     other_name: &[u8],
 ) -> io::Result<bool> {
+    // The FAT driver of macOS can report success after a plain rename, which destroys the other file.
+    if cfg!(target_os = "macos") && volume::file_system(dir)? != FileSystem::Native {
+        return Ok(false);
+    }
     match renameat_with(dir, name, other, other_name, RenameFlags::EXCHANGE) {
         Err(error) if is_unknown(error) => Ok(false),
         exchanged => Ok(exchanged.map(|()| true)?),
@@ -153,5 +157,5 @@ pub(crate) fn set_modified(dir: &File, name: &[u8], modified_ns: i64) -> io::Res
 
 /// Whether the error means that the disk only knows the plain rename.
 fn is_unknown(error: Errno) -> bool {
-    matches!(error, Errno::INVAL | Errno::NOSYS | Errno::NOTSUP)
+    [Errno::INVAL, Errno::NOSYS, Errno::NOTSUP, Errno::OPNOTSUPP].contains(&error)
 }

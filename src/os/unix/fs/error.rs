@@ -17,11 +17,12 @@ pub(crate) const UNSUPPORTED: [i32; 4] = [
 ];
 pub(crate) const DISCONNECTED: [i32; 2] =
     [Errno::STALE.raw_os_error(), Errno::NOTCONN.raw_os_error()];
-pub(crate) const NO_DIRECTORY_SYNC: [i32; 5] = [
+pub(crate) const NO_DIRECTORY_SYNC: [i32; 6] = [
     INVALID,
     Errno::BADF.raw_os_error(),
     Errno::NOSYS.raw_os_error(),
     Errno::NOTSUP.raw_os_error(),
+    Errno::OPNOTSUPP.raw_os_error(),
     Errno::ISDIR.raw_os_error(),
 ];
 

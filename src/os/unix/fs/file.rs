@@ -29,6 +29,10 @@ pub(crate) fn seal(_: &File) -> io::Result<()> {
 }
 
 pub(crate) fn is_hole(file: &File, start: u64, end: u64) -> bool {
+    // On macOS, `SEEK_DATA` can skip data, which a copy would then replace with zeros.
+    if cfg!(target_os = "macos") {
+        return false;
+    }
     match seek(file, SeekFrom::Data(start)) {
         Ok(data) => data >= end,
         // `NXIO`: there is only a hole from here to the end. Other errors: the disk cannot tell where holes are.

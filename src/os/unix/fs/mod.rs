@@ -8,6 +8,7 @@ pub(crate) mod locks;
 pub(crate) mod ownership;
 pub(crate) mod path;
 pub(crate) mod private;
+#[cfg(not(target_os = "macos"))]
 pub(crate) mod volume;
 
 use crate::FileType;
