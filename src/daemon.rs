@@ -74,7 +74,8 @@ pub fn serve(flags: &Flags, detach: bool) -> Exit {
     if detach && let Err(error) = crate::os::program::detach() {
         return failed("cannot leave the terminal", &error, "").report();
     }
-    let streams = if detach { Streams::Captured } else { Streams::Shared };
+    let is_agent = !detach && crate::os::service::is_child_of_launchd();
+    let streams = if detach || is_agent { Streams::Captured } else { Streams::Shared };
     let opened = state_dir(flags).map(|dir| LogFile::open(&dir, streams)).transpose();
     let unopened = opened.map(|file| file.map(logs::redirect)).err();
     logs::set("info", logs::Format::Text);
@@ -86,8 +87,13 @@ pub fn serve(flags: &Flags, detach: bool) -> Exit {
     run_until_stopped(flags, booted).unwrap_or_else(|error| {
         log::error!("{}", crate::text::escape_to(&error.in_short(), LOG_COLUMNS_MAX));
         logs::finish();
-        error.exit()
+        service_exit(error.exit(), is_agent)
     })
+}
+
+/// A restart cannot fix an invalid configuration, and only a successful exit keeps launchd from trying forever.
+fn service_exit(exit: Exit, is_agent: bool) -> Exit {
+    if is_agent && exit == Exit::Usage { Exit::Done } else { exit }
 }
 
 fn run_until_stopped(flags: &Flags, booted: Result<Boot, CliError>) -> Result<Exit, CliError> {
@@ -545,6 +551,13 @@ fn bounded<const MAX: usize>(text: &str) -> Text<MAX> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn launchd_restarts_after_a_failure_but_not_after_an_invalid_configuration() {
+        assert_eq!(service_exit(Exit::Usage, true), Exit::Done);
+        assert_eq!(service_exit(Exit::Failed, true), Exit::Failed);
+        assert_eq!(service_exit(Exit::Usage, false), Exit::Usage);
+    }
 
     #[test]
     fn only_a_port_that_nobody_chose_makes_way() {

@@ -198,12 +198,25 @@ impl UserService {
     fn write(&self, text: &str) -> io::Result<()> {
         fs::create_dir_all(self.file().parent().unwrap_or(Path::new(".")))?;
         let new = self.file().with_extension("new");
-        let mut file = fs::File::create(&new)?;
+        let mut options = fs::File::options();
+        // launchd refuses a file that the group can write, as a umask of 002 would allow.
+        #[cfg(unix)]
+        std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o644);
+        let mut file = options.write(true).create(true).truncate(true).open(&new)?;
         file.write_all(text.as_bytes())?;
-        file.sync_all()?;
+        crate::sys::fs::file::sync_all(&file)?;
         drop(file);
         fs::rename(&new, self.file())
     }
+}
+
+/// Whether launchd is the parent of this process. It discards the output of an agent, and restarts it after every exit status
+/// but 0.
+pub fn is_child_of_launchd() -> bool {
+    #[cfg(target_os = "macos")]
+    return std::os::unix::process::parent_id() == 1;
+    #[cfg(not(target_os = "macos"))]
+    false
 }
 
 /// The command that prints the journal of a user service, or of a system service. Only systemd keeps one.

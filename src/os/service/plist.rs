@@ -11,6 +11,8 @@ pub(crate) fn is_generated(text: &str) -> bool {
     text.lines().nth(1) == Some(GENERATED)
 }
 
+/// launchd throttles an agent that is not `Interactive`. Without `MaterializeDatalessFiles`, reading a file that iCloud has
+/// evicted fails with `EDEADLK`.
 pub(crate) fn text(label: &str, launch: &Launch) -> Result<String, ServiceError> {
     let label = string(label.as_ref())?;
     let mut arguments = format!("    {}\n", string(launch.program.as_os_str())?);
@@ -35,6 +37,8 @@ pub(crate) fn text(label: &str, launch: &Launch) -> Result<String, ServiceError>
 {environment}  </dict>
   <key>RunAtLoad</key><true/>
   <key>KeepAlive</key><dict><key>SuccessfulExit</key><false/></dict>
+  <key>ProcessType</key><string>Interactive</string>
+  <key>MaterializeDatalessFiles</key><true/>
   <key>ExitTimeOut</key><integer>15</integer>
   <key>HardResourceLimits</key><dict><key>Core</key><integer>0</integer></dict>
 </dict>
@@ -66,6 +70,13 @@ mod tests {
         assert!(written.contains(arguments), "{written}");
         assert!(written.contains("<key>XDG_DATA_HOME</key><string>/R&amp;D</string>"), "{written}");
         assert!(text("kith", &launch("a\u{1}")).is_err());
+    }
+
+    #[test]
+    fn the_agent_is_not_throttled_and_can_read_files_in_icloud() {
+        let written = text("kith", &launch("serve")).unwrap();
+        assert!(written.contains("<key>ProcessType</key><string>Interactive</string>"));
+        assert!(written.contains("<key>MaterializeDatalessFiles</key><true/>"));
     }
 
     #[test]
