@@ -3,7 +3,9 @@
 //! They work on single names and never follow a symbolic link, so no path can lead out of the directory that was opened
 //! first. Each operation asks [`Faults`] first, so tests can make any of them fail.
 
+use std::borrow::Cow;
 use std::fs;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
@@ -11,7 +13,7 @@ use crate::access::Access;
 use crate::space::Space;
 use crate::sync::{Disk, sync_dir};
 use crate::sys::fs::{access, dir as sys, meta, volume};
-use crate::{Faults, File, Meta, Op, Open, is_refused, name};
+use crate::{Faults, File, Meta, Op, Open, Quirk, is_refused, name, unless_gone};
 
 /// What can be expected of a file system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,37 +58,54 @@ impl Dir {
     }
 
     /// Checks a name that is looked up. No file has a name that this system cannot hold.
-    fn check_existing(&self, op: Op, name: &[u8]) -> io::Result<()> {
+    fn check_existing<'a>(&self, op: Op, name: &'a [u8]) -> io::Result<Cow<'a, [u8]>> {
         match name::check(name) {
             Err(why) if name::is_single(name) => Err(io::Error::new(ErrorKind::NotFound, why)),
             _ => self.check_new(op, name),
         }
     }
 
-    /// Checks a name that is created, and that the operation is not to fail.
-    fn check_new(&self, op: Op, name: &[u8]) -> io::Result<()> {
+    /// Checks a name that is created, and that the operation is not to fail. Returns the name to use.
+    fn check_new<'a>(&self, op: Op, name: &'a [u8]) -> io::Result<Cow<'a, [u8]>> {
         if !name::is_single(name) {
             return Err(io::Error::new(ErrorKind::InvalidInput, "not a file name"));
         }
         name::check(name)?;
-        self.faults.check(op)
+        self.faults.check(op)?;
+        if self.faults.has(Quirk::IgnoresCase) && meta::at(&self.handle, name).is_err() {
+            let listed = sys::list(&self.handle, usize::MAX)?;
+            if let Some(twin) = listed.into_iter().find(|other| other.eq_ignore_ascii_case(name)) {
+                return Ok(twin.into());
+            }
+        }
+        Ok(name.into())
+    }
+
+    /// The faults of a file in this directory.
+    fn faults_at(&self, name: &[u8]) -> io::Result<Faults> {
+        let mut faults = self.faults.clone();
+        if faults.has(Quirk::IdsFollowNames) {
+            let place = (Meta::of_file(&self.handle)?.id(), name);
+            faults.location = BuildHasherDefault::<DefaultHasher>::new().hash_one(place);
+        }
+        Ok(faults)
     }
 
     /// Opens a subdirectory.
     pub fn child(&self, name: &[u8]) -> io::Result<Dir> {
-        self.check_existing(Op::Open, name)?;
+        let name = &*self.check_existing(Op::Open, name)?;
         Ok(Dir { handle: sys::child(&self.handle, name)?, faults: self.faults.clone() })
     }
 
     /// Creates a subdirectory. It is for the owner alone if `private`, and otherwise as this directory allows.
     pub fn make_dir(&self, name: &[u8], private: bool) -> io::Result<()> {
-        self.check_new(Op::Create, name)?;
+        let name = &*self.check_new(Op::Create, name)?;
         sys::make_dir(&self.handle, name, private)
     }
 
     /// Creates a subdirectory as this directory and the umask allow.
     pub fn make_plain_dir(&self, name: &[u8]) -> io::Result<()> {
-        self.check_new(Op::Create, name)?;
+        let name = &*self.check_new(Op::Create, name)?;
         sys::make_plain_dir(&self.handle, name)
     }
 
@@ -120,13 +139,13 @@ impl Dir {
     /// The metadata of this directory.
     pub fn meta(&self) -> io::Result<Meta> {
         self.faults.check(Op::Stat)?;
-        Meta::of_file(&self.handle)
+        Meta::of_file(&self.handle).map(|meta| self.faults.distort(meta))
     }
 
     /// The metadata of a name in it.
     pub fn stat(&self, name: &[u8]) -> io::Result<Meta> {
-        self.check_existing(Op::Stat, name)?;
-        meta::at(&self.handle, name)
+        let name = &*self.check_existing(Op::Stat, name)?;
+        Ok(self.faults_at(name)?.distort(meta::at(&self.handle, name)?))
     }
 
     /// Opens a regular file for reading.
@@ -141,29 +160,29 @@ impl Dir {
 
     /// Opens or creates a regular file. A new one gets the permissions that this directory and the umask allow.
     pub fn open_as(&self, name: &[u8], how: Open) -> io::Result<File> {
-        if how.creates() {
-            self.check_new(Op::Create, name)?;
+        let name = &*if how.creates() {
+            self.check_new(Op::Create, name)?
         } else {
-            self.check_existing(Op::Open, name)?;
-        }
-        File::regular(sys::open_file(&self.handle, name, how)?, self.faults.clone())
+            self.check_existing(Op::Open, name)?
+        };
+        File::regular(sys::open_file(&self.handle, name, how)?, self.faults_at(name)?)
     }
 
     /// Creates a file that only its owner can read. The name must be free.
     pub fn create_file(&self, name: &[u8]) -> io::Result<File> {
-        self.check_new(Op::Create, name)?;
-        Ok(File::new(sys::create_private(&self.handle, name)?, self.faults.clone()))
+        let name = &*self.check_new(Op::Create, name)?;
+        Ok(File::new(sys::create_private(&self.handle, name)?, self.faults_at(name)?))
     }
 
     /// The target of a symbolic link.
     pub fn read_link(&self, name: &[u8]) -> io::Result<Vec<u8>> {
-        self.check_existing(Op::Read, name)?;
+        let name = &*self.check_existing(Op::Read, name)?;
         sys::read_link(&self.handle, name)
     }
 
     /// Creates a symbolic link.
     pub fn make_link(&self, name: &[u8], target: &[u8]) -> io::Result<()> {
-        self.check_new(Op::Create, name)?;
+        let name = &*self.check_new(Op::Create, name)?;
         sys::make_link(&self.handle, name, target)
     }
 
@@ -176,18 +195,18 @@ impl Dir {
 
     /// Removes a file or link.
     pub fn remove_file(&self, name: &[u8]) -> io::Result<()> {
-        self.check_existing(Op::Remove, name)?;
+        let name = &*self.check_existing(Op::Remove, name)?;
         sys::remove_file(&self.handle, name)
     }
 
     /// Removes a directory if it is empty. Returns whether it was.
     pub fn remove_dir(&self, name: &[u8]) -> io::Result<bool> {
-        self.check_existing(Op::Remove, name)?;
+        let name = &*self.check_existing(Op::Remove, name)?;
         sys::remove_dir(&self.handle, name)
     }
 
     fn check_same_disk(&self, other: &Dir) -> io::Result<()> {
-        if self.faults.separate_disks && self.meta()?.id() != other.meta()?.id() {
+        if self.faults.has(Quirk::SeparateDisks) && self.meta()?.id() != other.meta()?.id() {
             return Err(io::ErrorKind::CrossesDevices.into());
         }
         Ok(())
@@ -195,23 +214,27 @@ impl Dir {
 
     /// Moves a name to another directory. Fails if the new name is taken, also on disks that only know the plain rename.
     pub fn rename(&self, name: &[u8], to: &Dir, new_name: &[u8]) -> io::Result<()> {
-        self.check_existing(Op::Rename, name)?;
-        to.check_new(Op::Rename, new_name)?;
+        let name = &*self.check_existing(Op::Rename, name)?;
+        let new_name = &*to.check_new(Op::Rename, new_name)?;
         self.check_same_disk(to)?;
+        if self.faults.has(Quirk::RenameReplaces) {
+            unless_gone(to.remove_file(new_name))?;
+        }
         sys::rename(&self.handle, name, &to.handle, new_name)
     }
 
     /// Swaps two names in one step. Returns false if the file system cannot do that.
     pub fn exchange(&self, name: &[u8], other: &Dir, other_name: &[u8]) -> io::Result<bool> {
-        self.check_existing(Op::Rename, name)?;
-        other.check_existing(Op::Rename, other_name)?;
+        let name = &*self.check_existing(Op::Rename, name)?;
+        let other_name = &*other.check_existing(Op::Rename, other_name)?;
         self.check_same_disk(other)?;
-        sys::exchange(&self.handle, name, &other.handle, other_name)
+        Ok(!self.faults.has(Quirk::NoExchange)
+            && sys::exchange(&self.handle, name, &other.handle, other_name)?)
     }
 
     /// Sets the date of a file or link. Returns false if the disk does not allow that.
     pub fn set_modified(&self, name: &[u8], modified_ns: i64) -> io::Result<bool> {
-        self.check_existing(Op::Attributes, name)?;
+        let name = &*self.check_existing(Op::Attributes, name)?;
         match sys::set_modified(&self.handle, name, modified_ns) {
             Err(error) if is_refused(&error) => Ok(false),
             set => set.map(|()| true),
@@ -251,6 +274,6 @@ impl Dir {
     /// The kind of file system.
     pub fn file_system(&self) -> io::Result<FileSystem> {
         self.faults.check(Op::Stat)?;
-        volume::file_system(&self.handle)
+        self.faults.file_system().map_or_else(|| volume::file_system(&self.handle), Ok)
     }
 }

@@ -1,8 +1,10 @@
-//! Makes file-system operations fail, for tests.
+//! Makes file-system operations fail or behave as on another disk, for tests.
 
 use std::fmt;
 use std::io;
 use std::sync::Arc;
+
+use crate::{FileSystem, Meta, Quirk};
 
 /// A kind of file-system operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,8 +35,9 @@ pub enum Op {
 #[derive(Clone, Default)]
 pub struct Faults {
     fails: Option<Arc<dyn Fn(Op) -> bool + Send + Sync>>,
-    /// Whether every directory behaves as if it were on a disk of its own.
-    pub(crate) separate_disks: bool,
+    quirks: &'static [Quirk],
+    /// For [`Quirk::IdsFollowNames`]: a hash of where a file was opened.
+    pub(crate) location: u64,
 }
 
 impl fmt::Debug for Faults {
@@ -46,22 +49,28 @@ impl fmt::Debug for Faults {
 impl Faults {
     /// Operations fail when `fails` says so. It is called just before each.
     pub fn when(fails: impl Fn(Op) -> bool + Send + Sync + 'static) -> Faults {
-        Faults { fails: Some(Arc::new(fails)), separate_disks: false }
+        Faults { fails: Some(Arc::new(fails)), ..Faults::default() }
     }
 
-    /// Renames from one directory to another fail, as they can in a pool of disks.
-    pub fn separate_disks() -> Faults {
-        Faults { fails: None, separate_disks: true }
+    /// The disk has these quirks.
+    pub fn of_disk(quirks: &'static [Quirk]) -> Faults {
+        Faults { quirks, ..Faults::default() }
     }
 
     /// In a debug build, the faults in the file that `KITH_TEST_FAULTS` names: how many of a thousand operations fail,
-    /// optionally followed by the kinds, as in `20 rename sync`. A release build has none.
+    /// optionally followed by the kinds, as in `20 rename sync`. `KITH_TEST_DISK` names a [`Quirk::profile`]. A release
+    /// build has neither.
     pub fn from_environment() -> Faults {
+        let variable = |name: &str| std::env::var_os(name).filter(|_| cfg!(debug_assertions));
+        let profile = variable("KITH_TEST_DISK").map(|name| {
+            name.to_str().and_then(Quirk::profile).expect("KITH_TEST_DISK names a profile")
+        });
+        let faults = variable("KITH_TEST_FAULTS").map(Faults::from_file).unwrap_or_default();
+        Faults { quirks: profile.unwrap_or_default(), ..faults }
+    }
+
+    fn from_file(file: std::ffi::OsString) -> Faults {
         use std::hash::{BuildHasher, RandomState};
-        let Some(file) = std::env::var_os("KITH_TEST_FAULTS").filter(|_| cfg!(debug_assertions))
-        else {
-            return Faults::default();
-        };
         Faults::when(move |op| {
             let text = std::fs::read_to_string(&file).unwrap_or_default();
             let mut words = text.split_whitespace();
@@ -71,6 +80,20 @@ impl Faults {
                 || words.any(|word| word.eq_ignore_ascii_case(&name));
             chosen && RandomState::new().hash_one(0) % 1_000 < rate
         })
+    }
+
+    pub(crate) fn has(&self, quirk: Quirk) -> bool {
+        self.quirks.contains(&quirk)
+    }
+
+    pub(crate) fn file_system(&self) -> Option<FileSystem> {
+        [FileSystem::Foreign, FileSystem::Remote]
+            .into_iter()
+            .find(|kind| self.has(Quirk::Kind(*kind)))
+    }
+
+    pub(crate) fn distort(&self, meta: Meta) -> Meta {
+        self.quirks.iter().fold(meta, |meta, quirk| quirk.distort(meta, self.location))
     }
 
     pub(crate) fn check(&self, op: Op) -> io::Result<()> {

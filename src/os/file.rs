@@ -8,7 +8,7 @@ use crate::access::Access;
 use crate::error::not_regular;
 use crate::sync::{drop_cached, sync_data};
 use crate::sys::fs::{access, cache, dir, file as sys};
-use crate::{Faults, Meta, Op};
+use crate::{Faults, Meta, Op, Quirk};
 
 /// Bytes that are copied at once. A block of zeros of this size stays a hole.
 const COPY_BYTES: usize = 128 << 10;
@@ -73,7 +73,7 @@ impl File {
     /// Its metadata.
     pub fn meta(&self) -> io::Result<Meta> {
         self.faults.check(Op::Stat)?;
-        Meta::of_file(&self.fd)
+        Meta::of_file(&self.fd).map(|meta| self.faults.distort(meta))
     }
 
     /// Fills the buffer from this offset on.
@@ -118,7 +118,8 @@ impl File {
 
     /// Whether a range is certainly a hole.
     pub fn is_hole(&self, start: u64, end: u64) -> bool {
-        sys::is_hole(&self.fd, start, end)
+        self.faults.has(Quirk::FalseHoles)
+            || !self.faults.has(Quirk::NoHoles) && sys::is_hole(&self.fd, start, end)
     }
 
     /// Writes bytes, but leaves holes where whole blocks are zeros. `has_data`: whether the range may have data already.
@@ -226,6 +227,16 @@ impl File {
     pub fn set_executable(&self, executable: bool) -> io::Result<()> {
         self.faults.check(Op::Attributes)?;
         access::set_executable(&self.fd, executable)
+    }
+
+    /// Tries whether the disk stores the executable bit, and leaves it off. A refusal counts as no.
+    pub fn keeps_executable(&self) -> bool {
+        let keeps = |executable: bool| {
+            self.set_executable(executable)
+                .and_then(|()| self.meta())
+                .is_ok_and(|meta| meta.is_executable() == executable)
+        };
+        keeps(true) & keeps(false)
     }
 
     /// Sets the permission bits. Windows only keeps whether the owner may write to a file.

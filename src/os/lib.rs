@@ -3,6 +3,21 @@
 //! The modules at the top level are the API, which is the same on every system. `linux`, `macos` and `windows`
 //! implement it, and `unix` holds what the first two share. No other crate of kith contains code for one system.
 //!
+//! # Guarantees
+//!
+//! Callers rely on the middle column and nothing more. `kith doctor --self-test` checks it on a user's disk, and
+//! [`Quirk`] takes the rest away in tests. [`net`] has the same for sockets.
+//!
+//! | subject | holds on every system and disk | does not hold everywhere |
+//! |---|---|---|
+//! | content | A file reads as it was written, and is on the disk after [`File::sync`]. | Reflinks and attached values exist. |
+//! | names | Creating or renaming fails if the name is taken. A name is listed as it was created. | Only that spelling opens it. All directories of a disk treat case alike. |
+//! | renames | They work within a directory, and keep size and date. | They work between directories of one device. Names can be swapped. |
+//! | file ids | An id stays while the file keeps its name and content, and the disk stays mounted. It lasts on a [`FileSystem::Native`] disk. | It survives a rename, or differs for each file. |
+//! | times | A write changes a timestamp once the file is closed, unless the last one was within two seconds. | Dates are stored as set. There are times of change and creation. |
+//! | holes | An unwritten range reads as zeros. [`File::is_hole`] is never true for data. | It finds holes, or they save space. |
+//! | clocks | [`clock::boot_ms`] never goes back, and counts sleep. | `Instant` and timers stand still during sleep. |
+//!
 //! The Rust API is internal to the program `kith` and may change in any version.
 
 #[cfg(target_os = "linux")]
@@ -30,6 +45,7 @@ pub mod name;
 pub mod ownership;
 mod path;
 pub mod private;
+mod quirks;
 #[cfg(not(target_os = "linux"))]
 mod recursive_watch;
 pub mod rename;
@@ -65,6 +81,7 @@ pub use self::faults::{Faults, Op};
 pub use self::file::{File, Open};
 pub use self::meta::{FileType, Meta};
 pub use self::path::{canonical, is_writable, names_directory, path_bytes, path_from};
+pub use self::quirks::Quirk;
 
 /// What files can be like on an operating system, whatever the file system.
 #[derive(Clone, Copy, Debug)]

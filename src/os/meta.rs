@@ -41,7 +41,7 @@ pub struct Meta {
     pub inode: u64,
     /// When the content was modified.
     pub modified: (i64, i64),
-    /// When content or metadata changed. Programs cannot set this time.
+    /// When content or metadata changed. Programs cannot set this time, except on FAT, which has only `modified`.
     pub changed: (i64, i64),
     /// When it was created, in Unix nanoseconds, if the file system records that reliably.
     pub created_ns: Option<i64>,
@@ -65,7 +65,7 @@ impl Meta {
         sys::of_file(file)
     }
 
-    /// What distinguishes this file from all others that exist now.
+    /// What identifies this file, within the [guarantees](crate#guarantees).
     pub fn id(&self) -> (u64, u64) {
         (self.device, self.inode)
     }
