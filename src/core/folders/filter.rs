@@ -347,7 +347,15 @@ mod tests {
         ] {
             filter.rules.insert(path, vec![Rules::parse(text.as_bytes()).expect("readable")]);
         }
-        let litter = ["Thumbs.db", "d/@eaDir/x", "~$a.docx", ".~lock.a.odt#", "d/.a.swp"];
+        let litter = [
+            "Thumbs.db",
+            "d/desktop.ini",
+            "$RECYCLE.BIN/x",
+            "d/@eaDir/x",
+            "~$a.docx",
+            ".~lock.a.odt#",
+            "d/.a.swp",
+        ];
         for path in ["pub.key", "d/id.key", "d/top", "build/x", "d/e/a.o"].iter().chain(&litter) {
             assert!(filter.ignores(path, false), "{path}");
         }

@@ -1,7 +1,16 @@
 //! Names of files that programs leave in any directory, and that mean nothing on another device.
 
 /// What file managers record about the files of a directory.
-const CACHES: [&str; 4] = [".DS_Store", "Thumbs.db", "ehthumbs.db", "@eaDir"];
+const CACHES: [&str; 5] = [".DS_Store", "Thumbs.db", "ehthumbs.db", "desktop.ini", "@eaDir"];
+/// The directories that Windows and macOS create at the top of a drive.
+const DRIVES: [&str; 6] = [
+    "$RECYCLE.BIN",
+    "$Recycle.Bin",
+    "System Volume Information",
+    ".Trashes",
+    ".Spotlight-V100",
+    ".fseventsd",
+];
 /// The beginnings and ends of the names of editors' lock and swap files.
 const EDITORS: [(&str, &str); 7] = [
     ("~$", ""),
@@ -20,7 +29,7 @@ pub fn is_cache(name: &str) -> bool {
 
 pub(super) fn is_litter(name: &str, directory: bool) -> bool {
     let is_editors = |(start, end): &(&str, &str)| name.starts_with(start) && name.ends_with(end);
-    is_cache(name) || !directory && EDITORS.iter().any(is_editors)
+    is_cache(name) || DRIVES.contains(&name) || !directory && EDITORS.iter().any(is_editors)
 }
 
 /// Whether a file is a lock of git. A copy of it would stop git on the other devices.
