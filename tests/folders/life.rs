@@ -29,7 +29,7 @@ const FAULTS: [&str; 10] =
 /// The machine that has a submount, and its mount point in the folder.
 const NAS: usize = 1;
 const VOLUME: &str = "volume";
-/// The machine that may run Windows.
+/// The machine that may run Windows, or have another kind of disk.
 const LAP: usize = 2;
 
 /// Something that is wrong with a machine for a while.
@@ -50,12 +50,15 @@ struct Life {
     people: People,
     /// With a Windows machine: a file whose attributes that machine cannot store.
     script: Option<windows::Script>,
+    /// Whether the disk of [`LAP`] stores modes and exact dates.
+    keeps_attributes: bool,
 }
 
 impl Life {
-    fn new(seed: u64) -> Life {
+    fn new(seed: u64, disk: Option<&str>) -> Life {
         let mut machines = stopped(["desk", "nas", "lap"]);
         machines[LAP].windows = std::env::var_os("KITH_LIFE_WINDOWS").map(Into::into);
+        machines[LAP].env.extend(disk.map(|profile| ("KITH_TEST_DISK", profile.into())));
         let nas = &machines[NAS];
         let volume = Disk::bound(&nas.path(VOLUME), &nas.at(VOLUME));
         for machine in &mut machines {
@@ -71,7 +74,14 @@ impl Life {
         let mut people = People::new(seed);
         let script =
             machines[LAP].windows.is_some().then(|| windows::save_script(&machines, &mut people));
-        let mut life = Life { volume, machines, troubles: [None; 3], people, script };
+        let mut life = Life {
+            volume,
+            machines,
+            troubles: [None; 3],
+            people,
+            script,
+            keeps_attributes: !matches!(disk, Some("fat" | "smb")),
+        };
         (0..3).for_each(|i| life.back_up(i));
         life
     }
@@ -309,10 +319,10 @@ fn set_rules(machine: &Machine, extra: &str) {
 }
 
 /// Runs a test with the seed and the duration that the environment sets.
-fn live(test: fn(&mut Life, u64, Duration)) {
+fn live(disk: Option<&str>, test: fn(&mut Life, u64, Duration)) {
     let number = |name| std::env::var(name).ok().and_then(|text| text.parse().ok());
     let seed = number("KITH_LIFE_SEED").unwrap_or(1);
-    let mut life = Life::new(seed);
+    let mut life = Life::new(seed, disk);
     let duration = Duration::from_secs(number("KITH_LIFE_SECONDS").unwrap_or(15));
     let outcome = catch_unwind(AssertUnwindSafe(|| test(&mut life, seed, duration)));
     eprintln!("seed {seed}: {}", life.people.summary());
@@ -324,10 +334,34 @@ fn live(test: fn(&mut Life, u64, Duration)) {
     }
 }
 
-#[test]
-fn after_a_week_of_life_and_accidents_all_invariants_hold() {
-    live(|life, _, duration| {
+fn people_live(disk: Option<&str>) {
+    live(disk, |life, _, duration| {
         life.run(duration);
         judge::judge(life);
     });
+}
+
+#[test]
+fn after_a_week_of_life_and_accidents_all_invariants_hold() {
+    people_live(None);
+}
+
+#[test]
+fn the_invariants_hold_with_a_disk_like_fat() {
+    people_live(Some("fat"));
+}
+
+#[test]
+fn the_invariants_hold_with_a_disk_like_ntfs() {
+    people_live(Some("ntfs"));
+}
+
+#[test]
+fn the_invariants_hold_with_a_disk_like_smb() {
+    people_live(Some("smb"));
+}
+
+#[test]
+fn the_invariants_hold_with_a_disk_like_apfs() {
+    people_live(Some("apfs"));
 }

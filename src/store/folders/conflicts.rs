@@ -12,7 +12,7 @@ use super::history::History;
 use super::leftovers::FoundFile;
 use super::root::{Place, Root};
 use super::site::{Site, locked};
-use super::stamp::stamp;
+use super::stamp::{is_as_it_was, stamp};
 use super::tables::{Change, HistoryRow};
 use crate::folders::event::RowUpdate;
 use crate::folders::filter::TEMPORARY_PREFIX;
@@ -283,9 +283,15 @@ impl<'a> Pair<'a> {
             .and_then(|()| file.set_access(&access, current.meta.is_executable()))
             .and_then(|()| file.sync());
         drop(file);
-        let replaced = written.and_then(|()| self.replace_current(&name));
+        let written = written.and_then(|()| dir.stat(&name));
+        let merged = written.or_else(|error| dir.remove_file(&name).and(Err(error)))?;
+        let replaced = self.replace_current(&name);
         // The temporary name may also hold the old file, which must stay.
-        if replaced.is_err() && dir.stat(&name).is_ok_and(|meta| meta.inode != current.meta.inode) {
+        if replaced.is_err()
+            && dir
+                .stat(&name)
+                .is_ok_and(|meta| meta.inode == merged.inode && is_as_it_was(&merged, &meta))
+        {
             dir.remove_file(&name)?;
         }
         Ok(replaced?)

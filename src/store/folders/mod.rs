@@ -60,6 +60,7 @@ use super::database::{DbError, encode};
 use crate::folders::entry::Content;
 use crate::folders::event::{Apply, Event, FileState, Obstacle, OpenFolder, RowUpdate, Tidy};
 pub use crate::folders::filter::RULES_FILE;
+pub use crate::folders::filter::TEMPORARY_PREFIX;
 use crate::folders::history::{Cursor, Page};
 use crate::folders::index::FolderPath;
 use crate::folders::layout::Part;

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use super::guard::{MARKER, identity};
 use super::site::{Site, locked};
@@ -27,7 +27,8 @@ pub(super) struct Abilities {
     pub case: bool,
     /// Whether all changes on it cause notifications.
     pub notifies: bool,
-    /// Whether a file keeps its inode number when the disk is mounted again. Only then does a stamp identify a file.
+    /// Whether a file keeps its inode number when it is renamed, or the disk is mounted again. Only then does a stamp
+    /// identify a file.
     pub inodes: bool,
 }
 
@@ -55,14 +56,7 @@ impl Abilities {
         if file_system == FileSystem::Native {
             return Ok(assumed);
         }
-        let marker = own.open_file(MARKER)?;
-        let keeps = |executable: bool| {
-            marker
-                .set_executable(executable)
-                .and_then(|()| marker.meta())
-                .is_ok_and(|meta| meta.is_executable() == executable)
-        };
-        let modes = keeps(true) & keeps(false);
+        let modes = own.open_file(MARKER)?.keeps_executable();
         let dated = own.set_modified(MARKER, DATE_NS).unwrap_or(false);
         Ok(Abilities {
             modes,
@@ -81,6 +75,28 @@ pub(super) struct Place {
     /// Whether it is on another file system than the root. Files cannot be renamed between the two.
     pub submounted: bool,
     device: u64,
+    /// Whether this directory tells case apart, once a name in it has shown that.
+    has_case: OnceLock<bool>,
+}
+
+impl Place {
+    /// Whether an existing name is certainly spelled as it is listed. A single ext4 directory or ZFS dataset can ignore
+    /// case although the root does not.
+    fn is_exact(&self, name: &[u8]) -> io::Result<bool> {
+        if !self.abilities.case || self.path.is_empty() {
+            return Ok(self.abilities.case);
+        }
+        if let Some(has_case) = self.has_case.get() {
+            return Ok(*has_case);
+        }
+        let twins = [name.to_ascii_uppercase(), name.to_ascii_lowercase()];
+        let Some(twin) = twins.into_iter().find(|twin| twin != name) else {
+            let text = String::from_utf8_lossy(name);
+            return Ok(text.to_uppercase() == text.to_lowercase());
+        };
+        let has_case = unless_gone(self.dir.stat(&twin))?.is_none();
+        Ok(*self.has_case.get_or_init(|| has_case))
+    }
 }
 
 /// The open root of a folder.
@@ -125,7 +141,14 @@ impl<'a> Root<'a> {
                 Some((_, abilities)) => abilities,
                 None => tested.insert((device, Abilities::test(&dir, dir.file_system()?)?)).1,
             };
-            Ok(Place { path: String::new(), abilities, submounted: false, device, dir })
+            Ok(Place {
+                path: String::new(),
+                abilities,
+                submounted: false,
+                device,
+                dir,
+                has_case: OnceLock::new(),
+            })
         };
         let top =
             Arc::new(describe(dir).map_err(|error: io::Error| Stop::Disk(error.to_string()))?);
@@ -245,12 +268,13 @@ impl<'a> Root<'a> {
             abilities,
             submounted: above.submounted || mount.is_some(),
             device: meta.device,
+            has_case: OnceLock::new(),
         })
     }
 
     /// Whether an existing name is listed in exactly this spelling. A disk that ignores case opens others, too.
     pub fn is_listed(&self, place: &Place, name: &[u8]) -> io::Result<bool> {
-        if place.abilities.case {
+        if place.is_exact(name)? {
             return Ok(true);
         }
         let mut listings = locked(&self.listings);
@@ -265,6 +289,30 @@ impl<'a> Root<'a> {
     pub fn unlist(&self, place: &Place, name: &[u8]) {
         if let Some(names) = locked(&self.listings).get_mut(&place.path) {
             names.remove(name);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::os::{Faults, Quirk};
+
+    #[test]
+    fn a_directory_can_ignore_case_on_a_disk_that_does_not() {
+        let home = tempfile::tempdir().unwrap();
+        std::fs::write(home.path().join("Name"), "").unwrap();
+        for (quirks, is_exact) in [(&[][..], true), (&[Quirk::IgnoresCase], false)] {
+            let place = Place {
+                dir: Dir::open(home.path(), &Faults::of_disk(quirks)).unwrap(),
+                path: "games".into(),
+                abilities: Abilities::of(FileSystem::Native),
+                submounted: false,
+                device: 0,
+                has_case: OnceLock::new(),
+            };
+            assert!(place.is_exact(b"2026").unwrap(), "it has one spelling, and proves nothing");
+            assert_eq!(place.is_exact(b"Name").unwrap(), is_exact);
         }
     }
 }

@@ -171,7 +171,8 @@ fn make_one(
     }
     let file = part.open(&entry.path, how)?;
     let meta = file.meta()?;
-    if !files.insert(meta.id()) {
+    // A file that was just created is no other entry, even on a disk that gives all empty files one id.
+    if how != Open::MakeNew && !files.insert(meta.id()) {
         return Err(ErrorKind::AlreadyExists.into());
     }
     if meta.bytes == entry.bytes {

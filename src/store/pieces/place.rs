@@ -245,7 +245,7 @@ pub(in crate::store) fn split(entry: &str) -> (&str, &str) {
 /// the daemon ends between these two steps, both names remain.
 pub(super) fn drop_first_name(part: &Path, target: &Path) -> io::Result<bool> {
     let looked = Meta::of_path(part).ok().zip(Meta::of_path(target).ok());
-    if !looked.is_some_and(|(part, target)| part.is_file() && part.id() == target.id()) {
+    if !looked.is_some_and(|(part, target)| part.is_file() && part == target) {
         return Ok(false);
     }
     fs::remove_file(part).map(|()| true)

@@ -43,7 +43,7 @@ pub(super) fn judge(life: &mut Life) {
 /// The checks that hold whoever has written the files.
 pub(super) fn judge_files(life: &mut Life) {
     come_to_rest(life);
-    check_equal(&life.machines);
+    check_equal(life);
     check_nothing_is_lost(&life.machines[0], &life.people);
 }
 
@@ -73,7 +73,7 @@ fn come_to_rest(life: &mut Life) {
 }
 
 /// "Up to date" is true: the folders are equal as soon as `folder wait` says so.
-fn check_equal(machines: &[Machine; 3]) {
+fn check_equal(Life { machines, keeps_attributes, .. }: &Life) {
     let all = machines.each_ref().map(|machine| {
         let lines = contents(&machine.path("")).into_iter();
         let shared =
@@ -83,9 +83,17 @@ fn check_equal(machines: &[Machine; 3]) {
     if machines[LAP].windows.is_some() {
         check_same(&all[..LAP]);
         check_same(&all.map(|lines| lines.iter().map(|line| windows::storable(line)).collect()));
-    } else {
+    } else if *keeps_attributes {
         check_same(&all);
+    } else {
+        check_same(&all[..LAP]);
+        check_same(&all.map(|lines| lines.iter().map(|line| without_attributes(line)).collect()));
     }
+}
+
+/// A line of [`contents`] without the executable bit and the date.
+fn without_attributes(line: &str) -> String {
+    line.rsplit_once(" true ").or(line.rsplit_once(" false ")).map_or(line, |(rest, _)| rest).into()
 }
 
 fn check_same(all: &[BTreeSet<String>]) {

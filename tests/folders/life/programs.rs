@@ -129,5 +129,5 @@ impl Life {
 
 #[test]
 fn real_programs_lose_nothing_and_raise_no_alert_but_ransomware_does() {
-    live(Life::work);
+    live(None, Life::work);
 }

@@ -251,7 +251,8 @@ impl Applier<'_> {
         };
         if let Some((temporary, old)) = displaced.zip(old) {
             let retired = dir.stat(&temporary).and_then(|meta| {
-                let unchanged = meta.inode == old.inode && is_as_it_was(&old, &meta);
+                let is_same_file = meta.inode == old.inode || !place.abilities.inodes;
+                let unchanged = is_same_file && is_as_it_was(&old, &meta);
                 self.retire(change, place, (dir, &temporary, &meta), unchanged, &mut done)
             });
             if let Err(error) = retired {

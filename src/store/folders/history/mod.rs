@@ -280,7 +280,14 @@ fn move_file(
 ) -> io::Result<Meta> {
     match from.rename(name, to, new_name) {
         Err(error) if error.kind() == ErrorKind::CrossesDevices => {}
-        renamed => return renamed.map(|()| *meta),
+        Err(error) => return Err(error),
+        // The id may have changed. Size and date stay those from before, so that a write in between is noticed.
+        Ok(()) => {
+            return Ok(Meta {
+                inode: to.stat(new_name).map_or(meta.inode, |now| now.inode),
+                ..*meta
+            });
+        }
     }
     let copied = if meta.kind == FileType::Link {
         to.make_link(new_name, &from.read_link(name)?)?;
