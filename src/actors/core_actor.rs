@@ -14,6 +14,7 @@ use actix::{
 use super::lifeline::Lifeline;
 use super::messages::{Configure, LinkRef, Stop, Tell};
 use crate::mesh::{ClockReading, ConnId, Core, NodeId, Time};
+use crate::net::cadence::Cadence;
 use crate::net::counters::LinkCounters;
 use crate::net::lanes::Link;
 use crate::net::session::{Clock, LinkContext};
@@ -74,6 +75,9 @@ pub struct CoreActor<D: Driver> {
     pub links: BTreeMap<NodeId, Link>,
     driver: D,
     clock: Clock,
+    cadence: Cadence,
+    /// The length of the pauses that the core knows of.
+    known_pauses: Duration,
     tally: Arc<LinkCounters>,
     timer: Option<(Time, SpawnHandle)>,
     lifeline: Lifeline,
@@ -97,7 +101,17 @@ impl<D: Driver> CoreActor<D> {
     /// An actor without links.
     pub fn new(core: D::Core, driver: D, shared: &LinkContext, lifeline: Lifeline) -> CoreActor<D> {
         let (clock, tally) = (shared.clock, shared.counters.clone());
-        CoreActor { core, links: BTreeMap::new(), driver, clock, tally, timer: None, lifeline }
+        CoreActor {
+            core,
+            links: BTreeMap::new(),
+            driver,
+            clock,
+            cadence: shared.cadence.clone(),
+            known_pauses: shared.cadence.paused(),
+            tally,
+            timer: None,
+            lifeline,
+        }
     }
 
     /// The time now.
@@ -146,6 +160,11 @@ impl<D: Driver> CoreActor<D> {
         let reading = ClockReading { unix_ms: unix_ms(), running_ms: boot_ms() };
         let now = self.clock.now();
         self.core.read_clock(now, reading);
+        let pause = self.cadence.paused().saturating_sub(self.known_pauses);
+        if !pause.is_zero() {
+            self.known_pauses += pause;
+            self.core.resume(now, pause);
+        }
         turn(&mut self.core, now, &mut out);
         for effect in out {
             D::perform(self, effect, ctx);

@@ -32,7 +32,6 @@ use crate::net::names::look_up;
 use crate::net::session::Origin;
 use crate::net::streams::LinkStream;
 use crate::settings::Settings;
-use crate::store::boot_ms;
 use crate::streams::StreamTarget;
 use crate::wire::bounded::List;
 use crate::wire::{ByeFrame, Frame};
@@ -45,8 +44,6 @@ const INTERFACES_EVERY: Duration = Duration::from_secs(5);
 /// How often, and how many times, they are read after the failure detector has suspected a peer.
 const QUICK_LOOK_EVERY: Duration = Duration::from_millis(500);
 const QUICK_LOOKS: u32 = 20;
-/// If the clock that runs during sleep gains this many milliseconds on the daemon's clock, the machine has slept.
-const SLEPT_MS: u64 = 1000;
 /// Wait before the log mentions a new link to a peer that has refused this node.
 const LASTS: Duration = Duration::from_secs(2);
 /// Maximum number of requested dials whose callers wait for the outcome.
@@ -106,8 +103,8 @@ pub struct RegistryDriver {
     interfaces: Option<BTreeSet<IpAddr>>,
     /// How many more times the addresses are read at the short interval.
     quick_looks: u32,
-    /// How far the clock that runs during sleep was ahead of the daemon's clock at the last check, milliseconds.
-    boot_ahead_ms: u64,
+    /// The length of all pauses at the last look at the interfaces.
+    paused: Duration,
     cadence: Cadence,
     /// New links to peers that refused this node before. Each is logged once it has lasted [`LASTS`].
     unmentioned: BTreeMap<NodeId, ConnId>,
@@ -139,7 +136,7 @@ impl RegistryDriver {
             labels: BTreeMap::new(),
             interfaces: None,
             quick_looks: 0,
-            boot_ahead_ms: 0,
+            paused: cadence.paused(),
             cadence,
             unmentioned: BTreeMap::new(),
             notices: Notices::default(),
@@ -190,11 +187,12 @@ impl PeerRegistry {
     /// Reads this machine's addresses periodically, and notices whether it has slept.
     fn look_at_interfaces(&mut self, ctx: &mut Context<Self>) {
         self.read_interfaces(ctx);
-        let ahead_ms = boot_ms().saturating_sub(self.now().as_ms());
-        if ahead_ms >= std::mem::replace(&mut self.boot_ahead_ms, ahead_ms) + SLEPT_MS {
+        let paused = self.cadence.paused();
+        if paused > std::mem::replace(&mut self.paused, paused) {
             self.check_links();
         }
         let wait = self.cadence.wait(INTERFACES_EVERY, cadence::SHORT);
+        self.cadence.expect_check(wait);
         ctx.run_later(wait, Self::look_at_interfaces);
     }
 

@@ -1,10 +1,12 @@
 //! The intervals of the daemon's periodic checks, which are longer in low-power mode.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use super::pauses::Pauses;
 use super::session::Clock;
+use crate::os::clock::boot_ms;
 
 /// In low-power mode, the interval of checks that must not wait long.
 pub const SHORT: Duration = Duration::from_secs(15);
@@ -12,17 +14,18 @@ pub const SHORT: Duration = Duration::from_secs(15);
 /// [`SHORT`].
 pub const LONG: Duration = Duration::from_secs(90);
 
-/// Says when a periodic check is due next. Clones share the mode.
+/// Says when a periodic check is due next, and whether the daemon has missed one. Clones share their state.
 #[derive(Clone)]
 pub struct Cadence {
     clock: Clock,
     low_power: Arc<AtomicBool>,
+    pauses: Arc<Mutex<Pauses>>,
 }
 
 impl Cadence {
     /// A cadence that counts from the start of `clock`.
     pub fn new(clock: Clock, low_power: bool) -> Cadence {
-        Cadence { clock, low_power: Arc::new(AtomicBool::new(low_power)) }
+        Cadence { clock, low_power: Arc::new(AtomicBool::new(low_power)), pauses: Arc::default() }
     }
 
     /// Switches the mode. Waits that have begun keep their length.
@@ -43,6 +46,16 @@ impl Cadence {
         }
         let now = self.clock.now();
         now.next_multiple_of(slow).since(now)
+    }
+
+    /// Announces the next run of the one check whose delay reveals a pause.
+    pub fn expect_check(&self, wait: Duration) {
+        self.pauses.lock().unwrap_or_else(PoisonError::into_inner).expect(boot_ms(), wait);
+    }
+
+    /// For how long the daemon has slept or been frozen since its start.
+    pub fn paused(&self) -> Duration {
+        self.pauses.lock().unwrap_or_else(PoisonError::into_inner).total(boot_ms())
     }
 }
 

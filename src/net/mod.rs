@@ -14,6 +14,7 @@ pub mod interfaces;
 pub mod lanes;
 pub mod listening;
 pub mod names;
+mod pauses;
 pub mod pending_requests;
 pub mod port_mapping;
 pub mod proof;

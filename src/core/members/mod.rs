@@ -370,6 +370,14 @@ impl Members {
         }
     }
 
+    fn return_from_sleep(&mut self, from_ms: u64, until_ms: u64) {
+        self.slept = true;
+        self.away.begin(from_ms);
+        if !self.links.is_empty() {
+            self.away.end(until_ms);
+        }
+    }
+
     /// Notices a sleep or a long time without links.
     fn begin_turn(&mut self, now: Time, out: &mut Vec<Effect>) {
         self.now = now;
@@ -428,15 +436,16 @@ impl Core for Members {
     fn read_clock(&mut self, now: Time, reading: ClockReading) {
         let before_ms = self.calendar.unix_ms(now);
         let change = self.calendar.read(now, reading);
-        self.slept |= change.slept;
         if change.slept {
-            self.away.begin(before_ms);
-            if !self.links.is_empty() {
-                self.away.end(reading.unix_ms);
-            }
+            self.return_from_sleep(before_ms, reading.unix_ms);
         }
         if change.is_any() {
             self.plan_review();
         }
+    }
+
+    fn resume(&mut self, now: Time, pause: Duration) {
+        let now_ms = self.calendar.unix_ms(now);
+        self.return_from_sleep(now_ms.saturating_sub(pause.as_millis() as u64), now_ms);
     }
 }

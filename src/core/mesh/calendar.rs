@@ -46,7 +46,7 @@ impl ClockChange {
     }
 }
 
-/// Tells at what time of day something happened. A core's own [`Time`] stands still while the machine sleeps, and the
+/// Tells at what time of day something happened. A core's own [`Time`] may stand still while the machine sleeps, and the
 /// clock may be wrong when the daemon starts and be set later.
 #[derive(Clone, Debug)]
 pub struct Calendar {

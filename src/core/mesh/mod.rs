@@ -56,4 +56,7 @@ pub trait Core {
     /// Tells the core the time of day, so that it can say when something happened. The driver calls this before
     /// [`Core::handle`] and [`Core::wake`].
     fn read_clock(&mut self, _now: Time, _reading: ClockReading) {}
+    /// Tells the core that it has not run for this long, because the machine slept or the process was frozen. Its
+    /// [`Time`] may have gone on meanwhile. The driver calls this right after [`Core::read_clock`].
+    fn resume(&mut self, _now: Time, _pause: std::time::Duration) {}
 }

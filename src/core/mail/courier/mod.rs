@@ -525,6 +525,10 @@ impl Core for Courier {
     type Event = Event;
     type Effect = Effect;
 
+    fn resume(&mut self, now: Time, _: Duration) {
+        self.outbox.slept(self.cx.clock.unix_ms(now));
+    }
+
     fn handle(&mut self, now: Time, event: Event, out: &mut Vec<Effect>) {
         self.begin(now, out);
         let (cx, network) = (&mut self.cx, &mut self.network);

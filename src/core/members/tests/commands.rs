@@ -138,6 +138,18 @@ fn a_sleep_or_a_long_time_without_links_makes_peers_wait_again() {
 }
 
 #[test]
+fn a_sleep_that_no_clock_shows_makes_peers_wait_too() {
+    let mut w = World::new(3, 1);
+    w.isolate(2);
+    w.run(20);
+    w.hosts[2].core.resume(w.now, std::time::Duration::from_secs(20));
+    w.link(2, 0);
+    assert!(!w.serves(2, 0));
+    w.link(2, 1);
+    assert!(w.serves(2, 0));
+}
+
+#[test]
 fn the_last_admin_cannot_go_by_accident_and_one_admin_cannot_remove_another() {
     let mut w = World::new(3, 1);
     assert_eq!(w.command(0, remove(0)), Err(Refusal::LastAdmin));

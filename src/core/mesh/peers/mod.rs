@@ -322,10 +322,14 @@ impl Core for Peers {
 
     fn read_clock(&mut self, now: Time, reading: ClockReading) {
         if self.known.calendar.read(now, reading).slept {
-            // The waits between dials have stood still, and the machine may be in another place.
-            self.network_changed(now);
-            self.due = Some(now);
+            self.resume(now, Duration::ZERO);
         }
+    }
+
+    fn resume(&mut self, now: Time, _: Duration) {
+        // The waits between dials may have stood still, and the machine may be in another place.
+        self.network_changed(now);
+        self.due = Some(now);
     }
 
     fn wake(&mut self, now: Time, out: &mut Vec<Effect>) {
