@@ -633,6 +633,9 @@ pub struct DoctorArgs {
     /// Include the names of shared files in the bundle
     #[arg(long, requires = "bundle")]
     pub with_names: bool,
+    /// Instead, try kith on the disk of this directory, with two throwaway nodes [default: the current directory]
+    #[arg(long, value_name = "DIR", num_args = 0..=1, default_missing_value = ".", conflicts_with = "bundle")]
+    pub self_test: Option<PathBuf>,
 }
 
 fn port(text: &str) -> Result<u16, String> {

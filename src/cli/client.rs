@@ -269,8 +269,16 @@ impl Client {
 /// Repeats `check` until it returns a value or an error. `None` after the timeout.
 pub fn poll<T>(
     timeout: Duration,
-    mut check: impl FnMut() -> Result<Option<T>, CliError>,
+    check: impl FnMut() -> Result<Option<T>, CliError>,
 ) -> Result<Option<T>, CliError> {
+    repeat(timeout, check)
+}
+
+/// [`poll`] for any kind of error.
+pub fn repeat<T, E>(
+    timeout: Duration,
+    mut check: impl FnMut() -> Result<Option<T>, E>,
+) -> Result<Option<T>, E> {
     let begun = Instant::now();
     loop {
         let found = check()?;

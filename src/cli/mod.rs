@@ -105,7 +105,7 @@ fn perform(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Result<(), Cl
         Verb::Completions { shell } => manual::completions(*shell),
         Verb::Version => terminal_style::print(&args::command().render_version()),
         Verb::Man => manual::man(),
-        Verb::Doctor(args) => doctor::doctor(&daemon::or_own_node(flags), args, style),
+        Verb::Doctor(args) => doctor::doctor(flags, args, style),
         Verb::Share { paths, follow, link } if link.link => link::share(paths, link, follow.json),
         Verb::Share { paths, follow, .. } => files::share(flags, paths, follow),
         Verb::Receive(args) if args.link.link => link::receive(args.out.as_deref(), &args.link),

@@ -14,6 +14,7 @@ mod life;
 mod liveness;
 mod machine;
 mod mounts;
+mod platforms;
 mod privacy;
 mod sharing;
 mod status;

@@ -124,6 +124,7 @@ Works with or without a running daemon, and changes nothing. The exit status is 
 
 Examples:
   kith doctor
+  kith doctor --self-test ~/notes
   kith doctor --bundle report.json";
 
 pub const SHOUT: &str = "\

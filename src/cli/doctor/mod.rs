@@ -2,12 +2,13 @@
 //! daemon, and changes nothing.
 //!
 //! Reading order: [`facts`] (the data), `gather` (collecting it), [`checks`] (deriving results: pure),
-//! [`bundle`] (the file for bug reports).
+//! [`bundle`] (the file for bug reports). [`self_test`] makes its own checks.
 
 pub mod bundle;
 pub mod checks;
 pub mod facts;
 mod gather;
+pub mod self_test;
 mod values;
 
 pub use gather::probe;
@@ -77,13 +78,18 @@ pub struct Check {
 
 /// `node doctor`. The exit status is 1 if a check failed, else 0.
 pub fn doctor(flags: &Flags, args: &DoctorArgs, style: TerminalStyle) -> Result<(), CliError> {
+    let show = |checks: &[Check]| {
+        print(&if args.json { pretty(&report(checks)) } else { shown(checks, style) })
+    };
+    if let Some(dir) = &args.self_test {
+        let checks = self_test::run(dir)?;
+        show(&checks)?;
+        return verdict(&checks);
+    }
+    let flags = &super::daemon::or_own_node(flags);
     let (facts, client) = gather::gather(flags);
     let checks = checks::all(&facts);
-    if args.json {
-        print(&pretty(&report(&checks)))?;
-    } else {
-        print(&shown(&checks, style))?;
-    }
+    show(&checks)?;
     if let Some(file) = &args.bundle {
         let contents =
             bundle::contents(flags, &facts, &report(&checks), client.as_ref(), args.with_names);
@@ -93,6 +99,10 @@ pub fn doctor(flags: &Flags, args: &DoctorArgs, style: TerminalStyle) -> Result<
             print(&said)?;
         }
     }
+    verdict(&checks)
+}
+
+fn verdict(checks: &[Check]) -> Result<(), CliError> {
     match checks.iter().any(|check| check.result == Outcome::Failed) {
         false => Ok(()),
         true => Err(CliError::silent(Exit::Failed)),

@@ -7,7 +7,9 @@ use crate::api::folders::{AddedFolder, AskFolder, AskLeaveFolder};
 use crate::api::op;
 use crate::cli::args::FolderMode;
 use crate::cli::client::Client;
+use crate::cli::doctor::self_test::folder_warnings;
 use crate::cli::error::{CliError, Exit};
+use crate::cli::letters::print_note;
 use crate::cli::table::sentence;
 use crate::cli::terminal_style::{TerminalStyle, print};
 use crate::text::in_shell;
@@ -62,6 +64,7 @@ fn request(dir: &Path, mode: FolderMode) -> Result<AskFolder, CliError> {
 fn register(client: &Client, dir: &Path, ask: &AskFolder) -> Result<AddedFolder, CliError> {
     let added = client.call(&op::add_folder(ask))?;
     if !is_missing(&dir.join(MARKER)) {
+        warn_of_disk(Path::new(&ask.path));
         return Ok(added);
     }
     let left = client.reply(&op::leave_folder(&AskLeaveFolder { folder: ask.path.clone() }));
@@ -72,6 +75,13 @@ fn register(client: &Client, dir: &Path, ask: &AskFolder) -> Result<AddedFolder,
         ),
     };
     Err(CliError::new(Exit::Failed, format!("cannot use {}", ask.path), SANDBOXED.into(), remedy))
+}
+
+/// Says what will not work on the disk of a new folder.
+pub(super) fn warn_of_disk(dir: &Path) {
+    for warning in folder_warnings(dir, &dir.join(MARKER)) {
+        print_note(&format!("warning: {warning}"));
+    }
 }
 
 pub fn ticket(client: &Client, folder: &str, read_only: bool) -> Result<(), CliError> {

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use super::call_and_print;
-use super::membership::MARKER;
+use super::membership::{MARKER, warn_of_disk};
 use super::naming::{SANDBOXED, absolute, around, is_missing, whole};
 use crate::api::folders::{
     AcceptedFolders, AskAccept, AskAcceptAll, AskDecline, AskShareFolder, AskUnshareFolder,
@@ -150,7 +150,7 @@ pub fn accept(client: &Client, args: &AcceptArgs) -> Result<(), CliError> {
     };
     let new = done.folders.iter().filter(|folder| !folder.offer.upgrade);
     let mut paths = new.filter_map(|folder| folder.path.as_deref());
-    if let Some(path) = paths.find(|path| is_missing(&Path::new(path).join(MARKER))) {
+    if let Some(path) = paths.clone().find(|path| is_missing(&Path::new(path).join(MARKER))) {
         let remedy =
             &format!("{KITH} folder move NAME DIR moves it to a directory that both can see");
         return Err(CliError::new(
@@ -159,6 +159,10 @@ pub fn accept(client: &Client, args: &AcceptArgs) -> Result<(), CliError> {
             SANDBOXED.into(),
             remedy,
         ));
+    }
+    // Several folders are accepted into one directory.
+    if let Some(path) = paths.next() {
+        warn_of_disk(Path::new(path));
     }
     let failed = done.folders.iter().filter(|folder| folder.error.is_some()).count() as u64;
     if failed > 0 {

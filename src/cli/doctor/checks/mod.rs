@@ -29,15 +29,23 @@ pub fn all(facts: &Facts) -> Vec<Check> {
     out
 }
 
-fn ok(name: &'static str, what: impl Into<String>) -> Check {
+pub(super) fn ok(name: &'static str, what: impl Into<String>) -> Check {
     Check { name, result: Outcome::Ok, what: what.into(), remedy: String::new() }
 }
 
-fn warning(name: &'static str, what: impl Into<String>, remedy: impl Into<String>) -> Check {
+pub(super) fn warning(
+    name: &'static str,
+    what: impl Into<String>,
+    remedy: impl Into<String>,
+) -> Check {
     Check { name, result: Outcome::Warning, what: what.into(), remedy: remedy.into() }
 }
 
-fn failed(name: &'static str, what: impl Into<String>, remedy: impl Into<String>) -> Check {
+pub(super) fn failed(
+    name: &'static str,
+    what: impl Into<String>,
+    remedy: impl Into<String>,
+) -> Check {
     Check { name, result: Outcome::Failed, what: what.into(), remedy: remedy.into() }
 }
 

@@ -1,0 +1,32 @@
+//! Checks the guarantees of [`crate::os`] that do not depend on a disk.
+
+use std::env::consts::{ARCH, OS};
+use std::io;
+use std::time::{Duration, Instant};
+
+use jiff::tz::TimeZone;
+
+use super::{Check, ensure, eventually, judged, ok, warning};
+use crate::os::clock::boot_ms;
+
+pub fn checks() -> Vec<Check> {
+    vec![
+        ok("system", format!("version {} on {OS} ({ARCH})", env!("CARGO_PKG_VERSION"))),
+        judged("clock", "the boot clock keeps up with the timers", clock_advances()),
+        match TimeZone::try_system() {
+            Ok(_) => ok("time zone", "the local time zone is known"),
+            Err(error) => {
+                warning("time zone", format!("the local time zone is unknown: {error}"), "set TZ")
+            }
+        },
+    ]
+}
+
+fn clock_advances() -> io::Result<()> {
+    const SPAN: Duration = Duration::from_millis(100);
+    let before_ms = boot_ms();
+    let begun = Instant::now();
+    eventually(SPAN, || Ok(begun.elapsed() >= SPAN))?;
+    // Its steps can be as long as 16 ms.
+    ensure(Duration::from_millis(boot_ms().saturating_sub(before_ms)) >= SPAN / 2, "it is too slow")
+}
