@@ -11,7 +11,7 @@ use std::path::Path;
 
 use crate::access::Access;
 use crate::space::Space;
-use crate::sync::{Disk, sync_dir};
+use crate::sync::{Batch, Disk, sync_dir};
 use crate::sys::fs::{access, dir as sys, meta, volume};
 use crate::{Faults, File, Meta, Op, Open, Quirk, is_refused, name, unless_gone};
 
@@ -251,6 +251,12 @@ impl Dir {
     pub fn sync(&self) -> io::Result<()> {
         self.faults.check(Op::Sync)?;
         sync_dir(&self.handle)
+    }
+
+    /// As [`Dir::sync`], as part of a batch.
+    pub fn sync_in(&self, batch: &mut Batch) -> io::Result<()> {
+        self.faults.check(Op::Sync)?;
+        batch.add(&self.handle, sync_dir)
     }
 
     /// Syncs the whole file system. Returns false, and does nothing, if that would not report lost writes.

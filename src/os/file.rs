@@ -6,7 +6,7 @@ use std::path::Path;
 
 use crate::access::Access;
 use crate::error::not_regular;
-use crate::sync::{drop_cached, sync_data};
+use crate::sync::{Batch, drop_cached, sync_data};
 use crate::sys::fs::{access, cache, dir, file as sys};
 use crate::{Faults, Meta, Op, Quirk};
 
@@ -165,7 +165,7 @@ impl File {
             self.read_at(block, offset)?;
             copy.write_sparse(block, offset, false)?;
         }
-        copy.set_len(bytes)
+        copy.set_len(bytes).map(|()| copy.seal())
     }
 
     /// Lets an empty file share the disk blocks of this one, until either is written to. Returns false if the file system
@@ -186,6 +186,12 @@ impl File {
     pub fn sync(&self) -> io::Result<()> {
         self.faults.check(Op::Sync)?;
         sync_data(&self.fd)
+    }
+
+    /// As [`File::sync`], as part of a batch.
+    pub fn sync_in(&self, batch: &mut Batch) -> io::Result<()> {
+        self.faults.check(Op::Sync)?;
+        batch.add(&self.fd, sync_data)
     }
 
     /// As [`File::sync`], while other threads may write. After an error, stop them and call [`File::drop_cached`].

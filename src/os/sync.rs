@@ -5,6 +5,7 @@
 //! is lost at the next restart. So after a failed sync the cached pages are dropped, and reads return what
 //! is on the disk.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
 use std::path::Path;
@@ -55,6 +56,31 @@ impl Disk {
     /// If a write since [`Disk::of`] or the last sync is lost. This includes writes of other programs.
     pub fn sync(&self) -> io::Result<()> {
         cache::sync_disk(&self.0)
+    }
+}
+
+/// Syncs that are durable only after [`Batch::finish`]. On macOS, they share one flush of each drive's cache.
+#[derive(Debug, Default)]
+pub struct Batch {
+    /// One file for each device.
+    unflushed: BTreeMap<u64, File>,
+}
+
+impl Batch {
+    /// Writes a file to its drive, or else calls `sync`.
+    pub(crate) fn add(&mut self, file: &File, sync: fn(&File) -> io::Result<()>) -> io::Result<()> {
+        #[cfg(target_os = "macos")]
+        if crate::sys::fs::volume::file_system(file)? == crate::FileSystem::Native {
+            rustix::fs::fsync(file)?;
+            self.unflushed.insert(crate::sys::fs::meta::of_file(file)?.device, file.try_clone()?);
+            return Ok(());
+        }
+        sync(file)
+    }
+
+    /// Makes the syncs durable. After an error, none of them counts.
+    pub fn finish(self) -> io::Result<()> {
+        self.unflushed.values().try_for_each(file::sync_all)
     }
 }
 

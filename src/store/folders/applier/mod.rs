@@ -28,6 +28,7 @@ use crate::folders::event::{Apply, Event, Obstacle, RowUpdate};
 use crate::folders::history::Fate;
 use crate::folders::index::{FolderPath, Row, Stamp};
 use crate::folders::status::Stop;
+use crate::os::sync::Batch;
 use crate::os::{Dir, is_gone, unless_gone};
 use crate::pieces::names::real;
 use crate::store::pieces::place::split;
@@ -232,15 +233,20 @@ impl<'a> Applier<'a> {
         } else {
             Ok(false)
         };
-        let sync = |partial: &Partial| match &all {
+        let mut batch = Batch::default();
+        let mut sync = |partial: &Partial| match &all {
             Ok(true) if !partial.is_written_early() => Ok(()),
-            Ok(_) => self.staging.open_file(&partial.name)?.sync(),
+            Ok(_) => self.staging.open_file(&partial.name)?.sync_in(&mut batch),
             Err(error) => Err(io::Error::new(error.kind(), error.to_string())),
         };
-        partials
+        let mut results: Vec<_> = partials
             .into_iter()
             .map(|partial| partial.map_or(Ok(()), |partial| sync(&partial)))
-            .collect()
+            .collect();
+        if let Err(error) = batch.finish() {
+            results.fill_with(|| Err(io::Error::new(error.kind(), error.to_string())));
+        }
+        results
     }
 
     /// Returns false if the file system cannot be synced as a whole. A lost write is reported only once, and may be in any
@@ -260,15 +266,16 @@ impl<'a> Applier<'a> {
     fn sync_directories(&mut self) -> io::Result<()> {
         let touched = std::mem::take(&mut self.touched);
         let all = touched.len() >= SYNC_ALL && self.sync_file_system()?;
+        let mut batch = Batch::default();
         for path in touched {
             // A directory that is gone has nothing to sync.
             if let Some(place) =
                 unless_gone(self.root.place(&path))?.filter(|place| place.submounted || !all)
             {
-                place.dir.sync()?;
+                place.dir.sync_in(&mut batch)?;
             }
         }
-        Ok(())
+        batch.finish()
     }
 
     /// Removes these directories if they are empty.
