@@ -107,8 +107,14 @@ impl FolderStore {
     }
 }
 
+/// What a file manager leaves in a directory that was only looked at does not count. A new folder ignores it.
 fn is_empty(directory: &Path) -> io::Result<bool> {
-    Ok(directory.read_dir()?.next().is_none())
+    for entry in directory.read_dir()? {
+        if !entry?.file_name().to_str().is_some_and(crate::folders::filter::is_cache) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 #[cfg(test)]
@@ -125,6 +131,8 @@ mod tests {
         let parent = home.path().canonicalize().unwrap().join("parent");
         fs::create_dir_all(parent.join("private")).unwrap();
         fs::write(parent.join("private/diary"), "mine").unwrap();
+        fs::create_dir(parent.join("viewed")).unwrap();
+        fs::write(parent.join("viewed/.DS_Store"), "").unwrap();
         fs::create_dir(home.path().join("outside")).unwrap();
         std::os::unix::fs::symlink("../outside", parent.join("link")).unwrap();
         let (store, _) = FolderStore::open(None, Vec::new(), Faults::default()).unwrap();
@@ -142,6 +150,7 @@ mod tests {
             ("../outside", "folder-3"),
             ("private", "private-2"),
             ("link", "link-2"),
+            ("viewed", "viewed"),
         ];
         for (n, (name, expected)) in (0..).zip(cases) {
             let folder = store.accept(
