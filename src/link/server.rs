@@ -115,7 +115,7 @@ pub(super) type Slot = OwnedSemaphorePermit;
 impl Link {
     /// Listens on an address; port 0 takes a free one.
     pub fn bind(addr: SocketAddr) -> io::Result<Link> {
-        let listener = TcpListener::bind(addr)?;
+        let listener = crate::net::listening::bind(addr)?;
         // Connections inherit this. It ends a download whose receiver has vanished or stopped reading.
         if let Err(error) = limit_retransmission(&socket2::SockRef::from(&listener), IDLE_TIMEOUT) {
             log::warn!("a stalled download will hold its slot until the link expires: {error}");

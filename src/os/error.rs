@@ -6,7 +6,8 @@ use crate::sys::fs::error as sys;
 
 /// Whether an error means that nothing is at a path: it is missing, or a file or link is where a directory should be.
 pub fn is_gone(error: &io::Error) -> bool {
-    is_link(error) || matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory)
+    let is_missing = matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory);
+    is_link(error) || is_missing && !has_code(error, &sys::DISCONNECTED)
 }
 
 /// Turns "nothing is there" into `None`.

@@ -273,8 +273,8 @@ fn replace(
         Err(e) if e.kind() != ErrorKind::NotFound => return Err(e),
         _ => {}
     }
-    let mut file = access::create_new(temporary, mode)?;
-    file.write_all(bytes)?;
+    let file = crate::os::File::from(access::create_new(temporary, mode)?);
+    file.write_at(bytes, 0)?;
     if durability == Durability::Synced {
         file.sync_all()?;
     }

@@ -25,6 +25,7 @@ use crate::api::routes;
 use crate::api::ui::page;
 use crate::api::ui::sessions::Sessions;
 use crate::mesh::view::View;
+use crate::net::listening::bind;
 use crate::store::state_dir::StateDir;
 use crate::store::uploads::Uploads;
 
@@ -95,15 +96,14 @@ impl Endpoint {
     }
 
     fn at(addr: SocketAddr) -> std::io::Result<Endpoint> {
-        let listener = TcpListener::bind(addr)?;
+        let listener = bind(addr)?;
         let addr = listener.local_addr()?;
-        let (twin, exclusive) =
-            match twin_of(addr.ip()).map(|ip| TcpListener::bind((ip, addr.port()))) {
-                Some(Ok(twin)) => (Some(twin), true),
-                // Any other error means that this machine lacks the address.
-                Some(Err(error)) => (None, error.kind() != ErrorKind::AddrInUse),
-                None => (None, false),
-            };
+        let (twin, exclusive) = match twin_of(addr.ip()).map(|ip| bind((ip, addr.port()).into())) {
+            Some(Ok(twin)) => (Some(twin), true),
+            // Any other error means that this machine lacks the address.
+            Some(Err(error)) => (None, error.kind() != ErrorKind::AddrInUse),
+            None => (None, false),
+        };
         Ok(Endpoint { listener, addr, twin, exclusive, state: None })
     }
 }

@@ -38,7 +38,8 @@ fn outbound(system: &str, error: ErrorKind, peer: Option<IpAddr>) -> Option<&'st
     }
 }
 
-fn is_lan(ip: IpAddr) -> bool {
+/// Whether an address is private or link-local.
+pub fn is_lan(ip: IpAddr) -> bool {
     match ip.to_canonical() {
         IpAddr::V4(ip) => ip.is_private() || ip.is_link_local(),
         IpAddr::V6(ip) => ip.is_unique_local() || ip.is_unicast_link_local(),

@@ -1,6 +1,6 @@
 //! Checks of what the operating system may block: Windows Defender Firewall, and Local Network privacy on macOS.
 
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 
 use super::super::facts::{DaemonAnswer, DaemonFacts, DialResult, Facts, Firewall, Inbound};
 use super::super::{Check, Outcome};
@@ -8,6 +8,7 @@ use super::network::only_here;
 use super::{ok, warning};
 use crate::api::shapes::Peer;
 use crate::mesh::record::Direction;
+use crate::os::net::hints::is_lan;
 use crate::os::shell::quote_for_windows;
 
 const NAME: &str = "firewall";
@@ -91,8 +92,5 @@ fn local_peers(daemon: &DaemonFacts) -> impl Iterator<Item = &Peer> {
 }
 
 fn is_local(addr: SocketAddr) -> bool {
-    match addr.ip().to_canonical() {
-        IpAddr::V4(ip) => ip.is_private() || ip.is_link_local(),
-        IpAddr::V6(ip) => ip.is_unique_local() || ip.is_unicast_link_local(),
-    }
+    is_lan(addr.ip())
 }
