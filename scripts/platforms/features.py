@@ -204,6 +204,12 @@ def silent_router(machine: Machine) -> None:
     machine.run(*profile, "stop")
 
 
+def self_test(machine: Machine) -> None:
+    checks = machine.json("doctor", "--self-test", ".")["checks"]
+    results = {check["name"]: check["result"] for check in checks}
+    require(results["time zone"] == results["forward"] == "ok" and "cleanup" not in results, f"the report is {checks}")
+
+
 def shut_down(machine: Machine, command: str = "down") -> None:
     machine.run(command)
     machine.await_exit()

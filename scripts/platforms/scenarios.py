@@ -72,6 +72,8 @@ def check_windows(linux: Machine, windows: Machine) -> None:
         features.unexpanded_arguments(windows)
     with step(f"{windows.name} asks a router that cannot forward ports"):
         features.silent_router(windows)
+    with step(f"{windows.name} passes its self-test"):
+        features.self_test(windows)
     names.check_all(linux, windows)
 
 
