@@ -406,11 +406,11 @@ impl FolderStore {
         Applier::retry(&site);
         let (usage, open) = History(&site).tidy(tidy)?;
         Staging::new(&site).collect(tidy.complete)?;
-        Snapshots(&site).tidy()?;
+        let has_spare_snapshot = Snapshots(&site).tidy()?;
         if tidy.full {
             site.tables().collect_lists(id, &site.partials.hashes()).map_err(io::Error::other)?;
         }
-        Ok((usage, open || !locked(&site.unfinished).is_empty()))
+        Ok((usage, open || has_spare_snapshot || !locked(&site.unfinished).is_empty()))
     }
 
     /// A page of the versions at and below a path. `member`: whether it is for another node.

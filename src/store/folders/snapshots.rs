@@ -14,7 +14,7 @@ use super::hash;
 use super::partial::{Hash, partial_name};
 use super::site::{Site, locked};
 use super::sources;
-use super::stamp::age;
+use super::stamp::{age, unsettled};
 use super::tables::Source;
 use crate::folders::entry::Content;
 use crate::folders::index::FolderPath;
@@ -31,7 +31,9 @@ const BYTES_A_SECOND: u64 = 1 << 20;
 const FAILED_PART: u32 = 5;
 /// A snapshot counts as being read for this long after each request.
 const READ_FOR: Duration = Duration::from_secs(3);
-/// A file that nothing needs is left alone for this long, because its row may not be saved yet.
+/// A snapshot that nothing needs is left alone for this long, because its row may not be saved yet.
+const UNSAVED_FOR: Duration = Duration::from_secs(15);
+/// An unfinished copy, and the note that a file is busy, are kept for this long.
 const KEPT: Duration = Duration::from_secs(60);
 /// Maximum number of busy files in a folder. Further ones get snapshots only if they are databases with a log.
 const BUSY_MAX: usize = 4_096;
@@ -151,24 +153,30 @@ impl Snapshots<'_> {
         Ok(())
     }
 
-    /// Finds the snapshots of an earlier run, and removes those that no file needs.
-    pub fn tidy(self) -> io::Result<()> {
+    /// Finds the snapshots of an earlier run, and removes those that no file needs. Returns whether one can be removed soon.
+    pub fn tidy(self) -> io::Result<bool> {
         let site = self.0;
         locked(&site.snapshots.busy).retain(|_, until| until.elapsed() < KEPT);
-        let Some(dir) = unless_gone(site.open_own(SNAPSHOTS, false))? else { return Ok(()) };
+        let Some(dir) = unless_gone(site.open_own(SNAPSHOTS, false))? else { return Ok(false) };
+        let mut has_spare = false;
         for name in dir.list()? {
             let Some(meta) = unless_gone(dir.stat(&name))? else { continue };
             let hash = HEXLOWER.decode(&name).ok().and_then(|hash| Hash::try_from(hash).ok());
             let content = hash.map(|hash| Content { bytes: meta.bytes, hash });
             let is_needed = content.map(|content| self.is_needed(content)).transpose()?;
-            if is_needed == Some(true) || age(meta.changed_ns()) < KEPT {
+            let kept = if hash.is_some() { UNSAVED_FOR } else { KEPT };
+            if is_needed == Some(true)
+                || age(meta.changed_ns()) < kept
+                || !unsettled(&meta).is_zero()
+            {
+                has_spare |= is_needed != Some(true);
                 locked(&site.snapshots.stored).extend(hash);
             } else {
                 locked(&site.snapshots.stored).retain(|stored| Some(*stored) != hash);
                 unless_gone(dir.remove_file(&name))?;
             }
         }
-        Ok(())
+        Ok(has_spare)
     }
 
     /// Whether the index has a file with this content, which the file itself cannot supply.

@@ -20,6 +20,7 @@ use crate::folders::history::Fate;
 use crate::folders::index::Row;
 use crate::folders::scan::{Found, Target};
 use crate::folders::{Author, FolderKey, Version};
+use crate::os::Quirk;
 use crate::wire::bounded::Text;
 
 const KEY: FolderKey = FolderKey::Write([7; 32]);
@@ -92,6 +93,15 @@ impl Bench {
         let bench = Bench::at(self.home);
         bench.store.recall(&bench.id).unwrap();
         bench
+    }
+
+    fn on_disk(quirks: &'static [Quirk]) -> Bench {
+        let Bench { home, store, id, countdown, failures } = Bench::new();
+        drop(store);
+        let (store, _) =
+            FolderStore::open(Some(home.path()), Vec::new(), Faults::of_disk(quirks)).unwrap();
+        store.recall(&id).unwrap();
+        Bench { home, store, id, countdown, failures }
     }
 
     fn path(&self, path: &str) -> PathBuf {

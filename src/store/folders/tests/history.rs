@@ -89,3 +89,15 @@ fn a_listing_has_each_record_once_and_members_see_no_ignored_path() {
     bench.store.exclude(&bench.id, "d").unwrap();
     assert_eq!(records(&bench, "", true).len(), 1);
 }
+
+#[test]
+fn a_spare_snapshot_is_looked_at_again_soon_and_removed_once_its_row_would_be_saved() {
+    let bench = Bench::on_disk(&[Quirk::OnlyWriteTime]);
+    let path = format!(".kith/snapshots/{}", "ab".repeat(32));
+    let comes_again = || bench.store.tidy(&bench.id, &Tidy::default()).unwrap().1;
+    bench.write(&path, "spare");
+    assert!(comes_again() && bench.read(&path).is_some());
+    let earlier = std::time::SystemTime::now() - std::time::Duration::from_secs(16);
+    fs::File::open(bench.path(&path)).unwrap().set_modified(earlier).unwrap();
+    assert!(!comes_again() && bench.read(&path).is_none());
+}

@@ -61,16 +61,7 @@ fn the_file_survives_a_failure_of_any_step_and_a_restart() {
 
 #[test]
 fn files_are_copied_where_a_pool_of_disks_refuses_to_rename() {
-    let Bench { home, store, id, countdown, failures } = Bench::new();
-    drop(store);
-    let (store, _) = FolderStore::open(
-        Some(home.path()),
-        Vec::new(),
-        Faults::of_disk(&[crate::os::Quirk::SeparateDisks]),
-    )
-    .unwrap();
-    store.recall(&id).unwrap();
-    let bench = Bench { home, store, id, countdown, failures };
+    let bench = Bench::on_disk(&[Quirk::SeparateDisks]);
     bench.write("e/z", "deleted");
     bench.index();
     for (path, text) in [("x", "one"), ("x", "two"), ("d/y", "three"), ("d/y", "four")] {
