@@ -14,7 +14,7 @@
 //! | names | Creating or renaming fails if the name is taken. A name is listed as it was created. | Only that spelling opens it. All directories of a disk treat case alike. |
 //! | renames | They work within a directory, and keep size and date. | They work between directories of one device. Names can be swapped. |
 //! | file ids | An id stays while the file keeps its name and content, and the disk stays mounted. It lasts on a [`FileSystem::Native`] disk. | It survives a rename, or differs for each file. |
-//! | times | A write changes a timestamp once the file is closed, unless the last one was within two seconds. | Dates are stored as set. There are times of change and creation. |
+//! | times | A write changes a timestamp once the file is closed, unless the last one was within two seconds. | Dates are stored as set, or rounded down. There are times of change and creation. |
 //! | holes | An unwritten range reads as zeros. [`File::is_hole`] is never true for data. | It finds holes, or they save space. |
 //! | clocks | [`clock::boot_ms`] never goes back, and counts sleep. | `Instant` and timers stand still during sleep. |
 //!

@@ -9,7 +9,7 @@ pub enum Quirk {
     Kind(FileSystem),
     /// A file's id depends on its directory and name.
     IdsFollowNames,
-    /// Times are rounded down to this many nanoseconds.
+    /// Times are rounded up to this many nanoseconds.
     TimeStep(i64),
     /// There is no time of the last change, or of creation.
     OnlyWriteTime,
@@ -75,7 +75,7 @@ impl Quirk {
             }
             Quirk::TimeStep(step) => {
                 let rounded = |ns: i64| {
-                    let ns = ns.saturating_sub(ns.rem_euclid(step));
+                    let ns = ns.saturating_add(ns.saturating_neg().rem_euclid(step));
                     (ns.div_euclid(1_000_000_000), ns.rem_euclid(1_000_000_000))
                 };
                 Meta {

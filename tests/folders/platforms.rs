@@ -38,6 +38,15 @@ fn a_fat_disk_brings_no_file_back_makes_no_conflict_and_changes_no_attributes() 
 }
 
 #[test]
+fn quick_saves_of_equal_length_arrive_from_a_disk_that_rounds_times_up() {
+    let [desk, lap] = with_disk("fat");
+    for text in ["1", "2", "3"] {
+        lap.write("counter", text);
+        desk.until_has("counter", text);
+    }
+}
+
+#[test]
 fn a_late_write_to_a_replaced_file_is_kept_although_its_id_has_changed() {
     let [desk, lap] = with_disk("smb");
     desk.write("report", "first");

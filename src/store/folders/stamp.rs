@@ -60,5 +60,7 @@ pub(super) fn age(time_ns: i64) -> Duration {
 /// How long it takes until any further change of a file changes its stamp.
 pub(super) fn unsettled(meta: &Meta) -> Duration {
     let step = if meta.changed.1 == 0 { COARSE_STEP } else { CLOCK_STEP };
-    step.saturating_sub(age(meta.changed_ns()))
+    // Windows rounds times up on FAT, so the change may be one step older than its time, which is then in the future.
+    let earliest_ns = meta.changed_ns().saturating_sub(step.as_nanos() as i64);
+    (2 * step).saturating_sub(age(earliest_ns))
 }
