@@ -43,7 +43,7 @@ fn windows(daemon: &DaemonFacts, program: &str, private: Inbound, public: Inboun
     if private != Inbound::Allowed {
         let what = "Windows Firewall blocks incoming connections on private networks";
         let remedy = format!(
-            "{AS_ADMINISTRATOR}: New-NetFirewallRule -DisplayName kith -Direction Inbound -Program {program} \
+            "{AS_ADMINISTRATOR}: New-NetFirewallRule -DisplayName 'kith' -Direction Inbound -Program {program} \
              -Profile Private -Action Allow"
         );
         steps.push(warning(NAME, what, remedy));
