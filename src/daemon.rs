@@ -69,6 +69,15 @@ pub fn run(flags: &Flags) -> Exit {
     run_until_stopped(flags, boot(flags)).unwrap_or_else(|error| error.report())
 }
 
+/// Runs a daemon whose state is of no value, until its standard input ends. So it cannot outlive a parent that is killed.
+pub fn run_throwaway(flags: &Flags) -> Exit {
+    std::thread::spawn(|| {
+        let read = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
+        std::process::exit(read.is_err().into())
+    });
+    run(flags)
+}
+
 /// Runs the daemon for `up`: with a log file, and if `detach` is set, without a terminal.
 pub fn serve(flags: &Flags, detach: bool) -> Exit {
     if detach && let Err(error) = crate::os::program::detach() {

@@ -42,7 +42,10 @@ fn run() -> std::process::ExitCode {
             cli::name_program(&line);
             match &line.verb {
                 None => daemon::run(&line.flags).into(),
-                Some(cli::Verb::Serve { detach }) => daemon::serve(&line.flags, *detach).into(),
+                Some(cli::Verb::Serve { throwaway: true, .. }) => {
+                    daemon::run_throwaway(&line.flags).into()
+                }
+                Some(cli::Verb::Serve { detach, .. }) => daemon::serve(&line.flags, *detach).into(),
                 Some(verb) => cli::run(&line.flags, verb, daemon::effective).into(),
             }
         }

@@ -419,6 +419,9 @@ pub enum Verb {
         /// Leave the terminal's session, and write all output to the log file
         #[arg(long)]
         detach: bool,
+        /// Exit as soon as standard input ends, as the nodes of doctor --self-test do
+        #[arg(long, conflicts_with = "detach")]
+        throwaway: bool,
     },
     /// Print all settings, or get, set or unset one
     #[command(after_help = help::CONFIG)]

@@ -277,6 +277,12 @@ impl Dir {
         volume::free_inodes(&self.handle)
     }
 
+    /// What the system calls the type of file system, for people to read.
+    pub fn file_system_name(&self) -> io::Result<String> {
+        self.faults.check(Op::Stat)?;
+        volume::type_name(&self.handle)
+    }
+
     /// The kind of file system.
     pub fn file_system(&self) -> io::Result<FileSystem> {
         self.faults.check(Op::Stat)?;

@@ -7,7 +7,7 @@ use std::path::Path;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::common::{Done, program};
+use crate::common::{Done, program, wait_until};
 use crate::machine::{Machine, converge, list, names, share, sharing, stopped, texts, walk};
 use crate::mounts::Disk;
 
@@ -116,4 +116,42 @@ fn the_self_test_names_the_guarantee_that_is_broken() {
         let (code, failures) = self_test(dir.path(), &[injection], "failed");
         assert!(code == Some(1) && failures.contains(reason), "{injection:?}: {failures}");
     }
+}
+
+#[test]
+fn the_self_test_names_the_file_system_and_does_not_blame_a_full_one() {
+    let home = TempDir::new().unwrap();
+    let Some(disk) = Disk::in_memory(&home.path().join("disk"), 12) else { return };
+    let (code, passed) = self_test(&disk.path, &[], "ok");
+    assert!(code == Some(0) && passed.contains("tmpfs (local"));
+    fs::write(disk.path.join("filler"), vec![1; 11 << 20]).unwrap();
+    let done =
+        Done::of(program(home.path()).args(["doctor", "--self-test", "disk"]).output().unwrap());
+    assert!(
+        done.code == Some(1) && done.stdout.is_empty() && done.stderr.contains("more free space"),
+        "{done:?}"
+    );
+}
+
+#[test]
+fn the_nodes_of_a_killed_self_test_end_too() {
+    let home = TempDir::new().unwrap();
+    let named = |name: &str| {
+        Vec::from_iter(
+            walk(home.path()).into_iter().map(|(_, path)| path).filter(|path| path.ends_with(name)),
+        )
+    };
+    let mut test = program(home.path())
+        .args(["doctor", "--self-test"])
+        .env("TMPDIR", home.path())
+        .spawn()
+        .unwrap();
+    wait_until("both nodes run", || named("test/control.addr").len() == 2);
+    test.kill().unwrap();
+    test.wait().unwrap();
+    let locks = named("test/lock");
+    assert_eq!(locks.len(), 2);
+    wait_until("both nodes have ended", || {
+        locks.iter().all(|lock| fs::File::open(lock).unwrap().try_lock().is_ok())
+    });
 }

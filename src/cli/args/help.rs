@@ -120,7 +120,7 @@ Example, for the current shell only:
   source <(kith completions bash)";
 
 pub const DOCTOR: &str = "\
-Works with or without a running daemon, and changes nothing. The exit status is 1 if a check fails.
+Works with or without a running daemon, and changes none of your files. The exit status is 1 if a check fails.
 
 Examples:
   kith doctor

@@ -102,8 +102,12 @@ pub fn doctor(flags: &Flags, args: &DoctorArgs, style: TerminalStyle) -> Result<
     verdict(&checks)
 }
 
+fn has_failure(checks: &[Check]) -> bool {
+    checks.iter().any(|check| check.result == Outcome::Failed)
+}
+
 fn verdict(checks: &[Check]) -> Result<(), CliError> {
-    match checks.iter().any(|check| check.result == Outcome::Failed) {
+    match has_failure(checks) {
         false => Ok(()),
         true => Err(CliError::silent(Exit::Failed)),
     }

@@ -4,8 +4,9 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::time::Duration;
 
-use super::{Check, Outcome, ensure, eventually, judged, ok, sample, warning};
+use super::{Check, ensure, eventually, has_failure, judged, ok, sample, warning};
 use crate::os::{Dir, Faults, File, FileSystem, Meta, unless_gone};
+use crate::text::size;
 
 /// A name, a sentence, and a test that gets an empty directory.
 type Probe<T> = (&'static str, &'static str, fn(&Dir) -> io::Result<T>);
@@ -54,16 +55,19 @@ pub fn all(path: &Path) -> io::Result<Vec<Check>> {
 
 fn run(dir: &Dir, guarantees: impl IntoIterator<Item = Probe<()>>) -> io::Result<Vec<Check>> {
     let kind = match dir.file_system()? {
-        FileSystem::Native => "a local file system with lasting file ids",
-        FileSystem::Foreign => "a local file system without lasting file ids",
-        FileSystem::Remote => "a network or FUSE file system",
+        FileSystem::Native => "local, with lasting file ids",
+        FileSystem::Foreign => "local, without lasting file ids",
+        FileSystem::Remote => "network or FUSE",
     };
-    let mut checks = vec![ok("disk", kind)];
+    let mut checks = vec![ok(
+        "disk",
+        format!("{} ({kind}), {} free", dir.file_system_name()?, size(dir.space()?.free)),
+    )];
     let empty = |name: &str| dir.child_or_new(name.as_bytes(), true);
     for (name, expected, test) in guarantees {
         checks.push(judged(name, expected, empty(name).and_then(|dir| test(&dir))));
         // The later tests rely on the earlier guarantees.
-        if checks.iter().any(|check| check.result == Outcome::Failed) {
+        if has_failure(&checks) {
             return Ok(checks);
         }
     }

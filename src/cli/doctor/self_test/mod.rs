@@ -5,58 +5,74 @@ mod node;
 mod steps;
 mod system;
 
-use std::io;
+use std::io::{self, IsTerminal};
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
 use super::checks::{failed, ok, warning};
-use super::{Check, Outcome};
+use super::{Check, Outcome, has_failure};
 use crate::cli::client::repeat;
 use crate::cli::error::{CliError, Exit};
+use crate::cli::letters::print_note;
 use crate::os::signals::Signals;
+use crate::os::space::Space;
 use crate::os::timeout::within;
-use crate::os::{canonical, places};
+use crate::os::{canonical, places, private};
 use crate::store::folders::TEMPORARY_PREFIX;
 use crate::text::program::KITH;
+use crate::text::size;
 
 /// Maximum duration of one step. The whole test usually takes a few seconds.
 const STEP_TIMEOUT: Duration = Duration::from_secs(25);
+/// With less free space, a full disk could look like a broken one.
+const SPACE_MIN: u64 = 8 << 20;
 
 /// Runs the self-test in a temporary directory below `dir`.
 pub fn run(dir: &Path) -> Result<Vec<Check>, CliError> {
+    if io::stderr().is_terminal() {
+        print_note("testing; this can take half a minute");
+    }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime.and_then(|runtime| runtime.block_on(test(dir))).map_err(|error| {
         let what = format!("cannot run the self-test in {}", dir.display());
-        CliError::new(
-            Exit::Failed,
-            what,
-            error.to_string(),
-            "name a directory that you can write to",
-        )
+        CliError::new(Exit::Failed, what, error.to_string(), "")
     })
 }
 
 async fn test(dir: &Path) -> io::Result<Vec<Check>> {
+    let begun = Instant::now();
     let mut signals = Signals::listen()?;
     let dir = canonical(dir)?;
     let files = scratch(&dir)?;
     // As in real use, the state is not on the disk of the folders.
-    let state = scratch(&std::env::temp_dir())?;
+    let state = scratch(&std::env::temp_dir()).map_err(|error| {
+        io::Error::other(format!("the system's temporary directory is unusable: {error}"))
+    })?;
+    private::protect(state.path())?;
     let mut checks = system::checks();
     checks.extend(cloud(&dir));
     checks.extend(on_disk(files.path(), disk::all));
-    if checks.iter().all(|check| check.result != Outcome::Failed) {
+    if !has_failure(&checks) {
         let mut nodes = Vec::new();
-        tokio::select! {
-            _ = steps::run(state.path(), files.path(), &mut nodes, &mut checks) => {}
-            _ = signals.next() => checks.push(failed("self-test", "it was interrupted", "")),
-        }
+        let has_finished = tokio::select! {
+            // Ctrl-C also ends the nodes, which must not count as a failure.
+            biased;
+            _ = signals.next() => false,
+            _ = steps::run(state.path(), files.path(), &mut nodes, &mut checks) => true,
+        };
         for node in nodes {
             node.end().await?;
         }
+        ensure(has_finished, "it was interrupted")?;
     }
+    let seconds = begun.elapsed().as_secs_f64();
+    checks.push(if has_failure(&checks) {
+        warning("result", "the test stopped at the failure", "put this output in a bug report")
+    } else {
+        ok("result", format!("sync works in {}; the test took {seconds:.1} s", dir.display()))
+    });
     checks.extend([files, state].into_iter().filter_map(remove));
     Ok(checks)
 }
@@ -82,6 +98,12 @@ pub fn folder_warnings(dir: &Path, own: &Path) -> Vec<String> {
 
 /// A temporary directory that is not synced, even inside a folder.
 fn scratch(dir: &Path) -> io::Result<TempDir> {
+    let space = Space::at(dir)?;
+    let missing = space.shortfall(SPACE_MIN);
+    ensure(
+        space.read_only || missing == 0,
+        &format!("the test needs {} more free space", size(missing)),
+    )?;
     tempfile::Builder::new().prefix(&format!("{TEMPORARY_PREFIX}test-")).tempdir_in(dir)
 }
 
@@ -100,9 +122,8 @@ fn on_disk(dir: &Path, checks: fn(&Path) -> io::Result<Vec<Check>>) -> Vec<Check
 
 fn cloud(dir: &Path) -> Option<Check> {
     let provider = places::cloud_provider(dir)?;
-    let what = format!(
-        "this directory is in {provider}, whose files may be placeholders; kith needs all of them on the disk"
-    );
+    let what =
+        format!("files here may be placeholders of {provider}, and syncing downloads all of them");
     Some(warning("cloud", what, format!("use a directory outside {provider}")))
 }
 

@@ -40,7 +40,12 @@ impl Node {
         private::create_new(&home.join("config/network/test.toml"))?
             .write_all(profile.as_bytes())?;
         let log = fs::File::create(home.join(LOG))?;
-        let daemon = command(&home)?.stdout(Stdio::null()).stderr(log).spawn()?;
+        let daemon = command(&home)?
+            .args(["serve", "--throwaway"])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .stderr(log)
+            .spawn()?;
         Ok(Node { name, folder, home, daemon })
     }
 

@@ -8,10 +8,16 @@ use jiff::tz::TimeZone;
 
 use super::{Check, ensure, eventually, judged, ok, warning};
 use crate::os::clock::boot_ms;
+use crate::os::inspect;
 
 pub fn checks() -> Vec<Check> {
+    let system = inspect::system_name().unwrap_or_else(|| OS.into());
+    let kernel = inspect::kernel_version().unwrap_or_else(|| "unknown".into());
     vec![
-        ok("system", format!("version {} on {OS} ({ARCH})", env!("CARGO_PKG_VERSION"))),
+        ok(
+            "system",
+            format!("version {} on {system} ({ARCH}), kernel {kernel}", env!("CARGO_PKG_VERSION")),
+        ),
         judged("clock", "the boot clock keeps up with the timers", clock_advances()),
         match TimeZone::try_system() {
             Ok(_) => ok("time zone", "the local time zone is known"),

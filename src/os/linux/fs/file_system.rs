@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io;
+use std::os::fd::AsRawFd;
 
 use crate::FileSystem;
 
@@ -45,4 +46,17 @@ pub(crate) fn file_system(dir: &File) -> io::Result<FileSystem> {
         magic if REMOTE.contains(&magic) => FileSystem::Remote,
         _ => FileSystem::Foreign,
     })
+}
+
+/// The type of the directory's mount. Without `/proc`, it is the magic number.
+pub(crate) fn type_name(dir: &File) -> io::Result<String> {
+    let of_mount = || {
+        let about =
+            std::fs::read_to_string(format!("/proc/self/fdinfo/{}", dir.as_raw_fd())).ok()?;
+        let id = about.lines().find_map(|line| line.strip_prefix("mnt_id:"))?.trim();
+        let mounts = std::fs::read_to_string("/proc/self/mountinfo").ok()?;
+        let mount = mounts.lines().find(|line| line.split(' ').next() == Some(id))?;
+        Some(mount.split_once(" - ")?.1.split(' ').next()?.to_owned())
+    };
+    of_mount().map_or_else(|| Ok(format!("type {:#x}", magic(dir)?)), Ok)
 }

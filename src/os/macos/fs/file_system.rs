@@ -10,13 +10,23 @@ const LOCAL: u32 = 0x1000;
 
 pub(crate) fn file_system(dir: &File) -> io::Result<FileSystem> {
     let about = rustix::fs::fstatfs(dir)?;
-    let name = Vec::from_iter(
-        about.f_fstypename.iter().map(|c| c.cast_unsigned()).take_while(|c| *c != 0),
-    );
-    Ok(match &name[..] {
-        b"apfs" => FileSystem::Native,
-        name if about.f_flags & LOCAL == 0 || name.ends_with(b"fuse") => FileSystem::Remote,
+    Ok(match name_in(&about).as_str() {
+        "apfs" => FileSystem::Native,
+        name if about.f_flags & LOCAL == 0 || name.ends_with("fuse") => FileSystem::Remote,
         // HFS+ keeps only whole seconds.
         _ => FileSystem::Foreign,
     })
+}
+
+pub(crate) fn type_name(dir: &File) -> io::Result<String> {
+    Ok(name_in(&rustix::fs::fstatfs(dir)?))
+}
+
+fn name_in(about: &rustix::fs::StatFs) -> String {
+    about
+        .f_fstypename
+        .iter()
+        .take_while(|c| **c != 0)
+        .map(|c| char::from(c.cast_unsigned()))
+        .collect()
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use rustix::fs::{StatFs, fstatfs, statfs};
 
-pub(crate) use super::file_system::file_system;
+pub(crate) use super::file_system::{file_system, type_name};
 use crate::space::Space;
 
 pub(crate) fn space_at(dir: &Path) -> io::Result<Space> {

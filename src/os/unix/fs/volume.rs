@@ -7,7 +7,7 @@ use std::path::Path;
 use rustix::fs::{StatVfs, StatVfsMountFlags, fstatvfs, statvfs};
 
 use crate::space::Space;
-pub(crate) use crate::sys::fs::file_system::file_system;
+pub(crate) use crate::sys::fs::file_system::{file_system, type_name};
 
 pub(crate) fn space_at(dir: &Path) -> io::Result<Space> {
     Ok(space_of(&statvfs(dir)?))

@@ -65,12 +65,16 @@ pub(super) fn is_remote(file: &File) -> io::Result<bool> {
     Ok((device >> 32) & REMOTE != 0)
 }
 
+pub(crate) fn type_name(dir: &File) -> io::Result<String> {
+    Ok(describe(dir)?.0)
+}
+
 pub(crate) fn file_system(dir: &File) -> io::Result<FileSystem> {
     if is_remote(dir)? {
         return Ok(FileSystem::Remote);
     }
     // The file ids of ReFS do not fit into 64 bits, and those of FAT change.
-    Ok(if describe(dir)?.0 == "NTFS" { FileSystem::Native } else { FileSystem::Foreign })
+    Ok(if type_name(dir)? == "NTFS" { FileSystem::Native } else { FileSystem::Foreign })
 }
 
 pub(crate) fn space_at(dir: &Path) -> io::Result<Space> {
