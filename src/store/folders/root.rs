@@ -91,11 +91,21 @@ impl Place {
         }
         let twins = [name.to_ascii_uppercase(), name.to_ascii_lowercase()];
         let Some(twin) = twins.into_iter().find(|twin| twin != name) else {
-            let text = String::from_utf8_lossy(name);
-            return Ok(text.to_uppercase() == text.to_lowercase());
+            return self.is_exact_without_ascii(name);
         };
         let has_case = unless_gone(self.dir.stat(&twin))?.is_none();
         Ok(*self.has_case.get_or_init(|| has_case))
+    }
+
+    /// The same for a name without ASCII letters. Disks fold other letters differently, so it proves nothing for others.
+    fn is_exact_without_ascii(&self, name: &[u8]) -> io::Result<bool> {
+        let text = String::from_utf8_lossy(name);
+        let twins = [text.to_uppercase(), text.to_lowercase()];
+        let Some(twin) = twins.into_iter().find(|twin| *twin != text) else { return Ok(true) };
+        // Not every disk takes SS for ß.
+        let is_one_to_one =
+            twin.len() == name.len() && twin.chars().count() == text.chars().count();
+        Ok(is_one_to_one && unless_gone(self.dir.stat(twin.as_bytes()))?.is_none())
     }
 }
 
@@ -301,7 +311,9 @@ mod tests {
     #[test]
     fn a_directory_can_ignore_case_on_a_disk_that_does_not() {
         let home = tempfile::tempdir().unwrap();
-        std::fs::write(home.path().join("Name"), "").unwrap();
+        for name in ["Name", "фото", "дом", "ДОМ", "ß"] {
+            std::fs::write(home.path().join(name), "").unwrap();
+        }
         for (quirks, is_exact) in [(&[][..], true), (&[Quirk::IgnoresCase], false)] {
             let place = Place {
                 dir: Dir::open(home.path(), &Faults::of_disk(quirks)).unwrap(),
@@ -312,6 +324,9 @@ mod tests {
                 has_case: OnceLock::new(),
             };
             assert!(place.is_exact(b"2026").unwrap(), "it has one spelling, and proves nothing");
+            let needs_no_listing =
+                ["фото", "дом", "ß"].map(|name| place.is_exact(name.as_bytes()).unwrap());
+            assert_eq!(needs_no_listing, [true, false, false]);
             assert_eq!(place.is_exact(b"Name").unwrap(), is_exact);
         }
     }
