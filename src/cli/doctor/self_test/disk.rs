@@ -43,17 +43,15 @@ const FEATURES: [Probe<bool>; 5] = [
 
 /// The checks that take no noticeable time.
 pub fn quick(path: &Path) -> io::Result<Vec<Check>> {
-    run(&Dir::open(path, &Faults::from_environment())?, QUICK_GUARANTEES)
+    run(path, QUICK_GUARANTEES)
 }
 
 pub fn all(path: &Path) -> io::Result<Vec<Check>> {
-    run(
-        &Dir::open(path, &Faults::from_environment())?,
-        QUICK_GUARANTEES.into_iter().chain([CHANGES]),
-    )
+    run(path, QUICK_GUARANTEES.into_iter().chain([CHANGES]))
 }
 
-fn run(dir: &Dir, guarantees: impl IntoIterator<Item = Probe<()>>) -> io::Result<Vec<Check>> {
+fn run(path: &Path, guarantees: impl IntoIterator<Item = Probe<()>>) -> io::Result<Vec<Check>> {
+    let dir = Dir::open(path, &Faults::from_environment())?;
     let kind = match dir.file_system()? {
         FileSystem::Native => "local, with lasting file ids",
         FileSystem::Foreign => "local, without lasting file ids",
