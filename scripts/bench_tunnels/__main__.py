@@ -1,4 +1,4 @@
-"""Measures forwarded ports against plain TCP and OpenSSH, on a simulated network with two homes and a relay.
+"""Measures forwarded ports against plain TCP, QUIC and OpenSSH, on a simulated network with two homes and a relay.
 
 Run it as scripts/bench.sh tunnels. It needs root, iproute2, nftables and OpenSSH.
 """
@@ -12,11 +12,13 @@ from collections.abc import Callable, Collection
 
 from connections import connections
 from echo import BULK, PATHS, echo
+from loss import loss
 from outage import outage
 from throughput import throughput
 
 MEASURES: dict[str, Callable[[argparse.Namespace], None]] = {
     "echo": echo,
+    "loss": loss,
     "throughput": throughput,
     "connections": connections,
     "outage": outage,
@@ -46,10 +48,11 @@ def positive(text: str) -> int:
 def main() -> None:
     parser = argparse.ArgumentParser(prog="scripts/bench.sh tunnels", description=__doc__)
     add_selection(parser, "--what", MEASURES, "what to measure")
-    add_selection(parser, "--paths", PATHS, "echo: where the slow line is")
+    add_selection(parser, "--paths", PATHS, "echo: where the slow line is; loss: direct or relayed")
     add_selection(parser, "--bulk", BULK, "echo: the traffic beside the keystrokes")
     parser.add_argument("--kbit", type=positive, default=1000, help="echo: rate of the slow line in kbit/s (1000)")
     parser.add_argument("--seconds", type=positive, default=20, help="echo: duration of each case (20)")
+    parser.add_argument("--keys", type=positive, default=1000, help="loss: keystrokes in each case (1000)")
     parser.add_argument("--mib", type=positive, default=1024, help="throughput: MiB in each round (1024)")
     parser.add_argument("--rounds", type=positive, default=5, help="throughput: number of rounds (5)")
     parser.add_argument("--connections", type=positive, default=4000, help="connections: how many to open (4000)")

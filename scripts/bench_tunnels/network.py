@@ -9,6 +9,8 @@ import json
 import os
 import socket
 import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 SSH_PORT = 22
@@ -53,14 +55,21 @@ def enter(namespace: int) -> None:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
 
-def socket_on(host: str) -> socket.socket:
-    """A new TCP socket that belongs to a host."""
+@contextmanager
+def inside(host: str) -> Iterator[None]:
+    """Sockets and devices that this thread creates meanwhile belong to the host."""
     with open("/proc/thread-self/ns/net") as ours, open(Path("/run/netns") / host) as theirs:
         enter(theirs.fileno())
         try:
-            created = socket.socket()
+            yield
         finally:
             enter(ours.fileno())
+
+
+def socket_on(host: str) -> socket.socket:
+    """A new TCP socket that belongs to a host."""
+    with inside(host):
+        created = socket.socket()
     created.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     return created
 
