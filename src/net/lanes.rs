@@ -22,8 +22,8 @@ use super::streams::LinkStreams;
 use crate::mesh::gossip::HeartbeatMessage;
 use crate::mesh::peers::CloseReason;
 use crate::mesh::{ConnId, NodeId};
-use crate::streams::pacing::{PriorityBudget, Quantum};
-use crate::streams::{Outgoing, StreamId};
+use crate::streams::pacing::{LOSS_PROBE_DELAY, PriorityBudget, Quantum};
+use crate::streams::{Outgoing, StreamFrame, StreamId};
 use crate::wire::compression::{CompressedChunk, compress_frame};
 use crate::wire::{BlockHeader, ByeFrame, Frame, Lane, LaneLimits, encode};
 
@@ -336,6 +336,18 @@ impl Lanes {
         }
     }
 
+    /// Like [`Lanes::next`], but returns the loss probe of the previous item if nothing else follows that in time.
+    pub(super) async fn next_or(&self, probe: Option<StreamFrame>) -> Option<Item> {
+        // The messages of streams are far below the limit of a frame.
+        let Some(Ok(probe)) = probe.map(|probe| encode(&Frame::Stream(probe))) else {
+            return self.next().await;
+        };
+        tokio::time::timeout(LOSS_PROBE_DELAY, self.next()).await.unwrap_or_else(|_| {
+            self.counters.frames_out.of(Lane::Bulk).add(1);
+            Some(Item::Bytes(probe))
+        })
+    }
+
     /// Takes the next item. `None` if there is no item now, `Some(None)` if there will be no more.
     fn pop(&self) -> Option<Option<Item>> {
         let mut queues = self.queues();
@@ -640,6 +652,19 @@ mod tests {
             lanes.pop().expect("an item");
         }
         assert_eq!(lanes.queues().bytes, [0; QUEUES]);
+    }
+
+    #[tokio::test]
+    async fn a_loss_probe_is_sent_only_if_no_other_frame_follows() {
+        let lanes = lanes(1 << 18);
+        let probe = StreamFrame::Credit { stream: 0, bytes: 0 };
+        lanes.send(&ASK).expect("room");
+        for expected in [ASK, Frame::Stream(probe.clone())] {
+            match lanes.next_or(Some(probe.clone())).await {
+                Some(Item::Bytes(sent)) => assert_eq!(sent, encode(&expected).expect("encodes")),
+                other => panic!("{other:?}"),
+            }
+        }
     }
 
     #[test]

@@ -108,6 +108,11 @@ impl LinkStreams {
         Some(next)
     }
 
+    /// See [`Multiplexer::loss_probe`].
+    pub(super) fn loss_probe(&self, id: StreamId, bytes: usize) -> Option<StreamFrame> {
+        self.state().streams.loss_probe(id, bytes)
+    }
+
     /// Whether a message or an interactive stream waits.
     pub(super) fn has_interactive(&self) -> bool {
         self.state().streams.has_interactive()

@@ -101,6 +101,8 @@ struct Stream {
     released: bool,
     /// Whether a tunnel uses the stream.
     tunnel: bool,
+    /// Whether a relayed link runs inside the stream.
+    carries_link: bool,
     /// The latest status of the other end, until it is taken.
     status: Option<TunnelStatus>,
 }
@@ -109,6 +111,7 @@ impl Stream {
     fn new(to: &StreamTarget) -> Stream {
         Stream {
             tunnel: matches!(to, StreamTarget::Tunnel(_)),
+            carries_link: matches!(to, StreamTarget::Link | StreamTarget::Carry(_)),
             status: None,
             accepted: false,
             unsent: VecDeque::new(),
@@ -436,6 +439,17 @@ impl Multiplexer {
             return Some((Outgoing::Data(stream, bytes), Some(stream)));
         }
         None
+    }
+
+    /// The loss probe for a frame with `bytes` of a stream, if that frame was interactive. It is sent if the link then
+    /// stays silent for [`LOSS_PROBE_DELAY`](super::pacing::LOSS_PROBE_DELAY), and has no effect at the receiver.
+    ///
+    /// TCP notices a lost segment within a round trip only if a later one arrives. Otherwise it waits at least 200 ms.
+    /// A relayed link sends its own probes, which cross all hops, so its heartbeats cause none.
+    pub fn loss_probe(&self, stream: StreamId, bytes: usize) -> Option<StreamFrame> {
+        let known = self.streams.get(&stream)?;
+        let interactive = bytes <= INTERACTIVE_BYTES_MAX && known.unsent.is_empty();
+        (interactive && !known.carries_link).then_some(StreamFrame::Credit { stream, bytes: 0 })
     }
 
     /// Whether [`Multiplexer::take_next`] may return something.

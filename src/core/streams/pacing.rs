@@ -11,6 +11,9 @@ use crate::wire::{BLOCK_BYTES_MIN, FILLING_BYTES};
 
 /// A quantum holds at most the data of this time, unless that is less than one packet.
 pub(super) const QUANTUM_TIME: Duration = Duration::from_millis(20);
+/// The silence after an interactive frame before a loss probe follows it. TCP allows a quarter of a round trip for
+/// reordering anyway, so an earlier probe would gain little.
+pub const LOSS_PROBE_DELAY: Duration = Duration::from_millis(5);
 /// The rate of a link is averaged over this many milliseconds. That is ten quanta, while all queues of a link together
 /// hold fewer. So the bytes that fill larger queues cannot make the quantum grow again.
 const LINK_AVERAGE_MS: u64 = 200;

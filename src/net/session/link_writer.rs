@@ -45,7 +45,8 @@ impl LinkWriter {
         sent: impl Fn(u64, u32),
     ) -> ConnectionEnd {
         self.adapt(lanes);
-        while let Some(item) = lanes.next().await {
+        let mut probe = None;
+        while let Some(item) = lanes.next_or(probe.take()).await {
             let mut chunk_ends = None;
             let is_block = matches!(item, Item::Chunk(_));
             let (head, bytes) = match item {
@@ -58,6 +59,7 @@ impl LinkWriter {
                     }
                 }
                 Item::Stream(stream, bytes) => {
+                    probe = lanes.streams().loss_probe(stream, bytes.len());
                     let head = stream_data_head(stream, bytes.len());
                     (Some(Bytes::copy_from_slice(&head)), bytes)
                 }

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use super::text;
 use crate::mesh::Time;
 use crate::streams::pacing::Quantum;
-use crate::streams::{Multiplexer, Outgoing, Read, StreamId, StreamTarget};
+use crate::streams::{Multiplexer, Outgoing, Read, StreamFrame, StreamId, StreamTarget};
 
 /// A multiplexer on a slow link, with streams whose `Open` messages are sent.
 fn slow_link<const N: usize>() -> (Multiplexer, [StreamId; N]) {
@@ -35,6 +35,41 @@ fn a_keystroke_overtakes_any_number_of_uploads() {
         assert_eq!(next_data(&mut link), Some((shell, 36)));
         assert_eq!(next_data(&mut link), Some((upload, Quantum::MIN.frame_bytes())));
     }
+}
+
+/// The loss probes of all frames that one write to a new stream causes.
+fn loss_probes(to: StreamTarget, bytes: usize) -> Vec<StreamFrame> {
+    let (mut link, []) = slow_link();
+    let stream = link.open(to).expect("room");
+    link.take_next().expect("its opening");
+    link.write(stream, text(bytes, 0));
+    let mut probes = Vec::new();
+    while let Some((stream, bytes)) = next_data(&mut link) {
+        probes.extend(link.loss_probe(stream, bytes));
+    }
+    probes
+}
+
+#[test]
+fn a_keystroke_has_a_loss_probe_but_uploads_and_relayed_heartbeats_have_none() {
+    let port = StreamTarget::Port(22);
+    assert_eq!(loss_probes(port.clone(), 36), [StreamFrame::Credit { stream: 0, bytes: 0 }]);
+    assert_eq!(loss_probes(port.clone(), 10 * Quantum::MIN.frame_bytes()), []);
+    assert_eq!(loss_probes(port, 1 << 20), [], "its last frame is cut short by its credit");
+    assert_eq!(loss_probes(StreamTarget::Link, 36), []);
+    assert_eq!(loss_probes(StreamTarget::Carry(Default::default()), 36), []);
+}
+
+#[test]
+fn a_loss_probe_is_accepted_without_an_answer_even_after_its_stream_has_ended() {
+    let to = StreamTarget::Port(22);
+    let probe = loss_probes(to.clone(), 1).remove(0);
+    let mut receiver = Multiplexer::new(false);
+    receiver.received(StreamFrame::Open { stream: 0, to }).expect("valid");
+    receiver.received(probe.clone()).expect("valid");
+    assert!(!receiver.has_next());
+    receiver.release(0);
+    assert_eq!(receiver.received(probe), Ok(None));
 }
 
 #[test]
