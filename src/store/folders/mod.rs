@@ -52,6 +52,7 @@ pub use self::site::Options;
 use self::site::{Shared, Site, locked};
 pub use self::skipped::SKIPPED_MAX;
 use self::snapshots::Snapshots;
+use self::sources::Opener;
 use self::staging::Staging;
 pub use self::staging::{Stored, UncheckedPart};
 use self::tables::{Change, Item, Tables};
@@ -373,23 +374,27 @@ impl FolderStore {
         buffer: &mut [u8],
     ) -> Result<(), Reject> {
         let sections = parts.iter().map(|part| (part, part.0.content.part_bytes(part.1) as usize));
+        let mut opener = Opener::default();
         sources::for_each_section(
             sections,
             offset as usize,
             buffer,
-            |(file, part), skip, buffer| self.read_part(file, *part, skip as u32, buffer),
+            |(file, part), skip, buffer| {
+                self.read_part(&mut opener, file, *part, skip as u32, buffer)
+            },
         )
     }
 
     fn read_part(
         &self,
+        opener: &mut Opener,
         file: &FileState,
         part: Part,
         offset: u32,
         buffer: &mut [u8],
     ) -> Result<(), Reject> {
         let site = self.site(&file.folder).ok_or(Reject::Absent)?;
-        sources::read(&site, file, part, offset, buffer).map_err(|error| {
+        sources::read(&site, opener, file, part, offset, buffer).map_err(|error| {
             log::debug!("cannot serve {}: {error}", site.path(&file.path).display());
             if is_gone(&error) || error.kind() == io::ErrorKind::UnexpectedEof {
                 Reject::Changed

@@ -254,6 +254,11 @@ impl Partial {
         drop(self.changing.write().unwrap_or_else(PoisonError::into_inner));
     }
 
+    /// Whether the content is shorter than a piece. A new file then gets its length from its only write.
+    pub fn is_short(&self) -> bool {
+        self.content.bytes < self.content.piece_bytes()
+    }
+
     pub fn is_whole(&self) -> bool {
         let pieces = locked(&self.pieces);
         self.claim.is_some() || !pieces.list.is_empty() && pieces.missing.is_empty()
@@ -297,6 +302,10 @@ impl Partial {
         let len = bytes.len() as u64;
         self.change(|| {
             file.write_sparse(bytes, self.content.piece_start(piece), is_old)?;
+            // A hole at the end does not extend the file.
+            if self.is_short() && bytes.ends_with(&[0]) {
+                file.set_len(len)?;
+            }
             self.reduce_promise(len);
             Ok(())
         })?;

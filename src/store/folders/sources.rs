@@ -9,19 +9,37 @@ use super::site::{Site, descend};
 use super::snapshots::Snapshots;
 use super::stamp::{provisional, stamp};
 use super::tables::Source;
+use crate::folders::FolderId;
 use crate::folders::delta::chunk_list;
 use crate::folders::entry::Content;
 use crate::folders::event::FileState;
 use crate::folders::layout::Part;
 use crate::folders::sqlite::{HEAD_BYTES, is_database};
-use crate::os::File;
+use crate::os::{Dir, File};
 use crate::pieces::names::real;
 use crate::store::pieces::place::split;
 
 /// Opens a file of the folder.
 pub(super) fn open_live(site: &Site, path: &str) -> io::Result<File> {
-    let (above, name) = split(path);
-    descend(site.open_root()?, above, None)?.open_file(&real(name))
+    Opener::default().open(site, path)
+}
+
+/// Opens the files of one request. Consecutive files share the lookup of their directory.
+#[derive(Default)]
+pub(super) struct Opener {
+    last: Option<(FolderId, String, Dir)>,
+}
+
+impl Opener {
+    fn open(&mut self, site: &Site, path: &str) -> io::Result<File> {
+        let (above, name) = split(path);
+        let entered = match self.last.take() {
+            Some(last) if last.0 == site.id && last.1 == above => last,
+            _ => (site.id, above.to_owned(), descend(site.open_root()?, above, None)?),
+        };
+        let (_, _, dir) = self.last.insert(entered);
+        dir.open_file(&real(name))
+    }
 }
 
 /// Opens the first of these sources that is still as it was recorded.
@@ -81,6 +99,7 @@ pub(super) fn make_list(site: &Site, file: &File, content: Content) -> io::Resul
 /// Fills the buffer with bytes of a part that a member has asked for, from `offset` on. The member checks their hash.
 pub(super) fn read(
     site: &Site,
+    opener: &mut Opener,
     wanted: &FileState,
     part: Part,
     offset: u32,
@@ -93,7 +112,7 @@ pub(super) fn read(
     };
     let known = wanted.stamp.filter(|_| snapshot.is_none());
     let mut open_file = || match wanted.stamp {
-        Some(_) => snapshot.take().map_or_else(|| open_live(site, &wanted.path), Ok),
+        Some(_) => snapshot.take().map_or_else(|| opener.open(site, &wanted.path), Ok),
         None => open(
             site,
             content,

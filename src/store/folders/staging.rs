@@ -128,8 +128,7 @@ impl<'a> Staging<'a> {
         let dir = self.dir()?;
         let mut pieces = locked(&partial.pieces);
         site.partials.adopt(dir, partial)?;
-        let (file, was_there) =
-            partial.change(|| open_or_create(dir, &partial.name, &name_of(path, &content.hash)))?;
+        let (file, was_there) = partial.change(|| open_or_create(dir, path, partial))?;
         // What cannot be read here is fetched from other members.
         let same = sources::open(site, content, sources).ok();
         let old = LazyCell::new(|| {
@@ -137,7 +136,11 @@ impl<'a> Staging<'a> {
             (same.is_none() && Delta::suits(content)).then(find).flatten()
         });
         let original = || same.as_ref().or_else(|| old.as_ref().map(|old| &old.file));
+        let stays_empty = !was_there && partial.is_short();
         let is_old = partial.change(|| {
+            if stays_empty {
+                return Ok(false);
+            }
             let cloned = match (!was_there && content.pieces() > 1).then(original).flatten() {
                 Some(original) => original.reflink_to(&file)?,
                 None => false,
@@ -158,7 +161,7 @@ impl<'a> Staging<'a> {
             .sum();
         // Overwriting what an earlier attempt wrote, or what the disk has allocated at once, takes no space. Overwriting a
         // reflink does.
-        let mut needed = if is_old && !was_there {
+        let mut needed = if stays_empty || is_old && !was_there {
             missing
         } else {
             missing.min(content.bytes.saturating_sub(file.meta()?.allocated))
@@ -350,9 +353,14 @@ impl<'a> Staging<'a> {
 }
 
 /// Opens a partial file. Also returns whether it was there before, under its own name or that of format 2.
-fn open_or_create(dir: &Dir, name: &[u8], earlier_name: &[u8]) -> io::Result<(File, bool)> {
-    if unless_gone(dir.stat(name))?.is_none() && unless_gone(dir.stat(earlier_name))?.is_some() {
-        dir.rename(earlier_name, dir, name)?;
+fn open_or_create(dir: &Dir, path: &str, partial: &Partial) -> io::Result<(File, bool)> {
+    let name = &partial.name;
+    // A short file of format 2 is fetched again, which spares all others two lookups.
+    if !partial.is_short() && unless_gone(dir.stat(name))?.is_none() {
+        let earlier_name = name_of(path, &partial.content.hash);
+        if unless_gone(dir.stat(&earlier_name))?.is_some() {
+            dir.rename(&earlier_name, dir, name)?;
+        }
     }
     match dir.create_file(name) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => {}

@@ -7,6 +7,7 @@ mod history;
 mod privacy;
 mod renames;
 mod scanning;
+mod small_files;
 
 use std::fs;
 use std::sync::atomic::{AtomicI64, Ordering};

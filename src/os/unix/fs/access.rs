@@ -83,7 +83,10 @@ impl Access {
     }
 
     pub(crate) fn give_group(&self, file: &File) -> io::Result<bool> {
-        let meta = Meta::of_file(file)?;
+        self.give_owners(file, &Meta::of_file(file)?)
+    }
+
+    fn give_owners(&self, file: &File, meta: &Meta) -> io::Result<bool> {
         if let Some(user) =
             self.user.filter(|user| *user != meta.user && rustix::process::geteuid().is_root())
         {
@@ -93,7 +96,8 @@ impl Access {
     }
 
     pub(crate) fn give(&self, file: &File, executable: bool) -> io::Result<()> {
-        let grouped = self.give_group(file)?;
+        let meta = Meta::of_file(file)?;
+        let grouped = self.give_owners(file, &meta)?;
         let mut mode = self.mode;
         match &self.acl {
             Some(list) if allowed(acl::set(file, list))? => {
@@ -102,6 +106,7 @@ impl Access {
             Some(_) => mode &= 0o700,
             // The file may have inherited a list from the directory in which it was written.
             None if acl::of(file)?.is_some() => acl::remove(file)?,
+            None if grouped && meta.mode == with_executable(mode, executable) => return Ok(()),
             None => {}
         }
         // The rights of one group must not go to another.
@@ -128,13 +133,16 @@ pub(crate) fn set_executable(file: &File, executable: bool) -> io::Result<()> {
 }
 
 fn give_mode(file: &File, mode: u32, executable: bool) -> io::Result<()> {
-    let mode = match (executable, mode & 0o100 != 0) {
+    allowed(set_mode(file, with_executable(mode, executable))).map(drop)
+}
+
+fn with_executable(mode: u32, executable: bool) -> u32 {
+    match (executable, mode & 0o100 != 0) {
         (false, _) => mode & !0o111,
         (true, true) => mode,
         // Everyone who may read a new program may run it.
         (true, false) => mode | 0o100 | (mode & 0o044) >> 2,
-    };
-    allowed(set_mode(file, mode)).map(drop)
+    }
 }
 
 /// Whether an operation was carried out. It is no error if the disk has no such attribute, or only lets others set it.

@@ -14,7 +14,7 @@ use super::super::root::{CASE_CLASH, NO_LINKS, Place};
 use super::super::site::locked;
 use super::super::stamp::{DIRECTORY, is_as_it_was, provisional, stamp, stamp_of_placed};
 use super::journal::Planned;
-use super::stage::{Role, temporary_name};
+use super::stage::{Location, Role, temporary_name};
 use super::{Applier, Done, Failure, USES_MAX};
 use crate::folders::entry::Kind;
 use crate::folders::event::Apply;
@@ -190,9 +190,11 @@ impl Applier<'_> {
         }
         let mut done = Done::default();
         let staged = self.stage(planned, place, name, old.as_ref(), &mut done)?;
-        let local = staged.as_ref().map_or(place.submounted, |staged| staged.local);
+        let unstaged = Location::Temporary { local: place.submounted };
+        let location = staged.as_ref().map_or(&unstaged, |staged| &staged.location);
+        let local = location.is_local();
         let dir = if local { &place.dir } else { &self.staging };
-        let new_name = temporary_name(planned.number, Role::New, local);
+        let new_name = location.name(planned);
         let mut displaced = None;
         let placed = (|| {
             let open = |old| self.open_outgoing(change, (place, name), &old);
@@ -229,7 +231,7 @@ impl Applier<'_> {
             match change.row.kind() {
                 Kind::Deleted => Ok(()),
                 Kind::Directory => Ok(place.dir.make_dir(name, false)?),
-                _ => Ok(dir.rename(&new_name, &place.dir, name)?),
+                _ => Ok(location.change(|| dir.rename(&new_name, &place.dir, name))?),
             }
         })();
         if let Err(failure) = placed {

@@ -1,8 +1,10 @@
 //! Gives a new file or link its permissions and date under a temporary name, from which one rename puts it in place.
 
 use std::io;
+use std::sync::Arc;
 
 use super::super::history::{Claim, History};
+use super::super::partial::Partial;
 use super::super::root::Place;
 use super::journal::Planned;
 use super::{Applier, Done, Failure};
@@ -32,10 +34,38 @@ pub(super) fn temporary_name(number: u64, role: Role, local: bool) -> Vec<u8> {
     format!("{}{number}.{ending}", if local { TEMPORARY_PREFIX } else { "" }).into_bytes()
 }
 
-/// A new file or link under the name of [`Role::New`].
+/// Where a new file or link waits for its rename.
+pub(super) enum Location {
+    /// Under the name of [`Role::New`]. `local`: whether it is in the directory of the change.
+    Temporary { local: bool },
+    /// In its partial file. It replaces nothing, so no exchange can leave an old file under that name.
+    Partial(Arc<Partial>),
+}
+
+impl Location {
+    pub fn is_local(&self) -> bool {
+        matches!(self, Location::Temporary { local: true })
+    }
+
+    pub fn name(&self, planned: &Planned) -> Vec<u8> {
+        match self {
+            Location::Temporary { local } => temporary_name(planned.number, Role::New, *local),
+            Location::Partial(partial) => partial.name.clone(),
+        }
+    }
+
+    /// Changes the file, unless another version may have taken it over.
+    pub fn change<T>(&self, change: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+        match self {
+            Location::Temporary { .. } => change(),
+            Location::Partial(partial) => partial.change(change),
+        }
+    }
+}
+
+/// A new file or link that is ready for its rename.
 pub(super) struct Staged {
-    /// Whether it is in the directory of the change.
-    pub local: bool,
+    pub location: Location,
     pub meta: Meta,
 }
 
@@ -47,6 +77,8 @@ pub(super) struct Supply {
     pub file: File,
     /// Its place in the history, if it is there.
     claim: Option<Claim>,
+    /// Its download, if it is a partial file.
+    partial: Option<Arc<Partial>>,
 }
 
 impl Applier<'_> {
@@ -60,7 +92,7 @@ impl Applier<'_> {
         done: &mut Done,
     ) -> Result<Option<Staged>, Failure> {
         let seen = planned.change.row.seen();
-        let local = match &seen.kind {
+        let location = match &seen.kind {
             Kind::Deleted | Kind::Directory => return Ok(None),
             Kind::Link { target } => {
                 let dir = if place.submounted { &place.dir } else { &self.staging };
@@ -71,7 +103,9 @@ impl Applier<'_> {
                     Err(error) if is_refused(&error) && !place.abilities.modes => {
                         Err(Failure::Refused("this file system does not support symbolic links"))
                     }
-                    made => made.map(|()| place.submounted).map_err(Failure::Disk),
+                    made => made
+                        .map(|()| Location::Temporary { local: place.submounted })
+                        .map_err(Failure::Disk),
                 }
             }
             Kind::File { content, executable } => {
@@ -83,11 +117,11 @@ impl Applier<'_> {
                 self.stage_file(planned, place, (*content, *executable), replaced, done)
             }
         };
-        let staged = local.and_then(|local| {
-            let dir = if local { &place.dir } else { &self.staging };
-            let name = temporary_name(planned.number, Role::New, local);
+        let staged = location.and_then(|location| {
+            let dir = if location.is_local() { &place.dir } else { &self.staging };
+            let name = location.name(planned);
             dir.set_modified(&name, seen.modified_ns)?;
-            Ok(Some(Staged { local, meta: dir.stat(&name)? }))
+            Ok(Some(Staged { location, meta: dir.stat(&name)? }))
         });
         if staged.is_err() {
             self.finish_or_keep(planned, false);
@@ -95,7 +129,6 @@ impl Applier<'_> {
         staged
     }
 
-    /// Returns whether the file is staged in the directory of the change.
     fn stage_file(
         &self,
         planned: &Planned,
@@ -103,7 +136,7 @@ impl Applier<'_> {
         (content, executable): (Content, bool),
         replaced: Option<Access>,
         done: &mut Done,
-    ) -> Result<bool, Failure> {
+    ) -> Result<Location, Failure> {
         let supply = self.supply(planned, content)?;
         let inherited = place.dir.access_for_new()?;
         // A file that is only moved keeps its permissions.
@@ -121,6 +154,11 @@ impl Applier<'_> {
         } else {
             supply.file.seal();
             supply.file.set_access(&access, executable)?;
+            // Other file systems may rename with a hard link, which must not stay behind as a partial file.
+            let is_direct = planned.change.known.is_none() && place.abilities.inodes;
+            if let Some(partial) = supply.partial.filter(|_| is_direct) {
+                return Ok(Location::Partial(partial));
+            }
             from.rename(
                 &supply.name,
                 &self.staging,
@@ -128,7 +166,7 @@ impl Applier<'_> {
             )?;
         }
         done.claimed = supply.claim.map(|claim| History(self.site).vacated(&claim));
-        Ok(local)
+        Ok(Location::Temporary { local })
     }
 
     /// The complete new content of a change.
@@ -140,6 +178,7 @@ impl Applier<'_> {
                 file: self.staging.create_file(&name)?,
                 name,
                 claim: None,
+                partial: None,
             });
         }
         let partial = self
@@ -154,10 +193,17 @@ impl Applier<'_> {
                 file: self.staging.open_file(&partial.name)?,
                 name: partial.name.clone(),
                 claim: None,
+                partial: Some(partial),
             });
         };
         let (dir, name) = History(self.site).locate_claim(claim)?.ok_or(Failure::Changed)?;
-        Ok(Supply { file: dir.open_file(&name)?, dir: Some(dir), name, claim: Some(claim.clone()) })
+        Ok(Supply {
+            file: dir.open_file(&name)?,
+            dir: Some(dir),
+            name,
+            claim: Some(claim.clone()),
+            partial: None,
+        })
     }
 
     /// Removes a supply that was copied, unless it belongs to the history.

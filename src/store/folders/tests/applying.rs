@@ -128,6 +128,30 @@ fn a_replacement_that_fails_at_any_step_loses_nothing() {
 }
 
 #[test]
+fn a_new_file_that_fails_at_any_step_is_whole_or_absent() {
+    let change = |bench: &Bench| {
+        bench.fetch("d/y", b"new");
+        bench.change("d/y", file(b"new"))
+    };
+    with_each_failure(change, |bench| {
+        let texts = bench.texts("");
+        assert!(texts == ["old"] || texts == ["new", "old"], "{texts:?}");
+        assert_eq!(bench.texts(".kith/trash"), [""; 0]);
+    });
+}
+
+#[test]
+fn a_new_file_is_private_and_executable_only_if_its_entry_says_so() {
+    let bench = Bench::new();
+    for (path, executable, mode) in [("text", false, 0o600), ("program", true, 0o700)] {
+        bench.fetch(path, path.as_bytes());
+        let kind = Kind::File { content: content(path.as_bytes()).0, executable };
+        bench.apply(bench.change(path, kind)).unwrap();
+        assert_eq!(fs::metadata(bench.path(path)).unwrap().mode() & 0o7777, mode);
+    }
+}
+
+#[test]
 fn a_conflict_that_fails_at_any_step_keeps_the_loser_in_the_folder() {
     let change = |bench: &Bench| {
         bench.fetch("d/x", b"new");
