@@ -103,7 +103,7 @@ fn run(
     call: impl FnOnce(&FolderStore) -> Vec<Event> + Send + 'static,
 ) {
     workers.lane(folder.0).run(ctx, call, |actor, events, ctx| {
-        events.into_iter().for_each(|event| actor.handle_event(event, ctx));
+        actor.handle_event(Event::Staged(events), ctx);
     });
 }
 

@@ -148,6 +148,8 @@ impl Limits {
 /// What has happened: the input of the core.
 #[derive(Clone, Debug)]
 pub enum Event {
+    /// The results of preparing or storing several files. The core decides once what follows from all of them.
+    Staged(Vec<Event>),
     /// A link is up. If the new link replaces an older link to the same peer, all requests on the older link are void.
     LinkUp {
         /// The peer.

@@ -340,6 +340,7 @@ impl Folders {
                 self.tell(folder, out, |folder, turn| folder.tidied(usage, open, turn))
             }
             Event::History { folder, reader, page } => self.page_read(folder, reader, page, out),
+            Event::Staged(events) => events.into_iter().for_each(|event| self.route(event, out)),
             Event::Prepared { folder, path, content, missing } => {
                 self.tell(folder, out, |folder, turn| {
                     folder.prepared(&path, content, missing, turn)

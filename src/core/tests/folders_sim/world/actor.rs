@@ -341,12 +341,11 @@ impl World {
                 Event::NotPrepared { folder, path, content, why: IO_ERROR.into() }
             }
             Effect::Store { folder, peer, bytes, parts, .. } => {
-                self.enqueue(i, Task::Tell(Event::Freed { folder, bytes }));
+                let mut events = vec![Event::Freed { folder, bytes }];
                 for (_, part) in parts {
-                    let event = self.store_part(i, peer, part, works);
-                    self.enqueue(i, Task::Tell(event));
+                    events.push(self.store_part(i, peer, part, works));
                 }
-                return;
+                return self.enqueue(i, Task::Tell(Event::Staged(events)));
             }
             Effect::Apply(apply) => self.apply(i, *apply, fails),
             Effect::Read { peer, request, parts, offset, bytes, .. } => {
