@@ -9,6 +9,8 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 usage() {
     cat <<'END'
 usage: scripts/bench.sh mesh [N...] [--rounds R] [--trials T] [--idle SECONDS]
+       scripts/bench.sh cold [N...] [--rounds R]    only the cold starts of mesh (default 50 and 200)
+       scripts/bench.sh query [N...] [--trials T]   a query to all (default 50), until its last answer is printed
        scripts/bench.sh split [N...] [--rounds R] [--for SECONDS]
        scripts/bench.sh false [N...] [--rounds R] [--for SECONDS] [--phases quiet,busy]
        scripts/bench.sh limit [N...] [--rounds R] [--for SECONDS] [--limit LINKS]
@@ -177,7 +179,7 @@ build_peers() {
 wanted() { [[ $only == "" || $only == *"$1"* ]]; }
 
 case $1 in
-mesh | split | false | limit) ;;
+mesh | cold | query | split | false | limit) ;;
 -h | --help) usage && exit ;;
 *) usage >&2 && exit 2 ;;
 esac

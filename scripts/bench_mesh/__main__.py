@@ -1,4 +1,4 @@
-"""Measures meshes: of kith, serf, foca and chitchat in turns. Run it as scripts/bench.sh mesh, split, false or limit."""
+"""Measures meshes: of kith, serf, foca and chitchat in turns. Run it as scripts/bench.sh mesh; see its --help."""
 
 import argparse
 import json
@@ -15,6 +15,7 @@ from pathlib import Path
 from falsely import STUTTERING, falsely
 from figures import Figures
 from limit import limit
+from query import query
 from rounds import Round
 from systems import PEERS, versions
 
@@ -22,6 +23,8 @@ SYSTEMS = ("kith", "serf", *PEERS)
 # Possible runs: systems, default systems, sizes, rounds.
 WHAT = {
     "mesh": (SYSTEMS, SYSTEMS, [5, 50], 3),
+    "cold": (("kith", "serf"), ("kith", "serf"), [50, 200], 3),
+    "query": (("kith", "serf"), ("kith", "serf"), [50], 1),
     "split": (("kith", "serf"), ("kith", "serf"), [10], 3),
     "false": (SYSTEMS, ("kith", "serf"), [50], 1),
     "limit": (("kith",), ("kith",), [200], 1),
@@ -81,7 +84,8 @@ def inside(told):
     with open(told["results"], "a") as out:
         one = Round(args, told["system"], told["size"], told["home"], out)
         one.record("load", load())
-        {"mesh": one.mesh, "split": one.split, "false": lambda: falsely(one), "limit": lambda: limit(one)}[args.what]()
+        {"mesh": one.mesh, "cold": one.start_all, "query": lambda: query(one), "split": one.split,
+         "false": lambda: falsely(one), "limit": lambda: limit(one)}[args.what]()
         one.record("load", load())
     # Ending this process also ends all its children.
     os._exit(0)

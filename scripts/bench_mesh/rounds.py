@@ -30,7 +30,7 @@ class Round:
         self.askers = ThreadPoolExecutor(4)
         self.children = {}  # those that run, by number
         kinds = {"kith": Kith, "serf": Serf}
-        self.system = kinds[system](Path(home), self.hosts, args.set) if system in kinds else None
+        self.system = kinds[system](Path(home), self.hosts, args.set, args.what == "query") if system in kinds else None
 
     def record(self, measure, value):
         print(measure, self.size, self.called, value, file=self.out, flush=True)

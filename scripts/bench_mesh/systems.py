@@ -17,8 +17,8 @@ BROKEN = (OSError, http.client.HTTPException, ValueError)
 class Kith:
     name = "kith"
 
-    def __init__(self, home, hosts, settings):
-        self.home, self.hosts, self.settings = home, hosts, settings
+    def __init__(self, home, hosts, settings, answers=False):
+        self.home, self.hosts, self.settings, self.answers = home, hosts, settings, answers
         (home / "config" / "network").mkdir(parents=True)
         (home / "profiles").mkdir()
 
@@ -27,12 +27,19 @@ class Kith:
         profile = f'label = "n{number}"\n[network.controller]\n' \
                   f'listen = {{ addr = "{self.hosts.address(number)}", port = {20000 + number} }}\n' \
                   f'target = {{ connect = ["{seed}"] }}\n'
+        if self.answers:
+            profile += '[[hooks]]\nevent = "query"\nname = "load"\nallow = "*"\ncommand = "echo ok"\n'
         (self.home / "config" / "network" / f"n{number}.toml").write_text(profile)
         (self.profile(number) / "control.addr").unlink(missing_ok=True)  # of the one before
         sets = [word for setting in self.settings for word in ("-s", setting)]
         words = [*self.hosts.prefix(number), os.environ["KITH_NODE"], "-c", "config", "-p", f"n{number}", *sets]
         with open(self.home / f"n{number}.log", "ab") as log:
             return subprocess.Popen(words, cwd=self.home, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def query(self, number: int) -> tuple[list[str], str]:
+        """The command that asks all daemons, and what each line with an answer contains."""
+        node = ["-c", str(self.home / "config"), "-p", f"n{number}"]
+        return [os.environ["KITH_NODE"], *node, "query", "load"], "exit status 0"
 
     def profile(self, number):
         return self.home / "profiles" / f"n{number}"
@@ -75,8 +82,8 @@ class Serf:
     EVENT = re.compile(rb"EventMember(Join|Failed|Leave|Reap): (\S+)")
     STATES = {b"Join": look.ALIVE, b"Failed": "failed", b"Leave": "left", b"Reap": "left"}
 
-    def __init__(self, home, hosts, settings):
-        self.hosts = hosts
+    def __init__(self, home, hosts, settings, answers=False):
+        self.hosts, self.answers = hosts, answers
         self.seen = {}  # by daemon: states by name
         self.events = []  # (Unix ms, daemon, state, of whom), kept only when somebody wants them
         self.keep_events = False
@@ -90,11 +97,16 @@ class Serf:
         words = [*self.hosts.prefix(number), os.environ["SERF"], "agent", f"-node=n{number}",
                  f"-bind={self.hosts.address(number)}:{20000 + number}", f"-rpc-addr=127.0.0.1:{30000 + number}",
                  f"-retry-join={self.hosts.address(1)}:20001", "-retry-interval=1s"]
+        if self.answers:
+            words.append("-event-handler=query:load=echo ok")
         child = subprocess.Popen(words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         os.set_blocking(child.stdout.fileno(), False)
         self.seen[number] = {}
         self.opened.append((number, child.stdout))
         return child
+
+    def query(self, number: int) -> tuple[list[str], str]:
+        return [os.environ["SERF"], "query", f"-rpc-addr=127.0.0.1:{30000 + number}", "load"], "Response from"
 
     def read(self):
         rest = {}
