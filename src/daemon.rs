@@ -206,7 +206,8 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
         ..Card::default()
     };
     let advertise = &settings.network.controller.listen.advertise;
-    let said = Said { card, hosts: advertise.hosts(), epoch: book.epoch, start_ms };
+    let said =
+        Said { card, hosts: advertise.hosts(), port: listen.port(), epoch: book.epoch, start_ms };
     let tls = Tls::new(&identity).map_err(|e| failed("TLS cannot be set up", &chain(&e), ""))?;
     let clock = Clock::new();
     let shared = Arc::new(LinkContext {

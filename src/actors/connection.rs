@@ -199,18 +199,26 @@ async fn linked(
         lanes.compressor().enable();
     }
     let asked = Handshaken { card, link: link.clone(), rtt_us, local };
-    let verdict = ports.handshaken.send(asked).await;
+    let verdict = match ports.handshaken.send(asked).await {
+        Ok(Verdict::Wait(later)) => later.await.ok(),
+        verdict => verdict.ok(),
+    };
     match verdict {
-        Ok(Verdict::Keep) => {}
-        Ok(Verdict::Decline(mut bye)) => {
+        Some(Verdict::Keep) => {}
+        Some(Verdict::Introduce(frame)) => {
+            let bye = ByeFrame { why: CloseReason::Surplus, cards: List::default() };
+            session.decline(&[Frame::Address(frame), Frame::Bye(bye)]).await;
+            return ConnectionEnd::Ours;
+        }
+        Some(Verdict::Decline(mut bye)) => {
             if dialled {
                 // The acceptor needs no cards, and reads only short frames before `Ready`.
                 bye.cards = List::default();
             }
-            session.decline(bye).await;
+            session.decline(&[Frame::Bye(bye)]).await;
             return ConnectionEnd::Ours;
         }
-        Err(_) => return ConnectionEnd::Ours,
+        Some(Verdict::Wait(_)) | None => return ConnectionEnd::Ours,
     }
     if dialled && let Err(how) = session.say_ready().await {
         return how;

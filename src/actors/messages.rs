@@ -12,9 +12,10 @@ use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
 
 use actix::Message;
+use tokio::sync::oneshot;
 
 use crate::mesh::address_book::AddressBook;
-use crate::mesh::peers::ConnectionEnd;
+use crate::mesh::peers::{AddressFrame, ConnectionEnd};
 pub use crate::mesh::peers::{Evidence, LinkPhase, PeerRow};
 use crate::mesh::record::Record;
 use crate::mesh::{ConnId, Core, NodeId};
@@ -173,6 +174,10 @@ pub enum Verdict {
     Keep,
     /// The connection sends this frame and ends.
     Decline(ByeFrame),
+    /// The connection sends this frame, and ends as surplus.
+    Introduce(AddressFrame),
+    /// The verdict comes later.
+    Wait(oneshot::Receiver<Verdict>),
 }
 
 /// To the PeerRegistry: a connection has ended. Never lost.

@@ -87,6 +87,8 @@ pub struct RegistryDriver {
     greeted: BTreeMap<ConnId, (Link, Record)>,
     /// Set while [`Handshaken`] is handled: the connection, and what the core has decided about it so far.
     verdict: Option<(ConnId, Option<Verdict>)>,
+    /// Connections in the lobby.
+    waiting: BTreeMap<ConnId, oneshot::Sender<Verdict>>,
     tickets: BTreeMap<u64, DialWaiter>,
     /// Requested dials that led to a link. The callers have no answer yet, because the other end may still decline the
     /// link.
@@ -127,6 +129,7 @@ impl RegistryDriver {
             arrived: BTreeMap::new(),
             greeted: BTreeMap::new(),
             verdict: None,
+            waiting: BTreeMap::new(),
             tickets: BTreeMap::new(),
             unconfirmed: BTreeMap::new(),
             next_ticket: 0,
@@ -196,7 +199,7 @@ impl PeerRegistry {
         ctx.run_later(wait, Self::look_at_interfaces);
     }
 
-    /// Has low-power links pinged now. If the signal is lost, their next heartbeat finds a broken link.
+    /// Has resting links pinged now. If the signal is lost, their next heartbeat finds a broken link.
     fn check_links(&self) {
         self.ports.cores.tell([Signal::FailureDetector(failure_detector::Event::CheckLinks)]);
     }
@@ -238,6 +241,18 @@ impl PeerRegistry {
                 log::info!(peer:%, conn; "{text}");
             }
         });
+    }
+
+    /// Gives a connection its verdict. Returns the verdict if the connection does not wait for one.
+    fn give_verdict(&mut self, conn: ConnId, verdict: Verdict) -> Option<Verdict> {
+        match (self.waiting.remove(&conn), &mut self.verdict) {
+            (Some(waiting), _) => waiting.send(verdict).err(),
+            (None, Some((asking, answer))) if *asking == conn => {
+                *answer = Some(verdict);
+                None
+            }
+            (None, _) => Some(verdict),
+        }
     }
 
     /// Tells the Supervisor to start a connection.
@@ -331,16 +346,24 @@ impl Driver for RegistryDriver {
                     actor.later(Event::Closed { conn, how }, ctx);
                 }
             },
-            Effect::Keep(conn) => actor.verdict = Some((conn, Some(Verdict::Keep))),
+            // A connection that takes no verdict has ended, and reports that itself.
+            Effect::Keep(conn) => drop(actor.give_verdict(conn, Verdict::Keep)),
+            Effect::Wait(conn) => {
+                let (waiting, later) = oneshot::channel();
+                actor.give_verdict(conn, Verdict::Wait(later));
+                actor.waiting.insert(conn, waiting);
+            }
+            Effect::Introduce { conn, frame } => {
+                actor.greeted.remove(&conn);
+                actor.give_verdict(conn, Verdict::Introduce(frame));
+            }
             Effect::Close { conn, bye } => {
                 actor.arrived.remove(&conn);
                 let bye = actor.last_words(bye);
                 actor.greeted.remove(&conn);
-                match &mut actor.verdict {
-                    Some((asking, verdict)) if *asking == conn => {
-                        *verdict = Some(Verdict::Decline(bye));
-                    }
-                    _ => send_unbounded(&actor.ports.close, Close { conn, bye }),
+                if let Some(Verdict::Decline(bye)) = actor.give_verdict(conn, Verdict::Decline(bye))
+                {
+                    send_unbounded(&actor.ports.close, Close { conn, bye });
                 }
             }
             Effect::Up { peer, conn, dir, ref card, .. } => {
@@ -467,7 +490,7 @@ impl Handler<Handshaken> for PeerRegistry {
         self.verdict = Some((conn, None));
         self.handle_event(Event::Handshaken { conn, card, rtt_us, local }, ctx);
         match self.verdict.take() {
-            Some((_, Some(Verdict::Keep))) => MessageResult(Verdict::Keep),
+            Some((_, Some(stays @ (Verdict::Keep | Verdict::Wait(_))))) => MessageResult(stays),
             Some((_, declined)) => {
                 // The core may have closed this connection during the handshake. Then the connection is declined.
                 let full = || Verdict::Decline(self.last_words(CloseReason::Full));
@@ -500,6 +523,7 @@ impl Handler<Closed> for PeerRegistry {
     fn handle(&mut self, Closed { conn, how }: Closed, ctx: &mut Context<Self>) {
         log::debug!(conn; "connection {conn} ended: {how:?}");
         self.greeted.remove(&conn);
+        self.waiting.remove(&conn);
         self.confirm(conn, Some(&how));
         self.handle_event(Event::Closed { conn, how }, ctx);
     }

@@ -52,16 +52,18 @@ impl Signal {
                 )
             }
             Signal::FailureDetector(event) => {
-                use failure_detector::Event::{Cards, LinkDown, LinkUp};
-                matches!(event, LinkUp { .. } | LinkDown { .. } | Cards(_))
+                use failure_detector::Event::{Cards, LinkDown, LinkUp, LinkUse, SpareLinks};
+                let link = matches!(event, LinkUp { .. } | LinkDown { .. });
+                link || matches!(event, Cards(_) | SpareLinks(_) | LinkUse { .. })
             }
             Signal::Topology(event) => {
                 use topology::Event::{
-                    Access, Keys, LinkDown, LinkUp, MemberTags, Reachable, RequestNodes, Tags,
+                    Access, Introduced, Keys, LinkDown, LinkUp, MemberTags, Reachable,
+                    RequestNodes, Tags,
                 };
                 let link = matches!(event, LinkUp { .. } | LinkDown { .. });
                 let card = matches!(event, Reachable { .. } | Tags(_) | MemberTags(_) | Keys(_));
-                link || card || matches!(event, RequestNodes { .. } | Access(_))
+                link || card || matches!(event, RequestNodes { .. } | Access(_) | Introduced { .. })
             }
             Signal::Exchange(event) => {
                 use exchange::Event::{LinkDown, LinkUp};
@@ -193,6 +195,9 @@ pub fn peers(effect: peers::Effect) -> Vec<Signal> {
         Effect::RequestNodes(ids) => vec![Signal::Topology(topology::Event::RequestNodes { ids })],
         Effect::Reachable(addrs) => vec![Signal::Topology(topology::Event::Reachable { addrs })],
         Effect::Tags(tags) => vec![Signal::Topology(topology::Event::Tags(tags))],
+        Effect::Introduced { crowd } => {
+            vec![Signal::Topology(topology::Event::Introduced { crowd })]
+        }
         // If lost: gossip brings the card, too.
         Effect::Learned(record) => vec![Signal::Topology(topology::Event::Learned { record })],
         // These cause no events of other cores. The caller performs them.
@@ -202,6 +207,8 @@ pub fn peers(effect: peers::Effect) -> Vec<Signal> {
         | Effect::Tell { .. }
         | Effect::Admit(_)
         | Effect::Keep(_)
+        | Effect::Wait(_)
+        | Effect::Introduce { .. }
         | Effect::Close { .. }
         | Effect::Double(_)
         | Effect::Remember { .. }
@@ -225,6 +232,8 @@ pub fn failure_detector(effect: failure_detector::Effect) -> Vec<Signal> {
         Effect::Silent { peer, silent, vouched } => {
             vec![Signal::Peers(peers::Event::Silent { peer, silent, vouched })]
         }
+        // If lost: the peer's other neighbors check it only after our verdict.
+        Effect::Overdue { peer } => vec![Signal::Topology(topology::Event::Overdue { peer })],
         // If lost: `node why` has one line less.
         Effect::Evidence { peer, text } => vec![Signal::Peers(peers::Event::Note { peer, text })],
         // If lost: `node status` shows the old value until the next change.
@@ -248,6 +257,13 @@ pub fn topology(effect: topology::Effect) -> Vec<Signal> {
         // If lost: the rare heartbeats of low-power links reveal a difference later.
         Effect::CompareGraphs => {
             vec![Signal::FailureDetector(failure_detector::Event::CompareGraphs)]
+        }
+        Effect::SpareLinks(peers) => {
+            vec![Signal::FailureDetector(failure_detector::Event::SpareLinks(peers))]
+        }
+        // If lost: the rare heartbeats of the link find a failure or a difference later.
+        Effect::Watch { peer } => {
+            vec![Signal::FailureDetector(failure_detector::Event::Watch { peer })]
         }
         Effect::Absent(members) => vec![Signal::Peers(peers::Event::Absent(members))],
         Effect::LinkAdvice(advice) => vec![Signal::Peers(peers::Event::LinkAdvice(advice))],
@@ -311,7 +327,11 @@ pub fn forwarder(effect: forwarder::Effect) -> Vec<Signal> {
         // If lost: the forwarder asks again.
         forwarder::Effect::Recover => vec![Signal::Peers(peers::Event::Recover)],
         forwarder::Effect::LinkUse { peer, usage } => {
-            vec![Signal::Peers(peers::Event::LinkUse { peer, usage })]
+            let used = usage != peers::LinkUse::Unused;
+            vec![
+                Signal::Peers(peers::Event::LinkUse { peer, usage }),
+                Signal::FailureDetector(failure_detector::Event::LinkUse { peer, used }),
+            ]
         }
         _ => Vec::new(),
     }

@@ -43,7 +43,7 @@ use crate::mesh::record::{Crypto, Record};
 use crate::mesh::{NodeId, Time};
 use crate::streams::StreamTarget;
 use crate::wire::bounded::Text;
-use crate::wire::{ByeFrame, Frame, Hello, UNTRUSTED_BYTES_MAX, VERSION, encode};
+use crate::wire::{Frame, Hello, UNTRUSTED_BYTES_MAX, VERSION, encode};
 
 /// How long a closing link may go on writing its queued frames.
 pub(super) const FLUSH: Duration = Duration::from_secs(2);
@@ -330,10 +330,10 @@ impl Session {
     }
 
     /// Refuses the link before it starts.
-    pub async fn decline(mut self, bye: ByeFrame) {
-        if let Ok(bytes) = encode(&Frame::Bye(bye)) {
+    pub async fn decline(mut self, last: &[Frame]) {
+        if let Ok(frames) = last.iter().map(encode).collect::<Result<Vec<_>, _>>() {
             let farewell = async {
-                self.writer.write_all(&bytes).await?;
+                self.writer.write_all(&frames.concat()).await?;
                 self.writer.shutdown().await
             };
             // The link is refused even if the peer does not receive the reason.

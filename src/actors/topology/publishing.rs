@@ -10,6 +10,8 @@ const GONE_PART: u32 = 8;
 /// How long a change waits to be published with others, unless the minimum pause is shorter. When a node fails, its
 /// neighbors report it one after the other.
 const GATHER: Duration = Duration::from_millis(125);
+/// Other changes of a large graph wait for half the minimum pause, up to this time. They often precede such news.
+const GATHER_MAX: Duration = Duration::from_millis(500);
 
 /// When the graph was published, and when it will be.
 #[derive(Debug)]
@@ -29,7 +31,8 @@ impl Publishing {
     pub(super) fn changed(&mut self, now: Instant, listed: usize, gone: bool) -> Option<Duration> {
         let longest = PAUSE_PER_LINK.saturating_mul(u32::try_from(listed).unwrap_or(u32::MAX));
         let pause = if gone { longest / GONE_PART } else { longest };
-        let wait = pause.saturating_sub(now - self.last_at).max(longest.min(GATHER));
+        let gather = if gone { GATHER } else { (longest / 2).clamp(GATHER, GATHER_MAX) };
+        let wait = pause.saturating_sub(now - self.last_at).max(longest.min(gather));
         if self.next_at.is_some_and(|at| at <= now + wait) {
             return None;
         }
@@ -58,12 +61,12 @@ mod tests {
         let start = Instant::now();
         let mut publishing = Publishing::begun(start);
         let later = start + 5_000 * MS;
-        assert_eq!(publishing.changed(later, 2_000, false), Some(GATHER));
+        assert_eq!(publishing.changed(later, 2_000, false), Some(GATHER_MAX));
         assert_eq!(publishing.changed(later + 9 * MS, 2_000, false), None, "it is planned");
-        assert!(!publishing.is_due(later + 124 * MS));
-        assert!(publishing.is_due(later + 125 * MS));
+        assert!(!publishing.is_due(later + 499 * MS));
+        assert!(publishing.is_due(later + 500 * MS));
 
-        let shown = later + 125 * MS;
+        let shown = later + 500 * MS;
         assert_eq!(publishing.changed(shown, 2_000, false), Some(1_000 * MS));
         assert_eq!(publishing.changed(shown + 10 * MS, 2_000, true), Some(GATHER));
         assert!(publishing.is_due(shown + 135 * MS));

@@ -30,6 +30,8 @@ pub(super) struct NeighborLink {
     /// Whether the neighbor has accepted the link. If we dialled the link, the neighbor may still decline it. Such a
     /// link counts as accepted once something has come over it.
     confirmed: bool,
+    /// Whether the next link state says that the neighbor does not answer.
+    overdue: bool,
     rtt: RoundTrip,
     /// Budget for records that the neighbor sends.
     received: TokenBucket,
@@ -119,8 +121,17 @@ impl Links {
             (self.budget(), TokenBucket::new(self.burst, self.base_rate), self.budget())
         });
         let rtt = RoundTrip::new(rtt_us);
-        let link =
-            NeighborLink { dir, addr, up_at: now, confirmed, rtt, received, unreached, given };
+        let link = NeighborLink {
+            dir,
+            addr,
+            up_at: now,
+            confirmed,
+            overdue: false,
+            rtt,
+            received,
+            unreached,
+            given,
+        };
         self.neighbors.insert(peer, link);
         self.lost.remove(&peer);
         confirmed
@@ -140,6 +151,23 @@ impl Links {
     pub(super) fn confirm(&mut self, peer: &NodeId) -> bool {
         let link = self.neighbors.get_mut(peer);
         link.is_some_and(|link| !std::mem::replace(&mut link.confirmed, true))
+    }
+
+    /// Notes that a neighbor does not answer. Returns whether there is a confirmed link to announce this for.
+    pub(super) fn mark_overdue(&mut self, peer: &NodeId) -> bool {
+        self.neighbors.get_mut(peer).is_some_and(|link| {
+            link.overdue = link.confirmed;
+            link.overdue
+        })
+    }
+
+    /// The lost and the overdue peers for a new announcement. An overdue peer is named once.
+    pub(super) fn announce_lost(&mut self, now: Time) -> List<NodeId, LOST_MAX> {
+        let mut lost = self.lost_lately(now).into_vec();
+        for (peer, link) in &mut self.neighbors {
+            lost.extend(std::mem::take(&mut link.overdue).then_some(*peer));
+        }
+        List::first_of(lost)
     }
 
     /// Adds a measured round trip. Returns whether to announce our links again with this round trip.
@@ -204,7 +232,7 @@ impl Links {
     }
 
     /// The confirmed links, which are the ones to announce.
-    fn confirmed(&self) -> impl Iterator<Item = (&NodeId, &NeighborLink)> {
+    pub(super) fn confirmed(&self) -> impl Iterator<Item = (&NodeId, &NeighborLink)> {
         self.iter().filter(|(_, l)| l.confirmed).take(LINKS_MAX)
     }
 
@@ -214,7 +242,7 @@ impl Links {
         let links = self.confirmed().map(|(peer, l)| (*peer, l.dir));
         !links.eq(announced.links.iter().map(|l| (l.peer, l.dir)))
             || !self.lost_lately(now).iter().all(|id| announced.lost.contains(id))
-            || self.confirmed().any(|(_, l)| l.rtt.is_news())
+            || self.confirmed().any(|(_, l)| l.overdue || l.rtt.is_news())
     }
 
     /// The links for a new announcement, with their present round trips.

@@ -61,6 +61,8 @@ pub const CAPABILITIES: [&str; 16] = [
 pub const LIST_TAG: &str = "list";
 /// The key of the tags that name a host at which the node can be dialled, as `host:port`.
 pub const HOST_TAG: &str = "host";
+/// The key of the tag with the port that the node listens on. Such a node follows introductions.
+pub const PORT_TAG: &str = "port";
 /// The key of the tag that says when the card was signed, in Unix seconds.
 pub const SIGNED_TAG: &str = "at";
 /// The node compares its directory with its neighbors.
@@ -143,6 +145,11 @@ impl Card {
         hosts.take(HOSTS_MAX).filter(|host| is_host(host))
     }
 
+    /// The port that the node listens on. Unlike its addresses, this is known before its first link.
+    pub fn port(&self) -> Option<u16> {
+        self.tag(PORT_TAG)?.parse().ok()
+    }
+
     /// When the card was signed, in Unix milliseconds by the node's clock. For a card that does not say, this is the
     /// time of the node's goodbye or start.
     pub fn signed_ms(&self) -> u64 {
@@ -206,11 +213,17 @@ pub struct LinkState {
     pub degree_max: u16,
     /// The node's links, ordered by peer id, each peer once.
     pub links: List<LinkEntry, LINKS_MAX>,
-    /// Peers whose link broke or fell silent lately. Links that were closed on purpose do not count.
+    /// Peers whose link broke or fell silent lately. Links that were closed on purpose do not count. A peer that is
+    /// also in `links` is overdue: it does not answer, but is not given up yet.
     pub lost: List<NodeId, LOST_MAX>,
 }
 
 impl LinkState {
+    /// The peers that the node is about to give up.
+    pub fn overdue(&self) -> impl Iterator<Item = NodeId> {
+        self.lost.iter().copied().filter(|peer| self.lists(peer).is_some())
+    }
+
     /// The entry for the link with this peer.
     pub fn lists(&self, peer: &NodeId) -> Option<&LinkEntry> {
         self.links.get(usize::from(self.place_of(peer)?))

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::Time;
+use super::neighbor_selection::FULL_UP_TO;
 
 /// Minimum time until a changed round trip is announced again.
 const AGAIN: Duration = Duration::from_secs(30);
@@ -12,6 +13,8 @@ const AGAIN_PER_NODE: Duration = Duration::from_millis(600);
 /// Changes of a round trip by up to this many microseconds count as noise. Round trips between processes of one machine
 /// are so short that noise often changes them by two fifths, even if the machine is idle.
 const NOISE_US: u32 = 500;
+/// Replaces [`NOISE_US`] in a large network, where noise on any link would keep all nodes busy.
+const LARGE_NOISE_US: u32 = 5_000;
 /// Length of one window of [`WindowedMinimum`].
 const WINDOW: Duration = Duration::from_secs(15);
 
@@ -48,7 +51,8 @@ impl RoundTrip {
         self.newest_us = us.max(1);
         self.least.add(now, self.newest_us);
         let due = self.announced_at.is_none_or(|at| now.since(at) >= announced_for(live));
-        self.announced_us == 0 || due && self.has_moved()
+        let noise_us = if live > FULL_UP_TO { LARGE_NOISE_US } else { NOISE_US };
+        self.announced_us == 0 || due && self.has_moved(noise_us)
     }
 
     /// Makes the present round trip the announced one. The time until the next announcement counts from `at`.
@@ -58,13 +62,13 @@ impl RoundTrip {
 
     /// Whether the round trip has changed enough to be announced again.
     pub(super) fn is_news(&self) -> bool {
-        self.us() != 0 && self.has_moved()
+        self.us() != 0 && self.has_moved(NOISE_US)
     }
 
-    /// Whether the round trip differs from the announced one by more than two fifths, and by more than [`NOISE_US`].
-    fn has_moved(&self) -> bool {
+    /// Whether the round trip differs from the announced one by more than two fifths, and by more than `noise_us`.
+    fn has_moved(&self, noise_us: u32) -> bool {
         let moved = self.announced_us.abs_diff(self.us());
-        self.announced_us == 0 || moved > (self.announced_us / 5 * 2).max(NOISE_US)
+        self.announced_us == 0 || moved > (self.announced_us / 5 * 2).max(noise_us)
     }
 
     fn us(&self) -> u32 {

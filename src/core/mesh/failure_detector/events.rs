@@ -1,5 +1,6 @@
 //! Events, effects and settings of the failure detector.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -68,7 +69,21 @@ pub enum Event {
     },
     /// The cards of new peers, or new cards. They say which nodes are in low-power mode.
     Cards(Vec<Record>),
-    /// Low-power links may have broken unnoticed, for example because this machine has slept or changed its network.
+    /// The peers that this node neither watches nor is watched by. Links with them may rest.
+    SpareLinks(BTreeSet<NodeId>),
+    /// Streams have begun or ceased to use a link. It does not count as spare meanwhile.
+    LinkUse {
+        /// The peer.
+        peer: NodeId,
+        /// Whether there are streams.
+        used: bool,
+    },
+    /// A spare link needs the normal heartbeats for a moment.
+    Watch {
+        /// The peer.
+        peer: NodeId,
+    },
+    /// Resting links may have broken unnoticed, for example because this machine has slept or changed its network.
     /// They are pinged now.
     CheckLinks,
     /// Neighbors may lack records. Heartbeats reveal that, so low-power links get the normal ones for a moment.
@@ -98,6 +113,11 @@ pub enum Effect {
         peer: NodeId,
         /// The round trip.
         rtt_us: u32,
+    },
+    /// This peer is about to be given up. Its other neighbors should ping it now, to reach their verdicts in time.
+    Overdue {
+        /// The peer.
+        peer: NodeId,
     },
     /// This peer has been silent for too long: its link must be closed.
     Silent {
@@ -129,7 +149,7 @@ pub enum Effect {
 /// The part of `[network.controller.peers]` that is about heartbeats.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Policy {
-    /// Time between heartbeats on a link. With four links or more, it is twice as long.
+    /// Time between heartbeats on a link that does not rest. With four links or more, it is twice as long.
     #[serde(rename = "heartbeat_period", with = "crate::seconds")]
     pub period: Duration,
     /// How long a peer may be silent before the link to it is given up. While this node is slow, it waits longer.

@@ -5,29 +5,23 @@
 //! given up; the answers tell whether the peer or only the link is bad. Late timers stretch all waits (after Lifeguard,
 //! Dadgar et al. 2018), because then this node is probably the slow one.
 //!
-//! An idle link of a node in low-power mode is pinged rarely; see `pace`.
+//! An idle link is pinged rarely if it is spare, or if one end is in low-power mode; see `pace` and `schedule`.
 
 mod events;
 mod pace;
+mod schedule;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use self::pace::{Pace, resting_period};
+use self::pace::Pace;
 use crate::mesh::gossip::HeartbeatMessage;
-use crate::mesh::low_power::PowerMode;
-use crate::mesh::record::{Direction, Record};
+use crate::mesh::record::Direction;
 use crate::mesh::seeded_rng::SeededRng;
 use crate::mesh::{Core, NodeId, Time};
 
 pub use events::{Effect, Event, Policy};
 
-/// With this many links or more, the heartbeats on each link are half as frequent as the settings say. A silent node
-/// with many neighbors is still noticed as soon as one with two: all its neighbors ping it, and the first one that
-/// misses an answer makes the others check their links.
-const MANY_LINKS: u32 = 4;
-/// A node with more links than this pings each peer less often, so that it does not send more heartbeats in all.
-const LINKS_WITHOUT_STRETCH: u32 = 12;
 /// A peer becomes suspect when a ping is unanswered for this long.
 const SUSPECT_AFTER: Duration = Duration::from_secs(1);
 /// How long the accepting end of a new link may take to answer for the first time. It may still be busy with a crowd.
@@ -56,7 +50,7 @@ const REPORT_EVERY: Duration = Duration::from_secs(5);
 const ASKERS_MAX: usize = 16;
 /// Answers on a low-power link may take this many times as long, because a radio or a machine has to wake up first.
 const LOW_POWER_PATIENCE: u32 = 3;
-/// On a resting link, smaller changes of the round trip are not reported. They come from the time that the two machines
+/// On a resting low-power link, smaller changes of the round trip are not reported. They come from the time that the two machines
 /// need to wake up, and announcing them would wake all nodes.
 const RESTING_NOISE_US: u32 = 20_000;
 
@@ -91,12 +85,16 @@ struct MonitoredLink {
 }
 
 impl MonitoredLink {
-    /// Whether the round trip has changed by an eighth, or was not reported for some time. If the link `rests`, only
-    /// large changes count.
-    fn has_news(&self, now: Time, rests: bool) -> bool {
+    fn is_vouched_for(&self) -> bool {
+        self.suspicion.as_ref().is_some_and(|suspicion| suspicion.vouched.is_some())
+    }
+
+    /// Whether the round trip has changed by an eighth, or was not reported for some time. If the link `saves_power`,
+    /// only large changes count.
+    fn has_news(&self, now: Time, saves_power: bool) -> bool {
         self.reported.is_none_or(|(rtt_us, at)| {
             let change = self.srtt_us.abs_diff(rtt_us);
-            if rests {
+            if saves_power {
                 return change >= (rtt_us / 2).max(RESTING_NOISE_US);
             }
             change >= rtt_us / 8 || now.since(at) >= REPORT_EVERY
@@ -118,6 +116,9 @@ pub struct FailureDetector {
     policy: Policy,
     rng: SeededRng,
     links: BTreeMap<NodeId, MonitoredLink>,
+    /// The peers of spare links, and of links with streams. Both outlast a link that is replaced.
+    spare: BTreeSet<NodeId>,
+    used: BTreeSet<NodeId>,
     health: u32,
     /// When the health was set last.
     health_at: Time,
@@ -133,21 +134,12 @@ impl FailureDetector {
             policy,
             rng: SeededRng::new(seed),
             links: BTreeMap::new(),
+            spare: BTreeSet::new(),
+            used: BTreeSet::new(),
             health: 0,
             health_at: Time(0),
             wanted_wake: None,
             now: Time(0),
-        }
-    }
-
-    /// Time between heartbeats on one link. See [`MANY_LINKS`] and [`LINKS_WITHOUT_STRETCH`].
-    fn period(&self) -> Duration {
-        let links = u32::try_from(self.links.len()).unwrap_or(u32::MAX);
-        let shared =
-            self.policy.period * links.clamp(MANY_LINKS / 2, MANY_LINKS) / (MANY_LINKS / 2);
-        match links > LINKS_WITHOUT_STRETCH {
-            true => shared.max(Duration::from_secs(2) * links / LINKS_WITHOUT_STRETCH),
-            false => shared,
         }
     }
 
@@ -179,63 +171,11 @@ impl FailureDetector {
         self.patience(wait) * factor
     }
 
-    /// Moves the next ping on a link forward if the link has stopped resting. `rested` says whether it rested before.
-    fn resume_pings(&mut self, now: Time, peer: &NodeId, rested: bool) {
-        let soon = now + self.period();
-        let Some(link) = self.links.get_mut(peer) else { return };
-        if rested && !link.pace.rests(now, &self.policy) {
-            link.next_ping = link.next_ping.min(soon);
-        }
-    }
-
-    /// Changes the pace of a link, if there is one.
-    fn change_pace(&mut self, now: Time, peer: &NodeId, change: impl FnOnce(&mut Pace, &Policy)) {
-        let Some(link) = self.links.get_mut(peer) else { return };
-        let rested = link.pace.rests(now, &self.policy);
-        change(&mut link.pace, &self.policy);
-        self.resume_pings(now, peer, rested);
-    }
-
-    fn read_card(&mut self, now: Time, record: &Record) {
-        let Some(card) = record.card() else { return };
-        self.change_pace(now, &record.id(), |pace, _| {
-            pace.set_peer_mode(card.ver, PowerMode::of(card));
-        });
-    }
-
-    fn low_power_peers(&self) -> Vec<NodeId> {
-        let low_power = self.links.iter().filter(|(_, link)| link.pace.is_low_power(&self.policy));
-        low_power.map(|(peer, _)| *peer).collect()
-    }
-
-    /// Pings the peers on low-power links, unless a ping is under way.
-    fn check_links(&mut self, now: Time, out: &mut Vec<Effect>) {
-        for peer in self.low_power_peers() {
-            if self.links.get(&peer).is_some_and(|link| link.unanswered.is_none()) {
-                self.ping(now, peer, out);
-            }
-        }
-    }
-
-    fn configure(&mut self, now: Time, policy: Policy) {
-        let low_power = self.low_power_peers();
-        self.policy = policy;
-        for peer in low_power {
-            self.resume_pings(now, &peer, true);
-        }
-    }
-
     fn ping(&mut self, now: Time, peer: NodeId, out: &mut Vec<Effect>) {
-        let period = self.period();
-        let wait = self.rng.between(period * 9 / 10, period);
+        self.plan_ping(now, &peer);
         let Some(link) = self.links.get_mut(&peer) else { return };
         link.unanswered.get_or_insert(now);
         link.pinged = Some(now);
-        link.next_ping = if link.pace.rests(now, &self.policy) {
-            now.next_multiple_of(resting_period(&self.policy).max(period))
-        } else {
-            now + wait
-        };
         out.push(Effect::Send {
             peer,
             beat: HeartbeatMessage::Ping { sent_us: 0, rtt_us: link.srtt_us, root: 0 },
@@ -252,28 +192,17 @@ impl FailureDetector {
         out: &mut Vec<Effect>,
     ) {
         self.heard(peer, at, out);
-        let period = self.period();
+        self.expect_ping(now, &peer);
         let Some(link) = self.links.get_mut(&peer) else { return };
         let rests = link.pace.rests(now, &self.policy);
-        if link.dir == Direction::In {
-            // The peer dialled this link, so the peer pings. This node pings only if the peer's next ping is late. A
-            // peer with many links pings less often, so the next ping is expected after the same gap as the last one.
-            let gap = link.beat_at.map_or(period, |before| now.since(before));
-            let expected = if rests {
-                resting_period(&self.policy).max(period)
-            } else {
-                gap.clamp(period, period * 3)
-            };
-            link.next_ping = now + expected * 9 / 8;
-            link.beat_at = Some(now);
-        }
         if let Some(rtt_us) = rtt_us {
             let first = !std::mem::replace(&mut link.measured, true);
             link.srtt_us = match link.dir {
                 // Jacobson's smoothing, RFC 6298: a new value counts for an eighth. So a single long value, such as
                 // after a lost segment, does not look like a slower link. A value below the smoothed one counts for a
                 // quarter, because delays only make values too long. So the long values from the busy start of a
-                // network are soon forgotten.
+                // network are soon forgotten. On a resting link, values are so rare that a lower one counts in full.
+                Direction::Out if rests && rtt_us < link.srtt_us => rtt_us,
                 Direction::Out if !first => {
                     let rtt_us = rtt_us.min(link.srtt_us.saturating_mul(OUTLIER));
                     let weight = if rtt_us < link.srtt_us { 4 } else { 8 };
@@ -283,7 +212,7 @@ impl FailureDetector {
                 _ => rtt_us,
             };
             link.srtt_us = link.srtt_us.max(1);
-            if link.has_news(now, rests) {
+            if link.has_news(now, rests && link.pace.is_low_power(&self.policy)) {
                 link.reported = Some((link.srtt_us, now));
                 out.push(Effect::Measured { peer, rtt_us: link.srtt_us });
             }
@@ -398,10 +327,9 @@ impl FailureDetector {
     /// How long a suspect peer may be silent.
     fn silence_max(&self, now: Time, link: &MonitoredLink, all_silent: bool) -> Duration {
         let cap = (self.policy.period * 10).max(self.policy.timeout * 3);
-        let vouched = link.suspicion.as_ref().is_some_and(|d| d.vouched.is_some());
         if all_silent {
             cap
-        } else if self.is_given_up(now, link) && !vouched {
+        } else if self.is_given_up(now, link) && !link.is_vouched_for() {
             // Another node has already waited for the whole timeout. But perhaps only the link of that node is bad, so
             // this node still waits for an answer to its own ping and for the answers of its neighbors.
             self.patience_with(link, SECOND_LOOK).min(cap)
@@ -505,7 +433,7 @@ impl Core for FailureDetector {
                     beat_at: None,
                     next_ping: match dir {
                         Direction::Out => now,
-                        Direction::In => now + self.period() * 3 / 2,
+                        Direction::In => now + self.period(false) * 3 / 2,
                     },
                     unanswered: None,
                     pinged: None,
@@ -516,6 +444,7 @@ impl Core for FailureDetector {
                     pace: Pace::new(now, &self.policy),
                 };
                 self.links.insert(peer, link);
+                self.update_spare(now, &peer);
             }
             Event::LinkDown { peer } => {
                 let link = self.links.remove(&peer);
@@ -555,11 +484,12 @@ impl Core for FailureDetector {
                 }
             }
             Event::Cards(cards) => cards.iter().for_each(|card| self.read_card(now, card)),
+            Event::SpareLinks(spare) => self.set_spare(now, spare),
+            Event::LinkUse { peer, used } => self.set_used(now, peer, used),
+            Event::Watch { peer } => self.watch(now, &peer),
             Event::CheckLinks => self.check_links(now, out),
             Event::CompareGraphs => {
-                for peer in self.low_power_peers() {
-                    self.change_pace(now, &peer, |pace, policy| pace.activate(now, policy));
-                }
+                self.low_power_peers().iter().for_each(|peer| self.watch(now, peer))
             }
             Event::Configure(policy) => self.configure(now, policy),
         }
@@ -589,10 +519,14 @@ impl Core for FailureDetector {
                 {
                     self.suspect(now, peer, out);
                 }
-                Some(_)
+                Some(silent)
                     if link.suspicion.is_some()
                         && link.pinged.is_some_and(|at| now.since(at) >= SUSPECT_AFTER) =>
                 {
+                    let is_last = silent + SUSPECT_AFTER >= self.silence_max(now, link, all_silent);
+                    if is_last && !link.is_vouched_for() {
+                        out.push(Effect::Overdue { peer });
+                    }
                     self.ping(now, peer, out);
                 }
                 None if now >= link.next_ping => self.ping(now, peer, out),

@@ -1,4 +1,4 @@
-//! Decides when a link rests: it is a low-power link and nothing happens on it, so its heartbeats are rare.
+//! Decides when a link rests: it is a low-power link or a spare one, and nothing happens on it, so its heartbeats are rare.
 
 use std::time::Duration;
 
@@ -6,23 +6,33 @@ use super::Policy;
 use crate::mesh::low_power::PowerMode;
 use crate::mesh::{Time, Ver};
 
-/// On a resting link, the time between heartbeats is this many times `heartbeat_period`.
+/// On a resting low-power link, the time between heartbeats is this many times `heartbeat_period`.
 const RESTING_PERIODS: u32 = 45;
 /// A longer `heartbeat_period` does not stretch that time beyond this. Some NATs forget a connection after 4 minutes.
 const RESTING_PERIOD_MAX: Duration = Duration::from_secs(120);
+/// On a resting spare link, that time is this many times `heartbeat_period` for each link of the node, up to the time of
+/// a low-power link. So more links do not cause more traffic.
+const SPARE_PERIODS_PER_LINK: u32 = 2;
 /// A link keeps the normal heartbeats for this many periods after it was last active.
 const ACTIVE_PERIODS: u32 = 5;
 /// Data that arrives within this time is a single burst, such as one record, and does not make a link active.
 const BURST: Duration = Duration::from_millis(200);
 
-/// Time between heartbeats on a resting link.
+/// Time between heartbeats on a resting low-power link.
 pub(super) fn resting_period(policy: &Policy) -> Duration {
     (policy.period * RESTING_PERIODS).min(RESTING_PERIOD_MAX)
+}
+
+/// Time between heartbeats on a resting spare link of a node with this many links.
+pub(super) fn spare_period(policy: &Policy, links: u32) -> Duration {
+    (policy.period * SPARE_PERIODS_PER_LINK).saturating_mul(links).min(resting_period(policy))
 }
 
 /// The mode and the activity of one link.
 #[derive(Debug, Default)]
 pub(super) struct Pace {
+    /// Neither end watches the other, and no stream uses the link.
+    pub(super) spare: bool,
     peer_mode: PowerMode,
     /// The version of the card that `peer_mode` is from.
     card: Ver,
@@ -51,8 +61,12 @@ impl Pace {
         PowerMode::own(policy.low_power).saves_power_with(self.peer_mode)
     }
 
+    pub(super) fn may_rest(&self, policy: &Policy) -> bool {
+        self.spare || self.is_low_power(policy)
+    }
+
     pub(super) fn rests(&self, now: Time, policy: &Policy) -> bool {
-        self.is_low_power(policy) && now >= self.active_until
+        self.may_rest(policy) && now >= self.active_until
     }
 
     pub(super) fn activate(&mut self, now: Time, policy: &Policy) {

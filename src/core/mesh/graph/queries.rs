@@ -24,6 +24,16 @@ impl Graph {
         self.live().map(|(id, _)| *id).collect()
     }
 
+    /// The records of the nodes that have announced links, but were never reached.
+    pub fn records_of_joining(&self) -> impl Iterator<Item = &Record> {
+        let strangers = self
+            .unsettled
+            .iter()
+            .filter_map(|id| self.nodes.get(id))
+            .filter(|n| !n.met && !n.links().is_empty());
+        strangers.flat_map(|n| n.card.iter().chain(&n.links))
+    }
+
     /// How many known nodes are not alive.
     pub fn lost_count(&self) -> usize {
         self.nodes.len() - self.live.min(self.nodes.len())

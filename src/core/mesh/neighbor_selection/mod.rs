@@ -10,11 +10,11 @@ mod surplus;
 
 use std::time::Duration;
 
-pub use policy::{FULL_UP_TO, MeshMode, NeighborPolicy};
+pub use policy::{FULL_UP_TO, MeshMode, NeighborPolicy, PARTIAL_ABOVE};
 pub use prefixes::{SAME_PREFIX, prefix};
 
 use self::candidates::Candidates;
-use self::policy::{PARTIAL_ABOVE, SMALL_FOR};
+use self::policy::SMALL_FOR;
 use self::surplus::Surplus;
 use super::graph::Graph;
 use super::links::Links;
@@ -27,6 +27,8 @@ use super::{NodeId, Time};
 const REVIEW: Duration = Duration::from_secs(1);
 /// Time between two reviews of our links while there are too few links.
 const REVIEW_SOON: Duration = Duration::from_millis(200);
+/// How long a lost link is not replaced, if there are enough others. New links would delay the news of the loss.
+const AFTER_LOSS: Duration = Duration::from_millis(600);
 /// How long a node waits for others to dial it. After that, it dials more nodes itself if it still has too few links.
 const CALM: Duration = Duration::from_secs(5);
 /// This many of our neighbors, those with the shortest round trips, count as near. Links with them are worth keeping,
@@ -81,6 +83,8 @@ pub(super) struct NeighborSelection {
     small_since: Option<Time>,
     /// The network has been small for at least [`SMALL_FOR`].
     is_small: bool,
+    /// The network is known to be large, although the graph does not show it yet.
+    is_large: bool,
 }
 
 impl NeighborSelection {
@@ -92,6 +96,7 @@ impl NeighborSelection {
             next_review: Time(0),
             small_since: None,
             is_small: false,
+            is_large: false,
         }
     }
 
@@ -104,6 +109,12 @@ impl NeighborSelection {
     /// Whether the mesh is partial.
     pub(super) fn is_partial(&self) -> bool {
         self.partial
+    }
+
+    /// Makes the next review take the network for a large one. Returns the number of links to aim for.
+    pub(super) fn expect_crowd(&mut self) -> usize {
+        self.is_large = true;
+        self.policy.wanted()
     }
 
     #[cfg(test)]
@@ -120,6 +131,15 @@ impl NeighborSelection {
     pub(super) fn links_changed(&mut self, now: Time) {
         if self.partial {
             self.next_review = self.next_review.min(now + REVIEW_SOON);
+        }
+    }
+
+    /// Plans a review, because a link was `lost` or closed.
+    pub(super) fn link_down(&mut self, now: Time, lost: bool, links: &Links) {
+        if self.partial && lost && links.len() > self.policy.at_once() {
+            self.next_review = now + AFTER_LOSS;
+        } else {
+            self.links_changed(now);
         }
     }
 
@@ -140,7 +160,7 @@ impl NeighborSelection {
             MeshMode::Full => false,
             MeshMode::Partial => true,
             MeshMode::Auto if self.partial => !self.is_small,
-            MeshMode::Auto => graph.size() > PARTIAL_ABOVE,
+            MeshMode::Auto => self.is_large || graph.size() > PARTIAL_ABOVE,
         };
         partial != self.partial
     }
@@ -165,6 +185,7 @@ impl NeighborSelection {
         self.note_size(now, graph);
         let turned = self.must_switch(graph);
         self.partial ^= turned;
+        self.is_large = false;
         let mut advice = LinkAdvice { partial: self.partial, ..LinkAdvice::default() };
         let mut wait = REVIEW;
         if self.partial {

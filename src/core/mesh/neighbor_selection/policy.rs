@@ -10,7 +10,7 @@ pub const FULL_UP_TO: usize = 24;
 pub(super) const SMALL_FOR: Duration = Duration::from_secs(10);
 /// In mode auto, a network of more nodes than this becomes a partial mesh. Between [`FULL_UP_TO`] and this number, the
 /// kind of mesh does not change.
-pub(super) const PARTIAL_ABOVE: usize = 32;
+pub const PARTIAL_ABOVE: usize = 32;
 /// In a full mesh of mode auto, the maximum number of links of a node is never below this. So each node can link with
 /// every other one.
 const FULL_CONNS_MAX: u16 = 32;

@@ -212,13 +212,16 @@ impl Connections {
         conn: ConnId,
         peer: NodeId,
         local: Option<SocketAddr>,
-    ) -> Option<&mut Connection> {
-        let connection = self.by_id.get_mut(&conn)?;
+    ) {
+        let Some(connection) = self.by_id.get_mut(&conn) else { return };
         self.admission.succeeded(now, conn);
         connection.peer = Some(peer);
         connection.greeted = true;
         connection.local = local;
-        Some(connection)
+    }
+
+    pub(super) fn get_mut(&mut self, conn: ConnId) -> Option<&mut Connection> {
+        self.by_id.get_mut(&conn)
     }
 
     pub(super) fn remove(&mut self, conn: ConnId) -> Option<Connection> {

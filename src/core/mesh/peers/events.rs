@@ -356,6 +356,20 @@ pub enum Effect {
     Admit(ConnId),
     /// Keep a handshaken connection as the link to its peer.
     Keep(ConnId),
+    /// Leave a handshaken connection unanswered. [`Effect::Keep`], [`Effect::Close`] or [`Effect::Introduce`] follows.
+    Wait(ConnId),
+    /// Send a frame over a waiting connection, and close it as surplus, without cards.
+    Introduce {
+        /// The connection.
+        conn: ConnId,
+        /// The [`AddressFrame::Introduce`].
+        frame: AddressFrame,
+    },
+    /// This node is one of a crowd that joins at once.
+    Introduced {
+        /// The size of the crowd.
+        crowd: u8,
+    },
     /// Close a connection and send the reason.
     Close {
         /// The connection.

@@ -52,7 +52,7 @@ impl Contender {
 }
 
 impl Peers {
-    /// Makes a connection the link to its peer after the handshake, or refuses it.
+    /// Handles the end of a handshake.
     pub(super) fn handshaken(
         &mut self,
         now: Time,
@@ -62,9 +62,25 @@ impl Peers {
         local: Option<SocketAddr>,
         out: &mut Vec<Effect>,
     ) {
+        self.conns.greeted(now, conn, record.id(), local);
+        if self.enter_lobby(now, conn, &record, rtt_us) {
+            return out.push(Effect::Wait(conn));
+        }
+        self.decide(now, conn, record, rtt_us, out);
+    }
+
+    /// Makes a connection the link to its peer, or refuses it.
+    pub(super) fn decide(
+        &mut self,
+        now: Time,
+        conn: ConnId,
+        record: Record,
+        rtt_us: u32,
+        out: &mut Vec<Effect>,
+    ) {
         let id = record.id();
-        let Some(connection) = self.conns.greeted(now, conn, id, local) else { return };
-        let (dir, addr) = (connection.dir, connection.addr);
+        let Some(connection) = self.conns.get_mut(conn) else { return };
+        let (dir, addr, local) = (connection.dir, connection.addr, connection.local);
         let ticket = connection.ticket.take();
         let proxied = connection.proxy.is_some();
         let Some(card) = record.card().cloned() else { return };

@@ -57,17 +57,24 @@ impl Peers {
         !self.status.partial && !dormant || needed() || self.book.trusted.contains(id)
     }
 
+    /// Makes a full mesh a partial one, and cancels the dials that it does not need.
+    pub(super) fn turn_partial(&mut self, now: Time) {
+        if self.status.partial {
+            return;
+        }
+        self.status.turn_partial(now);
+        for id in self.known.ids(|_| true) {
+            let persists = self.persists(now, &id);
+            if let Some(peer) = self.known.get_mut(&id).filter(|_| !persists) {
+                peer.dials.next = None;
+            }
+        }
+    }
+
     /// Follows Topology's advice on which links to make and which to give up.
     pub(super) fn follow_advice(&mut self, now: Time, advice: &LinkAdvice, out: &mut Vec<Effect>) {
-        if advice.partial && !self.status.partial {
-            self.status.turn_partial(now);
-            let ids = self.known.ids(|_| true);
-            for id in ids {
-                let persists = self.persists(now, &id);
-                if let Some(peer) = self.known.get_mut(&id).filter(|_| !persists) {
-                    peer.dials.next = None;
-                }
-            }
+        if advice.partial {
+            self.turn_partial(now);
         }
         if !advice.partial && self.status.partial {
             self.status.partial = false;

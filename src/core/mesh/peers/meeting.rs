@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::addresses::is_dialable;
 use super::known_peers::LinkState;
+use super::lobby::{Contact, INTRODUCED_MAX};
 use super::{Effect, Nat, Peers};
 use crate::backoff;
 use crate::mesh::neighbor_selection::prefix;
@@ -48,6 +49,13 @@ pub enum AddressFrame {
         at: List<SocketAddr, ADDRS_MAX>,
         /// Whether this message answers another [`AddressFrame::Meet`].
         answer: bool,
+    },
+    /// "Many nodes are joining. Dial these." Only for nodes whose card names their port.
+    Introduce {
+        /// How many nodes are introduced at once.
+        crowd: u8,
+        /// The nodes to dial.
+        nodes: List<Contact, INTRODUCED_MAX>,
     },
 }
 
@@ -174,6 +182,9 @@ impl Peers {
         out: &mut Vec<Effect>,
     ) {
         match frame {
+            AddressFrame::Introduce { crowd, nodes } => {
+                self.introduced(now, id, crowd, &nodes, out)
+            }
             AddressFrame::Seen(seen) => self.seen_at(id, seen, out),
             AddressFrame::Meet { at, answer: false } => self.asked_to_meet(now, id, &at, out),
             AddressFrame::Meet { at, answer: true } => self.agreed_to_meet(now, id, &at),

@@ -23,6 +23,7 @@ mod lan;
 mod link_demand;
 mod link_lifecycle;
 mod link_selection;
+mod lobby;
 mod local_addresses;
 mod local_status;
 mod meeting;
@@ -63,6 +64,7 @@ use host_names::Lookups;
 use known_peers::{KnownPeers, LinkState};
 use lan::LanPeers;
 pub use lan::{LanEvent, NEAR_MAX};
+use lobby::Lobby;
 use local_addresses::LocalAddresses;
 use local_status::LocalStatus;
 pub use meeting::AddressFrame;
@@ -92,6 +94,7 @@ pub struct Peers {
     absent: AbsentMembers,
     lookups: Lookups,
     conns: Connections,
+    lobby: Lobby,
     carried: CarriedLinks,
     meetings: Meetings,
     stream_links: StreamLinks,
@@ -133,6 +136,7 @@ impl Peers {
             absent: AbsentMembers::default(),
             lookups: Lookups::default(),
             conns,
+            lobby: Lobby::default(),
             carried: CarriedLinks::default(),
             meetings: Meetings::default(),
             stream_links: StreamLinks::default(),
@@ -195,6 +199,7 @@ impl Peers {
     /// Begins all lookups, dials and requests that are due.
     fn begin_due(&mut self, now: Time, out: &mut Vec<Effect>) {
         self.conns.admit(now, &self.policy, &mut self.rng, out);
+        self.empty_lobby(now, out);
         if !self.status.leaving {
             self.seeds.names.look_up_due(now, self.known.links() == 0, out);
         }
@@ -317,7 +322,7 @@ impl Core for Peers {
     }
 
     fn next_wake(&self) -> Option<Time> {
-        self.due.into_iter().chain(self.conns.next_admission()).min()
+        self.due.into_iter().chain(self.conns.next_admission()).chain(self.lobby.next_due()).min()
     }
 
     fn read_clock(&mut self, now: Time, reading: ClockReading) {

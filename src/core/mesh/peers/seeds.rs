@@ -281,11 +281,21 @@ impl Seeds {
                 seed.backoff.shorten(self.delay.0);
             }
             seed.next_dial = seed.next_dial.max(now + seed.backoff.last());
-            if matches!(how, ConnectionEnd::Said(CloseReason::Full | CloseReason::Surplus, _)) {
+            // An introduction ends without cards. The introduced nodes may have no link with the others.
+            if matches!(how, ConnectionEnd::Said(CloseReason::Full, _))
+                || matches!(how, ConnectionEnd::Said(CloseReason::Surplus, cards) if !cards.is_empty())
+            {
                 seed.full_until = now + rng.between(FULL, 3 * FULL);
             }
         }
         self.count_refusal(now, how, |seed| seed.id == Some(id), rng);
+    }
+
+    /// Postpones dials to the seeds of the node `id`, which has named other nodes to dial.
+    pub(super) fn introduced_by(&mut self, now: Time, id: NodeId, rng: &mut SeededRng) {
+        for seed in self.seeds.iter_mut().filter(|seed| seed.id == Some(id)) {
+            seed.next_dial = now + rng.between(2 * CROWDED, 4 * CROWDED);
+        }
     }
 
     fn count_refusal(

@@ -5,8 +5,8 @@ use std::time::Duration;
 use crate::mesh::Time;
 use crate::mesh::graph::Graph;
 
-/// Delay between a change of the graph and the update of the tree.
-const DELAY: Duration = Duration::from_millis(300);
+/// Delay between a change of the graph and the update of the tree. The change has spread by then.
+const DELAY: Duration = Duration::from_millis(600);
 /// The minimum time between two updates of the tree is this time, multiplied by the number of links listed in the
 /// graph, but not more than [`PAUSE_MAX`]. Each update makes some links eager, and duplicates make others lazy. While the
 /// graph keeps changing, this costs more than a tree that is a little out of date.

@@ -9,6 +9,7 @@
 //! once.
 
 mod author_budgets;
+mod flood;
 mod follow_schedule;
 mod lag;
 mod miss_rate;
@@ -20,6 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use self::author_budgets::AuthorBudgets;
+pub(super) use self::flood::Flood;
 use self::follow_schedule::FollowSchedule;
 use self::lag::Lag;
 use self::miss_rate::MissRate;
@@ -46,12 +48,14 @@ const UNDER_WAY: Duration = Duration::from_millis(100);
 /// How long a pruned link stays lazy although it belongs to the graph's spanning tree. Missing records can make the
 /// link eager earlier.
 const REGROW: Duration = Duration::from_secs(2);
+/// How many lazy links become eager when an eager link is lost. Duplicates prune those that the tree does not need.
+const BYPASSES: usize = 2;
 /// Limits for the pings and shouts that are kept for neighbors: their number, and the bytes of their bodies.
 const KEPT_MAX: usize = 64;
 const KEPT_BYTES_MAX: usize = 128 * 1024;
 /// How long a name waits to be sent with other names. Meanwhile most neighbors receive the record itself, and need no
 /// name.
-const NAMES_WAIT: Duration = Duration::from_millis(100);
+const NAMES_WAIT: Duration = Duration::from_millis(200);
 /// How long the name of a ping waits to be sent with other names. No ping is urgent, and in a network at rest the names
 /// of pings would otherwise be a tenth of all traffic.
 const PINGS_WAIT: Duration = Duration::from_secs(5);
@@ -88,18 +92,14 @@ pub(in crate::mesh) struct Plumtree {
     /// Pings and shouts for neighbors that request them. All other records are in the graph.
     kept: Vec<Record>,
     lag: Lag,
+    pub(super) flood: Option<Flood>,
     follows: FollowSchedule,
     counts: PlumtreeCounters,
 }
 
-/// Until when the name of a record may wait to be sent. The name of a link state does not wait if the link state
-/// reports the loss of a node that is alive in the graph. The tree may have broken there, and names find a way around
-/// the gap.
-pub(super) fn name_deadline(now: Time, record: &Record, graph: &Graph) -> Time {
-    let author = record.id();
-    let is_news = |peer: &NodeId| graph.is_alive(peer) && graph.lists(peer, &author);
+/// Until when the name of a record may wait to be sent.
+pub(super) fn name_deadline(now: Time, record: &Record) -> Time {
     match record.body() {
-        RecordBody::Links(state) if state.lost.iter().any(is_news) => now,
         RecordBody::Cast(cast) if !cast.shout => now + PINGS_WAIT,
         RecordBody::Card(_) | RecordBody::Links(_) | RecordBody::Cast(_) => now + NAMES_WAIT,
     }
@@ -107,22 +107,15 @@ pub(super) fn name_deadline(now: Time, record: &Record, graph: &Graph) -> Time {
 
 impl Plumtree {
     /// Broadcasts a record of our own.
-    pub(super) fn publish(&mut self, now: Time, record: &Record, graph: &Graph) {
-        self.push(record, name_deadline(now, record, graph), 1, None);
+    pub(super) fn publish(&mut self, now: Time, record: &Record) {
+        self.push(record, name_deadline(now, record), 1, None);
     }
 
     /// Passes on a record that came from the neighbor `from` over `hops` links, unless the record's author has used up
     /// its budget.
-    pub(super) fn relay(
-        &mut self,
-        now: Time,
-        record: &Record,
-        hops: u8,
-        from: &NodeId,
-        graph: &Graph,
-    ) {
+    pub(super) fn relay(&mut self, now: Time, record: &Record, hops: u8, from: &NodeId) {
         if self.may_relay(now, record) {
-            let deadline = name_deadline(now, record, graph);
+            let deadline = name_deadline(now, record);
             self.push(record, deadline, hops.saturating_add(1), Some(from));
         }
     }
@@ -197,6 +190,14 @@ impl Plumtree {
         }
     }
 
+    /// Closes the gap that a lost neighbor leaves in the tree, before the news of it has to cross that gap.
+    pub(super) fn bypass(&mut self, peer: &NodeId) {
+        if self.neighbors.get(peer).is_some_and(|neighbor| neighbor.eager) {
+            let lazy = self.neighbors.values_mut().filter(|neighbor| !neighbor.eager);
+            lazy.take(BYPASSES).for_each(Neighbor::make_eager);
+        }
+    }
+
     /// Stores the measured round trip of a link.
     pub(super) fn measured(&mut self, peer: &NodeId, rtt_us: u32) {
         if let Some(neighbor) = self.neighbors.get_mut(peer) {
@@ -218,7 +219,7 @@ impl Plumtree {
         for (peer, neighbor) in &mut self.neighbors {
             if Some(peer) == from {
                 neighbor.queue.drop_known(&name);
-            } else if neighbor.eager {
+            } else if neighbor.eager || self.flood.is_some_and(|flood| flood.covers(peer)) {
                 let pushed = EagerPush { hops, signed: record.signed().clone() };
                 self.counts.crowded += u64::from(!neighbor.queue.push(name, pushed));
             } else {
@@ -243,6 +244,9 @@ impl Plumtree {
         self.counts.hops_max = self.counts.hops_max.max(hops);
         self.receipts.add(now, record, hops, from);
         self.miss_rate.received(now);
+        if let Some(flood) = &mut self.flood {
+            flood.record_arrived(now);
+        }
         if let Some(lag) = self.missing.arrived(now, &BroadcastId::of(record), Some(from)) {
             self.lag.add(now, lag);
         }
@@ -258,6 +262,9 @@ impl Plumtree {
     pub(super) fn duplicate_received(&mut self, now: Time, record: &Record, from: &NodeId) {
         self.counts.duplicates += 1;
         self.neighbor_has(&BroadcastId::of(record), from);
+        if self.flood.is_some() {
+            return;
+        }
         let Some((first, at)) = self.receipts.other_sender(record, from, &self.neighbors) else {
             return;
         };
@@ -383,11 +390,16 @@ impl Plumtree {
     /// When [`Plumtree::follow_graph`], [`Plumtree::wake`] or [`Plumtree::flush`] has something to do.
     pub(super) fn next_wake(&self) -> Option<Time> {
         let flush = self.neighbors.values().filter_map(Neighbor::next_flush);
-        flush.chain(self.missing.next_due()).chain(self.follows.next_at()).min()
+        flush
+            .chain(self.missing.next_due())
+            .chain(self.follows.next_at())
+            .chain(self.flood.as_ref().map(Flood::ends))
+            .min()
     }
 
     /// Requests records that should have arrived by now.
     pub(super) fn wake(&mut self, now: Time) {
+        self.flood.take_if(|flood| now >= flood.ends());
         while let Some(name) = self.missing.pop_due(now) {
             let found = self.missing.next_source(&name, |peer| {
                 let neighbor = self.neighbors.get_mut(peer)?;
@@ -408,9 +420,10 @@ impl Plumtree {
 
     /// Sends the queued messages of each neighbor whose flush is due.
     pub(super) fn flush(&mut self, now: Time, out: &mut Vec<Effect>) {
+        let pause = self.flood.as_ref().map_or(Duration::ZERO, Flood::pause);
         for (peer, neighbor) in &mut self.neighbors {
             if neighbor.next_flush().is_some_and(|at| at <= now) {
-                self.counts.names += neighbor.flush(now, *peer, out);
+                self.counts.names += neighbor.flush(now, *peer, pause, out);
             }
         }
     }

@@ -31,7 +31,7 @@ pub(super) struct Neighbor {
     pub(super) gets_names: bool,
     pub(super) rtt: Duration,
     pub(super) queue: Queue,
-    flushed_at: Option<Time>,
+    paused_until: Time,
     /// When either end last made the link lazy.
     pruned_at: Option<Time>,
     /// Budget for names of records that we lack and the neighbor has.
@@ -66,7 +66,7 @@ impl Neighbor {
             gets_names: true,
             rtt: Duration::ZERO,
             queue: Queue::default(),
-            flushed_at: None,
+            paused_until: Time(0),
             pruned_at: None,
             names_budget: TokenBucket::new(512, 1024),
             requests_budget: TokenBucket::new(512, 256),
@@ -77,7 +77,7 @@ impl Neighbor {
     /// The same neighbor over a new link: its place in the tree and its budgets stay.
     pub(super) fn reconnected(self) -> Neighbor {
         let (rtt, queue) = (Duration::ZERO, Queue::default());
-        Neighbor { rtt, queue, flushed_at: None, pruned_at: None, ..self }
+        Neighbor { rtt, queue, paused_until: Time(0), pruned_at: None, ..self }
     }
 
     /// How long to wait for a record after its name, and after a request.
@@ -126,12 +126,18 @@ impl Neighbor {
 
     pub(super) fn next_flush(&self) -> Option<Time> {
         let due = self.queue.due()?;
-        Some(self.flushed_at.map_or(due, |at| due.max(at + FLUSH_PAUSE)))
+        Some(due.max(self.paused_until))
     }
 
-    /// Sends the queued messages. Returns how many names were sent.
-    pub(super) fn flush(&mut self, now: Time, peer: NodeId, out: &mut Vec<Effect>) -> u64 {
-        self.flushed_at = Some(now);
+    /// Sends the queued messages, and then nothing for at least `pause`. Returns how many names were sent.
+    pub(super) fn flush(
+        &mut self,
+        now: Time,
+        peer: NodeId,
+        pause: Duration,
+        out: &mut Vec<Effect>,
+    ) -> u64 {
+        self.paused_until = now + pause.max(FLUSH_PAUSE);
         self.queue.flush(now, |gossip| out.push(Effect::Send { peer, gossip }))
     }
 }

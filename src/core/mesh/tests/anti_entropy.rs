@@ -26,6 +26,7 @@ pub(super) fn policy() -> Policy {
 pub(super) fn topology(n: u8) -> Topology {
     let identity = Identity {
         hosts: Vec::new(),
+        port: 8100,
         card: Card {
             network: Text::new("test").expect("short"),
             label: Text::new(format!("node{n}")).expect("short"),

@@ -425,3 +425,45 @@ fn a_node_that_is_cut_off_loses_its_resting_links_together_with_the_others() {
     b.run_to(60_000);
     assert_eq!(b.silent.len(), 2, "{:?}", b.silent);
 }
+
+/// A detector with four links, of which those with 3 and 4 are spare and have come to rest.
+fn with_spare_links() -> Bench {
+    let mut b = Bench::new(&[1, 2, 3, 4]);
+    b.tell(Event::SpareLinks([id(3), id(4)].into()));
+    b.run_to(20_000);
+    b.pinged.clear();
+    b
+}
+
+#[test]
+fn a_spare_link_rests_unless_streams_use_it_even_after_it_is_replaced() {
+    let mut b = with_spare_links();
+    b.tell(Event::LinkUse { peer: id(4), used: true });
+    b.run_to(22_000);
+    assert!(b.pings(4) >= 1, "a new stream wakes the link");
+    for peer in [3, 4] {
+        b.tell(Event::LinkUp { peer: id(peer), dir: Direction::Out, rtt_us: 1000 });
+    }
+    b.run_to(100_000);
+    assert!(b.pings(1) >= 40 && b.pings(4) >= 40 && b.pings(3) <= 14, "{:?}", b.pinged);
+    b.tell(Event::LinkUse { peer: id(4), used: false });
+    b.pinged.clear();
+    b.run_to(180_000);
+    assert!(b.pings(4) <= 12, "{:?}", b.pinged);
+}
+
+#[test]
+fn a_node_that_is_cut_off_checks_its_spare_links_before_it_accuses_anybody() {
+    let mut b = with_spare_links();
+    b.answering.clear();
+    b.run_to(28_000);
+    assert_eq!(b.silent, []);
+}
+
+#[test]
+fn a_broken_spare_link_is_given_up() {
+    let mut b = with_spare_links();
+    b.answering.retain(|n| *n != 3);
+    b.run_to(31_000);
+    assert!(matches!(b.silent[..], [(3, ..)]), "{:?}", b.silent);
+}

@@ -25,6 +25,7 @@ const PARTIAL: NeighborPolicy =
 pub(super) fn core(n: usize, nodes_max: usize) -> Topology {
     let identity = Identity {
         hosts: Vec::new(),
+        port: 8100,
         card: Card {
             network: Text::new("test").expect("short"),
             label: Text::new(format!("n{n}")).expect("short"),
@@ -481,32 +482,20 @@ fn linked(end: usize, now: Time) -> Topology {
 }
 
 #[test]
-fn the_name_of_a_loss_goes_at_once_while_it_is_news_and_the_name_of_a_ping_takes_its_time() {
-    let mut net = Net::settled(20, 8, 3);
-    let (me, author) = (0, 1);
-    let victim = net.neighbors(author).into_iter().find(|n| *n != me).expect("it has eight");
-    let now = net.now;
-    let held = net.cores[me].graph().listed_by(&net.ids[author]).expect("settled").clone();
-    let said = |lost: &[usize]| {
-        let left = held.links.iter().filter(|l| !lost.iter().any(|n| l.peer == net.ids[*n]));
-        let links = List::first_of(left.cloned());
-        let lost = List::first_of(lost.iter().map(|n| net.ids[*n]));
-        let state = LinkState { ver: Ver { epoch: 1, seq: 1000 }, links, lost, ..held.clone() };
-        Record::sign(RecordBody::Links(state), &Hashed(key(author)))
-    };
-    let until = |core: &Topology, record: &Record| {
-        name_deadline(now, record, core.graph()).since(now).as_millis()
-    };
-    let (loss, core) = (said(&[victim]), &net.cores[me]);
-    assert_eq!(until(core, &said(&[])), 100);
-    assert_eq!(until(core, &loss), 0);
-    assert_eq!(until(core, &cast(author, true)), 100);
-    assert_eq!(until(core, &cast(author, false)), 5000);
-    // When all nodes know that the lost node is gone, the record of its loss is not urgent.
-    net.neighbors(victim).into_iter().for_each(|n| net.unlink(n, victim));
-    net.run(Duration::from_secs(5));
-    assert!(!net.cores[me].graph().is_alive(&net.ids[victim]));
-    assert_eq!(until(&net.cores[me], &loss), 100);
+fn the_name_of_a_ping_takes_its_time() {
+    let until = |record: &Record| name_deadline(Time(0), record).as_ms();
+    assert_eq!([card_of(1), cast(1, true), cast(1, false)].each_ref().map(until), [200, 200, 5000]);
+}
+
+#[test]
+fn a_lost_link_of_the_tree_is_bypassed_at_once() {
+    for (lost, expected) in [(true, 2), (false, 1)] {
+        let (mut core, mut out) = (linked(6, Time(0)), Vec::new());
+        let down = Event::LinkDown { peer: NodeId::of_key(&key(1)), lost };
+        core.handle(Time::from_ms(100), down, &mut out);
+        let is_graft = |e: &&Effect| matches!(e, Effect::Send { gossip: Gossip::Graft(_), .. });
+        assert_eq!(out.iter().filter(is_graft).count(), expected, "{out:?}");
+    }
 }
 
 /// The number of links that a node wants at the end of each second, and whether it prefers nodes with few links. At the

@@ -19,6 +19,8 @@ const COALESCE: Duration = Duration::from_millis(20);
 /// How long changed mail keys wait to be announced. While mailboxes for us are found, our keys change a few times in a
 /// row. These changes are announced together.
 const COALESCE_KEYS: Duration = Duration::from_secs(3);
+/// Replaces [`COALESCE_KEYS`] in a partial mesh, where new cards of all nodes would delay the start of the network.
+const COALESCE_KEYS_PARTIAL: Duration = Duration::from_secs(20);
 /// While changes keep coming, the pause between two announcements doubles, up to a maximum. After [`QUIET`] it is short
 /// again. The maximum is this time for each link, but not more than [`PAUSE_MAX`]. It grows with the number of links,
 /// because a link state has one entry for each link and is sent over each link. (A fixed budget of announcements would
@@ -39,8 +41,14 @@ const QUIET: Duration = Duration::from_secs(2);
 /// network starts, each node makes its links one after the other, and every announcement costs all nodes a verified
 /// signature.
 const PATIENCE: u32 = 4;
+/// How long an introduced node leaves its crowd for the handshakes, for each node, and how much longer it waits for
+/// missing links.
+const LINKING_PER_NODE: Duration = Duration::from_millis(8);
+const LINKING_LATE: Duration = Duration::from_secs(2);
 /// Time after which even unchanged records are signed again, so that no node forgets them.
 const REFRESH: Duration = Duration::from_secs(15 * 60);
+/// That time is at least this long for each live node, because every node receives the records of all others.
+const REFRESH_PER_NODE: Duration = Duration::from_secs(90);
 
 /// Changes of our links that are not announced yet.
 #[derive(Clone, Copy, Debug)]
@@ -55,11 +63,14 @@ struct PendingAnnouncement {
 /// Announces our own records.
 pub(super) struct Announcer {
     own: OwnRecords,
+    /// How many links the next announcement waits for, and until when.
+    awaited: Option<(usize, Time)>,
     links_pending: Option<PendingAnnouncement>,
     card_due: Option<Time>,
     announced_at: Time,
     /// Minimum time between the last announcement and the next one.
     pause: Duration,
+    refreshed_at: Time,
     refresh_at: Time,
 }
 
@@ -84,10 +95,12 @@ impl Announcer {
     ) -> Announcer {
         let mut announcer = Announcer {
             own,
+            awaited: None,
             links_pending: None,
             card_due: None,
             announced_at: Time(0),
             pause: COALESCE,
+            refreshed_at: Time(0),
             refresh_at: Time(0) + REFRESH,
         };
         announcer.sign_card(Time(0), graph);
@@ -149,9 +162,14 @@ impl Announcer {
         now: Time,
         keys: Blob<CARD_KEYS_BYTES_MAX>,
         links: &Links,
+        is_partial: bool,
     ) -> bool {
         let before = std::mem::replace(&mut self.own.card.keys, keys);
-        let within = if before.is_empty() { COALESCE } else { COALESCE_KEYS };
+        let within = match is_partial {
+            _ if before.is_empty() => COALESCE,
+            true => COALESCE_KEYS_PARTIAL,
+            false => COALESCE_KEYS,
+        };
         before != self.own.card.keys && self.card_changed(now, within, links)
     }
 
@@ -176,6 +194,19 @@ impl Announcer {
         let new = PendingAnnouncement { since: now, due, pauses };
         let pending = self.links_pending.get_or_insert(new);
         (pending.due, pending.pauses) = (pending.due.min(due), pending.pauses.min(pauses));
+    }
+
+    /// Announces nothing until there are this many links, and then both of our records. Returns the earliest time.
+    pub(super) fn await_links(&mut self, now: Time, crowd: u8, links: usize) -> Time {
+        self.announced_at = now + LINKING_PER_NODE * crowd.into();
+        self.awaited = Some((links, self.announced_at + LINKING_LATE));
+        self.card_due = Some(now);
+        self.announced_at
+    }
+
+    /// Ends the wait of [`Announcer::await_links`] if there are enough links.
+    pub(super) fn count_links(&mut self, links: &Links) {
+        self.awaited.take_if(|(wanted, _)| links.confirmed().count() >= *wanted);
     }
 
     /// Handles a record with our id that came from another node. If that record is newer than our own records, we sign
@@ -207,7 +238,8 @@ impl Announcer {
         let after = |pauses| self.announced_at + self.pause * pauses;
         let links_due = self.links_pending.map(|pending| pending.due.max(after(pending.pauses)));
         let card_due = self.card_due.map(|due| due.max(after(1)));
-        links_due.into_iter().chain(card_due).min()
+        let due = links_due.into_iter().chain(card_due).min()?;
+        Some(self.awaited.map_or(due, |(_, until)| due.max(until)))
     }
 
     pub(super) fn next_wake(&self) -> Option<Time> {
@@ -221,6 +253,8 @@ impl Announcer {
         if self.own.claim(now, out) {
             self.sign_again(now, graph);
         }
+        let live = u32::try_from(graph.live_count()).unwrap_or(u32::MAX);
+        self.refresh_at = self.refreshed_at + REFRESH.max(REFRESH_PER_NODE.saturating_mul(live));
         if now >= self.refresh_at {
             self.links_changed(now, graph);
         }
@@ -246,18 +280,19 @@ impl Announcer {
             news.push(self.sign_links(now, graph, links, capacity, rng));
         }
         if refresh {
-            self.refresh_at = now + REFRESH;
+            (self.refreshed_at, self.refresh_at) = (now, now + REFRESH);
         }
         if let Some(pending) = pending {
             // A link that came and went is not announced, but still counts as activity.
             self.pause = self.pause_after(pending.since, links.len(), graph.size());
         }
-        self.announced_at = now;
+        self.announced_at = self.announced_at.max(now);
         news
     }
 
     fn sign_card(&mut self, now: Time, graph: &mut Graph) -> Record {
-        self.card_due = None;
+        // A card that is signed for the first handshake must still be announced after the wait.
+        self.card_due = self.awaited.filter(|(_, until)| now < *until).map(|_| now);
         let card = self.own.sign_card(graph.unix_ms(now));
         graph.insert(now, card.clone());
         card
@@ -272,7 +307,7 @@ impl Announcer {
         rng: &mut SeededRng,
     ) -> Record {
         let entries = links.announce(now, graph.live_count(), rng);
-        let state = self.own.sign_links(entries, links.lost_lately(now), capacity);
+        let state = self.own.sign_links(entries, links.announce_lost(now), capacity);
         graph.insert(now, state.clone());
         state
     }

@@ -1,5 +1,6 @@
 //! Events, effects and settings of the topology.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,6 +38,16 @@ pub enum Event {
         /// Whether the link broke. False if one end closed it on purpose. After a break, other nodes should check
         /// whether they still hear the peer.
         lost: bool,
+    },
+    /// This node is one of a crowd that joins at once, and is about to get all its links.
+    Introduced {
+        /// The size of the crowd.
+        crowd: u8,
+    },
+    /// A neighbor does not answer, and is about to be given up.
+    Overdue {
+        /// The neighbor.
+        peer: NodeId,
     },
     /// The round trip of a link was measured.
     Measured {
@@ -146,6 +157,13 @@ pub enum Effect {
         /// The peer. It may have failed.
         peer: NodeId,
     },
+    /// The neighbors that this node neither watches nor is watched by have changed.
+    SpareLinks(BTreeSet<NodeId>),
+    /// A spare link needs the normal heartbeats for a moment: its peer may have failed, or has another graph.
+    Watch {
+        /// The peer.
+        peer: NodeId,
+    },
     /// Records have come that a neighbor on a low-power link may get only by anti-entropy.
     CompareGraphs,
     /// A ping or shout came in.
@@ -218,6 +236,8 @@ pub struct Identity {
     pub card: Card,
     /// The host names at which this node can be dialled, as `host:port`.
     pub hosts: Vec<String>,
+    /// The port that this node listens on.
+    pub port: u16,
     /// The epoch of this boot.
     pub epoch: u64,
     /// Unix milliseconds at time 0.

@@ -13,7 +13,9 @@ pub(in crate::mesh) mod events;
 mod own_records;
 mod pinger;
 mod receive;
+mod watchers;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 pub use self::events::{Effect, Event, Identity, Policy, ReceivedBroadcast};
@@ -31,7 +33,7 @@ use crate::mesh::graph::Graph;
 use crate::mesh::links::Links;
 use crate::mesh::low_power::PowerMode;
 use crate::mesh::neighbor_selection::NeighborSelection;
-use crate::mesh::plumtree::{Plumtree, PlumtreeCounters};
+use crate::mesh::plumtree::{Flood, Plumtree, PlumtreeCounters};
 use crate::mesh::record::{CAST_BYTES_MAX, Crypto, Direction, Record, SignedCard, SignedRecord};
 use crate::mesh::replay_window::ReplayWindow;
 use crate::mesh::route::{RouteMap, Router};
@@ -45,6 +47,8 @@ pub struct Topology {
     crypto: Arc<dyn Crypto + Send + Sync>,
     pub(in crate::mesh) graph: Graph,
     pub(in crate::mesh) links: Links,
+    /// The peers of our spare links, as the failure detector knows them.
+    spare: BTreeSet<NodeId>,
     directory: Directory,
     directory_sync: DirectorySync,
     announcer: Announcer,
@@ -86,6 +90,7 @@ impl Topology {
             crypto,
             graph,
             links,
+            spare: BTreeSet::new(),
             directory,
             directory_sync: DirectorySync::default(),
             announcer,
@@ -163,7 +168,17 @@ impl Topology {
         }
         if derived.shown {
             out.push(Effect::Changed(derived.nodes));
+            let spare = watchers::spare_links(&self.graph);
+            if spare != self.spare {
+                self.spare.clone_from(&spare);
+                out.push(Effect::SpareLinks(spare));
+            }
         }
+    }
+
+    /// Asks for the normal heartbeats on the link with this peer, if it is spare.
+    fn watch(&self, peer: NodeId) -> Option<Effect> {
+        self.spare.contains(&peer).then_some(Effect::Watch { peer })
     }
 
     fn review_links(&mut self, now: Time, out: &mut Vec<Effect>) {
@@ -193,7 +208,7 @@ impl Topology {
         }
         self.derivations.record_changed(now, self.graph.listed());
         if self.is_partial() {
-            news.iter().for_each(|record| self.plumtree.publish(now, record, &self.graph));
+            news.iter().for_each(|record| self.plumtree.publish(now, record));
             return;
         }
         let signed: Vec<Arc<SignedRecord>> = news.iter().map(|r| r.signed().clone()).collect();
@@ -210,7 +225,7 @@ impl Topology {
     ) {
         let record = self.announcer.sign_broadcast(text, shout);
         if self.is_partial() {
-            self.plumtree.publish(now, &record, &self.graph);
+            self.plumtree.publish(now, &record);
             return self.plumtree.keep(record);
         }
         if shout {
@@ -218,7 +233,7 @@ impl Topology {
         }
         for peer in self.links.peers().copied().filter(|peer| !self.saves_power_with(peer)) {
             let gossip = Gossip::Cast(record.signed().clone());
-            out.push(if self.pinger.can_wait() {
+            out.push(if self.pinger.can_wait(self.spare.contains(&peer)) {
                 Effect::SendWithHeartbeat { peer, gossip }
             } else {
                 Effect::Send { peer, gossip }
@@ -271,12 +286,21 @@ impl Topology {
             self.announcer.link_changed(now, !self.graph.is_alive(&peer), &self.graph);
         }
         self.selection.links_changed(now);
+        if self.plumtree.flood.is_some() {
+            // Anti-entropy covers only live nodes, so the neighbor would miss those that are still joining.
+            for record in self.graph.records_of_joining() {
+                self.plumtree.answer(now, record, &peer);
+            }
+        }
         let digest = self.anti_entropy.link_up(now, peer, dir, &self.graph);
         out.extend(digest.map(|gossip| Effect::Send { peer, gossip }));
     }
 
     fn link_down(&mut self, now: Time, peer: &NodeId, lost: bool) {
         let Some(confirmed) = self.links.remove(now, peer, lost) else { return };
+        if lost && self.is_partial() {
+            self.plumtree.bypass(peer);
+        }
         self.plumtree.link_down(peer, self.is_partial());
         self.router.link_down(peer);
         self.anti_entropy.link_down(peer);
@@ -284,7 +308,7 @@ impl Topology {
         if confirmed {
             self.announcer.link_changed(now, lost, &self.graph);
         }
-        self.selection.links_changed(now);
+        self.selection.link_down(now, lost, &self.links);
     }
 
     /// Marks a link as confirmed, because something has come over it. This shows that the neighbor wants the link, too.
@@ -309,6 +333,12 @@ impl Topology {
 
     fn root_differs(&mut self, now: Time, peer: NodeId, out: &mut Vec<Effect>) {
         self.confirm_link(now, &peer);
+        if self.plumtree.flood.is_some() {
+            // The missing records are on their way.
+            return;
+        }
+        // Only a second heartbeat shows whether the difference lasts.
+        out.extend(self.watch(peer));
         let digest = self.anti_entropy.root_differs(now, &peer, &self.graph);
         out.extend(digest.map(|gossip| Effect::Send { peer, gossip }));
     }
@@ -365,13 +395,23 @@ impl Core for Topology {
                 self.plumtree.link_up(peer, rtt_us, self.is_partial());
                 self.link_up(now, peer, dir, confirmed, out);
                 self.neighbor_met(now, &card, out);
-                if new && self.is_partial() {
+                if new && self.is_partial() && self.plumtree.flood.is_none() {
                     // A node gives its card to its neighbors in the handshake and does not announce it. So each
-                    // neighbor must spread the card.
-                    self.plumtree.relay(now, &card, 1, &peer, &self.graph);
+                    // neighbor must spread the card. Only introduced nodes announce theirs.
+                    self.plumtree.relay(now, &card, 1, &peer);
                 }
             }
             Event::LinkDown { peer, lost } => self.link_down(now, &peer, lost),
+            Event::Introduced { crowd } => {
+                let begins = self.announcer.await_links(now, crowd, self.selection.expect_crowd());
+                self.plumtree.flood = Some(Flood::new(self.graph.me(), crowd, begins));
+                self.review_links(now, out);
+            }
+            Event::Overdue { peer } => {
+                if self.links.mark_overdue(&peer) {
+                    self.announcer.link_changed(now, true, &self.graph);
+                }
+            }
             Event::Measured { peer, rtt_us } => self.measured(now, &peer, rtt_us),
             Event::FromPeer { peer, gossip } => self.gossip_received(now, peer, gossip, out),
             Event::RootDiffers { peer } => self.root_differs(now, peer, out),
@@ -393,7 +433,7 @@ impl Core for Topology {
                 }
             }
             Event::Keys(keys) => {
-                if self.announcer.set_keys(now, keys, &self.links) {
+                if self.announcer.set_keys(now, keys, &self.links, self.selection.is_partial()) {
                     self.announce(now, out);
                 }
             }
@@ -417,6 +457,7 @@ impl Core for Topology {
             }
             Event::Configure(policy) => self.configure(now, &policy),
         }
+        self.announcer.count_links(&self.links);
         self.plumtree.flush(now, out);
         self.flush_directory(now, out);
     }

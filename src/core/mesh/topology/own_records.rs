@@ -10,7 +10,7 @@ use crate::mesh::neighbor_selection::LinkCapacity;
 use crate::mesh::record::{
     ADDRS_MAX, Broadcast, CAPABILITIES, CARD_KEYS_BYTES_MAX, CARRIES, CAST_BYTES_MAX, Card, Crypto,
     EPOCH_MAX, HOST_TAG, HOSTS_MAX, LINKS_MAX, LIST_TAG, LOST_MAX, LOW_POWER, LinkEntry, LinkState,
-    Record, RecordBody, SIGNED_TAG,
+    PORT_TAG, Record, RecordBody, SIGNED_TAG,
 };
 use crate::mesh::{NodeId, Time, Ver};
 use crate::wire::bounded::{Blob, List, Text};
@@ -80,6 +80,7 @@ impl OwnRecords {
             CAPABILITIES.into_iter().chain(carries).chain(low_power.then_some(LOW_POWER));
         let hosts = self.identity.hosts.iter().take(HOSTS_MAX);
         let mut values: Vec<String> = hosts.map(|host| format!("{HOST_TAG}={host}")).collect();
+        values.push(format!("{PORT_TAG}={}", self.identity.port));
         // Only members pass on the cards of offline nodes, whose time is then their last contact.
         let is_listed = member_tags.split(' ').any(|tag| tag.starts_with(LIST_TAG));
         values.extend(is_listed.then(|| format!("{SIGNED_TAG}={}", now_ms / 1000)));
@@ -200,6 +201,7 @@ mod tests {
                 ..Card::default()
             },
             hosts: Vec::new(),
+            port: 8100,
             epoch: 1,
             start_ms: 0,
         };
@@ -224,6 +226,7 @@ mod tests {
                 ..Card::default()
             },
             hosts: Vec::new(),
+            port: 8100,
             epoch: 1,
             start_ms: 0,
         };

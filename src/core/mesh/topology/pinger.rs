@@ -7,12 +7,12 @@ use crate::mesh::seeded_rng::SeededRng;
 
 /// Minimum interval between pings if the settings name none.
 const INTERVAL: Duration = Duration::from_secs(5);
-/// On average, a node receives at most one ping in this time from all other nodes together. So in a large network each
-/// node sends pings less often.
-const RECEIVED_EVERY: Duration = Duration::from_millis(500);
+/// The interval is this long for each node beyond two. So a node receives about one ping in this time from all others
+/// together.
+const RECEIVED_EVERY: Duration = Duration::from_secs(5);
 /// Replaces [`RECEIVED_EVERY`] in a partial mesh. There each ping also costs `IHave` messages, and a large network
 /// should be quiet at rest.
-const RECEIVED_EVERY_OVER_TREE: Duration = Duration::from_secs(2);
+const RECEIVED_EVERY_OVER_TREE: Duration = Duration::from_secs(30);
 
 /// Plans the pings of this node.
 #[derive(Debug)]
@@ -41,15 +41,16 @@ impl Pinger {
         self.next_at
     }
 
-    /// Whether pings are so rare that nobody notices if they wait for the next heartbeat.
-    pub(super) fn can_wait(&self) -> bool {
-        self.fixed.is_none_or(|fixed| fixed >= INTERVAL)
+    /// Whether pings are so rare that nobody notices if they wait for the next heartbeat, which is rare on a `spare`
+    /// link.
+    pub(super) fn can_wait(&self, spare: bool) -> bool {
+        self.fixed.is_none_or(|fixed| fixed >= INTERVAL && !spare)
     }
 
     fn interval_for(&self, live: usize, partial: bool) -> Duration {
         let each = if partial { RECEIVED_EVERY_OVER_TREE } else { RECEIVED_EVERY };
         let live = u32::try_from(live).unwrap_or(u32::MAX);
-        self.fixed.unwrap_or(INTERVAL.max(each.saturating_mul(live)))
+        self.fixed.unwrap_or(INTERVAL.max(each.saturating_mul(live.saturating_sub(2))))
     }
 
     /// Moves the next ping to an earlier time if the network has become much smaller since the ping was planned.
@@ -92,12 +93,12 @@ mod tests {
         let mut rng = SeededRng::new(1);
         let mut pinger = Pinger::new(Time(0), None);
         assert_eq!(pinger.next_at(), Time(0) + INTERVAL);
-        assert!(pinger.ping(Time(0), 10, false, &mut rng), "ten nodes are few");
+        assert!(pinger.ping(Time(0), 3, false, &mut rng), "three nodes are few");
         assert_eq!(pinger.next_at(), Time(0) + INTERVAL);
         assert!(!pinger.ping(Time(0), 1000, false, &mut rng), "the network has grown: spread out");
         assert!(pinger.ping(Time(0), 1000, false, &mut rng));
-        assert_eq!(pinger.next_at(), Time(0) + 1000 * RECEIVED_EVERY);
-        pinger.resized(Time(0), 10, false, &mut rng);
+        assert_eq!(pinger.next_at(), Time(0) + 998 * RECEIVED_EVERY);
+        pinger.resized(Time(0), 3, false, &mut rng);
         assert!(pinger.next_at() <= Time(0) + INTERVAL, "it has shrunk again");
         pinger.configure(Time(0), Some(Duration::from_secs(1)));
         assert!(pinger.ping(Time(0), 1000, true, &mut rng));

@@ -9,7 +9,7 @@ use crate::mesh::anti_entropy::requested;
 use crate::mesh::gossip::{BroadcastId, EagerPush, Gossip};
 use crate::mesh::graph::{Graph, InsertOutcome};
 use crate::mesh::links::Links;
-use crate::mesh::record::{LIST_TAG, Record, RecordBody, RecordKind, SignedRecord};
+use crate::mesh::record::{LIST_TAG, LinkState, Record, RecordBody, RecordKind, SignedRecord};
 use crate::mesh::route::{RouteMap, RouteOutcome, RoutedMessage};
 use crate::mesh::{NodeId, Time, Ver};
 use crate::wire::bounded::List;
@@ -40,6 +40,8 @@ impl Topology {
         }
         let Topology { graph, links, rng, anti_entropy, plumtree, .. } = self;
         let answers = match gossip {
+            // This node has only its own records, and is about to replace them.
+            Gossip::Digest(_) if plumtree.flood.is_some() && graph.live_count() == 1 => return,
             Gossip::Digest(theirs) => anti_entropy.lead(now, &peer, &theirs, graph, links, rng),
             Gossip::Versions { buckets, have } => {
                 anti_entropy.compare(now, &peer, &buckets, &have, graph, links)
@@ -83,8 +85,8 @@ impl Topology {
             if !self.is_partial() {
                 self.pass_on(&record, out);
                 may_be_missed = may_be_missed || self.low_power_peer_may_miss(&record, &peer);
-            } else if record.id() == peer {
-                self.plumtree.relay(now, &record, 1, &peer, &self.graph);
+            } else if record.id() == peer || self.plumtree.flood.is_some() {
+                self.plumtree.relay(now, &record, 1, &peer);
             } else if self.plumtree.may_relay(now, &record) {
                 // Other neighbors may lack this record, too, so its name is sent to them. But if the link with a
                 // neighbor has just joined two networks, the neighbor gets the record by anti-entropy.
@@ -128,7 +130,7 @@ impl Topology {
             match self.signed_received(now, (peer, author), signed, out) {
                 RecordOutcome::New(record) => {
                     self.plumtree.first_received(now, &record, hops, &peer);
-                    self.plumtree.relay(now, &record, hops, &peer, &self.graph);
+                    self.plumtree.relay(now, &record, hops, &peer);
                 }
                 RecordOutcome::Known(record) => {
                     self.plumtree.duplicate_received(now, &record, &peer)
@@ -190,8 +192,10 @@ impl Topology {
             self.announcer.met_copy(now, &record, &self.graph, out);
             return false;
         }
-        match self.graph.insert(now, record) {
+        match self.graph.insert(now, record.clone()) {
             InsertOutcome::New { lost } => {
+                let overdue = record.links().into_iter().flat_map(LinkState::overdue);
+                out.extend(overdue.filter_map(|peer| self.watch(peer)));
                 out.extend(lost.into_iter().map(|peer| Effect::LostByOther { peer }));
                 self.derivations.record_changed(now, self.graph.listed());
                 return true;
@@ -277,7 +281,7 @@ impl Topology {
             None => self.plumtree.arrived(now, &record),
         }
         if pushed.is_some() || self.is_partial() {
-            self.plumtree.relay(now, &record, hops, &peer, &self.graph);
+            self.plumtree.relay(now, &record, hops, &peer);
             return self.plumtree.keep(record);
         }
         for peer in cut_off_from(&from, &self.graph, &self.links) {

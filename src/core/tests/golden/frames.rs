@@ -287,6 +287,7 @@ fn address_frames_keep_their_bytes() {
         &[
             ("seen", AddressFrame::Seen(v4())),
             ("meet", AddressFrame::Meet { at: list([v4(), v6()]), answer: true }),
+            ("introduce", AddressFrame::Introduce { crowd: 200, nodes: list([(BOB, v4())]) }),
         ],
     );
 }

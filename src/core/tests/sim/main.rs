@@ -4,9 +4,11 @@
 
 mod callback;
 mod carried;
+mod crowd;
 #[allow(dead_code, reason = "the program examples/swarm uses more of it")]
 mod engine;
 mod failing;
+mod idle;
 mod joining;
 mod limits;
 mod low_power;

@@ -17,11 +17,11 @@ use crate::run::{Times, seeds};
 use kith_core::wiring::Signal;
 
 const PLAN: NeighborPolicy = NeighborPolicy { mode: MeshMode::Partial, degree: 8, conns_max: 16 };
-const AUTO: NeighborPolicy = NeighborPolicy { mode: MeshMode::Auto, ..PLAN };
+pub const AUTO: NeighborPolicy = NeighborPolicy { mode: MeshMode::Auto, ..PLAN };
 /// How often a large network is checked. Checking costs more than running it.
-const LOOK: Duration = Duration::from_millis(100);
+pub const LOOK: Duration = Duration::from_millis(100);
 
-fn network(test: &'static str, seed: u64, hosts: usize, plan: NeighborPolicy) -> World {
+pub fn network(test: &'static str, seed: u64, hosts: usize, plan: NeighborPolicy) -> World {
     let mut w = World::new(test, seed, hosts, Weather::default());
     w.hosts.iter_mut().for_each(|host| host.plan = plan);
     w
@@ -32,7 +32,7 @@ fn running(w: &World) -> Vec<usize> {
 }
 
 /// Whether every node knows all nodes and links, and the network is connected.
-fn all_know_all(w: &World) -> Result<(), String> {
+pub fn all_know_all(w: &World) -> Result<(), String> {
     let truth = w.truth();
     let running = running(w);
     let who = |what: &str, knows: &dyn Fn(usize) -> bool| {
@@ -60,7 +60,7 @@ fn all_know_all(w: &World) -> Result<(), String> {
 }
 
 /// Like [`all_know_all`]. Also checks that every node has the intended number of links.
-fn at_rest(w: &World) -> Result<(), String> {
+pub fn at_rest(w: &World) -> Result<(), String> {
     all_know_all(w)?;
     let truth = w.truth();
     for host in running(w) {
@@ -118,14 +118,14 @@ fn nodes_that_start_together_do_not_all_ping_together() {
         let (mut heard, mut most) = (0, 0);
         for _ in 0..200 {
             let before = w.counts.casts;
-            w.run_for(Duration::from_secs(1));
+            w.run_for(Duration::from_secs(15));
             heard += w.counts.casts - before;
             most = most.max(w.counts.casts - before);
         }
-        // On average each node hears a ping every two seconds. A few may come at once by chance.
+        // On average each node hears a ping every 30 seconds. A few may come at once by chance.
         let each = |heard: u64| heard / 100;
         if each(most) > 5 || !(70..150).contains(&each(heard)) {
-            w.broken(format!("heard by each in a second: {}, in all {}", each(most), each(heard)));
+            w.broken(format!("heard by each in 15 s: {}, in all {}", each(most), each(heard)));
         }
     }
 }

@@ -70,6 +70,7 @@ impl World {
                 Effect::Tell { peer, frame } => {
                     self.send_frame(host, &peer, Item::Address(Box::new(frame)));
                 }
+                Effect::Introduce { conn, frame } => self.introduce(host, conn, frame),
                 Effect::Keep(conn) => self.keep(host, conn),
                 Effect::Close { conn, bye } => self.close(host, conn, bye, todo),
                 Effect::LookUp { name } => {

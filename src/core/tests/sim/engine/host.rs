@@ -214,6 +214,7 @@ impl Host {
         };
         let identity = topology::Identity {
             hosts: Vec::new(),
+            port: self.addr.port(),
             card: Card {
                 network: Text::new("sim").expect("short"),
                 label: Text::new(label).expect("short"),

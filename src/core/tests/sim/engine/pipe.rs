@@ -65,11 +65,13 @@ pub struct End {
     /// The card of the other end.
     pub card: Option<Record>,
     pub hello_at: Time,
+    /// What has arrived while the connection waits for its verdict.
+    pub unread: Vec<Item>,
 }
 
 impl End {
     pub fn new(host: usize, boot: u32, conn: ConnId, stage: Stage) -> End {
-        End { host, boot, conn, stage, card: None, hello_at: Time(0) }
+        End { host, boot, conn, stage, card: None, hello_at: Time(0), unread: Vec::new() }
     }
 }
 

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use kith_core::mesh::gossip::HeartbeatMessage;
-use kith_core::mesh::peers::{CloseReason, ConnectionEnd, Event};
+use kith_core::mesh::peers::{AddressFrame, CloseReason, ConnectionEnd, Event};
 use kith_core::mesh::record::Record;
 use kith_core::mesh::{ConnId, NodeId, Time, failure_detector, topology};
 
@@ -204,7 +204,10 @@ impl World {
             Item::Rst if stage == Stage::Syn => self.end(pipe, side, ConnectionEnd::Refused, None),
             Item::Rst => self.end(pipe, side, ConnectionEnd::Lost, None),
             Item::Gossip(_) | Item::Beat(_) | Item::Address(_) | Item::Open(..)
-                if stage != Stage::Kept => {}
+                if stage != Stage::Kept =>
+            {
+                p.ends[side].unread.push(item)
+            }
             Item::Gossip(gossip) => {
                 let (peer, gossip) = (self.hosts[peer_host].id, *gossip);
                 self.act(host, Signal::Topology(topology::Event::FromPeer { peer, gossip }));
@@ -308,10 +311,25 @@ impl World {
         let Some(&(pipe, side)) = process.conns.get(&conn) else { return };
         if let Some(p) = self.pipes.get_mut(&pipe) {
             p.ends[side].stage = Stage::Kept;
+            for item in std::mem::take(&mut p.ends[side].unread) {
+                self.plan(self.now, Due::Arrive { pipe, side, item });
+            }
         }
         if side == 0 {
             self.transmit(pipe, 0, Item::Ready);
         }
+    }
+
+    /// The registry sends a waiting newcomer to other nodes.
+    pub fn introduce(&mut self, host: usize, conn: ConnId, frame: AddressFrame) {
+        let process = self.hosts[host].process.as_ref().expect("it spoke");
+        let Some(&(pipe, side)) = process.conns.get(&conn) else { return };
+        for item in
+            [Item::Address(Box::new(frame)), Item::Bye(CloseReason::Surplus, Vec::new()), Item::Fin]
+        {
+            self.transmit(pipe, side, item);
+        }
+        self.forget_end(pipe, side);
     }
 
     /// Cards of nodes that a peer can dial instead of this host: first nodes that have room for more links, then

@@ -1,0 +1,81 @@
+//! Many new nodes that dial one seed at the same time.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use crate::engine::world::World;
+use crate::partial::{AUTO, LOOK, all_know_all, at_rest, network};
+use crate::run::seeds;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Starts these hosts in quick succession, with host 0 as their seed.
+fn rush(w: &mut World, hosts: Range<usize>) {
+    for host in hosts {
+        w.hosts[host].seeds = vec![w.hosts[0].addr];
+        w.start(host);
+        w.run_for(Duration::from_millis(5));
+    }
+}
+
+#[test]
+fn a_crowd_makes_each_link_once_and_announces_little() {
+    for seed in seeds(40) {
+        let mut w = network("a_crowd_makes_each_link_once", seed, 100, AUTO);
+        w.laws.healthy = (0..100).collect();
+        rush(&mut w, 0..100);
+        w.run_until(10 * SECOND, LOOK, at_rest);
+        // One dial to the seed and four to others; one card and one link state.
+        w.bounded(100 * 6, 100 * 3);
+    }
+}
+
+#[test]
+fn a_crowd_that_fits_into_a_full_mesh_becomes_one() {
+    for seed in seeds(40) {
+        let mut w = network("a_crowd_that_fits", seed, 32, AUTO);
+        rush(&mut w, 0..32);
+        w.run_until(6 * SECOND, LOOK, World::at_rest);
+    }
+}
+
+#[test]
+fn a_second_crowd_gets_many_links_with_the_first() {
+    for seed in seeds(40) {
+        let mut w = network("a_second_crowd", seed, 90, AUTO);
+        w.laws.healthy = (0..90).collect();
+        rush(&mut w, 0..45);
+        w.run_for(20 * SECOND);
+        rush(&mut w, 45..90);
+        w.run_until(15 * SECOND, LOOK, at_rest);
+        let truth = w.truth();
+        let between =
+            truth.links[..45].iter().flatten().filter(|(id, _)| w.by_id[id] >= 45).count();
+        if between < 20 {
+            w.broken(format!("only {between} links join the two crowds"));
+        }
+    }
+}
+
+#[test]
+fn a_crowd_comes_together_although_half_of_it_cannot_be_dialled() {
+    for seed in seeds(40) {
+        let mut w = network("a_crowd_comes_together_although", seed, 60, AUTO);
+        (1..60).step_by(2).for_each(|host| w.net.hide(host, true));
+        rush(&mut w, 0..60);
+        w.run_until(40 * SECOND, LOOK, all_know_all);
+    }
+}
+
+#[test]
+fn a_crowd_survives_crashes_in_the_lobby() {
+    for seed in seeds(25) {
+        let mut w = network("a_crowd_survives_crashes", seed, 60, AUTO);
+        rush(&mut w, 0..60);
+        let pause = w.rng.between(Duration::ZERO, SECOND / 2);
+        w.run_for(pause);
+        (0..60).step_by(4).for_each(|host| w.crash(host));
+        w.start(0);
+        w.run_until(30 * SECOND, LOOK, at_rest);
+    }
+}
