@@ -1,8 +1,11 @@
 //! Hooks: local commands that run on events.
 //!
 //! The actors pass each [`Event`] to the [`Dispatcher`]. It forwards the event to its subscribers, and queues it for
-//! every hook that matches. [`presence`] and [`folders`] are pure: they decide which changes are worth an event.
+//! every hook that matches. [`presence`], [`devices`], [`broadcasts`] and [`folders`] decide which
+//! changes are worth an event.
 
+pub mod broadcasts;
+pub mod devices;
 mod dispatcher;
 mod event;
 mod filter;

@@ -134,7 +134,7 @@ const MAY_KNOW: [(&str, &[&str]); 25] = [
     // A crate of its own, in which `net` is its own module.
     ("os", &["os", "net"]),
     ("logs", &["logs"]),
-    ("hooks", &["hooks", "os", "mesh", "text", "settings", "alarms"]),
+    ("hooks", &["hooks", "os", "mesh", "text", "settings", "alarms", "wire"]),
     ("link", &["link", "os", "store", "net", "text", "pieces"]),
     ("alarms", &["alarms"]),
     (

@@ -17,6 +17,7 @@ use kith::actors::messages::{
 use kith::actors::{Lifeline, StdoutPrinter, send_unbounded, to};
 use kith::alarms::Alarms;
 use kith::folders::Folders;
+use kith::hooks::Dispatcher;
 use kith::mail::courier::Courier;
 use kith::mesh::address_book::AddressBook;
 use kith::mesh::peers::LocalNode;
@@ -153,6 +154,7 @@ pub fn start(
             identity: said,
             crypto: Arc::new(identity),
             shared,
+            hooks: Dispatcher::new(tx.subscribe(), Alarms::default(), None),
             view: tx,
             voice: StdoutPrinter::silent(),
             alarms: Alarms::default(),

@@ -226,7 +226,7 @@ async fn linked(
 /// What the reading half and the writing half of a link share.
 struct Talk<'a> {
     dialled: bool,
-    /// Whether other nodes carry the link. Gossip and letters are not allowed on such a link.
+    /// Whether other nodes carry the link. Letters and most gossip are not allowed on such a link.
     carried: bool,
     ports: &'a Ports,
     link: Link,
@@ -312,6 +312,7 @@ impl Talk<'_> {
         match incoming {
             Incoming::Complete { request, .. } => self.note_transfer(*request),
             Incoming::Opened { .. }
+            | Incoming::Frame(Frame::Gossip(_))
             | Incoming::Frame(Frame::Pieces(
                 PieceFrame::Have { .. } | PieceFrame::More { .. } | PieceFrame::Ask { .. },
             )) => self.usage.borrow_mut().reserve(now),
@@ -383,9 +384,7 @@ impl Talk<'_> {
                         return ConnectionEnd::Ours;
                     }
                 }
-                Incoming::Frame(Frame::Gossip(_) | Frame::Packet(_) | Frame::Mail(_))
-                    if self.carried =>
-                {
+                Incoming::Frame(frame) if self.carried && frame.needs_direct_link() => {
                     let text = "it sent gossip or mail on a relayed connection";
                     return ConnectionEnd::Broken(text.into());
                 }

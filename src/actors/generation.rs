@@ -16,9 +16,9 @@ use super::forwarder::{self, Forwarder, ForwarderDriver};
 use super::lifeline::Lifeline;
 use super::mesh::{Mesh, MeshConfig, MeshOutputs};
 use super::messages::{
-    Arrived, AskRouter, ChangeSetting, Child, Close, Closed, ConfigWanted, Configure, Exited,
-    Goodbye, Open, PendingRestartWanted, RefreshRouterPort, Reload, SettingsWanted, Shutdown, Stop,
-    Tell,
+    Arrived, AskRouter, ChangeSetting, ChangeTags, Child, Close, Closed, ConfigWanted, Configure,
+    Exited, Goodbye, Open, PendingRestartWanted, RefreshRouterPort, Reload, SettingsWanted,
+    Shutdown, Stop, Tell,
 };
 use super::peer_registry::PeerRegistry;
 use super::policy;
@@ -66,6 +66,8 @@ pub struct SupervisorPorts {
     pub settings: actix::Recipient<SettingsWanted>,
     /// Changes a setting.
     pub change_setting: actix::Recipient<ChangeSetting>,
+    /// Changes this node's tags.
+    pub change_tags: actix::Recipient<ChangeTags>,
     /// Receives the events that hooks run on.
     pub hooks: Dispatcher,
     /// Stops the daemon.
@@ -152,6 +154,7 @@ impl Generation {
             shared: shared.clone(),
             view: boot.view.clone(),
             voice: boot.voice.clone(),
+            hooks: supervisor.hooks.clone(),
             alarms: boot.alarms.clone(),
             seed,
         };
@@ -297,6 +300,7 @@ impl Generation {
             probe: to(&self.mesh.heartbeat),
             trace: to(&self.mesh.topology),
             shout: to(&self.mesh.topology),
+            query: to(&self.mesh.topology),
             share: to(&self.exchange),
             get_file: to(&self.exchange),
             stop_transfer: to(&self.exchange),
@@ -341,6 +345,7 @@ impl Generation {
             reload: supervisor.reload.clone(),
             settings: supervisor.settings.clone(),
             change_setting: supervisor.change_setting.clone(),
+            change_tags: supervisor.change_tags.clone(),
             refresh_router_port: supervisor.refresh_router_port.clone(),
             hooks: supervisor.hooks.clone(),
             shutdown: supervisor.shutdown.clone(),

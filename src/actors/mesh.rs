@@ -1,6 +1,7 @@
 //! The actors of the mesh: PeerRegistry, Heartbeat, Topology and Members. A daemon adds the Supervisor and the services;
 //! `examples/lab` runs hundreds of meshes without services in one process.
 
+use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 
 use actix::{Addr, AsyncContext, Context, Recipient};
@@ -22,6 +23,7 @@ use super::stdout_printer::StdoutPrinter;
 use super::topology::{self, Topology, TopologyDriver};
 use crate::alarms::Alarms;
 use crate::folders::Folders;
+use crate::hooks::Dispatcher;
 use crate::mail::courier::Courier;
 use crate::members::{Members as MembersCore, Saved};
 use crate::mesh::access::Access;
@@ -64,6 +66,8 @@ pub struct MeshConfig<'a> {
     pub view: watch::Sender<Arc<View>>,
     /// Standard output.
     pub voice: StdoutPrinter,
+    /// Receives the events that hooks run on, and answers queries.
+    pub hooks: Dispatcher,
     /// The alarms that `node status` shows.
     pub alarms: Alarms,
     /// Seed for random numbers that need not be secret.
@@ -166,7 +170,11 @@ impl Mesh {
         ));
 
         let access = Access { roster: roster.clone(), hold, ..Access::default() };
+        // The standard library seeds each `RandomState` from the system's random numbers.
+        let session = RandomState::new().hash_one(generation);
         let core = TopologyCore::new(identity, policy::topology(settings), crypto.clone())
+            .with_session(session)
+            .with_tags(settings.tags.clone())
             .with_directory(config.directory, &config.book, access);
         let card = core.card();
         let ports = topology::Ports {
@@ -175,6 +183,7 @@ impl Mesh {
             save: outputs.save_directory.clone(),
             view: config.view,
             stdout: config.voice,
+            hooks: config.hooks,
             shared: shared.clone(),
         };
         let driver = TopologyDriver::new(&core, ports);

@@ -4,14 +4,14 @@ use actix::Recipient;
 
 use super::messages::{
     AcceptFolder, Acknowledge, AddFolder, AddOffer, ChangeMembers, ChangeSetting, ChangeSharing,
-    ClearTransfers, CloseForward, ConfigWanted, ConflictWanted, Connect, ControlFolder,
+    ChangeTags, ClearTransfers, CloseForward, ConfigWanted, ConflictWanted, Connect, ControlFolder,
     ConversationWanted, Decide, DeclineFiles, DeleteLetters, DeliveriesWanted, FiguresWanted,
     FilesSent, FindLetters, FolderLogWanted, FolderOffersWanted, FoldersWanted, Forget,
     ForwardsWanted, GetFile, LeaveFolder, LeftoversWanted, LetterWanted, LettersWanted,
     MembersWanted, OpenForward, OpenPort, PeersWanted, PendingRestartWanted, PinsWanted,
     PlanSharing, Probe, Pull, Push, RefreshRouterPort, RelaysWanted, Reload, ResolveConflict,
-    RestoreFile, SettingsWanted, Share, Shout, Shutdown, StatusWanted, StopOffer, StopTransfer,
-    Trace, UnpinLabel, VersionsWanted, WebUiAccess, WhyWanted,
+    RestoreFile, SettingsWanted, Share, Shout, Shutdown, StartQuery, StatusWanted, StopOffer,
+    StopTransfer, Trace, UnpinLabel, VersionsWanted, WebUiAccess, WhyWanted,
 };
 use crate::hooks::Dispatcher;
 
@@ -41,6 +41,8 @@ pub struct Services {
     pub trace: Recipient<Trace>,
     /// Topology: sends a text to all nodes.
     pub shout: Recipient<Shout>,
+    /// Topology: starts a query.
+    pub query: Recipient<StartQuery>,
     /// Exchange: shares a file or directory.
     pub share: Recipient<Share>,
     /// Exchange: downloads a file.
@@ -129,6 +131,8 @@ pub struct Services {
     pub settings: Recipient<SettingsWanted>,
     /// Supervisor: changes a setting.
     pub change_setting: Recipient<ChangeSetting>,
+    /// Supervisor: changes this node's tags.
+    pub change_tags: Recipient<ChangeTags>,
     /// Supervisor: asks the router to forward our port.
     pub refresh_router_port: Recipient<RefreshRouterPort>,
     /// The hooks, and the events that they run on.

@@ -170,6 +170,7 @@ impl Supervisor {
             config: to(&me),
             settings: to(&me),
             change_setting: to(&me),
+            change_tags: to(&me),
             pending_restart: to(&me),
             reload: to(&me),
             hooks: self.hooks.clone(),

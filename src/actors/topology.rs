@@ -1,6 +1,8 @@
 //! The Topology: the actor around [`crate::mesh::topology`]. It publishes the graph, and prints pings and shouts.
 
 mod publishing;
+mod queries;
+mod reporting;
 mod saving;
 
 use std::collections::BTreeMap;
@@ -9,7 +11,7 @@ use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use actix::{AsyncContext, Context, Handler, Recipient, ResponseFuture};
-use tokio::sync::{oneshot, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 
 use self::publishing::Publishing;
 use self::saving::Saving;
@@ -20,9 +22,14 @@ use super::notices::Notices;
 use super::policy;
 use super::send::try_send;
 use super::stdout_printer::StdoutPrinter;
+use crate::hooks::broadcasts::HeldBroadcasts;
+use crate::hooks::devices::DeviceSnapshot;
+use crate::hooks::{self, Dispatcher};
 use crate::mail::event::Event as CourierEvent;
 use crate::mesh::Ver;
+use crate::mesh::query::QueryProgress;
 use crate::mesh::route::{PATH_MAX, TraceError};
+use crate::mesh::tags::Tags;
 use crate::mesh::topology::{Effect, Event, Topology as TopologyCore};
 use crate::mesh::view::{NodeState, View};
 use crate::net::session::LinkContext;
@@ -44,6 +51,8 @@ pub struct Ports {
     pub view: watch::Sender<Arc<View>>,
     /// Standard output.
     pub stdout: StdoutPrinter,
+    /// Receives the events that hooks run on, and answers queries.
+    pub hooks: Dispatcher,
     /// Holds the root digest that heartbeats carry.
     pub shared: Arc<LinkContext>,
 }
@@ -57,6 +66,12 @@ pub struct TopologyDriver {
     /// Callers that wait for the outcome of a probe. The core reports an outcome for each probe.
     traces: BTreeMap<u64, oneshot::Sender<Result<TraceReport, TraceError>>>,
     last_trace: u64,
+    /// The clients of this node's queries, by ticket.
+    queries: BTreeMap<u64, mpsc::UnboundedSender<QueryProgress>>,
+    last_query: u64,
+    /// What the hooks know about the devices.
+    devices: DeviceSnapshot,
+    broadcasts: HeldBroadcasts,
     /// The version of our card that the PeerRegistry has.
     card_sent: Ver,
     publishing: Publishing,
@@ -67,12 +82,17 @@ pub struct TopologyDriver {
 impl TopologyDriver {
     /// Makes the state, and publishes the first graph. The core has signed this node's own records already.
     pub fn new(core: &TopologyCore, ports: Ports) -> TopologyDriver {
-        ports.view.send_replace(Arc::new(core.view()));
+        let view = Arc::new(core.view());
+        ports.view.send_replace(view.clone());
         ports.shared.root.store(core.root(), Ordering::Relaxed);
         TopologyDriver {
             ports,
             traces: BTreeMap::new(),
             last_trace: 0,
+            queries: BTreeMap::new(),
+            last_query: 0,
+            devices: DeviceSnapshot { view, access: core.access().clone() },
+            broadcasts: HeldBroadcasts::default(),
             card_sent: core.card().ver(),
             publishing: Publishing::begun(Instant::now()),
             saving: Saving::Idle,
@@ -99,6 +119,7 @@ impl Topology {
         if *self.ports.view.borrow() != view {
             self.publish(view);
         }
+        self.report_devices();
     }
 
     fn publish(&self, view: Arc<View>) {
@@ -114,6 +135,11 @@ impl Topology {
         let card = self.core.card();
         if card.ver() != self.card_sent {
             self.card_sent = card.ver();
+            if card.card().is_some_and(|card| Tags::of(card) != *self.core.tags()) {
+                log::warn!(
+                    "some tags are not published; shorten them or the advertised host names"
+                );
+            }
             try_send(&self.ports.card, CardChanged(card));
         }
     }
@@ -128,10 +154,11 @@ impl Driver for TopologyDriver {
     /// While the mailbox is full, links are not read.
     const MAILBOX: usize = 256;
 
-    fn started(actor: &mut Topology, _: &mut Context<Topology>) {
+    fn started(actor: &mut Topology, ctx: &mut Context<Topology>) {
         // The services need the cards from the directory even if no link ever comes up.
         let view = actor.ports.view.borrow().clone();
         actor.publish(view);
+        actor.load_handlers(ctx);
     }
 
     fn receive(actor: &mut Topology, event: Event, ctx: &mut Context<Topology>) {
@@ -139,6 +166,7 @@ impl Driver for TopologyDriver {
         actor.handle_event(event, ctx);
         if renames {
             actor.show_soon(true, ctx);
+            actor.release_broadcasts();
         }
         actor.send_card();
         let tally = &actor.ports.shared.counters;
@@ -148,6 +176,9 @@ impl Driver for TopologyDriver {
 
     fn perform(actor: &mut Topology, effect: Effect, ctx: &mut Context<Topology>) {
         match effect {
+            // `links` includes relayed links, which other gossip would break.
+            Effect::Send { peer, gossip } | Effect::SendWithHeartbeat { peer, gossip }
+                if gossip.needs_direct_link() && !actor.core.is_neighbor(&peer) => {}
             Effect::Send { peer, gossip } => {
                 // If the lane is full, the next digest makes up for the lost message.
                 if let Some(link) = actor.links.get(&peer)
@@ -165,7 +196,8 @@ impl Driver for TopologyDriver {
             }
             Effect::Root(root) => actor.ports.shared.root.store(root, Ordering::Relaxed),
             Effect::SaveDirectory { entries } => actor.save_soon(entries, ctx),
-            Effect::BroadcastReceived(broadcast) => actor.ports.stdout.say(&broadcast),
+            Effect::BroadcastReceived(broadcast) => actor.report_broadcast(broadcast),
+            Effect::Query(effect) => actor.perform_query(effect, ctx),
             Effect::Traced { ticket, outcome } => {
                 if let Some(waiting) = actor.traces.remove(&ticket) {
                     // The caller may have stopped waiting.
@@ -193,6 +225,10 @@ impl Driver for TopologyDriver {
 
     fn configure(actor: &mut Topology, settings: &Settings, ctx: &mut Context<Topology>) {
         actor.handle_event(Event::Configure(policy::topology(settings)), ctx);
+        // A card with the old tags must not be compared with the new ones.
+        actor.send_card();
+        actor.handle_event(Event::UserTags(settings.tags.clone()), ctx);
+        actor.load_handlers(ctx);
     }
 }
 
@@ -202,8 +238,10 @@ impl Handler<Shout> for Topology {
     fn handle(&mut self, Shout { text }: Shout, ctx: &mut Context<Self>) -> Self::Result {
         let text = Text::new(text)
             .map_err(|e| Refused { why: format!("the text is too long: {e} (bytes)") })?;
+        let me = self.ports.hooks.node(self.core.graph().me());
+        self.ports.hooks.emit(hooks::Event::broadcast(&me, &text));
         self.handle_event(Event::Shout { text }, ctx);
-        Ok(self.links.len())
+        Ok(self.links.keys().filter(|peer| self.core.is_neighbor(peer)).count())
     }
 }
 

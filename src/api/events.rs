@@ -82,7 +82,7 @@ async fn events(
     Ok(HttpResponse::Ok().content_type("text/event-stream").streaming(told))
 }
 
-fn take_slot(context: &ApiContext) -> Result<OwnedSemaphorePermit, Failure> {
+pub(super) fn take_slot(context: &ApiContext) -> Result<OwnedSemaphorePermit, Failure> {
     context.places.0.clone().try_acquire_owned().map_err(|_| {
         Failure::new(
             StatusCode::SERVICE_UNAVAILABLE,
@@ -221,7 +221,7 @@ impl EventWriter {
 }
 
 /// Formats an event. JSON contains no line breaks, so it fits in one data line.
-fn event(name: &str, row: impl Serialize, text: &mut String) {
+pub(super) fn event(name: &str, row: impl Serialize, text: &mut String) {
     match serde_json::to_string(&Shaped::new(row)) {
         Ok(json) => *text += &format!("event: {name}\ndata: {json}\n\n"),
         Err(error) => log::error!("cannot serialize a {name} event: {error}"),

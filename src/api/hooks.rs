@@ -55,6 +55,15 @@ pub struct ConfiguredHook {
     pub nodes: Vec<String>,
     /// The folders that it is limited to; empty for all.
     pub folders: Vec<String>,
+    /// The tags that a node must have.
+    #[serde(default)]
+    pub tags: Vec<String>,
+    /// The topics that it is limited to; empty for all.
+    #[serde(default)]
+    pub topics: Vec<String>,
+    /// Who may run it as a query.
+    #[serde(default)]
+    pub allow: Vec<String>,
     /// How long a node must be away to count as down, in seconds.
     pub hold_s: f64,
     /// Maximum run time in seconds.
@@ -155,7 +164,7 @@ async fn follow_hook_events(
     hook_events(context, &request)
 }
 
-fn has_token(request: &HttpRequest) -> bool {
+pub(super) fn has_token(request: &HttpRequest) -> bool {
     request.extensions().get::<Credentials>().is_some_and(|credentials| credentials.token)
 }
 
@@ -167,6 +176,9 @@ fn configured(status: HookStatus) -> ConfiguredHook {
         events: hook.events,
         nodes: hook.nodes,
         folders: hook.folders,
+        tags: hook.tags.conditions().collect(),
+        topics: hook.topics.iter().map(ToString::to_string).collect(),
+        allow: hook.allow,
         hold_s: hook.hold.as_secs_f64(),
         timeout_s: hook.timeout.as_secs_f64(),
         running: status.running,

@@ -33,8 +33,11 @@ pub struct AskConnect {
 #[serde(deny_unknown_fields)]
 pub struct AskShout {
     /// The text, at most 16 KiB.
-    #[schema(min_length = 1, max_length = 16384)]
+    #[schema(max_length = 16384)]
     pub text: String,
+    /// A topic that hooks can select. It counts towards the length, and lets the text be empty.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub topic: Option<String>,
 }
 
 /// Body of `POST letters`. It must have either `text` or `body_base64`, and that field must not be empty.

@@ -34,7 +34,7 @@ modules! {
     folders::conflicts, folders::control, folders::discarding, folders::files, folders::history, folders::leftovers,
     folders::list, folders::membership, folders::offers, folders::roster, folders::sharing, folders::wait, forwards,
     hooks, members, members::invitation, members::invitations, messages::conversations, messages::letters, metrics,
-    openapi, peers::commands, peers::read, restart, settings, ui::remote_ui, ui::session
+    openapi, peers::commands, peers::query, peers::read, peers::tags, restart, settings, ui::remote_ui, ui::session
 }
 
 /// The limits of a request, before it is routed. Paths with parameters, and unknown ones, have the usual limits.

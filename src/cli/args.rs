@@ -1,5 +1,6 @@
 //! The definition of the command line.
 
+mod cluster;
 mod folders;
 mod forwards;
 mod help;
@@ -22,6 +23,7 @@ use clap::builder::{OsStringValueParser, PathBufValueParser, TypedValueParser, V
 use clap::{Arg, Args, Command, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
+pub use self::cluster::{QueryArgs, TagArgs, TagSelection};
 pub use self::forwards::{ForwardArgs, OfferArgs};
 pub use self::hooks::{EventsArgs, HooksArgs};
 pub use self::link::LinkArgs;
@@ -285,6 +287,9 @@ pub enum Verb {
     /// List the other devices, and whether they are online
     #[command(name = "devices", visible_alias = "peers", after_help = help::PEERS)]
     Peers {
+        /// The devices to show.
+        #[command(flatten)]
+        only: TagSelection,
         /// Output options.
         #[command(flatten)]
         show: ShowLive,
@@ -399,6 +404,12 @@ pub enum Verb {
     /// Rename a device
     #[command(after_help = members::RENAME)]
     Rename(RenameArgs),
+    /// Show or change this device's tags
+    #[command(after_help = cluster::TAG)]
+    Tag(TagArgs),
+    /// Run a named hook on many devices, and print their answers
+    #[command(after_help = cluster::QUERY)]
+    Query(QueryArgs),
     /// Print events as they happen
     Events(EventsArgs),
     /// List or test the commands that run on events
@@ -484,6 +495,9 @@ pub enum Verb {
         /// Export the graph in this format
         #[arg(short, long, value_name = "FORMAT", conflicts_with_all = ["json", "watch"])]
         format: Option<GraphFormat>,
+        /// The devices to show.
+        #[command(flatten)]
+        only: TagSelection,
         /// Output options.
         #[command(flatten)]
         show: ShowLive,
@@ -510,8 +524,11 @@ pub enum Verb {
     #[command(after_help = help::SHOUT)]
     Shout {
         /// The message, at most 16 KiB
-        #[arg(required = true)]
+        #[arg(required_unless_present = "topic")]
         text: Vec<String>,
+        /// Run the hooks for this topic on all online devices
+        #[arg(long)]
+        topic: Option<String>,
     },
     /// Connect to the device at an address
     #[command(after_help = help::CONNECT)]
@@ -753,7 +770,7 @@ mod tests {
             let cli = read(line).expect(line);
             assert_eq!(cli.flags.profile.as_deref(), Some("bob"));
             let show = ShowLive { json: true, watch: false };
-            assert_eq!(cli.verb, Some(Verb::Peers { show }));
+            assert_eq!(cli.verb, Some(Verb::Peers { show, only: TagSelection::default() }));
         }
         let cli = read("node --connect 127.0.0.1:1 --connect 127.0.0.1:2,host:3").expect("three");
         assert_eq!(cli.flags.running.connect.len(), 3);

@@ -178,11 +178,20 @@ impl Client {
         &self,
         request: &Request<()>,
     ) -> Result<Events<BufReader<BodyReader<'static>>>, CliError> {
-        let request = self.prepare(self.agent.get(self.url(&request.target)), None);
-        let request = request.config().timeout_recv_response(Some(ASK_TIMEOUT));
-        let answer = request.timeout_per_read(self.timeout.or(Some(SILENCE_MAX))).build().call();
+        let url = self.url(&request.target);
+        let answer = match request.operation.method {
+            "post" => {
+                self.prepare_stream(self.agent.post(url)).content_type(JSON).send(&request.body)
+            }
+            _ => self.prepare_stream(self.agent.get(url)).call(),
+        };
         let (_, body) = self.good(answer)?.into_parts();
         Ok(Events::new(BufReader::new(body.into_reader())))
+    }
+
+    fn prepare_stream<B>(&self, request: RequestBuilder<B>) -> RequestBuilder<B> {
+        let config = self.prepare(request, None).config().timeout_recv_response(Some(ASK_TIMEOUT));
+        config.timeout_per_read(self.timeout.or(Some(SILENCE_MAX))).build()
     }
 
     /// Collects the events before the event `whole`. Stops earlier after an error, or when `wait` is over.

@@ -28,8 +28,9 @@ pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
             format!("{}\n{}", change_node(client, op::ban, who, "banned")?, ban_is_local())
         }
         Verb::Unban { who } => change_node(client, op::unban, who, "unbanned")?,
-        Verb::Shout { text } => {
-            let told = client.call(&op::shout(&AskShout { text: text.join(" ") }))?;
+        Verb::Shout { text, topic } => {
+            let ask = AskShout { text: text.join(" "), topic: topic.clone() };
+            let told = client.call(&op::shout(&ask))?;
             let plural = if told.links == 1 { "connection" } else { "connections" };
             format!("sent on {} {plural}, to be relayed to all devices", told.links)
         }
@@ -71,6 +72,8 @@ pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
         | Verb::Open(_)
         | Verb::Events(_)
         | Verb::Hooks(_)
+        | Verb::Tag(_)
+        | Verb::Query(_)
         | Verb::Receive(_)
         | Verb::Invite(_)
         | Verb::Members(_)

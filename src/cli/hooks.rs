@@ -154,7 +154,7 @@ fn how_to_add() -> String {
 /// The events of a hook, with its filters.
 fn triggers(hook: &ConfiguredHook) -> String {
     let events: Vec<&str> = hook.events.iter().map(|kind| kind.as_str()).collect();
-    let filters = [hook.nodes.as_slice(), hook.folders.as_slice()].concat();
+    let filters = [&hook.nodes[..], &hook.folders, &hook.tags, &hook.topics, &hook.allow].concat();
     if filters.is_empty() {
         events.join(", ")
     } else {
@@ -200,7 +200,7 @@ fn test(client: &Client, ask: &AskHookTest, json: bool) -> Result<(), CliError> 
 }
 
 /// The output of a hook, safe to print.
-fn indented(output: &str) -> String {
+pub(super) fn indented(output: &str) -> String {
     if output.is_empty() {
         return String::new();
     }

@@ -8,6 +8,7 @@
 
 pub mod args;
 mod client;
+mod cluster;
 mod commands;
 mod config;
 mod config_file;
@@ -112,6 +113,8 @@ fn perform(flags: &Flags, verb: &Verb, effective: LoadSettings) -> Result<(), Cl
         Verb::Receive(args) => receive::receive(flags, args, style),
         Verb::Msg(args) => send::msg(flags, args),
         Verb::Open(args) => open::open(flags, args),
+        Verb::Tag(args) => cluster::tag(flags, args).map_err(|error| error.in_json(args.json)),
+        Verb::Query(args) => cluster::query(flags, args).map_err(|error| error.in_json(args.json)),
         Verb::Events(args) => hooks::events(flags, args),
         Verb::Hooks(args) => hooks::hooks(flags, args),
         Verb::Get { ticket, out, force, follow } => {

@@ -3,7 +3,7 @@
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::args::{LettersArgs, OneLetter, ShowLive, Verb};
+use super::args::{LettersArgs, OneLetter, ShowLive, TagSelection, Verb};
 use super::client::{ASK_TIMEOUT, Client, Reply, parse};
 use super::error::CliError;
 use super::terminal_style::{TerminalStyle, print};
@@ -24,16 +24,20 @@ pub fn show(client: &Client, verb: &Verb, style: TerminalStyle) -> Option<Result
                 Ok(table::status(&status, &summary::rows(client, &status.version), style))
             })
         }
-        Verb::Peers { show } => {
-            live(client, &op::peers(), *show, style, |peers: Peers, now, style| {
+        Verb::Peers { show, only } => {
+            let request = op::peers().with_some("tag", only.parameter());
+            live(client, &request, *show, style, |peers: Peers, now, style| {
+                if peers.peers.is_empty() && !only.tags.is_empty() {
+                    return Ok("no other device has these tags\n".into());
+                }
                 let status = client.call(&op::status())?;
                 Ok(table::peers(&status, &peers, now, style))
             })
         }
-        Verb::Graph { format: Some(format), .. } => export(client, format.as_str()),
-        Verb::Graph { format: None, show } => {
+        Verb::Graph { format: Some(format), only, .. } => export(client, format.as_str(), only),
+        Verb::Graph { format: None, show, only } => {
             let draw = |graph: Graph, now, style| Ok(table::graph(&graph, now, style));
-            live(client, &op::graph(), *show, style, draw)
+            live(client, &op::graph().with_some("tag", only.parameter()), *show, style, draw)
         }
         Verb::Path { who, show } => {
             live(client, &op::path(who).with("walk", true), *show, style, |way, _, style| {
@@ -174,8 +178,9 @@ pub(super) fn once<T: DeserializeOwned>(
     print(&if json { reply.pretty()? } else { table(reply.body()?)? })
 }
 
-fn export(client: &Client, format: &str) -> Result<(), CliError> {
-    let reply = client.reply(&op::graph().with("format", format))?;
+fn export(client: &Client, format: &str, only: &TagSelection) -> Result<(), CliError> {
+    let request = op::graph().with("format", format).with_some("tag", only.parameter());
+    let reply = client.reply(&request)?;
     print(&if format == "json" { reply.pretty()? } else { reply.text })
 }
 

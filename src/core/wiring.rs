@@ -6,6 +6,7 @@ use crate::folders::event as folders;
 use crate::mail::event as courier;
 use crate::members;
 use crate::mesh::access::Access;
+use crate::mesh::query::QueryEvent;
 use crate::mesh::record::{DELTAS, FOLDERS, HISTORY, MEMBERS, REMOVALS, Record, SHARING};
 use crate::mesh::{NodeId, failure_detector, peers, topology};
 use crate::pieces::event as exchange;
@@ -57,11 +58,12 @@ impl Signal {
             }
             Signal::Topology(event) => {
                 use topology::Event::{
-                    Access, Keys, LinkDown, LinkUp, MemberTags, Reachable, RequestNodes, Tags,
+                    Access, Keys, LinkDown, LinkUp, MemberTags, Query, Reachable, RequestNodes,
+                    Tags,
                 };
                 let link = matches!(event, LinkUp { .. } | LinkDown { .. });
                 let card = matches!(event, Reachable { .. } | Tags(_) | MemberTags(_) | Keys(_));
-                link || card || matches!(event, RequestNodes { .. } | Access(_))
+                link || card || matches!(event, RequestNodes { .. } | Access(_) | Query(_))
             }
             Signal::Exchange(event) => {
                 use exchange::Event::{LinkDown, LinkUp};
@@ -167,16 +169,18 @@ pub fn peers(effect: peers::Effect) -> Vec<Signal> {
         }
         // If lost: a new search begins after a while if a service still needs the peer.
         Effect::FindWays(to) => vec![Signal::Topology(topology::Event::FindWays { to })],
-        // Topology and the courier are not told, because the graph and letters only use direct links.
+        // The graph and letters only use direct links, so the courier is not told, and the topology only for queries.
         Effect::CarriedUp { peer, dir, card, .. } => vec![
             Signal::FailureDetector(failure_detector::Event::LinkUp { peer, dir, rtt_us: 0 }),
             Signal::FailureDetector(failure_detector::Event::Cards(vec![card.clone()])),
             Signal::Exchange(exchange::Event::LinkUp { peer, rtt_us: 0 }),
             members_link_up(peer, &card),
             folders_link_up(peer, &card, true),
+            Signal::Topology(topology::Event::Query(QueryEvent::RelayedUp(card.clone()))),
             Signal::Forwarder(forwarder::Event::LinkUp { peer, card, direct: false }),
         ],
         Effect::CarriedDown { peer } => vec![
+            Signal::Topology(topology::Event::Query(QueryEvent::RelayedDown(peer))),
             Signal::FailureDetector(failure_detector::Event::LinkDown { peer }),
             Signal::Exchange(exchange::Event::LinkDown { peer }),
             Signal::Forwarder(forwarder::Event::LinkDown { peer }),
@@ -261,6 +265,10 @@ pub fn topology(effect: topology::Effect) -> Vec<Signal> {
         }
         // If lost: a new search begins after a while if a service still needs the peer.
         Effect::Ways { to, ways } => vec![Signal::Peers(peers::Event::Ways { peer: to, ways })],
+        // If lost: the query asks again.
+        Effect::NeedLink(peer) => {
+            vec![Signal::Peers(peers::Event::NeedLink { peer, addrs: Vec::new() })]
+        }
         // If lost: the epoch is not saved, so the next start may warn of a second daemon with this key.
         Effect::Epoch(epoch) => vec![Signal::Peers(peers::Event::Epoch(epoch))],
         // If lost: topology repeats the signal for as long as another daemon uses the same key.
@@ -272,6 +280,7 @@ pub fn topology(effect: topology::Effect) -> Vec<Signal> {
         | Effect::SaveDirectory { .. }
         | Effect::BroadcastReceived(_)
         | Effect::Traced { .. }
+        | Effect::Query(_)
         | Effect::Notice(_) => Vec::new(),
     }
 }

@@ -15,6 +15,7 @@ use super::worker::{Task, Worker};
 use super::{Event, EventKind, NodeRef, Run};
 use crate::alarms::{Alarms, Topic};
 use crate::mesh::NodeId;
+use crate::mesh::query::{QueryAnswer, QueryHandler};
 use crate::mesh::view::View;
 use crate::os::job::ProcessGroup;
 use crate::settings::{DEFAULT_HOLD, Hook};
@@ -172,11 +173,51 @@ impl Dispatcher {
         self.deliver(event, Some(hold));
     }
 
+    /// The queries that the hooks answer.
+    pub fn handlers(&self) -> Vec<QueryHandler> {
+        self.state().workers.iter().filter_map(|worker| worker.hook.handler()).collect()
+    }
+
+    /// Runs the hook of a handler, unless a reload has removed it or changed its callers.
+    pub async fn answer(&self, handler: &QueryHandler, event: Event) -> QueryAnswer {
+        let event = self.with_tags(event);
+        self.tell_subscribers(&event);
+        let run = self.queue_query(handler, event).await;
+        run.map_or_else(|_| QueryAnswer::not_run("the hook is disabled or was removed"), Into::into)
+    }
+
+    fn queue_query(&self, handler: &QueryHandler, event: Arc<Event>) -> oneshot::Receiver<Run> {
+        let (reply, run) = oneshot::channel();
+        let mut state = self.state();
+        let State { workers, thread, .. } = &mut *state;
+        let mut enabled = workers.iter_mut().filter(|worker| worker.hook.disabled.is_none());
+        if let Some(worker) = enabled.find(|worker| worker.hook.handler().as_ref() == Some(handler))
+            && worker.push(event, Some(reply))
+        {
+            self.start(thread.as_ref(), worker.id);
+        }
+        run
+    }
+
+    /// Adds the current tags of the event's node, unless the event has its own.
+    fn with_tags(&self, event: Event) -> Arc<Event> {
+        Arc::new(match event.node_id.as_deref().map(str::parse) {
+            Some(Ok(id)) if event.node_tags.is_none() => {
+                event.with_tags(&self.0.view.borrow().tags(&id))
+            }
+            _ => event,
+        })
+    }
+
+    fn tell_subscribers(&self, event: &Arc<Event>) {
+        // Sending fails only if nobody has subscribed.
+        let _ = self.0.subscribers.send(event.clone());
+    }
+
     fn deliver(&self, event: Event, hold: Option<Duration>) {
-        let event = Arc::new(event);
+        let event = self.with_tags(event);
         if hold.is_none() || hold == self.holds().first().copied() {
-            // Sending fails only if nobody has subscribed.
-            let _ = self.0.subscribers.send(event.clone());
+            self.tell_subscribers(&event);
         }
         let mut state = self.state();
         let State { workers, thread, .. } = &mut *state;

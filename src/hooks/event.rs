@@ -8,7 +8,8 @@ use serde_json::Value;
 use utoipa::ToSchema;
 
 use super::EventKind;
-use crate::mesh::NodeId;
+use crate::mesh::tags::Tags;
+use crate::mesh::{NodeId, topic};
 use crate::text::{escape_to, size};
 
 /// Maximum length of a message's text in an event, and of any environment variable of a hook.
@@ -70,6 +71,24 @@ pub struct Event {
     /// The size of the whole message.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message_bytes: Option<u64>,
+    /// The node's tags: `key=value` pairs with spaces between them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub node_tags: Option<String>,
+    /// Its tags before they changed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub old_tags: Option<String>,
+    /// Its name before it was renamed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub old_name: Option<String>,
+    /// The broadcast's topic, if it has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub topic: Option<String>,
+    /// The query's name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub query: Option<String>,
+    /// The text of the broadcast or query.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub payload: Option<String>,
 }
 
 /// A node in an event.
@@ -128,11 +147,21 @@ impl Event {
             message_id: None,
             message_text: None,
             message_bytes: None,
+            node_tags: None,
+            old_tags: None,
+            old_name: None,
+            topic: None,
+            query: None,
+            payload: None,
         }
     }
 
     fn with_node(self, node: &NodeRef) -> Event {
         Event { node_id: Some(node.id.to_string()), node_name: Some(node.name.clone()), ..self }
+    }
+
+    pub(super) fn with_tags(self, tags: &Tags) -> Event {
+        Event { node_tags: Some(tags.to_string()), ..self }
     }
 
     fn with_folder(self, folder: &FolderRef) -> Event {
@@ -231,6 +260,59 @@ impl Event {
         match from {
             Some(from) => event.with_node(from),
             None => event,
+        }
+    }
+
+    /// A node has come online.
+    pub fn node_joined(node: &NodeRef) -> Event {
+        Event::new(EventKind::NodeJoined, &format!("{} is online", node.name)).with_node(node)
+    }
+
+    /// A node has other tags.
+    pub fn tags_changed(node: &NodeRef, old: &Tags, new: &Tags) -> Event {
+        let summary = match new.to_string().as_str() {
+            "" => format!("{} has no tags now", node.name),
+            tags => format!("{} has new tags: {tags}", node.name),
+        };
+        let event = Event::new(EventKind::TagsChanged, &summary).with_node(node).with_tags(new);
+        Event { old_tags: Some(old.to_string()), ..event }
+    }
+
+    /// A node has become a member.
+    pub fn member_added(node: &NodeRef) -> Event {
+        Event::new(EventKind::MemberAdded, &format!("{} was added", node.name)).with_node(node)
+    }
+
+    /// A node is no longer a member.
+    pub fn member_removed(node: &NodeRef) -> Event {
+        Event::new(EventKind::MemberRemoved, &format!("{} was removed", node.name)).with_node(node)
+    }
+
+    /// A member has another name.
+    pub fn member_renamed(node: &NodeRef, old_name: &str) -> Event {
+        let summary = format!("{old_name} was renamed to {}", node.name);
+        let event = Event::new(EventKind::MemberRenamed, &summary).with_node(node);
+        Event { old_name: Some(old_name.to_owned()), ..event }
+    }
+
+    /// A node has sent a text to all, which may begin with a topic.
+    pub fn broadcast(from: &NodeRef, text: &str) -> Event {
+        let (topic, payload) = topic::split(text);
+        let summary = format!("broadcast from {}: {text}", from.name);
+        Event {
+            topic: topic.map(|topic| topic.to_string()),
+            payload: Some(payload.to_owned()),
+            ..Event::new(EventKind::Broadcast, &summary).with_node(from)
+        }
+    }
+
+    /// A node runs a query here.
+    pub fn query(from: &NodeRef, name: &str, payload: &str) -> Event {
+        let summary = format!("query {name} from {}", from.name);
+        Event {
+            query: Some(name.to_owned()),
+            payload: Some(payload.to_owned()),
+            ..Event::new(EventKind::Query, &summary).with_node(from)
         }
     }
 

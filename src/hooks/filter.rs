@@ -2,20 +2,28 @@
 
 use std::path::Path;
 
-use super::Event;
-use crate::settings::Hook;
+use super::{Event, EventKind};
+use crate::mesh::tags::{self, Tags};
+use crate::settings::{Hook, is_id};
 use crate::text::typed::folded;
-
-/// Minimum length of an abbreviated node id.
-const SHORT_ID_DIGITS: usize = 8;
 
 /// Whether the hook runs on this event. A filter is ignored for types of events that it cannot apply to.
 pub(super) fn matches(hook: &Hook, event: &Event) -> bool {
     let any_node = hook.nodes.is_empty() || !event.event.has_node();
     let any_folder = hook.folders.is_empty() || !event.event.has_folder();
+    let any_tags = hook.tags.is_empty() || !event.event.has_node();
+    let any_topic = hook.topics.is_empty() || event.event != EventKind::Broadcast;
     hook.events.contains(&event.event)
         && (any_node || hook.nodes.iter().any(|node| is_node(node, event)))
         && (any_folder || hook.folders.iter().any(|folder| is_folder(folder, event)))
+        && (any_tags || has_tags(hook, event))
+        && (any_topic || hook.topics.iter().any(|topic| Some(topic.to_string()) == event.topic))
+}
+
+/// The old tags count too, so that a hook learns when a node leaves its group.
+fn has_tags(hook: &Hook, event: &Event) -> bool {
+    let mut lists = event.node_tags.iter().chain(&event.old_tags);
+    lists.any(|list| Tags::parse(tags::split(list)).is_ok_and(|tags| hook.tags.matches(&tags)))
 }
 
 /// A filter that looks like an id is never compared with names, because a node may choose any name.
@@ -23,13 +31,8 @@ fn is_node(filter: &str, event: &Event) -> bool {
     if is_id(filter) {
         event.node_id.as_ref().is_some_and(|id| id.starts_with(&filter.to_ascii_lowercase()))
     } else {
-        event.node_name.as_ref().is_some_and(|name| folded(name) == folded(filter))
+        event.node_name.iter().chain(&event.old_name).any(|name| folded(name) == folded(filter))
     }
-}
-
-/// Whether a node filter is an id or the start of one.
-pub(super) fn is_id(filter: &str) -> bool {
-    filter.len() >= SHORT_ID_DIGITS && filter.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 fn is_folder(filter: &str, event: &Event) -> bool {

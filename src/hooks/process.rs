@@ -12,8 +12,10 @@ use tokio::process::{ChildStdin, Command};
 use tokio::time::{sleep, timeout};
 
 use super::{Event, EventKind};
+use crate::mesh::query::{HandlerExit, QueryAnswer, TEXT_BYTES_MAX};
 use crate::os::job::{self, Job, Output, ProcessGroup};
 use crate::settings::{Hook, HookCommand};
+use crate::wire::bounded::Text;
 
 /// Time between SIGTERM and SIGKILL.
 const GRACE: Duration = Duration::from_secs(2);
@@ -83,6 +85,8 @@ pub struct Run {
     pub outcome: Outcome,
     /// The end of its standard output and standard error. This may contain secrets, so it is never logged.
     pub output: String,
+    /// Whether the beginning of the output is missing.
+    pub truncated: bool,
 }
 
 impl Run {
@@ -93,7 +97,22 @@ impl Run {
             duration: Duration::ZERO,
             outcome: Outcome::NotRun(why),
             output: String::new(),
+            truncated: false,
         }
+    }
+}
+
+impl From<Run> for QueryAnswer {
+    fn from(run: Run) -> QueryAnswer {
+        let exit = match run.outcome {
+            Outcome::Exited(status) => HandlerExit::Status(status),
+            other => HandlerExit::Error(Text::first_of(&other.to_string())),
+        };
+        // Replacing invalid UTF-8 makes the output longer.
+        let excess = run.output.len().saturating_sub(TEXT_BYTES_MAX);
+        let end = (excess..run.output.len()).find_map(|start| run.output.get(start..));
+        let output = Text::first_of(end.unwrap_or_default());
+        QueryAnswer { exit, output, truncated: run.truncated || excess > 0 }
     }
 }
 
@@ -166,7 +185,8 @@ impl Process {
             ended: SystemTime::now(),
             duration: self.started.elapsed(),
             outcome,
-            output: String::from_utf8_lossy(&tail.0).into_owned(),
+            output: String::from_utf8_lossy(&tail.bytes).into_owned(),
+            truncated: tail.truncated,
         }
     }
 }
@@ -193,7 +213,10 @@ async fn feed(stdin: Option<ChildStdin>, input: &str) {
 
 /// The end of a command's output.
 #[derive(Default)]
-struct Tail(Vec<u8>);
+struct Tail {
+    bytes: Vec<u8>,
+    truncated: bool,
+}
 
 impl Tail {
     async fn follow(&mut self, output: &mut Output) {
@@ -217,7 +240,8 @@ impl Tail {
     }
 
     fn push(&mut self, bytes: &[u8]) {
-        self.0.extend_from_slice(bytes);
-        self.0.drain(..self.0.len().saturating_sub(OUTPUT_BYTES_MAX));
+        self.bytes.extend_from_slice(bytes);
+        self.truncated |= self.bytes.len() > OUTPUT_BYTES_MAX;
+        self.bytes.drain(..self.bytes.len().saturating_sub(OUTPUT_BYTES_MAX));
     }
 }

@@ -2,10 +2,10 @@
 
 use std::path::{Path, PathBuf};
 
-use super::filter::is_id;
 use super::{Event, EventKind, FolderRef, MessageText, NodeRef};
 use crate::mesh::NodeId;
-use crate::settings::Hook;
+use crate::mesh::tags::Tags;
+use crate::settings::{Hook, is_id};
 
 /// The directory of all sample paths. By convention it never exists, so a hook under test finds no real files there.
 const NOWHERE: &str = "/nonexistent";
@@ -19,6 +19,7 @@ pub(super) fn sample(kind: EventKind, hook: &Hook) -> Event {
     let folder_name = folder_name.and_then(|name| name.to_str()).unwrap_or(NAME);
     let folder =
         FolderRef { name: folder_name.to_owned(), path: PathBuf::from(NOWHERE).join(folder_name) };
+    let tags = sample_tags(hook);
     let event = match kind {
         EventKind::NodeDown => Event::node_down(&node, "failed", hook.hold),
         EventKind::NodeUp => Event::node_up(&node, hook.hold),
@@ -37,6 +38,26 @@ pub(super) fn sample(kind: EventKind, hook: &Hook) -> Event {
         EventKind::FileReceived => {
             Event::file_received(Some(&node), &Path::new(NOWHERE).join("example.txt"), 1024)
         }
+        EventKind::NodeJoined => Event::node_joined(&node),
+        EventKind::TagsChanged => Event::tags_changed(&node, &Tags::default(), &tags),
+        EventKind::MemberAdded => Event::member_added(&node),
+        EventKind::MemberRemoved => Event::member_removed(&node),
+        EventKind::MemberRenamed => Event::member_renamed(&node, "old-example"),
+        EventKind::Broadcast => {
+            let topic = hook.topics.first().map_or(NAME.into(), ToString::to_string);
+            Event { topic: Some(topic), ..Event::broadcast(&node, NAME) }
+        }
+        EventKind::Query => Event::query(&node, &hook.name, NAME),
     };
+    let event = if kind.has_node() { event.with_tags(&tags) } else { event };
     Event { test: true, summary: format!("test: {}", event.summary), ..event }
+}
+
+/// Tags that match the hook's filter; none if no node can have them.
+fn sample_tags(hook: &Hook) -> Tags {
+    let pairs = hook
+        .tags
+        .conditions()
+        .map(|tag| if tag.contains('=') { tag } else { format!("{tag}={NAME}") });
+    Tags::parse(pairs).unwrap_or_default()
 }

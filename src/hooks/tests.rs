@@ -15,6 +15,7 @@ use super::worker::QUEUE_MAX;
 use super::*;
 use crate::alarms::{Alarms, Topic};
 use crate::mesh::NodeId;
+use crate::mesh::access::{Access, Hold};
 use crate::mesh::view::View;
 use crate::settings::{DEFAULT_HOLD, Hook, HookCommand, Sources, load};
 
@@ -82,6 +83,9 @@ fn hook(script: &str) -> Hook {
         command: HookCommand::Shell(format!("cd \"$KITH_STATE\" || exit; {script}")),
         nodes: Vec::new(),
         folders: Vec::new(),
+        tags: Default::default(),
+        topics: Vec::new(),
+        allow: Vec::new(),
         hold: DEFAULT_HOLD,
         timeout: LONG,
         disabled: None,
@@ -316,5 +320,30 @@ fn the_variables_are_documented_and_do_not_confuse_kith_inside_a_hook() {
             sources.env.push((name, value.into()));
         }
         assert_eq!(load(&sources).unwrap().warnings, [""; 0]);
+    }
+}
+
+#[test]
+fn a_broadcast_waits_for_the_member_list_and_is_dropped_if_its_sender_lost_access() {
+    let mut held = broadcasts::HeldBroadcasts::default();
+    let removed = NodeRef { id: NodeId([1; 32]), name: "lost".into() };
+    assert!(held.push(removed.clone(), "no".into()) && held.push(bob(), "yes".into()));
+    assert_eq!(held.release(&Access { hold: Hold::Everybody, ..Access::default() }), []);
+    let events = held.release(&Access { banned: [removed.id].into(), ..Access::default() });
+    assert_eq!(Vec::from_iter(events.into_iter().filter_map(|event| event.payload)), ["yes"]);
+    assert_eq!(held.release(&Access::default()), []);
+}
+
+#[actix::test]
+async fn a_query_runs_no_hook_that_is_disabled_or_has_other_callers_now() {
+    let bench = Bench::new(&[]);
+    let open = Hook { events: vec![EventKind::Query], allow: vec!["*".into()], ..hook("echo ran") };
+    let handler = open.handler().unwrap();
+    let disabled = Hook { disabled: Some("unsafe".into()), ..open.clone() };
+    let narrowed = Hook { allow: vec!["desk".into()], ..open.clone() };
+    for (hook, expected) in [(open, "ran\n"), (disabled, ""), (narrowed, "")] {
+        bench.hooks.configure(vec![hook]);
+        let answer = bench.hooks.answer(&handler, Event::query(&bob(), "alert", "")).await;
+        assert_eq!(&*answer.output, expected);
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tokio::sync::oneshot;
 
-use super::{Event, Run};
+use super::{Event, EventKind, Run};
 use crate::settings::Hook;
 
 /// Maximum number of events that wait for one hook.
@@ -14,7 +14,7 @@ pub(super) const QUEUE_MAX: usize = 1000;
 /// An event that waits for a hook.
 pub(super) struct Task {
     pub event: Arc<Event>,
-    /// Who waits for the result of a test.
+    /// Who waits for the result of a test or a query.
     pub reply: Option<oneshot::Sender<Run>>,
     /// Whether the hook was idle when the event came.
     found_idle: bool,
@@ -60,6 +60,9 @@ impl Worker {
             && self.hook.events == hook.events
             && self.hook.nodes == hook.nodes
             && self.hook.folders == hook.folders
+            && self.hook.tags == hook.tags
+            && self.hook.topics == hook.topics
+            && self.hook.handler() == hook.handler()
             && self.hook.disabled == hook.disabled
     }
 
@@ -104,7 +107,8 @@ impl Worker {
             return;
         }
         self.failures += 1;
-        if !task.event.test {
+        // The caller of a query gets its failure, and must not be able to raise alarms here.
+        if !task.event.test && run.event != EventKind::Query {
             let failure = format!("failed on {}: {}", run.event, run.outcome);
             if self.failure.as_ref() != Some(&failure) {
                 log::warn!("hook {name} {failure}");

@@ -11,6 +11,7 @@ use super::values::ProxySetting;
 use crate::members::ListSetting;
 use crate::mesh::NodeId;
 use crate::mesh::record::HOSTS_MAX;
+use crate::mesh::tags::{self, TAGS_MAX, Tags};
 use crate::streams::forward_spec::ForwardSpec;
 use crate::streams::offer::Offer;
 use crate::text::address::{DEFAULT_PORT, ZonedIp, dialable, is_host, split};
@@ -62,6 +63,8 @@ pub(super) enum ValueType {
     Offers { most: usize },
     /// A list of ports of this machine that are forwarded to other nodes.
     Forwards { most: usize },
+    /// A list of `key=value` pairs.
+    Tags,
 }
 
 /// Maximum length of a path, bytes: Linux's PATH_MAX.
@@ -141,6 +144,7 @@ impl ValueType {
                     "a list of at most {most} ports such as [\"22\", \"8080 for laptop, desk\"]"
                 )
             }
+            ValueType::Tags => format!("a list of at most {TAGS_MAX} tags such as [\"role=web\"]"),
             ValueType::Forwards { most } => {
                 format!("a list of at most {most} ports such as [\"2222 nas:22\"]")
             }
@@ -198,6 +202,7 @@ impl ValueType {
                 let offer = bare(text).parse::<Offer>();
                 offer.map(String::from).map_err(|error| Some(error.to_string()))
             }),
+            ValueType::Tags => tag_list(value),
             ValueType::Forwards { most } => list(value, *most, std::iter::once, |text| {
                 let spec = bare(text).parse::<ForwardSpec>();
                 spec.map(String::from).map_err(|error| Some(error.to_string()))
@@ -355,6 +360,13 @@ fn with_port(typed: &str, port: u16) -> Result<SocketAddr, Option<String>> {
         let ip = typed.parse::<IpAddr>().ok()?;
         Some(format!("it has no port; write {}", SocketAddr::new(ip, port)))
     })
+}
+
+fn tag_list(value: &Value) -> Result<Value, Option<String>> {
+    let all = list(value, TAGS_MAX, tags::split, |pair| Ok(pair.to_owned()))?;
+    let pairs = all.as_array().into_iter().flatten().filter_map(Value::as_str);
+    let tags = Tags::parse(pairs).map_err(|error| Some(error.to_string()))?;
+    Ok(Vec::from(tags).into())
 }
 
 /// How many digits of an id are printed for people.

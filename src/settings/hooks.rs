@@ -19,6 +19,9 @@ use super::home::expand;
 use super::layer::{plain_value, position};
 use super::problem::{SettingProblem, shown, shown_text};
 use super::table::nearest_of;
+use crate::mesh::NodeId;
+use crate::mesh::query::QueryHandler;
+use crate::mesh::tags::{BadName, BadTag, Keyword, TagFilter};
 use crate::os::ownership::check_protected;
 
 /// The key of the hooks in a configuration file.
@@ -28,7 +31,8 @@ pub const HOOKS_MAX: usize = 64;
 /// How long a node must be away to count as down, unless a hook sets `hold`.
 pub const DEFAULT_HOLD: Duration = Duration::from_secs(30);
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
-const FIELDS: [&str; 7] = ["event", "command", "name", "node", "folder", "hold", "timeout"];
+const FIELDS: [&str; 10] =
+    ["event", "command", "name", "node", "folder", "tag", "topic", "allow", "hold", "timeout"];
 const NAME: ValueType = ValueType::Text { least: 1, most: 64 };
 const HOLD: ValueType = ValueType::Seconds { least: 1.0, most: 604_800.0 };
 const TIMEOUT: ValueType = ValueType::Seconds { least: 0.1, most: 86_400.0 };
@@ -59,11 +63,25 @@ pub enum EventKind {
     MessageReceived,
     /// A download has finished.
     FileReceived,
+    /// A node has come online, or is seen for the first time since the start.
+    NodeJoined,
+    /// The tags of a node have changed.
+    TagsChanged,
+    /// A node was added to the member list.
+    MemberAdded,
+    /// A node was removed from the member list.
+    MemberRemoved,
+    /// A member has a new name.
+    MemberRenamed,
+    /// A node has sent a text to all.
+    Broadcast,
+    /// A node runs a query here.
+    Query,
 }
 
 impl EventKind {
     /// All types.
-    pub const ALL: [EventKind; 10] = [
+    pub const ALL: [EventKind; 17] = [
         EventKind::NodeDown,
         EventKind::NodeUp,
         EventKind::Offline,
@@ -74,6 +92,22 @@ impl EventKind {
         EventKind::FolderOffered,
         EventKind::MessageReceived,
         EventKind::FileReceived,
+        EventKind::NodeJoined,
+        EventKind::TagsChanged,
+        EventKind::MemberAdded,
+        EventKind::MemberRemoved,
+        EventKind::MemberRenamed,
+        EventKind::Broadcast,
+        EventKind::Query,
+    ];
+
+    /// The types that report a change of the devices at once.
+    pub const OF_DEVICES: [EventKind; 5] = [
+        EventKind::NodeJoined,
+        EventKind::TagsChanged,
+        EventKind::MemberAdded,
+        EventKind::MemberRemoved,
+        EventKind::MemberRenamed,
     ];
 
     /// The name in configuration files, commands and JSON.
@@ -89,6 +123,13 @@ impl EventKind {
             EventKind::FolderOffered => "folder-offered",
             EventKind::MessageReceived => "message-received",
             EventKind::FileReceived => "file-received",
+            EventKind::NodeJoined => "node-joined",
+            EventKind::TagsChanged => "tags-changed",
+            EventKind::MemberAdded => "member-added",
+            EventKind::MemberRemoved => "member-removed",
+            EventKind::MemberRenamed => "member-renamed",
+            EventKind::Broadcast => "broadcast",
+            EventKind::Query => "query",
         }
     }
 
@@ -111,7 +152,14 @@ impl EventKind {
                 | Self::FolderOffered
                 | Self::MessageReceived
                 | Self::FileReceived
-        )
+                | Self::Broadcast
+                | Self::Query
+        ) || Self::OF_DEVICES.contains(&self)
+    }
+
+    /// Whether the filters `node` and `tag` apply. A node can choose its name and tags, so they do not guard queries.
+    fn has_node_filters(self) -> bool {
+        self.has_node() && self != Self::Query
     }
 
     /// Whether events of this type name a folder.
@@ -161,12 +209,35 @@ pub struct Hook {
     pub nodes: Vec<String>,
     /// The names or paths of the folders that it is limited to; empty for all.
     pub folders: Vec<String>,
+    /// The tags of the nodes that it is limited to.
+    pub tags: TagFilter,
+    /// The topics of the broadcasts that it is limited to; empty for all.
+    pub topics: Vec<Keyword>,
+    /// Who may run it as a query; empty if it is for other events.
+    pub allow: Vec<String>,
     /// How long a node must be away to count as down.
     pub hold: Duration,
     /// Maximum run time.
     pub timeout: Duration,
     /// Why it must not run.
     pub disabled: Option<String>,
+}
+
+impl Hook {
+    /// The query that this hook answers, if any.
+    pub fn handler(&self) -> Option<QueryHandler> {
+        let name = self.name.parse().ok().filter(|_| self.is_query())?;
+        Some(QueryHandler { name, allow: self.allow.clone() })
+    }
+
+    fn is_query(&self) -> bool {
+        self.events.contains(&EventKind::Query)
+    }
+}
+
+/// Whether a text is a node id, or at least its first 8 digits.
+pub fn is_id(text: &str) -> bool {
+    text.len() >= 8 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 /// What is wrong with a field of a hook.
@@ -192,6 +263,18 @@ enum Mistake {
     Path(&'static str),
     #[error("too many hooks; the limit is {HOOKS_MAX}")]
     TooMany,
+    #[error(transparent)]
+    Tag(#[from] BadTag),
+    #[error(transparent)]
+    Name(#[from] BadName),
+    #[error("a hook that answers a query cannot have other events")]
+    MixedQuery,
+    #[error("missing; a query needs a name, and allow: the devices that may run it, or \"*\"")]
+    IncompleteQuery,
+    #[error("another hook answers the query of this name")]
+    DuplicateQuery,
+    #[error("a short id can be forged; write all 64 digits")]
+    ShortId,
 }
 
 /// Collects the hooks of configuration files.
@@ -280,6 +363,9 @@ impl HookReader {
             command: HookCommand::Shell(String::new()),
             nodes: Vec::new(),
             folders: Vec::new(),
+            tags: TagFilter::default(),
+            topics: Vec::new(),
+            allow: Vec::new(),
             hold: DEFAULT_HOLD,
             timeout: DEFAULT_TIMEOUT,
             disabled: None,
@@ -299,6 +385,16 @@ impl HookReader {
                 self.problems.push(source.problem(required, offset, &Mistake::Missing));
             }
         }
+        if hook.is_query() {
+            for required in ["name", "allow"] {
+                if fields.iter().all(|(key, _)| key.get_ref() != required) {
+                    self.problems.push(source.problem(required, offset, &Mistake::IncompleteQuery));
+                }
+            }
+            if self.hooks.iter().any(|other| other.is_query() && other.name == hook.name) {
+                self.problems.push(source.problem("name", offset, &Mistake::DuplicateQuery));
+            }
+        }
         if self.problems.len() == known_problems {
             self.hooks.push(hook);
         }
@@ -307,11 +403,11 @@ impl HookReader {
 
 fn set_field(hook: &mut Hook, key: &str, value: &Value, source: &Source) -> Result<(), Mistake> {
     match key {
-        "event" => {
-            hook.events =
-                strings(value)?.iter().map(|name| event(name)).collect::<Result<_, _>>()?
-        }
+        "event" => hook.events = events(value)?,
         "command" => hook.command = command(value, source)?,
+        "name" if hook.is_query() => {
+            hook.name = value.as_str().ok_or(BadName)?.parse::<Keyword>()?.to_string()
+        }
         "name" => hook.name = accept(&NAME, value)?.as_str().unwrap_or_default().to_owned(),
         "timeout" => hook.timeout = seconds(&TIMEOUT, value)?,
         "hold" => {
@@ -319,8 +415,24 @@ fn set_field(hook: &mut Hook, key: &str, value: &Value, source: &Source) -> Resu
             hook.hold = seconds(&HOLD, value)?;
         }
         "node" => {
-            require_event(hook, EventKind::has_node)?;
+            require_event(hook, EventKind::has_node_filters)?;
             hook.nodes = strings(value)?;
+        }
+        "tag" => {
+            require_event(hook, EventKind::has_node_filters)?;
+            hook.tags = TagFilter::parse(strings(value)?)?;
+        }
+        "topic" => {
+            require_event(hook, |kind| kind == EventKind::Broadcast)?;
+            hook.topics =
+                strings(value)?.iter().map(|topic| topic.parse()).collect::<Result<_, _>>()?;
+        }
+        "allow" => {
+            require_event(hook, |kind| kind == EventKind::Query)?;
+            hook.allow = strings(value)?;
+            if hook.allow.iter().any(|entry| is_id(entry) && entry.parse::<NodeId>().is_err()) {
+                return Err(Mistake::ShortId);
+            }
         }
         "folder" => {
             require_event(hook, EventKind::has_folder)?;
@@ -340,6 +452,13 @@ fn set_field(hook: &mut Hook, key: &str, value: &Value, source: &Source) -> Resu
 fn require_event(hook: &Hook, applies: fn(EventKind) -> bool) -> Result<(), Mistake> {
     let fits = hook.events.is_empty() || hook.events.iter().copied().any(applies);
     if fits { Ok(()) } else { Err(Mistake::Inapplicable) }
+}
+
+fn events(value: &Value) -> Result<Vec<EventKind>, Mistake> {
+    let events: Vec<_> =
+        strings(value)?.iter().map(|name| event(name)).collect::<Result<_, _>>()?;
+    let is_mixed = events.len() > 1 && events.contains(&EventKind::Query);
+    if is_mixed { Err(Mistake::MixedQuery) } else { Ok(events) }
 }
 
 fn event(name: &str) -> Result<EventKind, Mistake> {

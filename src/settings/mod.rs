@@ -38,7 +38,7 @@ pub use chosen::{CHOSEN_FILE, ExplainedSetting, choose};
 pub use environment::process_environment;
 pub use explained::explained;
 pub use files::check_profile_name;
-pub use hooks::{DEFAULT_HOLD, EventKind, HOOKS_MAX, Hook, HookCommand};
+pub use hooks::{DEFAULT_HOLD, EventKind, HOOKS_MAX, Hook, HookCommand, is_id};
 pub use load::{Loaded, SettingLine, Sources, load};
 pub use locations::{
     DownloadDir, config_home, data_dir, default_download_dir, in_settings, known_by, ports,

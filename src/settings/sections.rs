@@ -14,6 +14,7 @@ use crate::mail::rows::{KeptMailLimits, OwnMailLimits};
 use crate::mesh::graph::GraphLimits;
 use crate::mesh::neighbor_selection::NeighborPolicy;
 use crate::mesh::peers::{IncomingPolicy, OutgoingPolicy, PeerPolicy};
+use crate::mesh::tags::Tags;
 use crate::mesh::{NodeId, failure_detector};
 use crate::streams::forward_spec::ForwardSpec;
 use crate::streams::offer::Offer;
@@ -27,6 +28,8 @@ use crate::{logs, pieces};
 pub struct Settings {
     /// Name for people, at most 64 bytes. Defaults to the name of the profile, then to the short id.
     pub label: String,
+    /// The `key=value` pairs that this node publishes.
+    pub tags: Tags,
     /// The mesh.
     pub network: NetworkSettings,
     /// Files.

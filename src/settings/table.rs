@@ -65,6 +65,7 @@ use ValueType::{Addresses, Bytes, Choice, Flag, Ids, Ip, Loopback, Path, Targets
 #[rustfmt::skip]
 pub(super) const ROWS: &[SettingSpec] = &[
     row("label", Text { least: 0, most: LABEL_BYTES_MAX }, Restart),
+    row("tags", ValueType::Tags, Applied),
     row("network.name", Text { least: 1, most: 64 }, Restart),
     row("network.secret", ValueType::Secret { most: 256 }, Restart),
     row("network.member_list", ValueType::MemberList, Restart),

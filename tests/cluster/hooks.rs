@@ -20,10 +20,7 @@ fn recorder(events: &str) -> String {
 }
 
 fn start_with(setup: Setup, config: &str) -> Node {
-    let home = TempDir::new().unwrap();
-    fs::create_dir_all(home.path().join("config/network")).unwrap();
-    fs::write(home.path().join(CONFIG), config).unwrap();
-    start_at(setup, Arc::new(home))
+    setup.configured(config).start()
 }
 
 fn start_at(setup: Setup, home: Arc<TempDir>) -> Node {
@@ -98,7 +95,7 @@ fn the_only_peer_is_reported_down_and_up_to_hooks_and_to_events() {
     let bob = node("bob").joins(alice.addr).start();
     let id = bob.id.clone();
     wait_until("bob", || alice.sees(&id) == "alive");
-    let as_json = follow(&alice, &["--json", "--count", "2"], 1);
+    let as_json = follow(&alice, &["node-down", "node-up", "--json", "--count", "2"], 1);
     let only_up = follow(&alice, &["node-up", "--count", "1"], 2);
     let home = bob.kill();
     let down = wait_for(&alice, "node-down");

@@ -17,6 +17,7 @@ mod link;
 mod low_power;
 mod members;
 mod programs;
+mod queries;
 mod remote_ui;
 mod restarting;
 mod routing;

@@ -177,6 +177,15 @@ impl Setup {
         self
     }
 
+    /// Uses a new home with this text in `config/network/default.toml`.
+    pub fn configured(self, config: &str) -> Setup {
+        let home = TempDir::new().unwrap();
+        let dir = home.path().join("config/network");
+        std::fs::create_dir_all(&dir).unwrap();
+        std::fs::write(dir.join("default.toml"), config).unwrap();
+        self.at(Arc::new(home)).arg("-c").arg("config")
+    }
+
     /// Uses the home of an earlier node.
     pub fn at(mut self, home: Arc<TempDir>) -> Setup {
         self.home = Some(home);

@@ -25,7 +25,7 @@ fn signed(body: RecordBody, crypto: &dyn Crypto) -> Arc<SignedRecord> {
     Record::sign(body, crypto).signed().clone()
 }
 
-fn links(id: NodeId, ver: Ver, peers: &[NodeId]) -> RecordBody {
+pub fn links(id: NodeId, ver: Ver, peers: &[NodeId]) -> RecordBody {
     let mut peers = peers.to_vec();
     peers.sort();
     let entry =

@@ -10,5 +10,6 @@ mod folders;
 mod greeting;
 mod linked;
 mod packets;
+mod queries;
 mod strangers;
 mod target;

@@ -86,3 +86,22 @@ fn ten_members_share_a_folder_through_one_relay_without_locking_out_ssh() -> Res
     relay.assert_well();
     Ok(())
 }
+
+#[test]
+fn a_query_crosses_two_nats_with_and_without_a_relayed_connection() {
+    let Some(mut internet) = Internet::new() else { return };
+    let open = internet.host(Place::Open);
+    let relay = open.machine.node("relay").start();
+    let seed = SocketAddr::new(open.public.into(), relay.addr.port());
+    let hosts = [(); 2].map(|()| internet.host(Place::RandomPorts));
+    let config = "tags = 'role=web'\nforward.offer = ['22']\n\
+        [[hooks]]\nevent = 'query'\nname = 'load'\nallow = '*'\ncommand = 'echo idle'";
+    let nas = hosts[0].machine.node("nas").configured(config).joins(seed).start();
+    let desk = hosts[1].machine.node("desk").joins(seed).start();
+    wait_or_say("nas is known", || desk.sees(&nas.id) == "alive", || desk.stderr());
+    assert!(desk.tell(&["query", "load", "--tag", "role"]).contains("idle"));
+    desk.tell(&["forward", &LOCAL_PORT.to_string(), "nas:22"]);
+    wait_or_say("a relayed link", || relayed(&desk).contains(&nas.id), || desk.stderr());
+    assert!(desk.tell(&["query", "load", "--tag", "role"]).contains("idle"));
+    assert!(!nas.stderr().contains("relayed link to"), "{}", nas.stderr());
+}

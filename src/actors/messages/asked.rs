@@ -4,11 +4,14 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use actix::Message;
+use tokio::sync::mpsc;
 
 use crate::mesh::NodeId;
 pub use crate::mesh::peers::DialError;
 use crate::mesh::peers::{Command, Evidence, Nat, PeerRow, RouterPort};
+use crate::mesh::query::{Query, QueryProgress};
 pub use crate::mesh::route::TraceReport;
+use crate::mesh::tags::{Keyword, Tags};
 use crate::settings::{ExplainedSetting, OverriddenSetting};
 
 /// To the PeerRegistry: list all known peers, linked or not.
@@ -126,6 +129,28 @@ pub struct Trace {
 pub struct Shout {
     /// The text, at most 16 KiB.
     pub text: String,
+}
+
+/// To the Topology: start a query.
+#[derive(Message)]
+#[rtype(result = "()")]
+pub struct StartQuery {
+    /// The query.
+    pub query: Query,
+    /// Receives one item for each node at most, and the end. Closing it cancels the query.
+    pub progress: mpsc::UnboundedSender<QueryProgress>,
+}
+
+/// To the Supervisor: change this node's tags, and return them. The default changes nothing.
+#[derive(Debug, Default, Message)]
+#[rtype(result = "Result<Tags, Refused>")]
+pub struct ChangeTags {
+    /// Whether to first return to the tags of the settings files.
+    pub reset: bool,
+    /// Keys to remove.
+    pub remove: Vec<Keyword>,
+    /// Tags to add or replace.
+    pub set: Tags,
 }
 
 /// To the Supervisor: say goodbye to the network and stop. The answer comes once stopping has begun.

@@ -7,11 +7,12 @@ use std::sync::Arc;
 use actix::{Context, Handler, MessageResult};
 
 use super::super::messages::{
-    ChangeSetting, ConfigWanted, Refused, Reload, Reloaded, SettingsWanted,
+    ChangeSetting, ChangeTags, ConfigWanted, Refused, Reload, Reloaded, SettingsWanted,
 };
 use super::super::policy;
 use super::Supervisor;
 use crate::logs;
+use crate::mesh::tags::Tags;
 use crate::settings::{
     CHOSEN_FILE, ExplainedSetting, Loaded, SettingChange, Sources, choose, diff, in_force, load,
     overridden,
@@ -26,10 +27,11 @@ impl Supervisor {
         let log = &self.boot.loaded.settings.log;
         logs::set(&log.levels, log.format);
         self.boot.shared.cadence.set_low_power(self.boot.loaded.settings.network.low_power);
+        // The hooks come first, because the Topology takes its query handlers from them.
+        self.hooks.configure(self.boot.loaded.hooks.clone());
         if let Some(actors) = &mut self.actors {
             actors.configure(&Arc::new(self.boot.loaded.settings.clone()));
         }
-        self.hooks.configure(self.boot.loaded.hooks.clone());
         self.settle_discovery(ctx);
         self.settle_port_mapper(ctx);
         Ok(())
@@ -115,6 +117,24 @@ impl Handler<ChangeSetting> for Supervisor {
 
     fn handle(&mut self, message: ChangeSetting, ctx: &mut Context<Self>) -> Self::Result {
         self.change(message, ctx)
+    }
+}
+
+impl Handler<ChangeTags> for Supervisor {
+    type Result = Result<Tags, Refused>;
+
+    fn handle(&mut self, change: ChangeTags, ctx: &mut Context<Self>) -> Self::Result {
+        const KEY: &str = "tags";
+        if change.reset {
+            self.change(ChangeSetting { key: KEY.into(), value: None }, ctx)?;
+        }
+        let old = &self.boot.loaded.settings.tags;
+        let new = old.clone().changed(change.set, &change.remove).map_err(refused)?;
+        if new != *old {
+            let list = toml::Value::from(Vec::from(new.clone()));
+            self.change(ChangeSetting { key: KEY.into(), value: Some(list.to_string()) }, ctx)?;
+        }
+        Ok(new)
     }
 }
 

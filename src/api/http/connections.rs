@@ -83,6 +83,10 @@ async fn serve_until_idle(
     let service = service.map_err(|()| io::Error::other("the HTTP service did not start"))?;
     loop {
         let peer = stream.peer_addr().ok();
+        // An event in a stream must not wait for the acknowledgement of the one before.
+        if let Err(error) = stream.set_nodelay(true) {
+            log::debug!("cannot turn off the send delay of an API connection: {error}");
+        }
         let serving = service.call((stream, peer));
         running.spawn_local(async move {
             if let Err(error) = serving.await {

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use actix_web::http::StatusCode;
 use actix_web::web;
 
+use super::tags::keyword;
 use crate::actors::messages::{
     self, Connect, Decide, LinkPhase, PeersWanted, PinsWanted, Probe, SettingsWanted, Shout,
     Shutdown, Trace, UnpinLabel,
@@ -22,6 +23,7 @@ use crate::api::requests::{
 use crate::api::shapes::HexId;
 use crate::mesh::NodeId;
 use crate::mesh::peers::Command;
+use crate::mesh::topic;
 use crate::net::names::look_up;
 use crate::text::address::{dialable, is_host, zoned};
 use crate::text::program::KITH;
@@ -273,7 +275,11 @@ async fn unban(context: web::Data<ApiContext>, body: web::Json<AskWho>) -> Answe
 }
 
 async fn shout(context: web::Data<ApiContext>, body: web::Json<AskShout>) -> Answer<Shouted> {
-    let text = body.into_inner().text;
+    let AskShout { text, topic } = body.into_inner();
+    let text = match topic {
+        Some(name) => topic::join(&keyword("topic", &name)?, &text),
+        None => text,
+    };
     if text.is_empty() || text.len() > SHOUT_BYTES_MAX {
         let why =
             format!("a shout must have 1 to {SHOUT_BYTES_MAX} bytes; this has {}", text.len());

@@ -3,4 +3,6 @@
 pub(super) mod commands;
 pub mod export;
 pub mod path;
+pub mod query;
 pub(super) mod read;
+pub mod tags;

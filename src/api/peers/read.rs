@@ -7,6 +7,7 @@ use utoipa::openapi::{ObjectBuilder, RefOr, Schema, Type};
 use utoipa::{IntoParams, PartialSchema, ToSchema};
 
 use super::export::ExportFormat;
+use super::tags::filter;
 use crate::actors::messages::{ConfigWanted, PeersWanted, StatusWanted, Trace, WhyWanted};
 use crate::alarms::Topic;
 use crate::api::common::answers::{Answer, answer, ask};
@@ -41,7 +42,7 @@ operations! {
         [tag = "see"] 200 "the status";
     /// Lists the other nodes and this node's connections to them
     peers: get "/api/v1/peers" -> Peers;
-        [tag = "see"] 200 "all other known nodes";
+        [tag = "see", params(PeersQuery)] 200 "all other known nodes";
     /// Returns the graph: all nodes and all links
     ///
     /// The format is JSON, text for d2, dot or mermaid, or an image (svg).
@@ -145,9 +146,22 @@ pub(in crate::api) async fn status_now(
     })
 }
 
-async fn peers(context: web::Data<ApiContext>) -> Answer<Peers> {
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+struct PeersQuery {
+    /// Only the nodes with all these tags, separated by commas: `key=value`, or `key` for any value.
+    tag: Option<String>,
+}
+
+async fn peers(context: web::Data<ApiContext>, query: web::Query<PeersQuery>) -> Answer<Peers> {
+    let filter = filter(query.tag.as_slice())?;
     let rows = ask("registry", &context.services.peers, PeersWanted).await?;
-    answer(Peers::merge(&rows, &context.view()))
+    let view = context.view();
+    let mut all = Peers::merge(&rows, &view);
+    if !filter.is_empty() {
+        all.peers.retain(|peer| peer.id.is_some_and(|id| filter.matches(&view.tags(&id.0))));
+    }
+    answer(all)
 }
 
 #[derive(Deserialize, IntoParams)]
@@ -158,6 +172,8 @@ struct GraphQuery {
     #[param(inline)]
     #[serde(default)]
     format: GraphFormat,
+    /// Only the nodes with all these tags, separated by commas: `key=value`, or `key` for any value.
+    tag: Option<String>,
 }
 
 #[derive(Default, Deserialize, ToSchema)]
@@ -171,18 +187,23 @@ enum GraphFormat {
     Svg,
 }
 
-async fn graph(context: web::Data<ApiContext>, query: web::Query<GraphQuery>) -> HttpResponse {
-    let view = context.view();
+async fn graph(
+    context: web::Data<ApiContext>,
+    query: web::Query<GraphQuery>,
+) -> Result<HttpResponse, Failure> {
+    let filter = filter(query.tag.as_slice())?;
+    let view =
+        if filter.is_empty() { context.view() } else { context.view().tagged(&filter).into() };
     let format = match query.format {
         GraphFormat::Json => {
-            return HttpResponse::Ok().json(Shaped::new(Graph::from(&*view)));
+            return Ok(HttpResponse::Ok().json(Shaped::new(Graph::from(&*view))));
         }
         GraphFormat::D2 => ExportFormat::D2,
         GraphFormat::Dot => ExportFormat::Dot,
         GraphFormat::Mermaid => ExportFormat::Mermaid,
         GraphFormat::Svg => ExportFormat::Svg,
     };
-    HttpResponse::Ok().content_type(format.content_type()).body(format.render(&view))
+    Ok(HttpResponse::Ok().content_type(format.content_type()).body(format.render(&view)))
 }
 
 /// The path parameter that selects a node.

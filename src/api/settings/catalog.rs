@@ -52,6 +52,8 @@ pub(in crate::api) fn entry(key: &'static str) -> Entry {
 const ENTRIES: &[Entry] = &[
     basic("label", NETWORK, "Device name", None,
         "The name that other devices show for this one, unless there is a member list: then rename it in Members."),
+    advanced("tags", NETWORK, "Tags", None,
+        "Pairs such as role=web, by which searches, hooks and queries select this device."),
     basic("network.name", NETWORK, "Network name", None,
         "Only devices with the same network name connect to each other."),
     basic("network.secret", NETWORK, "Network secret", None,

@@ -8,12 +8,14 @@ mod peers;
 mod pieces;
 mod router;
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::actors::messages;
+use crate::mesh::tags::Tags;
 use crate::mesh::view::{self, LinkView, NodeView, View};
 use crate::mesh::{NodeId, ParseIdError};
 
@@ -157,7 +159,7 @@ pub struct Status {
     pub clock: Option<String>,
     /// Counters by name.
     #[serde(default)]
-    pub counters: std::collections::BTreeMap<String, u64>,
+    pub counters: BTreeMap<String, u64>,
     /// The router in front of this machine; none if no router was asked to forward a port.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub router: Option<Router>,
@@ -204,6 +206,9 @@ pub struct Node {
     /// Whether it volunteers to store messages for offline nodes.
     #[serde(default)]
     pub mailbox: bool,
+    /// Its tags, or the last known ones if it is offline; absent if there are none.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub tags: BTreeMap<String, String>,
 }
 
 /// One link of the graph.
@@ -250,6 +255,7 @@ impl From<&NodeView> for Node {
             since_ms: node.since_ms,
             relay: node.card.relay,
             mailbox: node.card.mailbox,
+            tags: Tags::of(&node.card).into_map(),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! JSON of the peers: links as the registry knows them, and nodes as the graph knows them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
@@ -13,6 +13,7 @@ use crate::actors::messages::{LinkPhase, PeerRow};
 use crate::mesh::NodeId;
 use crate::mesh::low_power::PowerMode;
 use crate::mesh::record::Direction;
+use crate::mesh::tags::Tags;
 use crate::mesh::view::{NodeView, View};
 
 /// Response to `GET peers`: all other known nodes, linked or not, sorted by label and id.
@@ -68,6 +69,9 @@ pub struct Peer {
     /// Whether it was reached, but one end has refused the last connection; absent otherwise.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub refused: bool,
+    /// Its tags, or the last known ones if it is offline; absent if there are none.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub tags: BTreeMap<String, String>,
 }
 
 /// The schema of an optional [`Direction`].
@@ -145,6 +149,7 @@ impl Peer {
             low_power: node.is_some_and(|node| PowerMode::of(&node.card) == PowerMode::Low),
             hosts: row.hosts.clone(),
             refused: row.refused,
+            tags: device.map(|node| Tags::of(&node.card).into_map()).unwrap_or_default(),
         }
     }
 
@@ -167,6 +172,7 @@ impl Peer {
             low_power: PowerMode::of(&node.card) == PowerMode::Low,
             hosts: node.card.hosts().map(str::to_owned).collect(),
             refused: false,
+            tags: Tags::of(&node.card).into_map(),
         }
     }
 }

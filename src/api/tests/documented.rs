@@ -207,6 +207,8 @@ fn bodies() -> BTreeMap<&'static str, Value> {
         ("/api/v1/remote-ui/grant", json!({"who": "bob"})),
         ("/api/v1/remote-ui/revoke", json!({"who": "bob"})),
         ("/api/v1/shout", json!({"text": "hello"})),
+        ("/api/v1/tags", json!({"set": ["role=web"]})),
+        ("/api/v1/query", json!({"name": "load"})),
         ("/api/v1/share", json!({"path": "/tmp/x"})),
         ("/api/v1/get", json!({"ticket": samples::file(10).to_string()})),
         (

@@ -30,13 +30,17 @@ async fn a_browser_session_can_list_hooks_but_not_run_them() {
     let response = try_call_service(&app, sign_in.to_request()).await.unwrap();
     let cookie = response.response().cookies().next().unwrap().into_owned();
     let session: Value = serde_json::from_slice(&read_body(response).await).unwrap();
-    for (method, path, status) in [(Method::GET, "hooks", 200), (Method::POST, "hooks/test", 403)] {
+    for (method, path, status) in [
+        (Method::GET, "hooks", 200),
+        (Method::POST, "hooks/test", 403),
+        (Method::POST, "query", 403),
+    ] {
         let asks = TestRequest::with_uri(&format!("/api/v1/{path}"))
             .method(method)
             .insert_header(("host", "127.0.0.1:7777"))
             .insert_header((PAGE_HEADER, session["page_key"].as_str().unwrap()))
             .cookie(cookie.clone())
-            .set_json(json!({}));
+            .set_json(json!({"name": "load"}));
         assert_eq!(call(&app, asks.to_request()).await.0, status, "{path}");
     }
 }

@@ -164,6 +164,8 @@ answers!(ChangeMembers, |fake, m| format!("{:?}", m.0), fake.result(members::out
 answers!(PendingRestartWanted, |_fake, _m| "pending restart".into(), Ok(Vec::new()));
 answers!(Probe, |fake, m| format!("probe {:?}", m.peer), fake.result(321));
 answers!(Trace, |fake, m| format!("trace {:?}", m.peer), fake.result(samples::walk()));
+answers!(ChangeTags, |fake, m| format!("tag {}", m.set), fake.result(m.set));
+answers!(StartQuery, |_fake, m| format!("query {}", m.query.name), ());
 answers!(Shout, |fake, m| format!("shout {}", m.text.len()), fake.result(2));
 answers!(
     ConfigWanted,
@@ -374,6 +376,7 @@ pub fn services(fake: &Fake) -> Services {
         probe: addr.clone().recipient(),
         trace: addr.clone().recipient(),
         shout: addr.clone().recipient(),
+        query: addr.clone().recipient(),
         share: addr.clone().recipient(),
         get_file: addr.clone().recipient(),
         stop_transfer: addr.clone().recipient(),
@@ -417,6 +420,7 @@ pub fn services(fake: &Fake) -> Services {
         reload: addr.clone().recipient(),
         settings: addr.clone().recipient(),
         change_setting: addr.clone().recipient(),
+        change_tags: addr.clone().recipient(),
         refresh_router_port: addr.clone().recipient(),
         hooks: Dispatcher::new(fake.view.subscribe(), Alarms::default(), None),
         shutdown: addr.recipient(),

@@ -130,8 +130,9 @@ Examples:
 pub const SHOUT: &str = "\
 Each daemon prints the message on its standard output, or in its log if up started it. It is not stored, so offline devices never see it.
 
-Example:
-  kith shout 'the file server is out of disk space'";
+Examples:
+  kith shout 'the file server is out of disk space'
+  kith shout --topic deploy v1.2";
 
 pub const OFFER: &str = "\
 No port is reachable unless it is offered. An offer persists across restarts, and replaces any earlier offer of that port.

@@ -12,13 +12,14 @@ const EVERYDAY: [Group; 4] = [
     ("This device", "status open config doctor restart down"),
 ];
 
-const ALL: [Group; 9] = [
+const ALL: [Group; 10] = [
     ("This device", "up status open top restart stop down uninstall"),
     ("Devices", "invite devices graph rename remove leave members join"),
     ("Folders", "folder folders"),
     ("Files", "send receive transfers share get forget pieces"),
     ("Messages", "msg inbox messages push pull shout relays"),
     ("Remote access", "offer ssh forward forwards"),
+    ("Clusters", "tag query"),
     ("Connections and trust", "connect disconnect pin unpin ban unban"),
     ("Settings and scripts", "config check reload init events hooks completions"),
     ("Diagnosis", "doctor logs ping path why version man"),

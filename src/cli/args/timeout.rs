@@ -1,12 +1,14 @@
 //! The value of every `--timeout`: a duration with a unit, or a number of seconds.
 
 use crate::api::folders::WAIT_TIMEOUT_MS_MAX;
-use crate::text::amount;
+use crate::api::query::QUERY_TIMEOUT_MS_MAX;
+use crate::text::{amount, quantity};
 
 /// Why a text is not a timeout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "expected seconds, or a duration such as 30s or 10m, above 0 and of at most {days_max} days"
+    "expected seconds, or a duration such as 30s or 10m, above 0 and of at most {}",
+    quantity(*.days_max, "day")
 )]
 pub struct BadTimeout {
     days_max: u64,
@@ -20,6 +22,11 @@ pub fn seconds(text: &str) -> Result<u32, BadTimeout> {
 /// The timeout of `folder wait`, which the daemon keeps, in milliseconds.
 pub fn of_folder_wait(text: &str) -> Result<u64, BadTimeout> {
     milliseconds(text, WAIT_TIMEOUT_MS_MAX)
+}
+
+/// The timeout of `query`, in milliseconds.
+pub fn of_query(text: &str) -> Result<u64, BadTimeout> {
+    milliseconds(text, QUERY_TIMEOUT_MS_MAX)
 }
 
 fn milliseconds(text: &str, max: u64) -> Result<u64, BadTimeout> {

@@ -71,7 +71,7 @@ fn verbs_that_change_reach_the_daemon() {
         (Verb::Unpin { who: who() }, "Unpin(22222222)"),
         (Verb::Ban { who: who() }, "Ban(22222222)"),
         (Verb::Unban { who: who() }, "Unban(22222222)"),
-        (Verb::Shout { text: vec!["a".into(), "b".into()] }, "shout 3"),
+        (Verb::Shout { topic: None, text: vec!["a".into(), "b".into()] }, "shout 3"),
         (Verb::Transfers { stop: Some(2), show: ShowLive::default() }, "stop 2"),
         (Verb::Forget { file: "disc.iso".into() }, "forget aaaaaaaa"),
         (Verb::Reload, "reload"),
@@ -92,9 +92,13 @@ fn verbs_that_show_find_their_answer() {
     let who = || "carol".to_owned();
     for verb in [
         Verb::Status { show },
-        Verb::Peers { show },
-        Verb::Graph { format: None, show },
-        Verb::Graph { format: Some(super::super::args::GraphFormat::D2), show },
+        Verb::Peers { show, only: Default::default() },
+        Verb::Graph { only: Default::default(), format: None, show },
+        Verb::Graph {
+            only: Default::default(),
+            format: Some(super::super::args::GraphFormat::D2),
+            show,
+        },
         Verb::Path { who: who(), show },
         Verb::Path { who: who(), show: once },
         Verb::Why { who: who(), show },

@@ -17,6 +17,8 @@ mod members;
 mod route;
 mod vocabulary;
 
+use std::collections::BTreeMap;
+
 pub use conflicts::{conflict, conflicts, resolved};
 pub use conversations::{conversation, deleted};
 pub use deliveries::{all_transfers, delivery_state, other_end};
@@ -85,7 +87,7 @@ const NODES: [Column; 6] = [
     Column::new("STATE"),
     Column::new("ADDRESS").spare(1),
     Column::new("SINCE").spare(0),
-    Column::new(""),
+    Column::new("").cut(20),
 ];
 const LINKS: [Column; 4] = [
     Column::new("FROM").cut(NODE_MIN),
@@ -187,7 +189,13 @@ fn notes(peer: &Peer) -> String {
     let problem = peer.problem.as_deref().map(sentence).filter(|p| p != "banned");
     let indirect = peer.indirect.as_deref().map(|why| format!("not direct: {}", sentence(why)));
     let low_power = peer.low_power.then(|| "low power".to_owned());
-    join([pinned, banned, low_power, problem, indirect].into_iter().flatten(), "")
+    join([pinned, banned, low_power, problem, indirect, tags(&peer.tags)].into_iter().flatten(), "")
+}
+
+/// The tags of a node, if it has any.
+fn tags(tags: &BTreeMap<String, String>) -> Option<String> {
+    let pairs = Vec::from_iter(tags.iter().map(|(key, value)| format!("{key}={value}")));
+    (!pairs.is_empty()).then(|| sentence(&pairs.join(" ")))
 }
 
 /// The address of a peer, or the nodes that carry the link to it.
@@ -219,13 +227,14 @@ pub fn graph(graph: &Graph, now_ms: u64, style: TerminalStyle) -> String {
         let more = node.addrs.len().saturating_sub(ADDRS_SHOWN_MAX);
         let addrs = node.addrs.iter().take(ADDRS_SHOWN_MAX).map(ToString::to_string);
         let more = (more > 0).then(|| format!("{more} more"));
+        let own = (node.id == graph.me).then(|| "self".to_owned());
         nodes.row([
             label(&node.label).into(),
             node.id.0.short().into(),
             state(node.state, style),
             join(addrs.chain(more), "-").into(),
             ago(node.since_ms, now_ms).into(),
-            if node.id == graph.me { "self" } else { "" }.into(),
+            join(own.into_iter().chain(tags(&node.tags)), "").into(),
         ]);
     }
     if graph.links.is_empty() {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::directory::DirectoryMessage;
+use super::query::QueryFrame;
 use super::record::{Record, RecordKind, SignedRecord};
 use super::route::message::RoutedMessage;
 use super::{NodeId, Ver};
@@ -132,15 +133,22 @@ pub enum Gossip {
     Route(RoutedMessage),
     /// A comparison of directories. Only for nodes with the capability `directory`.
     Directory(DirectoryMessage),
+    /// A message of a query. Only for nodes with the capability `queries`, and also allowed on relayed links.
+    Query(Box<QueryFrame>),
 }
 
 impl Gossip {
+    /// Whether the message must not be sent on a relayed link.
+    pub fn needs_direct_link(&self) -> bool {
+        !matches!(self, Gossip::Query(_))
+    }
+
     /// What the message costs in the sender's budget, in records.
     pub(super) fn cost(&self) -> usize {
         let record = |r: &SignedRecord| r.cost() as usize;
         match self {
             // Routed messages have budgets of their own, so that they do not use up the budget for records.
-            Gossip::Route(_) => 0,
+            Gossip::Route(_) | Gossip::Query(_) => 0,
             Gossip::Directory(message) => message.cost(),
             Gossip::Records(records) => records.iter().map(|r| record(r)).sum::<usize>().max(1),
             Gossip::Push(pushed) => pushed.iter().map(|p| record(&p.signed)).sum::<usize>().max(1),

@@ -24,15 +24,18 @@ pub mod peers;
 pub mod plumtree;
 pub mod port_lease;
 pub mod proxy;
+pub mod query;
 pub mod record;
 mod replay_window;
 mod round_trip;
 pub mod route;
 pub mod seeded_rng;
 pub mod shortest_path;
+pub mod tags;
 #[cfg(test)]
 pub(crate) mod tests;
 pub mod token_bucket;
+pub mod topic;
 pub mod topology;
 pub mod trust;
 pub mod view;

@@ -39,7 +39,7 @@ pub const EPOCH_MAX: u64 = 1 << 53;
 
 /// What this version of the program can do beyond version 0.1.0, as words on a node's card. A node closes a link on
 /// which an unknown frame arrives. So newer frames are only sent to nodes whose card has the word for them.
-pub const CAPABILITIES: [&str; 16] = [
+pub const CAPABILITIES: [&str; 17] = [
     STREAMS,
     FOLDERS,
     WITHDRAWALS,
@@ -56,6 +56,7 @@ pub const CAPABILITIES: [&str; 16] = [
     INVITATIONS,
     DIRECTORY,
     REMOVALS,
+    QUERIES,
 ];
 /// The key of the tag that names a node's member list and its digest.
 pub const LIST_TAG: &str = "list";
@@ -65,6 +66,8 @@ pub const HOST_TAG: &str = "host";
 pub const SIGNED_TAG: &str = "at";
 /// The node compares its directory with its neighbors.
 pub const DIRECTORY: &str = "directory";
+/// The node answers queries and passes them on.
+pub const QUERIES: &str = "queries";
 /// The node supports member lists.
 pub const MEMBERS: &str = "members";
 /// The node supports streams and everything built on them.
@@ -120,7 +123,7 @@ pub struct Card {
     /// Onion and mail keys, opaque to the mesh.
     pub keys: Blob<CARD_KEYS_BYTES_MAX>,
     /// Words separated by spaces. Some say what the node can do ([`CAPABILITIES`]). Others have the form
-    /// `heir=OLD:NEW`: the node's owner let NEW in under the label of OLD.
+    /// `heir=OLD:NEW`: the node's owner let NEW in under the label of OLD. [`super::tags`] reads the user's tags.
     pub tags: Text<1024>,
     /// When the node said goodbye, unix milliseconds; none if it has not said goodbye.
     pub leaving_ms: Option<u64>,

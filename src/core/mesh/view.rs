@@ -6,6 +6,7 @@ use super::NodeId;
 use super::access::Access;
 use super::low_power::PowerMode;
 use super::record::Card;
+use super::tags::{TagFilter, Tags};
 use crate::text::typed::folded;
 use crate::wire::bounded::Text;
 
@@ -106,6 +107,21 @@ impl View {
             }
         }
         self
+    }
+
+    /// Only the nodes that match a filter, and the links between them.
+    pub fn tagged(&self, filter: &TagFilter) -> View {
+        let mut view = self.clone();
+        view.nodes.retain(|node| filter.matches(&Tags::of(&node.card)));
+        view.links.retain(|link| {
+            [link.from, link.to].iter().all(|end| by_id(&view.nodes, end).is_some())
+        });
+        view
+    }
+
+    /// The current or last tags of a node.
+    pub fn tags(&self, id: &NodeId) -> Tags {
+        self.device(id).map(|node| Tags::of(&node.card)).unwrap_or_default()
     }
 
     /// The node with this id.

@@ -253,6 +253,7 @@ impl Frame {
             // delay announcements, which have at most two records. The other messages of a comparison use the same
             // lane, so that they do not overtake the records.
             Frame::Gossip(Gossip::Records(records)) if records.len() > 2 => Lane::Bulk,
+            Frame::Gossip(Gossip::Query(frame)) if frame.is_bulky() => Lane::Bulk,
             Frame::Gossip(
                 Gossip::Versions { .. }
                 | Gossip::Want(_)
@@ -269,6 +270,14 @@ impl Frame {
             | Frame::Compressed(CompressedFrame::Folders { .. }) => Lane::Normal,
             Frame::Compressed(CompressedFrame::Chunk(_)) => Lane::Bulk,
             Frame::Address(_) => Lane::Urgent,
+        }
+    }
+
+    /// Whether the frame is forbidden on a relayed link.
+    pub fn needs_direct_link(&self) -> bool {
+        match self {
+            Frame::Gossip(gossip) => gossip.needs_direct_link(),
+            frame => matches!(frame, Frame::Packet(_) | Frame::Mail(_)),
         }
     }
 

@@ -9,6 +9,7 @@ use super::*;
 use crate::settings::{Sources, choose, diff, load};
 
 const HOOK: &str = "[[hooks]]\nevent = 'node-down'\ncommand = 'notify hunter2'\n";
+const QUERY: &str = "[[hooks]]\nevent = 'query'\nname = 'load'\nallow = '*'\ncommand = 'hunter2'\n";
 
 fn config(profile: &str) -> (TempDir, Sources) {
     let dir = tempfile::tempdir().unwrap();
@@ -45,6 +46,9 @@ fn hooks_of_both_files_are_read_in_order() {
         command: HookCommand::Program("/home/bob/bin/alert".into(), arguments),
         nodes: vec!["nas".into()],
         folders: vec!["notes".into(), "/home/bob/Photos".into()],
+        tags: Default::default(),
+        topics: Vec::new(),
+        allow: Vec::new(),
         hold: Duration::from_secs(300),
         timeout: Duration::from_secs(2),
         disabled: None,
@@ -71,6 +75,16 @@ fn each_mistake_is_reported_with_its_line_and_without_the_command() {
         (HOOK.replace("[[hooks]]", "[hooks]"), 1, "[[hooks]] table"),
         ("hooks = ['hunter2']".into(), 1, "[[hooks]] table"),
         ("'hooks.command' = 'hunter2'".into(), 1, "[[hooks]] table"),
+        (format!("{HOOK}tag = 'role='"), 4, "invalid value"),
+        (format!("{HOOK}topic = 'deploy'"), 4, "does not apply"),
+        (format!("{HOOK}allow = '*'"), 4, "does not apply"),
+        (format!("{QUERY}tag = 'role=admin'"), 6, "does not apply"),
+        (format!("{QUERY}node = 'desk'"), 6, "does not apply"),
+        (QUERY.replace("allow = '*'", ""), 1, "the devices that may run it"),
+        (QUERY.replace('*', "5fbbee76"), 4, "all 64 digits"),
+        (QUERY.replace("load", "a b"), 3, "A-Z a-z"),
+        (QUERY.replace("'query'", "['query', 'online']"), 2, "other events"),
+        (QUERY.repeat(2), 6, "another hook"),
         (HOOK.repeat(HOOKS_MAX + 5), 3 * HOOKS_MAX + 1, "the limit is 64"),
     ] {
         let problems = load(&config(&text).1).expect_err(&text);

@@ -15,12 +15,14 @@ mod link_demand;
 mod partial;
 mod peers;
 mod plumtree;
+mod query;
 mod record;
 mod refusals;
 mod route;
 mod shape;
 mod shortest_path;
 mod stream_links;
+mod tags;
 
 use std::net::SocketAddr;
 

@@ -162,6 +162,7 @@ impl Net {
                         Gossip::Want(_) => ("wants", 1),
                         Gossip::Evened(_) => ("evened", 1),
                         Gossip::Directory(_) => ("directory", 1),
+                        Gossip::Query(_) => ("query", 1),
                         Gossip::Push(pushed) => ("pushed", pushed.len()),
                         Gossip::IHave(names) => ("names", names.len()),
                         Gossip::Graft(_) => ("grafts", 1),

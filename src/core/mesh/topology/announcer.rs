@@ -11,6 +11,7 @@ use crate::mesh::links::Links;
 use crate::mesh::neighbor_selection::{FULL_UP_TO, LinkCapacity};
 use crate::mesh::record::{CARD_KEYS_BYTES_MAX, CAST_BYTES_MAX, LinkState, Record};
 use crate::mesh::seeded_rng::SeededRng;
+use crate::mesh::tags::Tags;
 use crate::wire::bounded::{Blob, Text};
 
 /// How long an urgent change waits for other changes to be announced with it. A change is urgent if it may decide
@@ -116,6 +117,16 @@ impl Announcer {
     pub(super) fn set_member_tags(&mut self, now: Time, tags: Text<1024>, links: &Links) -> bool {
         self.own.card.member_tags = tags;
         self.card_changed(now, COALESCE, links)
+    }
+
+    pub(super) fn user_tags(&self) -> &Tags {
+        &self.own.card.user_tags
+    }
+
+    /// Puts the user's tags on our card. Returns whether to announce the card now.
+    pub(super) fn set_user_tags(&mut self, now: Time, tags: Tags, links: &Links) -> bool {
+        let before = std::mem::replace(&mut self.own.card.user_tags, tags);
+        before != self.own.card.user_tags && self.card_changed(now, COALESCE, links)
     }
 
     /// Puts on our card whether we carry streams between other nodes.

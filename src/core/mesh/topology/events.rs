@@ -9,8 +9,10 @@ use crate::mesh::access::Access;
 use crate::mesh::gossip::Gossip;
 use crate::mesh::graph::{GraphLimits, NodeChange};
 use crate::mesh::neighbor_selection::{LinkAdvice, NeighborPolicy};
+use crate::mesh::query::{QueryEffect, QueryEvent};
 use crate::mesh::record::{CARD_KEYS_BYTES_MAX, CAST_BYTES_MAX, Card, Direction, Record};
 use crate::mesh::route::message::{TraceError, TraceReport};
+use crate::mesh::tags::Tags;
 use crate::mesh::view::NodeView;
 use crate::wire::bounded::{Blob, Text};
 
@@ -69,6 +71,10 @@ pub enum Event {
     Tags(Text<1024>),
     /// Tags for our card about the member list. They replace the tags of [`Identity::card`].
     MemberTags(Text<1024>),
+    /// The user's tags for our card.
+    UserTags(Tags),
+    /// An input for queries.
+    Query(QueryEvent),
     /// Which nodes this node deals with.
     Access(Arc<Access>),
     /// Addresses at which we can be dialled, best first.
@@ -169,6 +175,10 @@ pub enum Effect {
         /// The path of the probe, or why the probe was not answered.
         outcome: Result<TraceReport, TraceError>,
     },
+    /// An output of queries.
+    Query(QueryEffect),
+    /// A query needs a link with this node, direct or relayed.
+    NeedLink(NodeId),
     /// Our epoch has changed. It must be stored, so that the next boot has a higher one.
     Epoch(u64),
     /// Another daemon runs with our key.

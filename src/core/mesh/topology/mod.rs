@@ -12,6 +12,7 @@ mod devices;
 pub(in crate::mesh) mod events;
 mod own_records;
 mod pinger;
+mod queries;
 mod receive;
 
 use std::sync::Arc;
@@ -32,6 +33,7 @@ use crate::mesh::links::Links;
 use crate::mesh::low_power::PowerMode;
 use crate::mesh::neighbor_selection::NeighborSelection;
 use crate::mesh::plumtree::{Plumtree, PlumtreeCounters};
+use crate::mesh::query::Queries;
 use crate::mesh::record::{CAST_BYTES_MAX, Crypto, Direction, Record, SignedCard, SignedRecord};
 use crate::mesh::replay_window::ReplayWindow;
 use crate::mesh::route::{RouteMap, Router};
@@ -53,6 +55,7 @@ pub struct Topology {
     anti_entropy: AntiEntropy,
     plumtree: Plumtree,
     broadcasts: ReplayWindow,
+    queries: Queries,
     pub(in crate::mesh) router: Router,
     pub(in crate::mesh) selection: NeighborSelection,
     /// The seed differs between nodes and between boots, so that nodes do not all act at the same time.
@@ -83,6 +86,7 @@ impl Topology {
         let capacity = selection.capacity(0);
         let announcer = Announcer::new(own, &mut graph, &mut links, capacity, &mut rng);
         let mut topology = Topology {
+            queries: Queries::new(epoch, crypto.clone()),
             crypto,
             graph,
             links,
@@ -279,6 +283,7 @@ impl Topology {
         let Some(confirmed) = self.links.remove(now, peer, lost) else { return };
         self.plumtree.link_down(peer, self.is_partial());
         self.router.link_down(peer);
+        self.queries.link_down(peer);
         self.anti_entropy.link_down(peer);
         self.directory_sync.link_down(peer);
         if confirmed {
@@ -365,6 +370,7 @@ impl Core for Topology {
                 self.plumtree.link_up(peer, rtt_us, self.is_partial());
                 self.link_up(now, peer, dir, confirmed, out);
                 self.neighbor_met(now, &card, out);
+                self.queries.link_up(&card);
                 if new && self.is_partial() {
                     // A node gives its card to its neighbors in the handshake and does not announce it. So each
                     // neighbor must spread the card.
@@ -386,6 +392,8 @@ impl Core for Topology {
                     self.announce(now, out);
                 }
             }
+            Event::UserTags(tags) => self.set_user_tags(now, tags, out),
+            Event::Query(event) => self.query_event(now, event, out),
             Event::Access(access) => self.access_changed(now, access),
             Event::Reachable { addrs } => {
                 if self.announcer.set_addrs(now, addrs, &self.links) {
@@ -429,6 +437,7 @@ impl Core for Topology {
             self.next_review(),
             self.plumtree.next_wake(),
             self.router.next_wake(),
+            self.queries.next_wake(),
             self.directory_sync.next_wake(),
         ];
         timers.into_iter().flatten().min()
@@ -453,6 +462,7 @@ impl Core for Topology {
         }
         let map = RouteMap { graph: &self.graph, links: &self.links };
         self.router.wake(now, map, out);
+        self.wake_queries(now, out);
         if self.next_review().is_some_and(|at| now >= at) {
             self.review_links(now, out);
         }

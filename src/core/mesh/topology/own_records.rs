@@ -12,6 +12,7 @@ use crate::mesh::record::{
     EPOCH_MAX, HOST_TAG, HOSTS_MAX, LINKS_MAX, LIST_TAG, LOST_MAX, LOW_POWER, LinkEntry, LinkState,
     Record, RecordBody, SIGNED_TAG,
 };
+use crate::mesh::tags::Tags;
 use crate::mesh::{NodeId, Time, Ver};
 use crate::wire::bounded::{Blob, List, Text};
 
@@ -32,6 +33,7 @@ pub(super) struct CardContent {
     pub(super) tags: Text<1024>,
     /// Tags about the member list.
     pub(super) member_tags: Text<1024>,
+    pub(super) user_tags: Tags,
     pub(super) carries: bool,
     pub(super) low_power: bool,
     pub(super) leaving: bool,
@@ -73,7 +75,7 @@ impl OwnRecords {
     /// Signs our card. `now_ms`: the time of day, Unix milliseconds.
     pub(super) fn sign_card(&mut self, now_ms: u64) -> Record {
         let ver = self.next_ver();
-        let CardContent { addrs, keys, tags, member_tags, carries, low_power, leaving } =
+        let CardContent { addrs, keys, tags, member_tags, user_tags, carries, low_power, leaving } =
             &self.card;
         let carries = carries.then_some(CARRIES);
         let capabilities =
@@ -94,6 +96,10 @@ impl OwnRecords {
                 tags => break tags.unwrap_or_default(),
             }
         };
+        // The user's tags get only the room that is left.
+        let tags = user_tags
+            .words()
+            .fold(tags, |all, word| Text::new(format!("{} {word}", &*all)).unwrap_or(all));
         let card = Card {
             key: self.crypto.key(),
             ver,

@@ -34,7 +34,7 @@ impl Topology {
     ) {
         self.confirm_link(now, &peer);
         let cost = u32::try_from(gossip.cost()).unwrap_or(u32::MAX);
-        if !self.links.may_send(now, &peer, cost) {
+        if gossip.needs_direct_link() && !self.links.may_send(now, &peer, cost) {
             self.dropped_records += u64::from(cost);
             return;
         }
@@ -52,6 +52,7 @@ impl Topology {
             Gossip::Cast(signed) => return self.broadcast_received(now, peer, signed, None, out),
             Gossip::Push(pushed) => return self.push_received(now, peer, pushed.into_vec(), out),
             Gossip::Route(message) => return self.route_received(now, peer, message, out),
+            Gossip::Query(frame) => return self.query_received(now, peer, *frame, out),
             Gossip::Directory(message) => return self.directory_received(now, peer, message, out),
             Gossip::IHave(names) => return self.names_received(now, &peer, &names),
             Gossip::Graft(names) => return plumtree.graft_received(now, &peer, &names, graph),

@@ -12,6 +12,7 @@ mod limits;
 mod low_power;
 mod meeting;
 mod partial;
+mod queries;
 mod routing;
 mod run;
 

@@ -122,6 +122,7 @@ impl World {
                         *self.casts.entry((host, said.text)).or_default() += 1;
                     }
                 }
+                Effect::Query(effect) => self.query_effects.push((host, effect)),
                 Effect::Traced { ticket, outcome } => {
                     self.traced.insert(ticket, outcome);
                 }
@@ -204,11 +205,12 @@ impl World {
         }
     }
 
-    /// Writes a frame on the current link to a peer, if there is one. Gossip only goes over direct links.
+    /// Writes a frame on the current link to a peer, if there is one. Most gossip only goes over direct links.
     fn send_frame(&mut self, host: usize, peer: &NodeId, item: Item) {
         debug_assert_ne!(self.hosts[host].id, *peer);
         let direct = self.link(host, peer);
-        let carried = || self.carried_link(host, peer).filter(|_| !matches!(item, Item::Gossip(_)));
+        let needs_direct = matches!(&item, Item::Gossip(gossip) if gossip.needs_direct_link());
+        let carried = || self.carried_link(host, peer).filter(|_| !needs_direct);
         if let Some((pipe, side)) = direct.or_else(carried)
             && self.pipes.get(&pipe).is_some_and(|p| p.ends[side].stage == Stage::Kept)
         {

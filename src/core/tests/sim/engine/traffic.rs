@@ -144,7 +144,7 @@ fn gossip_bytes(gossip: &Gossip) -> (Kind, u64) {
         }
         Gossip::Prune => (Kind::Names, 1),
         Gossip::Evened(_) | Gossip::Directory(_) => (Kind::Comparing, encoded(gossip)),
-        Gossip::Route(_) => (Kind::Routed, encoded(gossip)),
+        Gossip::Route(_) | Gossip::Query(_) => (Kind::Routed, encoded(gossip)),
     }
 }
 

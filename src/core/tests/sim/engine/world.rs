@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use kith_core::mesh::query::QueryEffect;
 use kith_core::mesh::route::{TraceError, TraceReport};
 use kith_core::mesh::seeded_rng::SeededRng;
 use kith_core::mesh::view::NodeState;
@@ -74,6 +75,8 @@ pub struct World {
     pub casts: BTreeMap<(usize, String), u32>,
     /// The outcomes of probes, by their tickets.
     pub traced: BTreeMap<u64, Result<TraceReport, TraceError>>,
+    /// The effects of queries with their hosts, for the test to perform.
+    pub query_effects: Vec<(usize, QueryEffect)>,
     pub shouts: Shouts,
     /// Hosts whose routers let the packets of another host in while both hosts dial each other. Both hosts must be in
     /// this set.
@@ -115,6 +118,7 @@ impl World {
             notices: Vec::new(),
             casts: BTreeMap::new(),
             traced: BTreeMap::new(),
+            query_effects: Vec::new(),
             shouts: Shouts::default(),
             may_meet: BTreeSet::new(),
             meetings: Vec::new(),

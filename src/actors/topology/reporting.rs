@@ -1,0 +1,40 @@
+//! Reports broadcasts and changes of devices to the hooks.
+
+use super::Topology;
+use crate::hooks::EventKind;
+use crate::hooks::devices::DeviceSnapshot;
+use crate::mesh::topology::ReceivedBroadcast;
+
+impl Topology {
+    /// Must follow the publication of the view, so that a hook that lists the devices sees the change.
+    pub(super) fn report_devices(&mut self) {
+        let view = self.ports.view.borrow().clone();
+        let current = DeviceSnapshot { view, access: self.core.access().clone() };
+        let old = std::mem::replace(&mut self.devices, current);
+        let hooks = &self.ports.hooks;
+        if EventKind::OF_DEVICES.into_iter().any(|kind| hooks.wants(kind)) {
+            self.devices.events_since(&old).into_iter().for_each(|event| hooks.emit(event));
+        }
+    }
+
+    pub(super) fn report_broadcast(&mut self, broadcast: ReceivedBroadcast) {
+        self.ports.stdout.say(&broadcast);
+        if !broadcast.shout || !self.ports.hooks.wants(EventKind::Broadcast) {
+            return;
+        }
+        let from = self.ports.hooks.node(broadcast.from);
+        if !self.broadcasts.push(from, broadcast.text) {
+            let now = self.now();
+            self.notices
+                .tell(now, "too many broadcasts wait for the member list; hooks will miss some");
+        }
+        self.release_broadcasts();
+    }
+
+    pub(super) fn release_broadcasts(&mut self) {
+        let access = self.core.access().clone();
+        for event in self.broadcasts.release(&access) {
+            self.ports.hooks.emit(event);
+        }
+    }
+}

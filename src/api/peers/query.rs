@@ -1,0 +1,218 @@
+//! The route that runs a query and streams its results.
+
+use std::convert::Infallible;
+use std::time::{Duration, Instant};
+
+use actix_web::http::StatusCode;
+use actix_web::{HttpRequest, HttpResponse, web};
+use bytes::Bytes;
+use futures_util::stream;
+use serde::{Deserialize, Serialize};
+use tokio::sync::{OwnedSemaphorePermit, mpsc};
+use utoipa::ToSchema;
+
+use super::tags::{filter, keyword};
+use crate::actors::messages::StartQuery;
+use crate::api::common::answers::ask;
+use crate::api::common::context::ApiContext;
+use crate::api::common::failure::{Code, Failure};
+use crate::api::events::{event, take_slot};
+use crate::api::hooks::has_token;
+use crate::api::operation::operations;
+use crate::api::shapes::{HexId, Whole};
+use crate::mesh::NodeId;
+use crate::mesh::query::{HandlerExit, Query, QueryOutcome, QueryProgress};
+use crate::text::program::KITH;
+use crate::wire::bounded::Text;
+
+/// The default timeout. It is longer than the hold after a start.
+const TIMEOUT_MS: u64 = 15_000;
+/// The longest timeout, which is also that of a hook.
+pub const QUERY_TIMEOUT_MS_MAX: u64 = 86_400_000;
+/// Maximum silence. Only a write shows that the client has gone, which cancels the query.
+const KEEP_ALIVE: Duration = Duration::from_millis(500);
+
+operations! {
+    /// Runs a query on the matching nodes, and streams the results as server-sent events
+    ///
+    /// Each node has exactly one event `result`. The event `whole` follows the last one; without it, the report is
+    /// incomplete. This needs the API token; a browser session is not enough.
+    query: post "/api/v1/query" (AskQuery);
+        [tag = "steer"]
+        200 "the results as they arrive" [content_type = "text/event-stream", body = QueryResult],
+        403 "the request has no API token";
+}
+
+/// Body of `POST query`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AskQuery {
+    /// The name of the handler.
+    pub name: String,
+    /// Data for the handler, at most 4 KiB.
+    #[serde(default)]
+    pub payload: String,
+    /// Asks only the nodes that have all these tags: `key=value`, or `key` for any value.
+    #[serde(default)]
+    pub tags: Vec<String>,
+    /// Whether to leave out the nodes that are offline.
+    #[serde(default)]
+    pub online: bool,
+    /// How long to wait for answers: up to a day, by default 15 s.
+    #[serde(default)]
+    pub timeout_ms: Option<u64>,
+}
+
+/// What became of a query at one node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct QueryResult {
+    /// The node's id.
+    pub id: HexId,
+    /// Its name. Untrusted text.
+    pub name: String,
+    /// The outcome.
+    pub state: QueryState,
+    /// The handler's exit status, if it has one.
+    pub exit_status: Option<i32>,
+    /// The outcome in words. Untrusted text.
+    pub result: String,
+    /// The last 4 KiB of the handler's standard output and standard error. Untrusted text.
+    pub output: String,
+    /// Whether the beginning of the output is missing.
+    pub truncated: bool,
+    /// Time since the start of the query.
+    pub elapsed_ms: u64,
+}
+
+/// The outcome of a query at one node. After `silent` and `interrupted`, the handler may have run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum QueryState {
+    /// The handler exited with status 0.
+    Ok,
+    /// The handler failed, or could not be started.
+    Failed,
+    /// The node refused.
+    Refused,
+    /// The node is offline.
+    Offline,
+    /// The node's version has no queries.
+    TooOld,
+    /// The node did not respond in time.
+    Unreachable,
+    /// The node accepted the query, but did not answer in time.
+    Silent,
+    /// The node accepted the query, but can no longer answer.
+    Interrupted,
+}
+
+async fn query(
+    context: web::Data<ApiContext>,
+    request: HttpRequest,
+    body: web::Json<AskQuery>,
+) -> Result<HttpResponse, Failure> {
+    if !has_token(&request) {
+        let why = "a browser session cannot run queries";
+        let remedy = format!("run {KITH} query NAME on that device");
+        return Err(Failure::new(StatusCode::FORBIDDEN, Code::Denied, "not allowed", why, remedy));
+    }
+    let query = validated(body.into_inner())?;
+    let (sender, progress) = mpsc::unbounded_channel();
+    let results =
+        ResultStream { _slot: take_slot(&context)?, context, progress, started: Instant::now() };
+    ask("topology", &results.context.services.query, StartQuery { query, progress: sender })
+        .await?;
+    let body = stream::unfold(results, |mut results| async move {
+        let text = results.next().await?;
+        Some((Ok::<_, Infallible>(Bytes::from(text)), results))
+    });
+    Ok(HttpResponse::Ok().content_type("text/event-stream").streaming(body))
+}
+
+fn validated(ask: AskQuery) -> Result<Query, Failure> {
+    let timeout_ms = ask.timeout_ms.unwrap_or(TIMEOUT_MS);
+    if !(1..=QUERY_TIMEOUT_MS_MAX).contains(&timeout_ms) {
+        return Err(Failure::usage("the timeout must be above 0 and at most a day", ""));
+    }
+    let payload = Text::new(ask.payload).map_err(|error| {
+        Failure::usage(
+            format!("the payload is too long: {error} bytes"),
+            "share a file, and pass its ticket",
+        )
+    })?;
+    Ok(Query {
+        name: keyword("query name", &ask.name)?,
+        payload,
+        filter: filter(&ask.tags)?,
+        online_only: ask.online,
+        timeout: Duration::from_millis(timeout_ms),
+    })
+}
+
+struct ResultStream {
+    context: web::Data<ApiContext>,
+    progress: mpsc::UnboundedReceiver<QueryProgress>,
+    started: Instant,
+    _slot: OwnedSemaphorePermit,
+}
+
+impl ResultStream {
+    /// The next event; `None` after the last one, or once the daemon stops.
+    async fn next(&mut self) -> Option<String> {
+        let mut text = String::new();
+        tokio::select! {
+            progress = self.progress.recv() => match progress? {
+                QueryProgress::Outcome(id, outcome) => {
+                    event("result", self.result(id, &outcome), &mut text);
+                }
+                QueryProgress::Done => {
+                    event("whole", Whole {}, &mut text);
+                    self.progress.close();
+                }
+            },
+            () = tokio::time::sleep(KEEP_ALIVE) => text.push_str(":\n\n"),
+            () = self.context.drain.wait() => return None,
+        }
+        Some(text)
+    }
+
+    fn result(&self, id: NodeId, outcome: &QueryOutcome) -> QueryResult {
+        let (state, result) = describe(outcome);
+        let answer = if let QueryOutcome::Answered(answer) = outcome { Some(answer) } else { None };
+        QueryResult {
+            id: HexId(id),
+            name: self.context.view().name(&id),
+            state,
+            exit_status: answer.and_then(|answer| match answer.exit {
+                HandlerExit::Status(status) => Some(status),
+                HandlerExit::Error(_) => None,
+            }),
+            result,
+            output: answer.map(|answer| answer.output.to_string()).unwrap_or_default(),
+            truncated: answer.is_some_and(|answer| answer.truncated),
+            elapsed_ms: u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX),
+        }
+    }
+}
+
+fn describe(outcome: &QueryOutcome) -> (QueryState, String) {
+    match outcome {
+        QueryOutcome::Answered(answer) => match &answer.exit {
+            HandlerExit::Status(0) => (QueryState::Ok, "exit status 0".into()),
+            HandlerExit::Status(status) => (QueryState::Failed, format!("exit status {status}")),
+            HandlerExit::Error(why) => (QueryState::Failed, format!("failed: {}", &**why)),
+        },
+        QueryOutcome::Refused(why) => (QueryState::Refused, format!("refused: {why}")),
+        QueryOutcome::Offline => (QueryState::Offline, "offline".into()),
+        QueryOutcome::TooOld => (QueryState::TooOld, "too old: queries need version 0.4".into()),
+        QueryOutcome::Unreachable => {
+            (QueryState::Unreachable, "unreachable: the query did not run".into())
+        }
+        QueryOutcome::Silent => {
+            (QueryState::Silent, "silent: the query may still be running".into())
+        }
+        QueryOutcome::Interrupted => {
+            (QueryState::Interrupted, "interrupted: the query may have run".into())
+        }
+    }
+}
