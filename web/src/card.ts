@@ -11,6 +11,7 @@ import type { Polled } from "./poll";
 import type { Link, Members, Path, Peers, Why } from "./shapes";
 import type { Ports } from "./panels/ports";
 import { indirectOf, reachOf, routerOf } from "./reach";
+import { tagsOf } from "./search";
 import { linkKey, type State } from "./store";
 import { copy } from "./toast";
 import { ago, nameOf, rtt, stateName, time, visible } from "./words";
@@ -113,6 +114,8 @@ export class Card {
       ["Address", (node?.addrs ?? []).map((addr) => visible(addr, 60)).join(", ") || visible(peer?.addr ?? "–", 60)],
       ["Services", offers.join(", ") || "none"],
     ];
+    const tags = tagsOf(node ?? peer).join(" ");
+    if (tags) facts.push(["Tags", visible(tags, 400)]);
     const none = word === "alive" ? "indirect" : peer ? reachOf(peer, state.nodes) : "none";
     const carried = peer?.over?.length ? `${rtt(peer.rtt_us)}, ${reachOf(peer, state.nodes)}; ${direction}` : "";
     if (!self) facts.push(["Connection", link ? `${rtt(link.rtt_us)}, direct; ${direction}` : carried || none]);

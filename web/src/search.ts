@@ -1,4 +1,4 @@
-// Searches nodes by label, id or address. Highlights all matches and moves to the best one.
+// Searches nodes by label, id, address or tag. Highlights all matches and moves to the best one.
 
 import type { App } from "./app";
 import { h, setText } from "./dom";
@@ -7,9 +7,18 @@ import { announce } from "./toast";
 import { count, nameOf, stateName } from "./words";
 
 /** What the search looks at. */
-export type Searched = Pick<NodeRow, "id" | "label" | "addrs"> & { state: string };
+export type Searched = Pick<NodeRow, "id" | "label" | "addrs" | "tags"> & { state: string };
 
 const NO_MATCH = 9;
+
+/** A node's tags as `key=value`. */
+export const tagsOf = (node?: Pick<NodeRow, "tags">): string[] => Object.entries(node?.tags ?? {}).map((tag) => tag.join("="));
+
+/** Whether each word is a whole tag of the node, or `key=` for any value. */
+function hasTags(node: Searched, wanted: string): boolean {
+  const tags = tagsOf(node).map((tag) => tag.toLowerCase());
+  return wanted.split(/[ ,]+/).every((word) => tags.some((tag) => (word.endsWith("=") ? tag.startsWith(word) : tag === word)));
+}
 
 /** How well a node matches a text in lower case: 0 is best. */
 function rankOf(node: Searched, wanted: string): number {
@@ -18,7 +27,7 @@ function rankOf(node: Searched, wanted: string): number {
   if (label.startsWith(wanted)) return 1;
   if (node.id.startsWith(wanted)) return 2;
   if (label.includes(wanted) || nameOf(node).toLowerCase().includes(wanted)) return 3;
-  return node.addrs.some((addr) => addr.includes(wanted)) || [node.state, stateName(node.state)].includes(wanted) ? 4 : NO_MATCH;
+  return hasTags(node, wanted) || node.addrs.some((addr) => addr.includes(wanted)) || [node.state, stateName(node.state)].includes(wanted) ? 4 : NO_MATCH;
 }
 
 /** Whether a node matches the text. All match an empty one. */

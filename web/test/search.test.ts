@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { search } from "../src/search";
+import { matches, search } from "../src/search";
 import { EMPTY, reduce } from "../src/store";
 import { idOf, node } from "./some";
 
@@ -18,4 +18,10 @@ it("finds ids by their beginning, and states", () => {
 
 it("finds nothing for nothing, and takes no patterns", () => {
   expect([found(""), found("  "), found(".*"), found("(")]).toEqual([[], [], [], []]);
+});
+
+it("finds whole tags, all of them, or any value of a key", () => {
+  const server = { id: idOf(5), label: "nas", addrs: [], state: "failed", tags: { role: "webmail", zone: "EU" } };
+  const wanted = ["role=webmail", "zone=EU role=", "role=web", "role=webmail zone=us", "="];
+  expect(wanted.map((words) => matches(server, words))).toEqual([true, true, false, false, false]);
 });

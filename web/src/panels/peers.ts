@@ -117,7 +117,7 @@ export function peersPanel(app: App, peers: Polled<Peers>, members: Polled<Membe
 
 function searchedOf(app: App, peer: Peer): Searched {
   const addrs = app.store.state.nodes.get(peer.id ?? "")?.addrs ?? (peer.addr ? [peer.addr] : []);
-  return { id: peer.id ?? "", label: peer.label, state: stateOf(app, peer), addrs };
+  return { id: peer.id ?? "", label: peer.label, state: stateOf(app, peer), addrs, tags: peer.tags ?? {} };
 }
 
 /** The event stream is more current than the list. */
