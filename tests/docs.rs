@@ -22,7 +22,16 @@ use common::ports::free_port;
 use tempfile::TempDir;
 
 /// Commands whose result depends on another daemon. They are repeated until they have printed the expected output.
-const EVENTUAL: [&str; 6] = [" status", " inbox", " receive", " accept --all", " PULL", " ping "];
+const EVENTUAL: [&str; 8] = [
+    " devices --tag",
+    " servers.conf",
+    " status",
+    " inbox",
+    " receive",
+    " accept --all",
+    " PULL",
+    " ping ",
+];
 /// The ports in the manual and in the five profiles, which are replaced by free ones.
 const PORTS: [&str; 7] = ["2222", "8085", "8090", "8095", "8100", "8105", "9001"];
 /// What the test's server on "port 22" sends.
@@ -302,9 +311,10 @@ fn read(path: &Path) -> String {
 }
 
 /// The pages whose `console` blocks the tests below run.
-const FOLLOWED: [&str; 16] = [
+const FOLLOWED: [&str; 17] = [
     "README.md",
     "backup.md",
+    "cluster.md",
     "devices.md",
     "files.md",
     "folders.md",
@@ -357,6 +367,22 @@ fn a_conflict_is_resolved_and_a_device_removed_as_the_readme_says() {
 #[test]
 fn the_setup_page_works() {
     Reader::new().follow("docs/setup.md");
+}
+
+#[test]
+fn the_cluster_page_works() {
+    let mut reader = Reader::after_readme();
+    let page = read(&root().join("docs/cluster.md"));
+    let blocks = Vec::from_iter(page.split("```").filter_map(|block| block.strip_prefix("toml")));
+    for (machine, hook) in [("desk", blocks[0]), ("nas", blocks[0]), ("laptop", blocks[1])] {
+        let profile = reader.machines[machine].home.path().join(".config/kith/network/home.toml");
+        fs::write(&profile, read(&profile) + hook).unwrap();
+    }
+    reader.follow("docs/cluster.md");
+    reader.type_in(
+        "laptop$ kith remove desk --yes\n\
+         laptop$ test \"$(cat servers.conf)\" = 'server 10.0.0.3:80;'",
+    );
 }
 
 #[test]
