@@ -12,6 +12,7 @@ mod devices;
 pub(in crate::mesh) mod events;
 mod own_records;
 mod pinger;
+mod queries;
 mod receive;
 mod watchers;
 
@@ -34,6 +35,7 @@ use crate::mesh::links::Links;
 use crate::mesh::low_power::PowerMode;
 use crate::mesh::neighbor_selection::NeighborSelection;
 use crate::mesh::plumtree::{Flood, Plumtree, PlumtreeCounters};
+use crate::mesh::query::Queries;
 use crate::mesh::record::{CAST_BYTES_MAX, Crypto, Direction, Record, SignedCard, SignedRecord};
 use crate::mesh::replay_window::ReplayWindow;
 use crate::mesh::route::{RouteMap, Router};
@@ -57,6 +59,7 @@ pub struct Topology {
     anti_entropy: AntiEntropy,
     plumtree: Plumtree,
     broadcasts: ReplayWindow,
+    queries: Queries,
     pub(in crate::mesh) router: Router,
     pub(in crate::mesh) selection: NeighborSelection,
     /// The seed differs between nodes and between boots, so that nodes do not all act at the same time.
@@ -87,6 +90,7 @@ impl Topology {
         let capacity = selection.capacity(0);
         let announcer = Announcer::new(own, &mut graph, &mut links, capacity, &mut rng);
         let mut topology = Topology {
+            queries: Queries::new(epoch, crypto.clone()),
             crypto,
             graph,
             links,
@@ -303,6 +307,7 @@ impl Topology {
         }
         self.plumtree.link_down(peer, self.is_partial());
         self.router.link_down(peer);
+        self.queries.link_down(peer);
         self.anti_entropy.link_down(peer);
         self.directory_sync.link_down(peer);
         if confirmed {
@@ -395,6 +400,7 @@ impl Core for Topology {
                 self.plumtree.link_up(peer, rtt_us, self.is_partial());
                 self.link_up(now, peer, dir, confirmed, out);
                 self.neighbor_met(now, &card, out);
+                self.queries.link_up(&card);
                 if new && self.is_partial() && self.plumtree.flood.is_none() {
                     // A node gives its card to its neighbors in the handshake and does not announce it. So each
                     // neighbor must spread the card. Only introduced nodes announce theirs.
@@ -426,6 +432,8 @@ impl Core for Topology {
                     self.announce(now, out);
                 }
             }
+            Event::UserTags(tags) => self.set_user_tags(now, tags, out),
+            Event::Query(event) => self.query_event(now, event, out),
             Event::Access(access) => self.access_changed(now, access),
             Event::Reachable { addrs } => {
                 if self.announcer.set_addrs(now, addrs, &self.links) {
@@ -470,6 +478,7 @@ impl Core for Topology {
             self.next_review(),
             self.plumtree.next_wake(),
             self.router.next_wake(),
+            self.queries.next_wake(),
             self.directory_sync.next_wake(),
         ];
         timers.into_iter().flatten().min()
@@ -494,6 +503,7 @@ impl Core for Topology {
         }
         let map = RouteMap { graph: &self.graph, links: &self.links };
         self.router.wake(now, map, out);
+        self.wake_queries(now, out);
         if self.next_review().is_some_and(|at| now >= at) {
             self.review_links(now, out);
         }

@@ -14,6 +14,7 @@ mod limits;
 mod low_power;
 mod meeting;
 mod partial;
+mod queries;
 mod routing;
 mod run;
 
