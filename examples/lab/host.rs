@@ -109,7 +109,7 @@ pub fn start(
     let start_ms = unix_ms();
     let said = Said {
         hosts: Vec::new(),
-        port: listen.port(),
+        port: addr.port(),
         card: Card {
             network: Text::new(settings.network.name.clone()).unwrap_or_default(),
             label: Text::new(label.to_owned()).unwrap_or_default(),

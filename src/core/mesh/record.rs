@@ -172,7 +172,8 @@ impl Card {
 
     /// Whether the card's tags name this capability.
     pub fn speaks(&self, capability: &str) -> bool {
-        self.tags.split(' ').any(|tag| tag == capability)
+        // The search is much faster than the split, and settles most calls for a word that is absent.
+        self.tags.contains(capability) && self.tags.split(' ').any(|tag| tag == capability)
     }
 }
 

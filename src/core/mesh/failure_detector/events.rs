@@ -149,7 +149,7 @@ pub enum Effect {
 /// The part of `[network.controller.peers]` that is about heartbeats.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Policy {
-    /// Time between heartbeats on a link that does not rest. With four links or more, it is twice as long.
+    /// Time between heartbeats on a link that does not rest. With more than two links, it is up to twice as long.
     #[serde(rename = "heartbeat_period", with = "crate::seconds")]
     pub period: Duration,
     /// How long a peer may be silent before the link to it is given up. While this node is slow, it waits longer.

@@ -12,7 +12,7 @@ const RESTING_PERIODS: u32 = 45;
 const RESTING_PERIOD_MAX: Duration = Duration::from_secs(120);
 /// On a resting spare link, that time is this many times `heartbeat_period` for each link of the node, up to the time of
 /// a low-power link. So more links do not cause more traffic.
-const SPARE_PERIODS_PER_LINK: u32 = 2;
+const SPARE_PERIODS_PER_LINK: u32 = 3;
 /// A link keeps the normal heartbeats for this many periods after it was last active.
 const ACTIVE_PERIODS: u32 = 5;
 /// Data that arrives within this time is a single burst, such as one record, and does not make a link active.

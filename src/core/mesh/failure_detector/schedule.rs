@@ -12,19 +12,23 @@ use crate::mesh::{NodeId, Time};
 /// With this many links or more, the heartbeats on a link are half as frequent as the settings say. Several neighbors
 /// then ping a node, and the first one that misses an answer makes the others check their links.
 const MANY_LINKS: u32 = 4;
+/// If some links are spare, fewer neighbors ping a node. The other links then slow down only as for this many links.
+const MANY_LINKS_WITH_SPARE: u32 = 3;
 /// A node with more links than this pings each peer less often, so that it does not send more heartbeats in all.
 const LINKS_WITHOUT_STRETCH: u32 = 12;
 
 impl FailureDetector {
-    fn count_links(&self, counts: impl Fn(&MonitoredLink) -> bool) -> u32 {
-        u32::try_from(self.links.values().filter(|link| counts(link)).count()).unwrap_or(u32::MAX)
+    fn link_count(&self) -> u32 {
+        u32::try_from(self.links.len()).unwrap_or(u32::MAX)
     }
 
-    /// Time between heartbeats on a link that does not rest. Spare links do not slow down the others.
+    /// Time between heartbeats on a link that does not rest. Spare links slow down only each other.
     pub(super) fn period(&self, spare: bool) -> Duration {
-        let all = self.count_links(|_| true);
-        let shared = self.policy.period * all.clamp(MANY_LINKS / 2, MANY_LINKS) / (MANY_LINKS / 2);
-        let links = self.count_links(|link| spare || !link.pace.spare);
+        let all = self.link_count();
+        let others = self.links.values().filter(|link| !spare && link.pace.spare).count();
+        let links = all - u32::try_from(others).unwrap_or(all);
+        let most = if links < all { MANY_LINKS_WITH_SPARE } else { MANY_LINKS };
+        let shared = self.policy.period * all.clamp(MANY_LINKS / 2, most) / (MANY_LINKS / 2);
         match links > LINKS_WITHOUT_STRETCH {
             true => shared.max(Duration::from_secs(2) * links / LINKS_WITHOUT_STRETCH),
             false => shared,
@@ -36,7 +40,7 @@ impl FailureDetector {
         let pace = &self.links.get(peer)?.pace;
         let rest = match pace.rests(now, &self.policy) {
             true if pace.is_low_power(&self.policy) => resting_period(&self.policy),
-            true => spare_period(&self.policy, self.count_links(|_| true)),
+            true => spare_period(&self.policy, self.link_count()),
             false => Duration::ZERO,
         };
         Some(rest.max(self.period(pace.spare)))

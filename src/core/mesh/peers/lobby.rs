@@ -21,7 +21,7 @@ const GAP: Duration = Duration::from_millis(150);
 const GAP_PER_NODE: Duration = Duration::from_millis(3);
 /// Dials wait this long for each node of the crowd, so that all are introduced before they are dialled.
 const DIAL_PER_NODE: Duration = Duration::from_millis(1);
-/// This many nodes of a crowd do not wait, so small networks never do.
+/// This many nodes of a crowd do not wait, so a few devices that start together link at once.
 const UNHINDERED: usize = 5;
 /// Limits of the lobby. A dialler waits 9 s for its answer.
 const WAITING_MAX: usize = u8::MAX as usize;

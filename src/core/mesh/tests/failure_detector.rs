@@ -464,6 +464,6 @@ fn a_node_that_is_cut_off_checks_its_spare_links_before_it_accuses_anybody() {
 fn a_broken_spare_link_is_given_up() {
     let mut b = with_spare_links();
     b.answering.retain(|n| *n != 3);
-    b.run_to(31_000);
+    b.run_to(35_000);
     assert!(matches!(b.silent[..], [(3, ..)]), "{:?}", b.silent);
 }

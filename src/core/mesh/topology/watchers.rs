@@ -7,8 +7,7 @@ use std::collections::BTreeSet;
 
 use crate::mesh::NodeId;
 use crate::mesh::graph::Graph;
-use crate::mesh::low_power::PowerMode;
-use crate::mesh::record::Record;
+use crate::mesh::record::{LOW_POWER, Record};
 use crate::mesh::view::NodeState;
 
 /// The peers at the other ends of our spare links.
@@ -32,6 +31,5 @@ fn watcher(graph: &Graph, id: &NodeId) -> Option<NodeId> {
 /// A suspect node may have failed together with the node that it watches.
 fn can_watch(graph: &Graph, id: &NodeId) -> bool {
     let card = graph.card(id).and_then(Record::card);
-    graph.state_of(id) == Some(NodeState::Alive)
-        && card.is_some_and(|card| PowerMode::of(card) != PowerMode::Low)
+    graph.state_of(id) == Some(NodeState::Alive) && card.is_some_and(|card| !card.speaks(LOW_POWER))
 }

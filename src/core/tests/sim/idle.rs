@@ -42,16 +42,16 @@ fn the_traffic_of_a_node_does_not_grow_with_the_network() {
         w.run_for(1000 * SECOND);
         let traffic = since(&w.traffic, &before);
         let bytes = traffic.iter().map(|tally| tally.bytes).sum::<u64>() / 1000 / hosts as u64;
-        assert!(bytes <= 130, "{hosts} nodes: {bytes} B/s without TCP and IP: {traffic:?}");
+        assert!(bytes <= 140, "{hosts} nodes: {bytes} B/s without TCP and IP: {traffic:?}");
     }
 }
 
 #[test]
-fn a_silent_death_is_known_as_soon_as_with_heartbeats_on_every_link() {
+fn a_silent_death_is_known_soon_although_most_links_rest() {
     for hosts in [5, 20, 50] {
         let mut times = Times::default();
         for seed in seeds(20) {
-            let mut w = idle("a_silent_death_is_known_as_soon", seed, hosts);
+            let mut w = idle("a_silent_death_is_known_soon", seed, hosts);
             let victim = w.rng.index(hosts);
             times.add(freeze(&mut w, &[victim], 8 * SECOND));
         }
