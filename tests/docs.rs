@@ -369,8 +369,8 @@ fn the_setup_page_works() {
     Reader::new().follow("docs/setup.md");
 }
 
-#[test]
-fn the_cluster_page_works() {
+/// A reader whose laptop lists desk and nas as its servers.
+fn after_cluster_page() -> Reader {
     let mut reader = Reader::after_readme();
     let page = read(&root().join("docs/cluster.md"));
     let blocks = Vec::from_iter(page.split("```").filter_map(|block| block.strip_prefix("toml")));
@@ -379,10 +379,43 @@ fn the_cluster_page_works() {
         fs::write(&profile, read(&profile) + hook).unwrap();
     }
     reader.follow("docs/cluster.md");
-    reader.type_in(
-        "laptop$ kith remove desk --yes\n\
-         laptop$ test \"$(cat servers.conf)\" = 'server 10.0.0.3:80;'",
-    );
+    reader
+}
+
+fn expect_servers(reader: &mut Reader, list: &str) {
+    reader.type_in(&format!("laptop$ test \"$(cat servers.conf)\" = '{list}'"));
+}
+
+const NO_SERVERS: &str = "server 127.0.0.1:1 down;";
+
+#[test]
+fn the_cluster_page_works() {
+    let mut reader = after_cluster_page();
+    reader.type_in("laptop$ kith remove desk --yes");
+    expect_servers(&mut reader, "server 10.0.0.3:80;");
+}
+
+#[test]
+fn the_balancer_drops_servers_that_stopped_while_it_was_off_and_can_list_itself() {
+    let mut reader = after_cluster_page();
+    reader.type_in("laptop$ kith stop\ndesk$ kith stop\nnas$ kith stop\nlaptop$ kith up");
+    expect_servers(&mut reader, NO_SERVERS);
+    reader.type_in("laptop$ kith tag role=web addr=10.0.0.1:80");
+    expect_servers(&mut reader, "server 10.0.0.1:80;");
+}
+
+#[test]
+fn the_balancer_drops_servers_that_all_crash_together() {
+    let mut reader = after_cluster_page();
+    reader.type_in("desk$ kith stop\nnas$ kith stop");
+    expect_servers(&mut reader, NO_SERVERS);
+    let pids = ["desk", "nas"].map(|name| {
+        let machine = reader.machines.get_mut(name).unwrap();
+        machine.run("kith -p home >>daemons.log 2>&1 & echo $!").1.remove(0)
+    });
+    reader.type_in("laptop$ grep -c :80 servers.conf\n2");
+    reader.type_in(&format!("laptop$ kill -9 {}", pids.join(" ")));
+    expect_servers(&mut reader, NO_SERVERS);
 }
 
 #[test]

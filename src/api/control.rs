@@ -119,6 +119,7 @@ impl Control {
                 serving.map_err(|e| format!("the Hermes text socket: {e}"))?.into_actor(self),
             );
         }
+        let hooks = context.services.hooks.clone();
         ctx.spawn(remote_ui::server::serve(context).into_actor(self));
         // Scripts wait for a new file after a start, even if the address is the same. `stay_found` reports failures.
         if let Err(error) =
@@ -132,6 +133,8 @@ impl Control {
             ctx.spawn(keep_files(dir, view, listen).into_actor(self));
         }
         send_unbounded(&answers, Answers);
+        // Only now can the command of a hook reach this daemon.
+        hooks.emit(crate::hooks::Event::started());
         Ok(())
     }
 

@@ -64,6 +64,9 @@ pub struct ConfiguredHook {
     /// Who may run it as a query.
     #[serde(default)]
     pub allow: Vec<String>,
+    /// The names in `allow` that are not on the member list.
+    #[serde(default)]
+    pub unknown_names: Vec<String>,
     /// How long a node must be away to count as down, in seconds.
     pub hold_s: f64,
     /// Maximum run time in seconds.
@@ -110,7 +113,7 @@ pub struct AskHookTest {
     /// Tests only the hooks for this event. By default, each hook gets its first event.
     #[serde(default)]
     pub event: Option<EventKind>,
-    /// Tests only the hook with this name.
+    /// Tests only the hook with this name. Hooks on `query` or `broadcast` run only if they are named.
     #[serde(default)]
     pub name: Option<String>,
 }
@@ -132,7 +135,14 @@ pub struct HookTest {
 }
 
 async fn list_hooks(context: web::Data<ApiContext>, request: HttpRequest) -> Answer<Hooks> {
-    let mut hooks: Vec<_> = context.services.hooks.list().into_iter().map(configured).collect();
+    let mut hooks = Vec::new();
+    for status in context.services.hooks.list() {
+        let unknown_names = match status.hook.handler() {
+            Some(handler) => handler.unknown_names(&super::members::report(&context).await?.access),
+            None => Vec::new(),
+        };
+        hooks.push(configured(status, unknown_names));
+    }
     if !has_token(&request) {
         hooks.iter_mut().filter_map(|hook| hook.last.as_mut()).for_each(|run| run.output.clear());
     }
@@ -168,7 +178,7 @@ pub(super) fn has_token(request: &HttpRequest) -> bool {
     request.extensions().get::<Credentials>().is_some_and(|credentials| credentials.token)
 }
 
-fn configured(status: HookStatus) -> ConfiguredHook {
+fn configured(status: HookStatus, unknown_names: Vec<String>) -> ConfiguredHook {
     let hook = status.hook;
     ConfiguredHook {
         name: hook.name,
@@ -179,6 +189,7 @@ fn configured(status: HookStatus) -> ConfiguredHook {
         tags: hook.tags.conditions().collect(),
         topics: hook.topics.iter().map(ToString::to_string).collect(),
         allow: hook.allow,
+        unknown_names,
         hold_s: hook.hold.as_secs_f64(),
         timeout_s: hook.timeout.as_secs_f64(),
         running: status.running,

@@ -21,6 +21,12 @@ const RESULT_COLUMNS_MAX: usize = 300;
 pub fn tag(flags: &Flags, args: &TagArgs) -> Result<(), CliError> {
     let client = Client::to(daemon::find(flags)?);
     let ask = AskTags { set: args.pairs.clone(), remove: args.remove.clone(), reset: args.reset };
+    if !ask.remove.is_empty() && !ask.reset {
+        let OwnTags { tags } = client.call(&op::own_tags())?;
+        for key in ask.remove.iter().filter(|key| !tags.contains_key(*key)) {
+            print_note(&format!("warning: this device has no tag {key}"));
+        }
+    }
     let request = if ask == AskTags::default() { op::own_tags() } else { op::change_tags(&ask) };
     once(client.reply(&request), args.json, |OwnTags { tags }| {
         if tags.is_empty() {
@@ -37,6 +43,7 @@ pub fn query(flags: &Flags, args: &QueryArgs) -> Result<(), CliError> {
         name: args.name.clone(),
         payload: args.payload.clone().unwrap_or_default(),
         tags: args.only.tags.clone(),
+        to: args.to.clone(),
         online: args.online,
         timeout_ms: args.timeout,
     };
@@ -44,7 +51,7 @@ pub fn query(flags: &Flags, args: &QueryArgs) -> Result<(), CliError> {
     for event in client.stream(&op::query(&ask))? {
         let event = event.map_err(|error| incomplete(error.to_string()))?;
         if event.name == "whole" {
-            return verdict(&states);
+            return verdict(&states, args.online);
         }
         let result: QueryResult = parse(&event.data)?;
         match print(&if args.json { event.data + "\n" } else { lines(&result) }) {
@@ -70,10 +77,11 @@ fn lines(result: &QueryResult) -> String {
 }
 
 /// Succeeds only if there are devices, and all have succeeded.
-fn verdict(states: &[(String, QueryState)]) -> Result<(), CliError> {
+fn verdict(states: &[(String, QueryState)], online_only: bool) -> Result<(), CliError> {
     if states.is_empty() {
         let remedy = format!("{KITH} devices lists the devices and their tags");
-        return Err(CliError::new(Exit::Failed, "no device matches", String::new(), &remedy));
+        let what = if online_only { "no online device matches" } else { "no device matches" };
+        return Err(CliError::new(Exit::Failed, what, String::new(), &remedy));
     }
     let (names, failures): (Vec<_>, Vec<_>) =
         states.iter().filter(|(_, state)| *state != QueryState::Ok).cloned().unzip();
@@ -109,7 +117,11 @@ mod tests {
             (&[Interrupted], Some(Exit::Failed)),
         ] {
             let named = Vec::from_iter(states.iter().map(|state| ("nas".to_owned(), *state)));
-            assert_eq!(verdict(&named).err().map(|error| error.exit()), expected, "{states:?}");
+            assert_eq!(
+                verdict(&named, false).err().map(|error| error.exit()),
+                expected,
+                "{states:?}"
+            );
         }
     }
 }

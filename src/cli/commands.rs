@@ -42,7 +42,13 @@ pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
             let done = client.call(&op::forget(&AskFile { file: file.clone(), delete: false }))?;
             format!("forgot {} ({})", escape(&done.name), done.file_id.0.short())
         }
-        Verb::Reload => reload(&client.call(&op::reload())?),
+        Verb::Reload => {
+            let done = client.call(&op::reload())?;
+            if done.applied.iter().any(|key| key == "hooks") {
+                super::hooks::warn_of_unknown_callers(&client.call(&op::list_hooks())?.hooks);
+            }
+            reload(&done)
+        }
         Verb::Status { .. }
         | Verb::Peers { .. }
         | Verb::Top
@@ -139,7 +145,11 @@ fn overridden(settings: &[Overridden]) -> String {
         return String::new();
     }
     let line = |Overridden { key, ignored, by }: &Overridden| {
-        let line = format!("{key} (from {ignored}) has no effect: the web UI has set it in {by}");
+        let line = if key == "tags" {
+            format!("{key} (from {ignored}) has no effect until you run {KITH} tag --reset")
+        } else {
+            format!("{key} (from {ignored}) has no effect: the web UI has set it in {by}")
+        };
         format!("\noverridden: {}", escape_to(&line, COLUMNS_MAX))
     };
     let remedy = format!(

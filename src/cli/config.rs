@@ -86,7 +86,11 @@ fn unset(node: &OwnNode, key: &str) -> Result<(), CliError> {
 
 fn warn_of_override(loaded: &Loaded, key: &str) {
     let origin = loaded.origin(key).unwrap_or_default();
-    let remedy = if loaded.is_chosen(key) { "; reset the setting in the web UI" } else { "" };
+    let remedy = match key {
+        _ if !loaded.is_chosen(key) => String::new(),
+        "tags" => format!("; run {KITH} tag --reset"),
+        _ => "; reset the setting in the web UI".into(),
+    };
     print_note(&format!("warning: {key} is overridden by {origin}{remedy}"));
 }
 

@@ -11,6 +11,7 @@ use super::args::{EventsArgs, Flags, HooksArgs};
 use super::client::{Client, parse};
 use super::daemon;
 use super::error::{CliError, Exit};
+use super::letters::print_note;
 use super::table::{Cell, Color, Column, Table, ago};
 use super::terminal_style::{TerminalStyle, print};
 use super::time_zone::local_zone;
@@ -113,7 +114,21 @@ fn list(client: &Client, json: bool) -> Result<(), CliError> {
             problems.extend(failed.map(|run| indented(&run.output)));
         }
     }
-    print(&(table.lines() + &problems + &unmatched_filters(client, &hooks)?))
+    print(&(table.lines() + &problems + &unmatched_filters(client, &hooks)?))?;
+    warn_of_unknown_callers(&hooks);
+    Ok(())
+}
+
+/// Warns of the names in `allow` that match nobody.
+pub(super) fn warn_of_unknown_callers(hooks: &[ConfiguredHook]) {
+    for hook in hooks {
+        for name in &hook.unknown_names {
+            print_note(&format!(
+                "warning: hook {} allows {name}, which is not on the member list",
+                hook.name
+            ));
+        }
+    }
 }
 
 /// Warns of filters that name no current node or folder. A misspelt filter would never let its hook run.
@@ -180,6 +195,20 @@ fn last_result(hook: &ConfiguredHook) -> Cell {
 fn test(client: &Client, ask: &AskHookTest, json: bool) -> Result<(), CliError> {
     let answer = client.reply(&op::test_hooks(ask))?;
     let HookTests { tests } = answer.body()?;
+    if ask.name.is_none() {
+        let mut skipped = client.call(&op::list_hooks())?.hooks;
+        skipped.retain(|hook| {
+            ask.event.is_none_or(|event| hook.events.contains(&event))
+                && tests.iter().all(|test| test.name != hook.name)
+        });
+        for ConfiguredHook { name, .. } in &skipped {
+            print_note(&format!("skipped {name}: a hook on query or broadcast needs --name"));
+        }
+        if tests.is_empty() && !skipped.is_empty() {
+            let remedy = format!("run {KITH} hooks test --name NAME");
+            return Err(CliError::new(Exit::Failed, "nothing to test", String::new(), &remedy));
+        }
+    }
     if tests.is_empty() {
         let event = ask.event.map(|event| format!(" for {event}")).unwrap_or_default();
         let name = ask.name.as_ref().map(|name| format!(" named {name}")).unwrap_or_default();

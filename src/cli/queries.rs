@@ -36,7 +36,12 @@ pub fn show(client: &Client, verb: &Verb, style: TerminalStyle) -> Option<Result
         }
         Verb::Graph { format: Some(format), only, .. } => export(client, format.as_str(), only),
         Verb::Graph { format: None, show, only } => {
-            let draw = |graph: Graph, now, style| Ok(table::graph(&graph, now, style));
+            let draw = |graph: Graph, now, style| {
+                if graph.nodes.is_empty() && !only.tags.is_empty() {
+                    return Ok("no device has these tags\n".into());
+                }
+                Ok(table::graph(&graph, now, style))
+            };
             live(client, &op::graph().with_some("tag", only.parameter()), *show, style, draw)
         }
         Verb::Path { who, show } => {

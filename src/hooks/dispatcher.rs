@@ -8,7 +8,7 @@ use std::time::Duration;
 use actix_rt::Arbiter;
 use tokio::sync::{Notify, broadcast, oneshot, watch};
 
-use super::filter::matches;
+use super::filter::{matches, tested_event};
 use super::process::Process;
 use super::sample::sample;
 use super::worker::{Task, Worker};
@@ -264,8 +264,7 @@ impl Dispatcher {
         let State { workers, thread, .. } = &mut *state;
         for worker in workers {
             let hook = worker.hook.clone();
-            let event = hook.events.iter().find(|event| kind.is_none_or(|kind| kind == **event));
-            let Some(&event) = event.filter(|_| name.is_none_or(|name| name == hook.name)) else {
+            let Some(event) = tested_event(&hook, kind, name) else {
                 continue;
             };
             let run = if let Some(why) = &hook.disabled {

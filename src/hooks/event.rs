@@ -195,6 +195,11 @@ impl Event {
         event.with_reason(reason).with_outage(outage)
     }
 
+    /// This node has started, and accepts commands.
+    pub fn started() -> Event {
+        Event::new(EventKind::Started, "kith has started")
+    }
+
     /// This node is no longer cut off.
     pub fn online(outage: Duration) -> Event {
         Event::new(EventKind::Online, "this device is online again").with_outage(outage)

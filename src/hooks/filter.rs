@@ -20,6 +20,19 @@ pub(super) fn matches(hook: &Hook, event: &Event) -> bool {
         && (any_topic || hook.topics.iter().any(|topic| Some(topic.to_string()) == event.topic))
 }
 
+/// The event with which a test runs the hook, if it selects the hook. Queries and broadcasts trigger actions such as
+/// a deployment, so their hooks must be named.
+pub(super) fn tested_event(
+    hook: &Hook,
+    kind: Option<EventKind>,
+    name: Option<&str>,
+) -> Option<EventKind> {
+    let is_action =
+        hook.events.iter().any(|event| matches!(event, EventKind::Query | EventKind::Broadcast));
+    let is_selected = name.map_or(!is_action, |name| name == hook.name);
+    hook.events.iter().copied().find(|event| is_selected && kind.is_none_or(|kind| kind == *event))
+}
+
 /// The old tags count too, so that a hook learns when a node leaves its group.
 fn has_tags(hook: &Hook, event: &Event) -> bool {
     let mut lists = event.node_tags.iter().chain(&event.old_tags);

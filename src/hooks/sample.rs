@@ -47,6 +47,7 @@ pub(super) fn sample(kind: EventKind, hook: &Hook) -> Event {
             let topic = hook.topics.first().map_or(NAME.into(), ToString::to_string);
             Event { topic: Some(topic), ..Event::broadcast(&node, NAME) }
         }
+        EventKind::Started => Event::started(),
         EventKind::Query => Event::query(&node, &hook.name, NAME),
     };
     let event = if kind.has_node() { event.with_tags(&tags) } else { event };

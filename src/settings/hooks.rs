@@ -77,11 +77,13 @@ pub enum EventKind {
     Broadcast,
     /// A node runs a query here.
     Query,
+    /// This node has started, and accepts commands.
+    Started,
 }
 
 impl EventKind {
     /// All types.
-    pub const ALL: [EventKind; 17] = [
+    pub const ALL: [EventKind; 18] = [
         EventKind::NodeDown,
         EventKind::NodeUp,
         EventKind::Offline,
@@ -99,6 +101,7 @@ impl EventKind {
         EventKind::MemberRenamed,
         EventKind::Broadcast,
         EventKind::Query,
+        EventKind::Started,
     ];
 
     /// The types that report a change of the devices at once.
@@ -130,6 +133,7 @@ impl EventKind {
             EventKind::MemberRenamed => "member-renamed",
             EventKind::Broadcast => "broadcast",
             EventKind::Query => "query",
+            EventKind::Started => "started",
         }
     }
 

@@ -58,6 +58,21 @@ fn a_member_is_tagged_queried_renamed_and_removed() {
         assert!(code == 1 && text(&results["nas"]["result"]).contains(why), "{results}");
     }
 
+    let warnings = nas.ask(&["hooks"]).stderr;
+    assert!(warnings.contains("allows laptop") && !warnings.contains("desk"), "{warnings}");
+    for (to, code, asked) in [
+        ("nas", 0, 1),
+        ("desk", 1, 1),
+        ("nas,desk,nas", 1, 2),
+        ("nas,typo", 1, 0),
+        ("", 1, 0),
+        (format!("nas,{}", "ab".repeat(32)).as_str(), 1, 0),
+    ] {
+        let (exit, results) = query(&desk, &["echo", "--to", to, "--timeout", "1h"]);
+        assert_eq!((exit, results.as_object().unwrap().len()), (code, asked), "{to}: {results}");
+    }
+    assert_eq!(query(&desk, &["echo", "--to", "nas", "--tag", "role=db"]), (1, json!({})));
+
     nas.tell(&["shout", "--topic", "deployment", "other"]);
     nas.tell(&["shout", "other"]);
     nas.tell(&["shout", "--topic", "deploy", "v1"]);
@@ -80,6 +95,8 @@ fn a_member_is_tagged_queried_renamed_and_removed() {
     let (code, results) = query(&desk, &["echo", "--tag", "role=web", "--timeout", "1h"]);
     assert_eq!((code, &results["nas"]["state"]), (1, &json!("offline")));
     assert_eq!(query(&desk, &["echo", "--online"]), (1, json!({})));
+    assert!(desk.ask(&["query", "echo", "--online"]).stderr.contains("no online device"));
+    assert_eq!(query(&desk, &["echo", "--to", "nas"]).1["nas"]["state"], "offline");
     desk.tell(&["rename", "nas", "attic"]);
     wait_for_line(&desk, "nas was renamed to attic");
     desk.tell(&["remove", "attic", "--yes"]);
@@ -104,6 +121,33 @@ fn tags_survive_a_reload_and_a_crash_and_bad_ones_change_nothing() {
     wait_until("the card", || {
         nas.json("graph")["nodes"][0]["tags"] == json!({"role": "web", "zone": "eu"})
     });
+}
+
+#[test]
+fn a_test_runs_hooks_on_queries_and_broadcasts_only_by_name() {
+    let topic = "[[hooks]]\nevent = 'broadcast'\ntopic = 'a'\ncommand = 'echo topic >> events'";
+    let nas =
+        node("nas").configured(&(handler("deploy", "*", "echo query >> events") + topic)).start();
+    for event in [&[][..], &["query"], &["broadcast"]] {
+        let done = nas.ask(&[&["hooks", "test"], event].concat());
+        assert!(done.code == Some(1) && done.stderr.contains("skipped"), "{}", done.stderr);
+    }
+    nas.tell(&["hooks", "test", "--name", "deploy"]);
+    assert_eq!(wait_for_line(&nas, "query"), "query\n");
+}
+
+#[test]
+fn mistakes_in_tags_and_callers_are_named() {
+    let nas = node("nas").configured("").start();
+    assert_eq!(nas.tell(&["tag", "a=b,c=d"]), "a=b\nc=d\n");
+    assert!(nas.ask(&["tag", "--remove", "rol"]).stderr.contains("no tag rol"));
+    assert!(nas.ask(&["devices", "--tag", "role="]).stderr.contains("value for role"));
+    assert_eq!(nas.tell(&["graph", "--tag", "rol"]), "no device has these tags\n");
+    let config = format!("tags = ['a=x']\n{}", handler("load", "typo", "true"));
+    fs::write(nas.home.path().join("config/network/default.toml"), config).unwrap();
+    let done = nas.ask(&["reload"]);
+    assert!(done.stdout.contains("tag --reset"), "{}", done.stdout);
+    assert!(done.stderr.contains("hook load allows typo"), "{}", done.stderr);
 }
 
 #[test]

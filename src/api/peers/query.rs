@@ -1,5 +1,6 @@
 //! The route that runs a query and streams its results.
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
@@ -11,8 +12,9 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use utoipa::ToSchema;
 
+use super::commands::named;
 use super::tags::{filter, keyword};
-use crate::actors::messages::StartQuery;
+use crate::actors::messages::{Refused, StartQuery};
 use crate::api::common::answers::ask;
 use crate::api::common::context::ApiContext;
 use crate::api::common::failure::{Code, Failure};
@@ -40,7 +42,8 @@ operations! {
     query: post "/api/v1/query" (AskQuery);
         [tag = "steer"]
         200 "the results as they arrive" [content_type = "text/event-stream", body = QueryResult],
-        403 "the request has no API token";
+        403 "the request has no API token",
+        404 "a node in `to` is unknown", 409 "a node in `to` is ambiguous, banned or removed";
 }
 
 /// Body of `POST query`.
@@ -55,6 +58,9 @@ pub struct AskQuery {
     /// Asks only the nodes that have all these tags: `key=value`, or `key` for any value.
     #[serde(default)]
     pub tags: Vec<String>,
+    /// Asks only these nodes: names, ids or addresses. By default, all.
+    #[serde(default)]
+    pub to: Vec<String>,
     /// Whether to leave out the nodes that are offline.
     #[serde(default)]
     pub online: bool,
@@ -116,17 +122,34 @@ async fn query(
         let remedy = format!("run {KITH} query NAME on that device");
         return Err(Failure::new(StatusCode::FORBIDDEN, Code::Denied, "not allowed", why, remedy));
     }
+    let to = if body.to.is_empty() { None } else { Some(targets(&context, &body.to).await?) };
     let query = validated(body.into_inner())?;
     let (sender, progress) = mpsc::unbounded_channel();
     let results =
         ResultStream { _slot: take_slot(&context)?, context, progress, started: Instant::now() };
-    ask("topology", &results.context.services.query, StartQuery { query, progress: sender })
+    ask("topology", &results.context.services.query, StartQuery { query, to, progress: sender })
         .await?;
     let body = stream::unfold(results, |mut results| async move {
         let text = results.next().await?;
         Some((Ok::<_, Infallible>(Bytes::from(text)), results))
     });
     Ok(HttpResponse::Ok().content_type("text/event-stream").streaming(body))
+}
+
+/// Fails for a node that cannot be asked, so that the query does not succeed without it.
+async fn targets(context: &ApiContext, names: &[String]) -> Result<BTreeSet<NodeId>, Failure> {
+    let access = crate::api::members::report(context).await?.access;
+    let mut ids = BTreeSet::new();
+    for name in BTreeSet::from_iter(names) {
+        let id = named(context, name).await?;
+        let is_target = access.permits(&id) && context.view().node(&id).is_some();
+        if !is_target && id != context.facts.id {
+            let why = "it is banned, removed or unknown".into();
+            return Err(Failure::refused(&format!("cannot ask {name}"), Refused { why }));
+        }
+        ids.insert(id);
+    }
+    Ok(ids)
 }
 
 fn validated(ask: AskQuery) -> Result<Query, Failure> {

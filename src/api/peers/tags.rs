@@ -61,7 +61,9 @@ async fn apply(context: &ApiContext, change: ChangeTags) -> Answer<OwnTags> {
 
 /// Parses the conditions of a filter. Each text may have several, with commas between them.
 pub(super) fn filter(texts: &[String]) -> Result<TagFilter, Failure> {
-    TagFilter::parse(texts.iter().flat_map(|text| text.split(','))).map_err(bad_tag)
+    TagFilter::parse(texts.iter().flat_map(|text| text.split(','))).map_err(|error| {
+        Failure::usage(error.to_string(), "write KEY=VALUE, or KEY alone for any value")
+    })
 }
 
 /// Parses a key, a topic or the name of a query; `what` says which.

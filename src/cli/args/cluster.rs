@@ -18,6 +18,7 @@ Exit status: 0 if every device succeeded, 4 if some timed out and all others suc
 
 Examples:
   kith query load
+  kith query load --to nas,desk
   kith query deploy v1.2 --tag role=web --timeout 2m";
 
 /// Selects devices by their tags.
@@ -39,7 +40,7 @@ impl TagSelection {
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub struct TagArgs {
     /// Tags to add or replace
-    #[arg(value_name = "KEY=VALUE")]
+    #[arg(value_name = "KEY=VALUE", value_delimiter = ',')]
     pub pairs: Vec<String>,
     /// Remove the tag with this key (repeatable)
     #[arg(long, value_name = "KEY", value_delimiter = ',')]
@@ -62,6 +63,9 @@ pub struct QueryArgs {
     /// The devices to ask.
     #[command(flatten)]
     pub only: TagSelection,
+    /// Only these devices (repeatable, or separated by commas)
+    #[arg(long, aliases = ["with", "for", "node"], value_name = "WHO", value_delimiter = ',')]
+    pub to: Vec<String>,
     /// Skip offline devices instead of failing
     #[arg(long)]
     pub online: bool,

@@ -38,7 +38,7 @@ pub enum HooksAction {
         /// Run only the hooks for this event [default: each hook with its first event]
         #[arg(value_name = "EVENT", value_parser = event_kind())]
         event: Option<EventKind>,
-        /// Run only the hook with this name
+        /// Run only the hook with this name; required for hooks on query or broadcast
         #[arg(long)]
         name: Option<String>,
     },

@@ -34,8 +34,10 @@ pub enum BadTag {
     #[error("invalid key: {0}")]
     Key(#[from] BadName),
     /// The value is invalid.
-    #[error("invalid value: expected 1 to {VALUE_BYTES_MAX} of A-Z a-z 0-9 _ . - : / @ + [ ]")]
-    Value,
+    #[error(
+        "invalid value for {0}: expected 1 to {VALUE_BYTES_MAX} of A-Z a-z 0-9 _ . - : / @ + [ ]"
+    )]
+    Value(Keyword),
     /// A key occurs twice.
     #[error("the key {0} occurs twice, but a device has one value for each key")]
     Duplicate(String),
@@ -81,10 +83,11 @@ fn is_word(text: &str, bytes_max: usize, punctuation: &str) -> bool {
 /// Parses `key` or `key=value`.
 fn parse_pair(text: &str) -> Result<(Keyword, Option<String>), BadTag> {
     let Some((key, value)) = text.split_once('=') else { return Ok((text.parse()?, None)) };
+    let key = key.parse()?;
     if !is_word(value, VALUE_BYTES_MAX, "_.-:/@+[]") {
-        return Err(BadTag::Value);
+        return Err(BadTag::Value(key));
     }
-    Ok((key.parse()?, Some(value.to_owned())))
+    Ok((key, Some(value.to_owned())))
 }
 
 /// The items of a list that has commas or spaces between them.

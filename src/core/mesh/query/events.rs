@@ -1,5 +1,6 @@
 //! The inputs and outputs of queries.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::handler::QueryHandler;
@@ -38,6 +39,8 @@ pub struct CallId {
 pub enum QueryEvent {
     /// Start a query. The effects repeat its ticket, which must not have been used since this node's start.
     Start(u64, Box<Query>),
+    /// The same, but only these nodes can be targets.
+    StartAmong(u64, Box<Query>, BTreeSet<NodeId>),
     /// Nobody waits for the query with this ticket any more.
     Cancel(u64),
     /// The handlers of this node.

@@ -17,6 +17,15 @@ pub struct QueryHandler {
 }
 
 impl QueryHandler {
+    /// The names in `allow` that match nobody.
+    pub fn unknown_names(&self, access: &Access) -> Vec<String> {
+        let names = self
+            .allow
+            .iter()
+            .filter(|entry| *entry != EVERYONE && entry.parse::<NodeId>().is_err());
+        names.filter(|name| access.member_named(name).is_none()).cloned().collect()
+    }
+
     /// Whether the handler names this caller. Nothing on a card counts, because each node writes its own.
     pub(super) fn allows(&self, caller: NodeId, access: &Access) -> bool {
         self.allow.iter().any(|entry| match entry.parse() {

@@ -10,7 +10,7 @@ mod message;
 mod responder;
 mod transport;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 pub use events::{CallId, Query, QueryEffect, QueryEvent, QueryOutcome, QueryProgress};
@@ -94,7 +94,10 @@ impl Queries {
 
     pub fn handle(&mut self, event: QueryEvent, context: QueryContext<'_>, out: &mut Vec<Effect>) {
         match event {
-            QueryEvent::Start(ticket, query) => self.start(ticket, *query, context, out),
+            QueryEvent::Start(ticket, query) => self.start(ticket, *query, None, context, out),
+            QueryEvent::StartAmong(ticket, query, named) => {
+                self.start(ticket, *query, Some(named), context, out)
+            }
             QueryEvent::Cancel(ticket) => drop(self.callers.remove(&self.number(ticket))),
             QueryEvent::Handlers(handlers) => self.responder.handlers = handlers,
             QueryEvent::Finished(id, answer) => {
@@ -130,12 +133,20 @@ impl Queries {
         &mut self,
         ticket: u64,
         query: Query,
+        named: Option<BTreeSet<NodeId>>,
         context: QueryContext<'_>,
         out: &mut Vec<Effect>,
     ) {
         let mut view = context.graph.view();
         context.directory.complete(&mut view);
-        view.nodes.retain(|node| self.is_target(node, &query, context));
+        view.nodes.retain(|node| match &named {
+            Some(named) => named.contains(&node.id) && Self::matches(node, &query, context),
+            // A node that only asks others needs no handler.
+            None if node.id == context.graph.me() && query.filter.is_empty() => {
+                self.responder.handler(&query.name, node.id, context).is_ok()
+            }
+            None => Self::matches(node, &query, context),
+        });
         let number = self.number(ticket);
         let mut caller = Caller::new(context.now, ticket, number, query);
         for node in view.nodes {
@@ -156,14 +167,11 @@ impl Queries {
         self.callers.insert(number, caller);
     }
 
-    fn is_target(&self, node: &NodeView, query: &Query, context: QueryContext<'_>) -> bool {
+    fn matches(node: &NodeView, query: &Query, context: QueryContext<'_>) -> bool {
         if node.id != context.graph.me() {
             context.permits(&node.id)
                 && (node.state.is_online() || !query.online_only)
                 && query.filter.matches(&Tags::of(&node.card))
-        } else if query.filter.is_empty() {
-            // A node that only asks others needs no handler.
-            self.responder.handler(&query.name, node.id, context).is_ok()
         } else {
             query.filter.matches(context.tags)
         }
