@@ -329,7 +329,7 @@ impl Session {
         }
     }
 
-    /// Refuses the link before it starts.
+    /// Refuses the link before it starts. The `last` frames must end with a `Bye`.
     pub async fn decline(mut self, last: &[Frame]) {
         if let Ok(frames) = last.iter().map(encode).collect::<Result<Vec<_>, _>>() {
             let farewell = async {

@@ -1,6 +1,5 @@
 //! Requests from Control. Each answer is a snapshot. If a request is lost, the API answers 503.
 
-use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -138,8 +137,6 @@ pub struct Shout {
 pub struct StartQuery {
     /// The query.
     pub query: Query,
-    /// The only nodes that it may ask, if the user has named any.
-    pub to: Option<BTreeSet<NodeId>>,
     /// Receives one item for each node at most, and the end. Closing it cancels the query.
     pub progress: mpsc::UnboundedSender<QueryProgress>,
 }

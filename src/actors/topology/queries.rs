@@ -42,15 +42,11 @@ impl Topology {
 impl Handler<StartQuery> for Topology {
     type Result = ();
 
-    fn handle(&mut self, StartQuery { query, to, progress }: StartQuery, ctx: &mut Context<Self>) {
+    fn handle(&mut self, StartQuery { query, progress }: StartQuery, ctx: &mut Context<Self>) {
         self.last_query += 1;
         let ticket = self.last_query;
         self.queries.insert(ticket, progress.clone());
-        let start = match to {
-            Some(named) => QueryEvent::StartAmong(ticket, Box::new(query), named),
-            None => QueryEvent::Start(ticket, Box::new(query)),
-        };
-        self.handle_event(Event::Query(start), ctx);
+        self.handle_event(Event::Query(QueryEvent::Start(ticket, Box::new(query))), ctx);
         let closed = async move { progress.closed().await };
         ctx.spawn(closed.into_actor(self).map(move |(), topology, ctx| {
             topology.queries.remove(&ticket);

@@ -123,11 +123,11 @@ async fn query(
         return Err(Failure::new(StatusCode::FORBIDDEN, Code::Denied, "not allowed", why, remedy));
     }
     let to = if body.to.is_empty() { None } else { Some(targets(&context, &body.to).await?) };
-    let query = validated(body.into_inner())?;
+    let query = validated(body.into_inner(), to)?;
     let (sender, progress) = mpsc::unbounded_channel();
     let results =
         ResultStream { _slot: take_slot(&context)?, context, progress, started: Instant::now() };
-    ask("topology", &results.context.services.query, StartQuery { query, to, progress: sender })
+    ask("topology", &results.context.services.query, StartQuery { query, progress: sender })
         .await?;
     let body = stream::unfold(results, |mut results| async move {
         let text = results.next().await?;
@@ -152,7 +152,7 @@ async fn targets(context: &ApiContext, names: &[String]) -> Result<BTreeSet<Node
     Ok(ids)
 }
 
-fn validated(ask: AskQuery) -> Result<Query, Failure> {
+fn validated(ask: AskQuery, to: Option<BTreeSet<NodeId>>) -> Result<Query, Failure> {
     let timeout_ms = ask.timeout_ms.unwrap_or(TIMEOUT_MS);
     if !(1..=QUERY_TIMEOUT_MS_MAX).contains(&timeout_ms) {
         return Err(Failure::usage("the timeout must be above 0 and at most a day", ""));
@@ -168,6 +168,7 @@ fn validated(ask: AskQuery) -> Result<Query, Failure> {
         payload,
         filter: filter(&ask.tags)?,
         online_only: ask.online,
+        to,
         timeout: Duration::from_millis(timeout_ms),
     })
 }

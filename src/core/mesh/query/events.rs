@@ -21,6 +21,8 @@ pub struct Query {
     pub filter: TagFilter,
     /// Whether offline nodes are left out instead of reported.
     pub online_only: bool,
+    /// The only nodes that it may ask, if the user has named any.
+    pub to: Option<BTreeSet<NodeId>>,
     /// How long to wait for answers.
     pub timeout: Duration,
 }
@@ -39,8 +41,6 @@ pub struct CallId {
 pub enum QueryEvent {
     /// Start a query. The effects repeat its ticket, which must not have been used since this node's start.
     Start(u64, Box<Query>),
-    /// The same, but only these nodes can be targets.
-    StartAmong(u64, Box<Query>, BTreeSet<NodeId>),
     /// Nobody waits for the query with this ticket any more.
     Cancel(u64),
     /// The handlers of this node.

@@ -10,7 +10,7 @@ mod message;
 mod responder;
 mod transport;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub use events::{CallId, Query, QueryEffect, QueryEvent, QueryOutcome, QueryProgress};
@@ -94,10 +94,7 @@ impl Queries {
 
     pub fn handle(&mut self, event: QueryEvent, context: QueryContext<'_>, out: &mut Vec<Effect>) {
         match event {
-            QueryEvent::Start(ticket, query) => self.start(ticket, *query, None, context, out),
-            QueryEvent::StartAmong(ticket, query, named) => {
-                self.start(ticket, *query, Some(named), context, out)
-            }
+            QueryEvent::Start(ticket, query) => self.start(ticket, *query, context, out),
             QueryEvent::Cancel(ticket) => drop(self.callers.remove(&self.number(ticket))),
             QueryEvent::Handlers(handlers) => self.responder.handlers = handlers,
             QueryEvent::Finished(id, answer) => {
@@ -133,13 +130,12 @@ impl Queries {
         &mut self,
         ticket: u64,
         query: Query,
-        named: Option<BTreeSet<NodeId>>,
         context: QueryContext<'_>,
         out: &mut Vec<Effect>,
     ) {
         let mut view = context.graph.view();
         context.directory.complete(&mut view);
-        view.nodes.retain(|node| match &named {
+        view.nodes.retain(|node| match &query.to {
             Some(named) => named.contains(&node.id) && Self::matches(node, &query, context),
             // A node that only asks others needs no handler.
             None if node.id == context.graph.me() && query.filter.is_empty() => {

@@ -141,6 +141,7 @@ impl Bench {
             payload: Text::default(),
             filter: TagFilter::default(),
             online_only: false,
+            to: None,
             timeout: Duration::from_secs(15),
         };
         self.tell(Event::Query(QueryEvent::Start(0, Box::new(query))));

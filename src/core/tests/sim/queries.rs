@@ -93,6 +93,7 @@ impl Cluster {
             payload: Text::first_of(&ticket.to_string()),
             filter: TagFilter::parse(["role=web"]).unwrap(),
             online_only: false,
+            to: None,
             timeout: TIMEOUT,
         };
         self.tell(CALLER, QueryEvent::Start(ticket, Box::new(query)));
