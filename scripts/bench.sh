@@ -5,10 +5,13 @@
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+# shellcheck source=scripts/toolchain.sh
+source "$ROOT/scripts/toolchain.sh"
 
 usage() {
     cat <<'END'
-usage: scripts/bench.sh mesh [N...] [--rounds R] [--trials T] [--idle SECONDS]
+usage: scripts/bench.sh targets                     the mesh beside serf, and messages, a source tree and keystrokes beside their peers
+       scripts/bench.sh mesh [N...] [--rounds R] [--trials T] [--idle SECONDS]
        scripts/bench.sh cold [N...] [--rounds R]    only the cold starts of mesh (default 50 and 200)
        scripts/bench.sh query [N...] [--trials T]   a query to all (default 50), until its last answer is printed
        scripts/bench.sh split [N...] [--rounds R] [--for SECONDS]
@@ -64,6 +67,16 @@ END
 }
 
 (($#)) || { usage >&2 && exit 2; }
+
+if [[ $1 == targets ]]; then
+    (($# == 1)) || { usage >&2 && exit 2; }
+    "$0" mesh 5 50 200 --only kith,serf --rounds 1
+    "$0" cold
+    "$0" query --trials 5
+    "$0" mail --what latency --rounds 3
+    "$0" folders --what lan.tree --only kith,rsync --rounds 3
+    exec "$0" tunnels --what loss
+fi
 
 [[ $1 != path ]] || set -- pieces --what path "${@:2}"
 [[ $1 != start ]] || set -- mail --only kith --what start --rounds 1 "${@:2}"
@@ -133,6 +146,7 @@ if [[ $1 == tunnels || $1 == offline ]]; then
     command -v python3 >/dev/null || die 'python3 is missing'
     [[ "$*" != *--help* ]] || exec python3 "$program" --help
     ((EUID == 0)) || die 'this benchmark needs root, for network namespaces'
+    [[ $program != *tunnels ]] || use_python_packages quic aioquic==1.7.2 || say 'aioquic could not be installed'
     build
     with_named_networks python3 "$program" "$@"
 fi
