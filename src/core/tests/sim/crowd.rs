@@ -3,6 +3,11 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use kith_core::mesh::NodeId;
+use kith_core::mesh::peers::{AddressFrame, Event};
+use kith_core::wire::bounded::List;
+use kith_core::wiring::Signal;
+
 use crate::engine::world::World;
 use crate::partial::{AUTO, LOOK, all_know_all, at_rest, network};
 use crate::run::seeds;
@@ -78,4 +83,22 @@ fn a_crowd_survives_crashes_in_the_lobby() {
         w.start(0);
         w.run_until(30 * SECOND, LOOK, at_rest);
     }
+}
+
+#[test]
+fn only_the_first_introduction_by_a_dialled_node_causes_dials() {
+    let mut w = network("only_the_first_introduction", 1, 4, AUTO);
+    rush(&mut w, 0..2);
+    w.run_for(5 * SECOND);
+    let mut dials = |to: usize, named: usize| {
+        let before = w.counts.dials;
+        let (id, addr) = (w.hosts[named].id, w.hosts[named].addr);
+        let local = (NodeId([9; 32]), ([127, 0, 0, 1], 22).into());
+        let nodes = List::first_of([(id, addr), local, (w.hosts[to].id, addr)]);
+        let frame = AddressFrame::Introduce { crowd: 30, nodes };
+        w.act(to, Signal::Peers(Event::FromPeer { peer: w.hosts[1 - to].id, frame }));
+        w.run_for(SECOND / 10);
+        w.counts.dials - before
+    };
+    assert_eq!([dials(0, 2), dials(1, 2), dials(1, 3)], [0, 1, 0]);
 }
