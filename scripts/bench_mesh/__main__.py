@@ -15,7 +15,6 @@ from pathlib import Path
 from falsely import STUTTERING, falsely
 from figures import Figures
 from limit import limit
-from query import query
 from rounds import Round
 from systems import PEERS, versions
 
@@ -84,7 +83,7 @@ def inside(told):
     with open(told["results"], "a") as out:
         one = Round(args, told["system"], told["size"], told["home"], out)
         one.record("load", load())
-        {"mesh": one.mesh, "cold": one.start_all, "query": lambda: query(one), "split": one.split,
+        {"mesh": one.mesh, "cold": one.start_all, "query": one.query, "split": one.split,
          "false": lambda: falsely(one), "limit": lambda: limit(one)}[args.what]()
         one.record("load", load())
     # Ending this process also ends all its children.

@@ -2,18 +2,16 @@
 
 import subprocess
 import time
-
-from rounds import Round
+from collections.abc import Callable, Iterable
 
 SETTLE_S = 30  # until the records of the start have spread
 PAUSE_S = 2
 
 
-def query(round_: Round) -> None:
-    round_.start_all()
+def time_queries(commands: Iterable[tuple[list[str], str]], size: int, record: Callable[[str, float], None]) -> None:
+    """Each command comes with the text that marks an answer."""
     time.sleep(SETTLE_S)
-    for trial in range(round_.args.trials):
-        command, marker = round_.system.query(round_.pick(trial))
+    for command, marker in commands:
         answers: list[float] = []
         begin = time.monotonic()
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as child:
@@ -22,7 +20,7 @@ def query(round_: Round) -> None:
                     answers.append(time.monotonic() - begin)
         if not answers:
             raise SystemExit(f"bench: {' '.join(command)} printed no answer")
-        round_.record("query", answers[-1] * 1000)
-        round_.record("query_returned", (time.monotonic() - begin) * 1000)
-        round_.record("query_missing", round_.size - len(answers))
+        record("query", answers[-1] * 1000)
+        record("query_returned", (time.monotonic() - begin) * 1000)
+        record("query_missing", size - len(answers))
         time.sleep(PAUSE_S)

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import hosts
 import look
+from query import time_queries
 from systems import PEERS, Kith, Serf, peers
 
 LIMIT_S = 120  # until a measure is given up
@@ -181,6 +182,10 @@ class Round:
         begin = now_ms()
         self.children[victim].send_signal(signal.SIGCONT)
         self.measure_full("back", begin)
+
+    def query(self) -> None:
+        self.start_all()
+        time_queries((self.system.query(self.pick(trial)) for trial in range(self.args.trials)), self.size, self.record)
 
     def split(self):
         self.start_all()
