@@ -102,8 +102,8 @@ pub struct ScanReport {
     pub large: Vec<Target>,
     /// Whether the whole folder must be scanned soon: the rules are changing, or a changed file has other names.
     pub rescan: bool,
-    /// Whether some paths could not be read.
-    pub incomplete: bool,
+    /// Files and directories that could not be read.
+    pub unreadable: Vec<FolderPath>,
     /// Why notifications do not cover everything that was scanned.
     pub polling: Option<Polling>,
 }

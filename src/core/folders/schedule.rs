@@ -280,7 +280,7 @@ impl Schedule {
         }
         self.large_at = (!self.large.is_empty()).then_some(now);
         self.polling = self.polling.max(report.polling);
-        if self.polling.is_some() || report.incomplete {
+        if self.polling.is_some() || !report.unreadable.is_empty() {
             self.poll_within(POLL_EVERY, now);
         }
         if report.rescan {

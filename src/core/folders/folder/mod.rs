@@ -23,6 +23,7 @@ mod removals;
 mod restoring;
 mod scanning;
 mod status;
+mod suspects;
 mod twins;
 mod upkeep;
 mod wants;
@@ -177,10 +178,8 @@ pub(super) struct Folder {
     /// Directories that have just come into doubt. Changed files in them may be older copies. None once they are
     /// scanned; the time is the earliest end.
     suspect_until: Option<Time>,
-    /// Files that were put off while they were suspect. They stay suspect until they are read.
-    suspects: BTreeSet<FolderPath>,
-    /// Whether paths could not be read while they were suspect. The doubts then stay until a full scan reads them.
-    suspects_unreadable: bool,
+    /// The doubts stay until these paths are read.
+    suspects: suspects::Suspects,
     /// Whether the doubts were asked to be dropped under the current conditions.
     trusting: bool,
     settling: Settling,
@@ -268,8 +267,7 @@ impl Folder {
             schedule: Schedule::new(now),
             after_scan: Vec::new(),
             suspect_until: None,
-            suspects: BTreeSet::new(),
-            suspects_unreadable: false,
+            suspects: suspects::Suspects::default(),
             trusting: false,
             settling: Settling::default(),
             local_burst: None,

@@ -477,7 +477,7 @@ impl Folder {
             count += 1;
         }
         // Unlike a revert, this also accepts unreadable files. Those that wait to be hashed stay suspect.
-        self.suspects_unreadable = false;
+        self.suspects.accept_unreadable();
         self.dismiss_alerts(turn);
         self.end_hold(turn);
         count

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::suspects::Unread;
 use super::wants::Stage;
 use super::{Folder, Phase, Turn};
 use crate::folders::contact::Urgency;
@@ -100,18 +101,15 @@ impl Folder {
             *probe_at = Some(turn.now + PROBE_EVERY * 10);
             return turn.out.push(Effect::Reopen(self.id));
         }
-        let incomplete = report.incomplete;
-        if self.suspect_until.is_some() {
-            let put_off = report.moving.iter().chain(&report.large);
-            self.suspects.extend(put_off.map(|target| target.path.clone()));
-            self.suspects_unreadable |= incomplete;
-        }
+        let put_off = report.moving.iter().chain(&report.large);
+        let put_off = put_off.map(|target| target.path.clone()).collect();
+        let unreadable = report.unreadable.iter().cloned().collect();
         let scope = self.schedule.end(scan, report, turn.now);
-        self.suspects.retain(|path| self.schedule.is_put_off(path));
-        if matches!(scope, Some(Scope::Full { .. })) {
-            self.suspects_unreadable &= incomplete;
-        }
-        if matches!(scope, Some(Scope::Full { .. })) && self.phase == Phase::Starting {
+        let full = matches!(scope, Some(Scope::Full { .. }));
+        let all_suspect = self.suspect_until.is_some();
+        let unread = Unread { put_off, unreadable, full, all_suspect };
+        self.suspects.scanned(unread, |path| self.schedule.is_put_off(path));
+        if full && self.phase == Phase::Starting {
             self.phase = Phase::Running;
             self.resume_repairs(turn);
             self.resume_settling(turn);
@@ -166,7 +164,6 @@ impl Folder {
             && !self.trusting
             && self.suspect_until.is_none()
             && self.suspects.is_empty()
-            && !self.suspects_unreadable
             && !self.has_doubted_changes()
             && let Some(conditions) = &self.conditions
         {

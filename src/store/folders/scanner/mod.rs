@@ -247,7 +247,7 @@ impl<'a> Scanner<'a> {
         self.load_up_to((!path.is_empty()).then(|| format!("{path}0")).as_deref());
         self.unseen.remove_within(path);
         if !is_barred(error) {
-            self.report.incomplete = true;
+            self.report.unreadable.push(path.into());
             self.site().skipped.add(self.site().path(path), error);
         }
     }
@@ -433,8 +433,8 @@ impl<'a> Scanner<'a> {
 
     /// Turns replaced rules into withheld paths, if the scan has seen everything that they cover.
     fn withhold(&mut self) -> Result<(), Stop> {
-        let complete =
-            !self.report.incomplete && !locked(&self.site().guard).saved.anchors.waits_for_mounts();
+        let complete = self.report.unreadable.is_empty()
+            && !locked(&self.site().guard).saved.anchors.waits_for_mounts();
         if complete {
             self.site().end_survey(self.replaced.take()).map_err(index_stop)
         } else {

@@ -6,7 +6,7 @@ use kith_core::folders::status::{HoldReason, Stop};
 use super::{members, play};
 use crate::accidents::Accident;
 use crate::people::BULK;
-use crate::world::{SECOND, Setup, World};
+use crate::world::{Operation, SECOND, Setup, World};
 
 fn reasons(world: &World, i: usize) -> Vec<HoldReason> {
     world.row(i).holds.iter().map(|hold| hold.reason).collect()
@@ -92,6 +92,28 @@ fn a_copy_in_progress_changes_nothing_and_needs_no_answer() {
         let files = world.files(0);
         world.suffer(1, Accident::CopyInProgress);
         world.check_all_have(&files);
+    });
+}
+
+#[test]
+fn a_file_in_a_replaced_folder_is_no_edit_even_if_it_is_read_late() {
+    play(members(2), |world| {
+        world.write_bulk(0);
+        world.wait();
+        let files = world.files(0);
+        world.crash(1, 0);
+        world.begin(1, Accident::CopyInProgress);
+        world.write_bulk(1);
+        world.wait();
+        world.machines[1].failing.extend([Operation::Hash]);
+        world.boot(1);
+        world.wait();
+        world.end(1, Accident::FailingDisk);
+        world.run_for(600 * SECOND);
+        let left = world.files(0);
+        for (path, kind) in files {
+            assert!(left.values().any(|there| *there == kind), "{path} was overwritten");
+        }
     });
 }
 

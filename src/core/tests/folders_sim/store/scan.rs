@@ -122,7 +122,7 @@ impl Store {
             let changed = now.as_ref().filter(|_| self.differs(&path));
             let target = Target { path: path.clone(), notice: Notice::default(), force: false };
             match changed.map(|(seen, _)| (seen.kind.bytes(), read())) {
-                Some((_, Reading::Failed)) => report.incomplete = true,
+                Some((_, Reading::Failed)) => report.unreadable.push(path),
                 Some((1.., Reading::Moving)) => report.moving.push(target),
                 Some((LARGE_BYTES.., _)) if !matches!(scope, Scope::Large(_)) => {
                     report.large.push(target)
