@@ -202,10 +202,10 @@ fn the_interval_of_pings_follows_the_size_of_the_network() {
             |e: &Effect| matches!(e, Effect::SendWithHeartbeat { gossip: Gossip::Cast(_), .. });
         out.iter().filter(|e| is_ping(e)).count()
     };
-    let many = pings(&mut topology, 0, 600);
-    assert!((3..=6).contains(&many), "{many} pings in ten minutes among 255 nodes");
-    topology.learn(now + Duration::from_secs(600), links(2, 2, &[1]), &mut Vec::new());
-    let few = pings(&mut topology, 600, 60);
+    let many = pings(&mut topology, 0, 6000);
+    assert!((3..=6).contains(&many), "{many} pings in 100 minutes among 255 nodes");
+    topology.learn(now + Duration::from_secs(6000), links(2, 2, &[1]), &mut Vec::new());
+    let few = pings(&mut topology, 6000, 60);
     assert!(few >= 9, "{few} pings in a minute between two");
 }
 

@@ -55,7 +55,7 @@ fn a_keystroke_has_a_loss_probe_but_uploads_and_relayed_heartbeats_have_none() {
     let port = StreamTarget::Port(22);
     assert_eq!(loss_probes(port.clone(), 36), [StreamFrame::Credit { stream: 0, bytes: 0 }]);
     assert_eq!(loss_probes(port.clone(), 10 * Quantum::MIN.frame_bytes()), []);
-    assert_eq!(loss_probes(port, 1 << 20), [], "its last frame is cut short by its credit");
+    assert_eq!(loss_probes(port, 1_000_000), [], "its last frame is cut short by its credit");
     assert_eq!(loss_probes(StreamTarget::Link, 36), []);
     assert_eq!(loss_probes(StreamTarget::Carry(Default::default()), 36), []);
 }
