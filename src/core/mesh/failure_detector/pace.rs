@@ -10,9 +10,13 @@ use crate::mesh::{Time, Ver};
 const RESTING_PERIODS: u32 = 45;
 /// A longer `heartbeat_period` does not stretch that time beyond this. Some NATs forget a connection after 4 minutes.
 const RESTING_PERIOD_MAX: Duration = Duration::from_secs(120);
-/// On a resting spare link, that time is this many times `heartbeat_period` for each link of the node, up to the time of
-/// a low-power link. So more links do not cause more traffic.
+/// On a resting spare link, that time is this many times `heartbeat_period` for each link of the node. So more links do
+/// not cause more traffic.
 const SPARE_PERIODS_PER_LINK: u32 = 3;
+/// With the usual number of links, it is at most this many periods, so a broken link is given up within half a minute.
+const SPARE_PERIODS_MAX: u32 = 25;
+/// A node with more links than this pings each peer less often, so that it does not send more heartbeats in all.
+pub(super) const LINKS_WITHOUT_STRETCH: u32 = 12;
 /// A link keeps the normal heartbeats for this many periods after it was last active.
 const ACTIVE_PERIODS: u32 = 5;
 /// Data that arrives within this time is a single burst, such as one record, and does not make a link active.
@@ -25,7 +29,9 @@ pub(super) fn resting_period(policy: &Policy) -> Duration {
 
 /// Time between heartbeats on a resting spare link of a node with this many links.
 pub(super) fn spare_period(policy: &Policy, links: u32) -> Duration {
-    (policy.period * SPARE_PERIODS_PER_LINK).saturating_mul(links).min(resting_period(policy))
+    let most = if links > LINKS_WITHOUT_STRETCH { RESTING_PERIODS } else { SPARE_PERIODS_MAX };
+    (policy.period * SPARE_PERIODS_PER_LINK.saturating_mul(links).min(most))
+        .min(resting_period(policy))
 }
 
 /// The mode and the activity of one link.

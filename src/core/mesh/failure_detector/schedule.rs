@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::pace::{Pace, resting_period, spare_period};
+use super::pace::{LINKS_WITHOUT_STRETCH, Pace, resting_period, spare_period};
 use super::{Effect, FailureDetector, MonitoredLink, Policy};
 use crate::mesh::low_power::PowerMode;
 use crate::mesh::record::{Direction, Record};
@@ -14,8 +14,6 @@ use crate::mesh::{NodeId, Time};
 const MANY_LINKS: u32 = 4;
 /// If some links are spare, fewer neighbors ping a node. The other links then slow down only as for this many links.
 const MANY_LINKS_WITH_SPARE: u32 = 3;
-/// A node with more links than this pings each peer less often, so that it does not send more heartbeats in all.
-const LINKS_WITHOUT_STRETCH: u32 = 12;
 
 impl FailureDetector {
     fn link_count(&self) -> u32 {
