@@ -194,3 +194,17 @@ fn flags_are_read_strictly() {
         assert!(span.parse::<Span>().is_err(), "{span}");
     }
 }
+
+/// Otherwise all nodes announce new links, which takes hours with ten thousand of them.
+#[test]
+fn a_settled_network_has_nearly_all_its_links() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let json = dir.path().join("report.json");
+    let scenario = "about = 'x'\nnodes = 200\n[[phase]]\ndo = 'settled'\nseeds = 1\nwithin = '60s'";
+    let (status, _, err) = swarm(dir.path(), scenario, &["--json", json.to_str().expect("plain")]);
+    assert_eq!(status, 0, "{err}");
+    let report: serde_json::Value =
+        serde_json::from_slice(&fs::read(json).expect("written")).expect("JSON");
+    let degrees = &report["runs"][0]["phases"][0]["degrees"];
+    assert!(degrees[8].as_u64() > Some(150), "nodes by their number of links: {degrees}");
+}

@@ -37,8 +37,8 @@ impl World {
         for host in hosts.clone() {
             self.start(host);
         }
-        for _ in 0..degree / 2 {
-            self.link_in_a_ring(hosts.clone());
+        for ticket in (0..).take(degree / 2) {
+            self.link_in_a_ring(hosts.clone(), ticket);
         }
         self.run_for(LINKING);
         let some = self.records_of(hosts.clone().take(MANY));
@@ -56,13 +56,14 @@ impl World {
         self.net.weather.gossip_loss_permille = weather;
     }
 
-    fn link_in_a_ring(&mut self, hosts: Range<usize>) {
+    /// Each ring needs its own `ticket`, because dials with one ticket cancel each other.
+    fn link_in_a_ring(&mut self, hosts: Range<usize>, ticket: u64) {
         let mut ring: Vec<usize> = hosts.collect();
         self.rng.shuffle(&mut ring);
         for (i, &host) in ring.iter().enumerate() {
             let addr = self.hosts[ring[(i + 1) % ring.len()]].addr;
             let within = Duration::from_secs(4);
-            let connect = peers::Command::Connect { addrs: vec![addr], within, ticket: 0 };
+            let connect = peers::Command::Connect { addrs: vec![addr], within, ticket };
             self.act(host, Signal::Peers(peers::Event::Command(connect)));
         }
     }
