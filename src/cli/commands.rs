@@ -141,9 +141,6 @@ fn reload(done: &Reload) -> String {
 
 /// A line for each setting that the web UI overrides, and one that says how to drop an override.
 fn overridden(settings: &[Overridden]) -> String {
-    if settings.is_empty() {
-        return String::new();
-    }
     let line = |Overridden { key, ignored, by }: &Overridden| {
         let line = if key == "tags" {
             format!("{key} (from {ignored}) has no effect until you run {KITH} tag --reset")
@@ -155,5 +152,6 @@ fn overridden(settings: &[Overridden]) -> String {
     let remedy = format!(
         "\nTo drop an override, reset the setting in the web UI, or delete its line in settings.toml and run {KITH} reload."
     );
-    settings.iter().map(line).collect::<String>() + &remedy
+    let is_from_web_ui = settings.iter().any(|setting| setting.key != "tags");
+    settings.iter().map(line).chain(is_from_web_ui.then_some(remedy)).collect()
 }

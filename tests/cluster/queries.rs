@@ -102,6 +102,7 @@ fn a_member_is_tagged_queried_renamed_and_removed() {
     desk.tell(&["remove", "attic", "--yes"]);
     let events = wait_for_line(&desk, "member-removed::role=web");
     assert_eq!(events.matches("tags-changed").count(), 3, "a restart changes no tags");
+    assert_eq!(query(&desk, &["echo", "--to", "desk,attic"]), (1, json!({})), "nobody is asked");
 }
 
 #[test]
@@ -115,7 +116,8 @@ fn tags_survive_a_reload_and_a_crash_and_bad_ones_change_nothing() {
     for bad in ["role", "a=b queries", "a="] {
         assert_eq!(nas.ask(&["tag", "ok=1", bad]).code, Some(2), "{bad}");
     }
-    nas.tell(&["reload"]);
+    let reloaded = nas.tell(&["reload"]);
+    assert!(reloaded.contains("tag --reset") && !reloaded.contains("web UI"), "{reloaded}");
     assert_eq!(nas.tell(&["tag"]), expected);
     let nas = node("nas").at(nas.kill()).start();
     wait_until("the card", || {
