@@ -162,8 +162,9 @@ impl World {
         if let Event::Conditions { conditions, .. } = &event
             && machine.filter.as_ref().is_none_or(|(epoch, _)| *epoch < conditions.epoch)
         {
-            let old = machine.filter.replace((conditions.epoch, Arc::clone(&conditions.filter)));
-            if old.is_some_and(|(_, old)| old != conditions.filter) {
+            machine.filter = Some((conditions.epoch, Arc::clone(&conditions.filter)));
+            let old = machine.last_filter.replace(Arc::clone(&conditions.filter));
+            if old.is_some_and(|old| old != conditions.filter) {
                 machine.forgot_at = Some(self.now);
             }
         }

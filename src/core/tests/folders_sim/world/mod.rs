@@ -136,6 +136,8 @@ pub struct Machine {
     pub exported: BTreeMap<String, Kind>,
     /// The filter that the core knows, and its epoch.
     pub filter: Option<(u64, Arc<Filter>)>,
+    /// The same, but kept while the folder is closed.
+    last_filter: Option<Arc<Filter>>,
     /// When it last lost a part of its index, or changed what it leaves out.
     pub forgot_at: Option<u64>,
     /// When the last progress report of each other machine arrived.
