@@ -1,9 +1,10 @@
 //! Ports of one node that are used from another.
 
-use std::io::{Read, Write};
+use std::io::{ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::process::Stdio;
 use std::thread;
+use std::time::Duration;
 
 use crate::common::{Node, node, program, wait_until};
 
@@ -36,13 +37,23 @@ fn said_back(port: u16, text: &[u8]) -> Vec<u8> {
     let mut reader = socket.try_clone().expect("a copy");
     let read = thread::spawn(move || {
         let mut all = Vec::new();
-        // If the connection is refused, reading fails with a reset.
-        let _ = reader.read_to_end(&mut all);
+        reader.read_to_end(&mut all).expect("an answer");
         all
     });
     socket.write_all(text).expect("written");
     let _ = socket.shutdown(Shutdown::Write);
     read.join().expect("read")
+}
+
+/// Asserts that a new connection to a port is reset. The reset does not wait for the client, so any call can be the one that reports it.
+#[track_caller]
+pub fn assert_refused(port: u16) {
+    let answer = TcpStream::connect(("127.0.0.1", port)).and_then(|mut socket| {
+        socket.set_read_timeout(Some(Duration::from_secs(60)))?;
+        socket.write_all(b"x")?;
+        socket.read(&mut [0])
+    });
+    assert_eq!(answer.map_err(|error| error.kind()), Err(ErrorKind::ConnectionReset));
 }
 
 #[test]
@@ -77,7 +88,7 @@ fn a_port_that_is_not_offered_is_refused_with_the_setting_that_would_offer_it() 
     }
     let told = bob.tell(&["forward", "0", &format!("{}:{port}", alice.short())]);
     let local = told.split([':', ' ']).nth(1).and_then(|port| port.parse().ok()).expect(&told);
-    assert_eq!(said_back(local, b"x"), b"");
+    assert_refused(local);
     wait_until("the reason is shown", || {
         let problem = bob.json("forwards")["forwards"][0]["problem"].clone();
         problem.as_str().is_some_and(|why| why.contains("forward.offer"))

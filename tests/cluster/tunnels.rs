@@ -8,7 +8,7 @@ use std::thread;
 use serde_json::Value;
 
 use crate::common::{Node, node, program, wait_until};
-use crate::forwarding::echo;
+use crate::forwarding::{assert_refused, echo};
 
 fn pair() -> (Node, Node) {
     let nas = node("nas").start();
@@ -181,7 +181,7 @@ fn connections_up_to_the_limit_are_served_and_the_next_is_refused_by_name() {
     let before = nas.descriptors();
     let sockets: Vec<TcpStream> = (0..300).map(|_| connect(local)).filter(echoes).collect();
     assert_eq!(sockets.len(), 300);
-    assert_reset(&connect(local));
+    assert_refused(local);
     wait_for_problem(&laptop, "forwards", "forward.connections_max");
     drop(sockets);
     wait_until("the service's sockets are closed", || nas.descriptors() < before + 10);
