@@ -45,12 +45,11 @@ fn said_back(port: u16, text: &[u8]) -> Vec<u8> {
     read.join().expect("read")
 }
 
-/// Asserts that a new connection to a port is reset. The reset does not wait for the client, so any call can be the one that reports it.
+/// Asserts that a new connection to a port is reset. The reset does not wait for the client, so even `connect` can report it.
 #[track_caller]
 pub fn assert_refused(port: u16) {
     let answer = TcpStream::connect(("127.0.0.1", port)).and_then(|mut socket| {
         socket.set_read_timeout(Some(Duration::from_secs(60)))?;
-        socket.write_all(b"x")?;
         socket.read(&mut [0])
     });
     assert_eq!(answer.map_err(|error| error.kind()), Err(ErrorKind::ConnectionReset));
