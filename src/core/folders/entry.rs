@@ -113,6 +113,13 @@ pub enum Verdict {
 }
 
 impl Entry {
+    /// Whether another node's entry is well-formed.
+    pub fn is_valid(&self) -> bool {
+        self.version.is_valid()
+            && self.version.authors() > 0
+            && self.kind.content().is_none_or(|content| content.is_valid())
+    }
+
     /// Compares our entry with another member's. If the other member does the same, both choose the same state.
     pub fn judge(&self, theirs: &Entry) -> Verdict {
         match theirs.version.partial_cmp(&self.version) {

@@ -12,6 +12,9 @@ use super::key::{FolderId, FolderKey};
 use super::layout::Part;
 use super::problem::FolderProblem;
 use super::removal::{Accepted, Removed};
+use super::replica::job::{Done, ReplicaJob};
+use super::replica::protocol::ReplicaError;
+use super::replica::status::{ReplicaCommand, VerifyReport};
 use super::restore::{Refusal, RestoreOptions, RestoreReport, Versions};
 pub use super::scan::Found;
 use super::scan::{Conditions, Notice, ScanReport, Scope};
@@ -65,6 +68,8 @@ pub enum Command {
     Versions(FolderPath),
     /// Restore versions at and below a path.
     Restore(FolderPath, RestoreOptions),
+    /// Act on an encrypted replica.
+    Replica(NodeId, ReplicaCommand),
 }
 
 /// The result of a [`Command`].
@@ -76,6 +81,8 @@ pub enum Answer {
     Versions(Versions),
     /// What was restored.
     Restored(RestoreReport),
+    /// What a verification has found.
+    Verified(VerifyReport),
 }
 
 /// A change of the saved index.
@@ -164,6 +171,8 @@ pub enum Event {
         deltas: bool,
         /// Whether it also understands the frames from [`FolderFrame::Accepted`] on.
         removals: bool,
+        /// Whether it can be an encrypted replica.
+        replicas: bool,
         /// Whether a relay carries the link.
         relayed: bool,
     },
@@ -212,6 +221,17 @@ pub enum Event {
         request: u64,
         /// The reason.
         why: Reject,
+    },
+    /// [`Effect::ReplicaJob`] has ended. Fetched bytes are in the buffer of their request, as for `Received`.
+    ReplicaJobEnded {
+        /// The folder.
+        folder: FolderId,
+        /// The replica.
+        replica: NodeId,
+        /// The number of the job.
+        number: u64,
+        /// Its result.
+        result: Result<Done, ReplicaError>,
     },
     /// New limits.
     Configure(Limits),
@@ -445,6 +465,10 @@ pub enum Effect {
         /// Whether the chunk goes ahead of other transfers.
         urgent: bool,
     },
+    /// Hold a conversation with an encrypted replica. `ReplicaJobEnded` follows.
+    ReplicaJob(Box<ReplicaJob>),
+    /// End the conversation with this number. Its result is ignored.
+    CancelReplicaJob(u64),
     /// A link to another member is needed.
     NeedLink {
         /// The member.

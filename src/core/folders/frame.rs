@@ -218,6 +218,12 @@ pub enum FolderFrame {
         /// The changes.
         dismissals: List<Dismissal, DISMISSALS_MAX>,
     },
+    /// The sender's encrypted replica has new records, or its state has changed. Only for peers that have used the replica on
+    /// this link.
+    ReplicaChanged {
+        /// The folder.
+        folder: FolderId,
+    },
 }
 
 impl FolderFrame {
@@ -242,6 +248,7 @@ impl FolderFrame {
             | FolderFrame::AskMany { .. }
             | FolderFrame::Nope { .. }
             | FolderFrame::Release
+            | FolderFrame::ReplicaChanged { .. }
             | FolderFrame::BlindJoin { .. }
             | FolderFrame::Offer(_)
             | FolderFrame::EndOffer { .. }

@@ -30,6 +30,7 @@ pub mod packed;
 mod peer;
 pub mod problem;
 pub mod removal;
+pub mod replica;
 mod requests;
 pub mod restore;
 pub mod retention;
@@ -239,7 +240,16 @@ impl Folders {
 
     fn route(&mut self, event: Event, out: &mut Vec<Effect>) {
         match event {
-            Event::LinkUp { peer, speaks, history, sharing, deltas, removals, relayed } => {
+            Event::LinkUp {
+                peer,
+                speaks,
+                history,
+                sharing,
+                deltas,
+                removals,
+                replicas,
+                relayed,
+            } => {
                 self.link_down(&peer, out);
                 self.links.link_up(peer, speaks && history && relayed, self.now);
                 if !relayed {
@@ -248,9 +258,10 @@ impl Folders {
                     self.links.forget_failures(|_| self.direct.len() == 1);
                 }
                 if speaks {
-                    self.peers.insert(peer, Peer::new(history, sharing, deltas, removals));
+                    self.peers
+                        .insert(peer, Peer::new(history, sharing, deltas, removals, replicas));
                     if deltas {
-                        self.requests.allow_bundles(peer);
+                        self.requests.allow_bundles(peer, true);
                     }
                     self.sharing.linked(peer);
                     self.on_all(out, |folder, turn| folder.linked(peer, turn));
@@ -286,6 +297,9 @@ impl Folders {
                 {
                     self.tell(file.folder, out, |folder, turn| folder.look(&file.path, turn));
                 }
+            }
+            Event::ReplicaJobEnded { folder, replica, number, result } => {
+                self.replica_job_ended(folder, (replica, number), result, out)
             }
             Event::Configure(limits) => {
                 self.requests.configure(self.now, limits.download);
@@ -549,6 +563,9 @@ impl Folders {
                     folder.member_dismissed(&peer, &dismissals, turn)
                 });
             }
+            FolderFrame::ReplicaChanged { folder } => {
+                self.tell(folder, out, |folder, _| folder.replicas.refresh(Some(&peer)))
+            }
             FolderFrame::Release => {
                 // A new link may have just become old enough to need a slot.
                 self.settle_links(out);
@@ -592,6 +609,7 @@ impl Folders {
         self.sending = self.folders.values().filter(|folder| folder.is_sending()).count();
         self.on_all(out, Folder::settle);
         self.requests.flush(self.now, out);
+        self.divert_to_replicas(out);
         self.uploads.read(self.now, out);
         self.farewells.send(&self.peers, &self.access, self.now, out);
         self.on_sharing(|sharing, around, rng| sharing.settle(around, rng, out));

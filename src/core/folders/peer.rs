@@ -19,13 +19,15 @@ pub(super) struct Peer {
     pub deltas: bool,
     /// Whether it compares which changes of removed nodes are accepted.
     pub removals: bool,
+    /// Whether it can be an encrypted replica.
+    pub replicas: bool,
     /// The folder ids that it has sent in greetings on this link. Sending one of them back reveals nothing new.
     named: BTreeSet<FolderId>,
 }
 
 impl Peer {
-    pub fn new(history: bool, sharing: bool, deltas: bool, removals: bool) -> Peer {
-        Peer { history, sharing, deltas, removals, named: BTreeSet::new() }
+    pub fn new(history: bool, sharing: bool, deltas: bool, removals: bool, replicas: bool) -> Peer {
+        Peer { history, sharing, deltas, removals, replicas, named: BTreeSet::new() }
     }
 
     /// Notes that the peer knows a folder id.

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use super::replica::status::ReplicaTrouble;
 use super::status::{AfterRemoval, FolderRow, Hold, HoldReason, MassChange, Stop};
 use crate::mesh::access::FolderRole;
 use crate::pieces::names::real_path;
@@ -32,6 +33,8 @@ pub enum FolderProblem {
     LimitReached,
     /// This many changes of other members cannot be applied; the first is described.
     Failing(usize, String),
+    /// The encrypted replica of this name needs attention.
+    Replica(String, ReplicaTrouble),
 }
 
 impl FolderRow {
@@ -59,6 +62,14 @@ impl FolderRow {
         all.extend(self.limit_reached.then_some(FolderProblem::LimitReached));
         let first = self.troubles.first().map(with_reason);
         all.extend(first.map(|first| FolderProblem::Failing(self.failing, first)));
+        for replica in self.members.iter().filter_map(|member| member.replica.as_ref()) {
+            all.extend(
+                replica
+                    .troubles
+                    .iter()
+                    .map(|trouble| FolderProblem::Replica(replica.name.clone(), trouble.clone())),
+            );
+        }
         all
     }
 }
@@ -77,6 +88,8 @@ impl FolderProblem {
             FolderProblem::Unsaved(_) => "unsaved",
             FolderProblem::LimitReached => "limit_reached",
             FolderProblem::Failing(..) => "failing",
+            FolderProblem::Replica(_, trouble) if trouble.is_offer() => return None,
+            FolderProblem::Replica(..) => "replica",
         })
     }
 }
@@ -121,7 +134,8 @@ impl fmt::Display for FolderProblem {
             FolderProblem::HistoryFillsDisk(bytes) => {
                 write!(f, "its history in .kith/trash ({}) fills the disk", size(*bytes))
             }
-            FolderProblem::Unsaved(why) => write!(f, "its index cannot be saved: {why}"),
+            FolderProblem::Replica(name, trouble) => write!(f, "encrypted replica {name}: {trouble}"),
+FolderProblem::Unsaved(why) => write!(f, "its index cannot be saved: {why}"),
             FolderProblem::LimitReached => f.write_str(
                 "the path limit is reached, so new files are not synced; ignore some in .kithignore, or split the \
                  folder",

@@ -116,8 +116,10 @@ struct Peer {
     open: BTreeMap<u64, Request>,
     /// The bundle that is being filled, and when it is sent at the latest.
     filling: Option<(Request, Time)>,
-    /// The size of bundles; none if the peer knows neither bundles nor deltas.
+    /// The size of bundles; none if the peer does not know them.
     bundle_bytes: Option<u64>,
+    /// Whether it serves the parts of delta transfers.
+    deltas: bool,
     paused_until: Time,
     /// When the open requests time out, unless an answer comes first.
     deadline: Time,
@@ -195,9 +197,11 @@ impl Requests {
         self.urgent_limit.configure(now, limit);
     }
 
-    /// A linked peer understands bundles and deltas.
-    pub fn allow_bundles(&mut self, peer: NodeId) {
-        self.peers.entry(peer).or_default().bundle_bytes = Some(BUNDLE_BYTES_MIN);
+    /// A peer understands bundles, and perhaps deltas.
+    pub fn allow_bundles(&mut self, peer: NodeId, deltas: bool) {
+        let peer = self.peers.entry(peer).or_default();
+        peer.bundle_bytes = Some(BUNDLE_BYTES_MIN);
+        peer.deltas = deltas;
     }
 
     /// The exchange has requested bytes. The limit here counts them, too.
@@ -255,7 +259,7 @@ impl Requests {
     ) {
         let peer = self.peers.entry(id).or_default();
         let is_older = peer.bundle_bytes.is_none();
-        if is_older {
+        if !peer.deltas {
             part.part = part.part.plain();
         }
         self.limit.take(now, part.bytes().into());

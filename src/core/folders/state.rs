@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::removal::RemovalRecord;
+use super::replica::status::ReplicaMemo;
 use super::scan::Damage;
 use super::status::{MassChange, Presence};
 use crate::mesh::NodeId;
@@ -46,6 +47,9 @@ pub struct FolderState {
     /// What is known about the files on this disk beyond their rows. It is saved separately, too.
     #[serde(skip)]
     pub health: Health,
+    /// The encrypted replicas. They are saved separately, too.
+    #[serde(skip)]
+    pub replicas: BTreeMap<NodeId, ReplicaMemo>,
 }
 
 /// Ends the alerts about the mass changes of one node whose last file changed in an interval. The times are by that

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::entry::Kind;
 use super::index::Totals;
 use super::key::FolderId;
+use super::replica::status::ReplicaStatus;
 use crate::mesh::NodeId;
 use crate::mesh::access::FolderRole;
 
@@ -254,6 +255,8 @@ pub struct MemberStatus {
     pub partial: bool,
     /// Whether it runs a version that does not report its backlog.
     pub legacy: bool,
+    /// Present if it is an encrypted replica.
+    pub replica: Option<ReplicaStatus>,
 }
 
 /// One line of a folder's change log.

@@ -2,12 +2,14 @@
 
 use super::Folders;
 use super::entry::Content;
-use super::event::{Effect, FilePart, FileState};
+use super::event::{Effect, Event, FilePart, FileState};
 use super::folder::Miss;
-use super::frame::NamedPart;
+use super::frame::{FolderFrame, NamedPart};
 use super::index::Row;
 use super::key::FolderId;
 use super::layout::Part;
+use super::replica::job::Done;
+use super::replica::protocol::{Denial, ReplicaError};
 use super::uploads::nope;
 use crate::mesh::NodeId;
 use crate::pieces::frame::Reject;
@@ -98,6 +100,61 @@ impl Folders {
             if why == Reject::Absent && miss == Miss::Lacks {
                 self.tell(part.folder, out, |folder, turn| folder.withdrawn(&part, &peer, turn));
             }
+        }
+    }
+
+    /// Turns the requests to the stand-ins of replicas into jobs.
+    pub(super) fn divert_to_replicas(&mut self, out: &mut Vec<Effect>) {
+        let is_diverted = |effect: &mut Effect| match effect {
+            Effect::Ask { peer, .. } | Effect::Drop { peer, .. } => {
+                !self.peers.contains_key(peer)
+                    && self.folders.values().any(|folder| folder.replicas.is_source(peer))
+            }
+            _ => false,
+        };
+        for effect in Vec::from_iter(out.extract_if(.., is_diverted)) {
+            let (request, folder, parts) = match effect {
+                Effect::Ask {
+                    peer,
+                    request,
+                    frame: FolderFrame::AskMany { folder, parts, .. },
+                    ..
+                } => ((peer, request), folder, parts.into_vec()),
+                Effect::Ask {
+                    peer,
+                    request,
+                    frame: FolderFrame::Ask { folder, path, content, part, .. },
+                    ..
+                } => ((peer, request), folder, vec![(path, content, part)]),
+                Effect::Drop { peer, request } => {
+                    self.on_all(out, |folder, turn| folder.cancel_fetch((peer, request), turn));
+                    continue;
+                }
+                _ => continue,
+            };
+            self.tell(folder, out, |folder, turn| folder.fetch_from_replica(request, &parts, turn));
+        }
+    }
+
+    /// A job for a replica has ended. If it was a fetch, its request ends like one to a member.
+    pub(super) fn replica_job_ended(
+        &mut self,
+        folder: FolderId,
+        (replica, number): (NodeId, u64),
+        result: Result<Done, ReplicaError>,
+        out: &mut Vec<Effect>,
+    ) {
+        let refusal = result
+            .as_ref()
+            .err()
+            .map(|error| if *error == Denial::Busy.into() { Reject::Busy } else { Reject::Disk });
+        let fetch = self.on(&folder, out, |folder, turn| {
+            folder.replica_job_ended(&replica, number, result, turn)
+        });
+        match (fetch.flatten(), refusal) {
+            (Some((peer, request)), None) => self.route(Event::Received { peer, request }, out),
+            (Some((peer, request)), Some(why)) => self.refused(peer, request, why, out),
+            (None, _) => {}
         }
     }
 

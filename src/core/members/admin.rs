@@ -60,6 +60,9 @@ impl Members {
             Command::FolderRole { folder, member, role } => {
                 self.set_folder_role(folder, member, role, out)
             }
+            Command::Replica { folder, member, keys } => {
+                self.set_replica(folder, member, keys, out)
+            }
             Command::Invite { token, terms } => self.invite(token, terms),
             Command::Revoke(id) => self.revoke(&id),
             Command::ExportKey => self.export_key(),
@@ -168,6 +171,7 @@ impl Members {
         let carried = old.changes().filter(|entry| {
             !matches!(entry.statement, Statement::Remove { .. })
                 && entry.subject().is_some_and(|id| matters(&id))
+                || entry.statement.as_replica_key().is_some()
         });
         let statements: Vec<Statement> =
             carried.map(|entry| entry.statement.clone()).chain(removed).collect();

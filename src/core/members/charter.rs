@@ -69,6 +69,9 @@ impl Members {
         if admins.contains(&id) == admin {
             return Ok(Outcome::Done);
         }
+        if admin && self.roster.as_ref().is_some_and(|roster| roster.is_replica(&id)) {
+            return Err(Refusal::ReplicaAsAdmin);
+        }
         admins.retain(|other| *other != id);
         admins.extend(admin.then_some(id));
         if admins.is_empty() {

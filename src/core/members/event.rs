@@ -9,7 +9,7 @@ use super::owner_key::OwnerKey;
 use super::saved::Saved;
 use super::statement::{ADMINS_MAX, ListId, Name, Signed};
 use crate::mesh::NodeId;
-use crate::mesh::access::{Access, FolderRole, Hold, Roster};
+use crate::mesh::access::{Access, FolderRole, Hold, ReplicaKeys, Roster};
 use crate::mesh::view::View;
 use crate::text::program::{KITH, PROGRAM};
 use crate::wire::bounded::Text;
@@ -176,6 +176,15 @@ pub enum Command {
         /// The limit.
         role: FolderRole,
     },
+    /// Make a member an encrypted replica of a folder, or end that. It stays excluded from the folder.
+    Replica {
+        /// The id of the folder.
+        folder: [u8; 16],
+        /// The member.
+        member: NodeId,
+        /// The public keys; none to end it.
+        keys: Option<ReplicaKeys>,
+    },
     /// Make an invitation.
     Invite {
         /// A new secret.
@@ -228,6 +237,9 @@ pub struct Removal {
 /// Why a command was not carried out.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
+    /// One node would be both.
+    #[error("an encrypted replica cannot be an admin, because an admin can give itself any folder")]
+    ReplicaAsAdmin,
     /// There is no list.
     #[error("this node has no member list ({KITH} members enable creates one)")]
     NoList,

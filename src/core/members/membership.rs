@@ -117,6 +117,7 @@ impl MemberList {
         roster.successors = self.successors(&roster);
         roster.names = self.names(&roster);
         self.inherit_restrictions(&mut roster);
+        self.add_replicas(&mut roster);
         roster
     }
 

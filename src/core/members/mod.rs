@@ -20,6 +20,7 @@ mod membership;
 mod owner_key;
 pub mod presence;
 mod removal_time;
+mod replicas;
 mod report;
 mod saved;
 mod saving;

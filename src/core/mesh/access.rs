@@ -39,6 +39,26 @@ pub struct Roster {
     pub folders: BTreeMap<([u8; 16], NodeId), FolderRole>,
     /// The removed nodes for which the list has the time of the removal.
     pub dated_removals: BTreeMap<NodeId, DatedRemoval>,
+    /// The nodes that never get a folder in plain text, each with its keys while it is an encrypted replica of it.
+    pub replicas: BTreeMap<([u8; 16], NodeId), Option<ReplicaKeys>>,
+}
+
+impl Roster {
+    /// Whether a node is or was an encrypted replica of any folder, or has replaced one.
+    pub fn is_replica(&self, id: &NodeId) -> bool {
+        self.replicas.keys().any(|(_, replica)| replica == id)
+    }
+}
+
+/// The Ed25519 public keys with which an encrypted replica and the members of its folder check each other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReplicaKeys {
+    /// Of those who have the folder's `Write` key.
+    pub writers: [u8; 32],
+    /// Of those who have only its `Read` key.
+    pub readers: [u8; 32],
+    /// Of the recovery code.
+    pub recovery: [u8; 32],
 }
 
 /// A removal whose time is known.
@@ -136,6 +156,17 @@ impl Access {
         }
         let restriction = self.roster.as_ref().and_then(|r| r.folders.get(&(*folder, *id)));
         restriction.copied().unwrap_or(FolderRole::Write)
+    }
+
+    /// The encrypted replicas, each with the id of its folder.
+    pub fn replicas(&self) -> impl Iterator<Item = ([u8; 16], NodeId, ReplicaKeys)> {
+        let all = self.roster.iter().flat_map(|roster| &roster.replicas);
+        all.filter_map(|((folder, id), keys)| Some((*folder, *id, (*keys)?)))
+    }
+
+    /// See [`Roster::is_replica`].
+    pub fn is_replica(&self, id: &NodeId) -> bool {
+        self.roster.as_ref().is_some_and(|roster| roster.is_replica(id))
     }
 
     /// The node that has replaced this one, or else the node itself.

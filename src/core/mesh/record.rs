@@ -39,7 +39,7 @@ pub const EPOCH_MAX: u64 = 1 << 53;
 
 /// What this version of the program can do beyond version 0.1.0, as words on a node's card. A node closes a link on
 /// which an unknown frame arrives. So newer frames are only sent to nodes whose card has the word for them.
-pub const CAPABILITIES: [&str; 17] = [
+pub const CAPABILITIES: [&str; 18] = [
     STREAMS,
     FOLDERS,
     WITHDRAWALS,
@@ -57,6 +57,7 @@ pub const CAPABILITIES: [&str; 17] = [
     DIRECTORY,
     REMOVALS,
     QUERIES,
+    REPLICAS,
 ];
 /// The key of the tag that names a node's member list and its digest.
 pub const LIST_TAG: &str = "list";
@@ -70,6 +71,8 @@ pub const SIGNED_TAG: &str = "at";
 pub const DIRECTORY: &str = "directory";
 /// The node answers queries and passes them on.
 pub const QUERIES: &str = "queries";
+/// The node can be an encrypted replica, and use one.
+pub const REPLICAS: &str = "replicas";
 /// The node supports member lists.
 pub const MEMBERS: &str = "members";
 /// The node supports streams and everything built on them.

@@ -96,6 +96,8 @@ impl Forwarder {
             {
                 return out.push(Effect::Discard(ticket));
             }
+            // The connection hands these to the folders.
+            StreamTarget::Replica => return out.push(Effect::Discard(ticket)),
             StreamTarget::Port(port) => self.incoming(now, (ticket, peer), port, None),
             StreamTarget::Tunnel(request) => {
                 self.incoming(now, (ticket, peer), request.port, Some(request))
@@ -223,6 +225,7 @@ impl Core for Forwarder {
             Event::Access(access) => {
                 self.access = access;
                 self.enforce_access(out);
+                self.enforce_offers(out);
                 self.wake_by(now);
             }
             Event::Configure(policy) => {

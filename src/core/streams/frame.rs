@@ -23,6 +23,8 @@ pub enum StreamTarget {
     /// A tunnel to a TCP port that the receiver offers. Only for nodes that announce
     /// [`TUNNELS`](crate::mesh::record::TUNNELS).
     Tunnel(TunnelRequest),
+    /// A conversation with an encrypted replica. Only for nodes that announce [`REPLICAS`](crate::mesh::record::REPLICAS).
+    Replica,
 }
 
 /// Opens a tunnel, or moves it to a new stream.

@@ -99,9 +99,14 @@ impl Offer {
         names.collect()
     }
 
+    /// Whether it names no node.
+    pub fn is_for_all(&self) -> bool {
+        self.to.is_empty()
+    }
+
     /// Whether the node with this id may reach this port.
     pub fn allows(&self, port: u16, id: &NodeId) -> bool {
-        self.port == port && (self.to.is_empty() || self.to.contains(&Who::Id(*id)))
+        self.port == port && (self.is_for_all() || self.to.contains(&Who::Id(*id)))
     }
 
     /// The nodes that the offer names by label.

@@ -66,6 +66,7 @@ impl Folder {
         self.access = access;
         self.follow_own_role(turn);
         self.follow_removals(turn.now);
+        self.follow_replicas(turn);
         let changed = before.into_iter().filter(|(id, terms)| self.terms(id) != *terms);
         let mut changed: Vec<NodeId> = changed.map(|(id, _)| id).collect();
         if changed.is_empty() {
@@ -94,6 +95,7 @@ impl Folder {
         }
         self.settling = Settling::default();
         self.local_burst = None;
+        self.replicas.touch_all();
         if receive_only {
             // Entries that have lost against this node's changes count now.
             self.recheck(turn);

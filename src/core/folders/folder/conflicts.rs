@@ -4,7 +4,7 @@ use super::{Folder, Turn};
 use crate::folders::conflict::{conflict_path, family_of};
 use crate::folders::entry::Entry;
 use crate::folders::history::Fate;
-use crate::folders::index::{FolderPath, Row};
+use crate::folders::index::{FolderPath, Row, Seen};
 
 /// Maximum number of conflict copies of one file. Further losers go to the history.
 pub const CONFLICT_COPIES_MAX: usize = 10;
@@ -20,18 +20,39 @@ impl Folder {
     ) -> (Option<(FolderPath, Row)>, Fate) {
         let seen = row.seen();
         let by = if row.stray.is_some() { turn.label } else { &row.entry.by };
+        let beside = match self.path_beside(path, &seen, by) {
+            Ok(beside) => beside,
+            Err(fate) => return (None, fate),
+        };
+        let there = self.index.get(&beside);
+        let row = if self.receive_only {
+            let entry = there.map_or_else(Entry::unknown, |there| there.entry);
+            Row { entry, stamp: None, stray: Some(Box::new(seen)) }
+        } else {
+            Row::new(Entry { by: by.clone(), ..turn.successor(there.as_ref(), seen) }, None)
+        };
+        (Some((beside, row)), Fate::Conflict)
+    }
+
+    /// That path, or the fate of a loser that gets no copy.
+    pub(super) fn path_beside(
+        &self,
+        path: &str,
+        seen: &Seen,
+        by: &str,
+    ) -> Result<FolderPath, Fate> {
         let mut more = 0;
-        let (beside, there) = loop {
+        let beside = loop {
             let beside: FolderPath = conflict_path(path, by, seen.modified_ns, more).into();
             let there = self.index.get(&beside);
             // A deletion that is held or settling does not free a name: the other members still have that file.
             let shared = there.as_ref().is_some_and(|there| there.entry.kind.is_live());
             match there.as_ref().map(Row::kind) {
-                Some(kind) if kind.is_like(&seen.kind) => return (None, Fate::Replaced),
+                Some(kind) if kind.is_like(&seen.kind) => return Err(Fate::Replaced),
                 Some(kind) if shared || kind.is_live() || self.wants.is_applying(&beside) => {
                     more += 1
                 }
-                _ => break (beside, there),
+                _ => break beside,
             }
         };
         let ending = |path: &str| {
@@ -46,14 +67,8 @@ impl Folder {
         if copies.count() >= CONFLICT_COPIES_MAX
             || crate::pieces::names::check_path(&beside).is_err()
         {
-            return (None, Fate::Conflict);
+            return Err(Fate::Conflict);
         }
-        let row = if self.receive_only {
-            let entry = there.map_or_else(Entry::unknown, |there| there.entry);
-            Row { entry, stamp: None, stray: Some(Box::new(seen)) }
-        } else {
-            Row::new(Entry { by: by.clone(), ..turn.successor(there.as_ref(), seen) }, None)
-        };
-        (Some((beside, row)), Fate::Conflict)
+        Ok(beside)
     }
 }

@@ -64,6 +64,7 @@ impl Folder {
 
     /// Follows the graph. A member that comes back gets its missing changes at once.
     pub fn graph_changed(&mut self, turn: &mut Turn) {
+        self.follow_replicas(turn);
         let known: BTreeSet<NodeId> = self.known().filter(|id| !self.is_excluded(id)).collect();
         self.contacts.retain(|id, _| known.contains(id));
         for id in known {
@@ -93,6 +94,7 @@ impl Folder {
 
     /// Gets a fresh report from each reachable member, because the user waits for it.
     pub(super) fn await_members(&mut self, urgency: Urgency, turn: &Turn) {
+        self.replicas.refresh(None);
         for id in self.member_ids() {
             if !self.members.contains_key(&id) {
                 self.contact(id, turn).await_report(urgency, turn.now);
@@ -134,7 +136,7 @@ impl Folder {
 
     /// The members that must be contacted now.
     pub fn demands(&self, me: NodeId, now: Time) -> Vec<(NodeId, Urgency)> {
-        let mut demands = Vec::new();
+        let mut demands = Vec::from_iter(self.replica_demands(now));
         if !self.is_talking() {
             return demands;
         }
@@ -156,7 +158,10 @@ impl Folder {
     /// How much the folder needs the link to a peer; none if it has nothing to do with the peer.
     pub fn need(&mut self, peer: &NodeId, now: Time) -> Option<Need> {
         let Some(member) = self.members.get_mut(peer) else {
-            let greeted = self.contacts.get(peer)?.is_greeted() && self.is_talking();
+            let Some(contact) = self.contacts.get(peer) else {
+                return self.replica_need(peer, now);
+            };
+            let greeted = contact.is_greeted() && self.is_talking();
             return Some(if greeted { Need::Sync } else { Need::Nothing });
         };
         if self.jobs.values().any(|job| job.is_gathering()) {

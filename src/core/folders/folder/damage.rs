@@ -17,7 +17,7 @@ use crate::mesh::Time;
 use crate::mesh::low_power::PowerMode;
 
 /// Time from the beginning of one scrub to the next, and for which a repair is reported, milliseconds.
-const MONTH_MS: u64 = 30 * 24 * 3_600_000;
+pub(super) const MONTH_MS: u64 = 30 * 24 * 3_600_000;
 /// A step of the scrub ends with the file that reaches one of these limits.
 const STEP_BYTES: u64 = 32 << 20;
 const STEP_PATHS: usize = 256;
@@ -125,8 +125,8 @@ impl Folder {
         if let Some(row) =
             self.index.get(path).filter(|_| is_certain && self.wants.get(path).is_none())
         {
-            let holders = self.members.keys().copied().collect();
-            self.wants.insert(path.clone(), row.entry, holders, Origin::Revert);
+            self.wants.insert(path.clone(), row.entry, self.sources(), Origin::Revert);
+            self.replicas.refresh(None);
             self.contact_all(Urgency::Change, turn.now);
         }
     }

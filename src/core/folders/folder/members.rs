@@ -82,6 +82,16 @@ impl Folder {
         self.writers.iter().chain(self.state.members.keys()).chain(self.members.keys()).copied()
     }
 
+    /// The connected members and replicas.
+    pub(super) fn sources(&self) -> Vec<NodeId> {
+        self.members.keys().copied().chain(self.replicas.sources()).collect()
+    }
+
+    /// Whether a peer is one of them.
+    pub(super) fn is_source(&self, peer: &NodeId) -> bool {
+        self.members.contains_key(peer) || self.replicas.is_source(peer)
+    }
+
     /// Whether a node has or had the ticket.
     pub fn knows(&self, id: &NodeId) -> bool {
         self.writers.contains(id) || self.has_met(id)
@@ -211,7 +221,7 @@ impl Folder {
     }
 
     /// Number of wants that are not stuck.
-    fn wants_under_way(&self) -> usize {
+    pub(super) fn wants_under_way(&self) -> usize {
         self.wants.len() - self.wants.troubles().len()
     }
 
@@ -323,6 +333,7 @@ impl Folder {
 
     /// The link to a peer is down.
     pub fn unlinked(&mut self, peer: &NodeId, turn: &mut Turn) {
+        self.replica_unlinked(peer, turn);
         if let Some(contact) = self.contacts.get_mut(peer) {
             contact.unlinked(turn.now);
         }

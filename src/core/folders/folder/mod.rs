@@ -5,6 +5,7 @@
 //! - `members` exchanges entries with linked members, and `contacts` decides when the others need a link.
 //! - `puller` brings their changes to this disk, with `fetcher` for the content and `conflicts` for what loses.
 //! - `alerts` reports mass changes, and `removals` what removed nodes have changed. `damage` repairs damaged files.
+//! - `replicas` syncs with the encrypted replicas.
 //! - `restoring` lists and restores versions; `upkeep` removes what is not needed any more.
 //!
 //! A remote entry comes into the index only after its content is on this disk.
@@ -20,6 +21,7 @@ mod moves;
 mod publisher;
 mod puller;
 mod removals;
+mod replicas;
 mod restoring;
 mod scanning;
 mod status;
@@ -217,6 +219,7 @@ pub(super) struct Folder {
     jobs: BTreeMap<u64, Job>,
     upkeep: Upkeep,
     removals: Removals,
+    pub replicas: replicas::Replicas,
 }
 
 impl Folder {
@@ -291,6 +294,7 @@ impl Folder {
             jobs: BTreeMap::new(),
             upkeep: Upkeep::new(now),
             removals: Removals::default(),
+            replicas: replicas::Replicas::default(),
         };
         folder.follow_removals(now);
         folder
@@ -313,6 +317,7 @@ impl Folder {
         }
         self.review_bursts(true, turn);
         self.part_from_all(why, turn);
+        self.halt_replicas(turn);
         let jobs = std::mem::take(&mut self.jobs).into_keys();
         for job in jobs.chain(self.after_scan.drain(..).map(|after| after.job)) {
             turn.answer(job, Err(Refusal::NotRunning));
@@ -337,11 +342,13 @@ impl Folder {
             Command::Dismiss => {
                 let dismissed = self.dismiss_everywhere(|_| true, turn)
                     + self.dismiss_repairs(turn)
+                    + self.dismiss_incidents()
                     + self.accept_late_changes(turn);
                 turn.answer(job, Ok(Answer::Done(dismissed)));
             }
             _ if !self.is_active() => turn.answer(job, Err(Refusal::NotRunning)),
             Command::Confirm if self.receive_only => turn.answer(job, Err(Refusal::ReceiveOnly)),
+            Command::Replica(id, command) => self.command_replica(job, &id, command, turn),
             Command::Versions(path) => self.begin_job(job, path, None, turn),
             Command::Restore(path, options) => self.begin_job(job, path, Some(options), turn),
             Command::Rescan { .. } | Command::Confirm | Command::Revert => {
@@ -357,6 +364,7 @@ impl Folder {
             self.review_bursts(false, turn);
             self.settle_local_changes(turn);
             self.join(turn);
+            self.tend_replicas(turn);
             self.advance_jobs(turn);
             self.pull(turn);
             self.recover_from_overrun(turn);
@@ -398,6 +406,7 @@ impl Folder {
                     self.moves.next_wake(now),
                     self.upkeep.next_wake(),
                     self.next_scrub(now),
+                    self.next_for_replicas(now),
                 ];
                 others.into_iter().flatten().chain(bursts).chain(jobs).chain(waiting).min()
             }
@@ -458,6 +467,7 @@ impl Folder {
             self.state_changed(now);
         }
         self.note_author(path, &row);
+        self.replicas.touch(path);
         if row.is_blank() {
             self.index.remove(path);
         } else {
@@ -473,6 +483,7 @@ impl Folder {
     fn save_state_now(&mut self, turn: &mut Turn) {
         self.record_members(turn);
         self.record_removals();
+        self.record_replicas();
         self.state.digest = self.index.digest();
         self.save_at = None;
         self.saved_at = Some(turn.now);

@@ -491,12 +491,7 @@ impl Folder {
         for path in &held {
             // A remote change that is on its way ends the local one anyway.
             if let Some(row) = self.index.get(path).filter(|_| self.wants.get(path).is_none()) {
-                self.wants.insert(
-                    path.clone(),
-                    row.entry,
-                    self.members.keys().copied().collect(),
-                    Origin::Revert,
-                );
+                self.wants.insert(path.clone(), row.entry, self.sources(), Origin::Revert);
             }
         }
         if self.state.awaiting_confirmation {

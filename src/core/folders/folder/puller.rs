@@ -23,7 +23,7 @@ const EDIT_PENDING: &str = "its local change is about to be published";
 
 impl Folder {
     /// How a member's entry compares with the index.
-    fn judge(&self, path: &str, entry: &Entry) -> Verdict {
+    pub(super) fn judge(&self, path: &str, entry: &Entry) -> Verdict {
         let Some(row) = self.index.get(path) else { return Verdict::Take { conflict: false } };
         let is_concurrent = || row.entry.version.partial_cmp(&entry.version).is_none();
         match row.entry.judge(entry) {
@@ -37,12 +37,7 @@ impl Folder {
 
     /// Handles an entry that a member has sent.
     pub(super) fn offered(&mut self, peer: &NodeId, path: &str, entry: Entry, turn: &mut Turn) {
-        let content = entry.kind.content().is_none_or(|content| content.is_valid());
-        let valid = entry.version.is_valid()
-            && entry.version.authors() > 0
-            && content
-            && check_path(path).is_ok();
-        if !valid {
+        if !entry.is_valid() || check_path(path).is_err() {
             return;
         }
         if self.is_ignored(path, entry.kind == Kind::Directory) {
@@ -65,7 +60,7 @@ impl Folder {
         match verdict {
             Verdict::Same | Verdict::Keep => {}
             // New entries from a member that can only read are ignored.
-            Verdict::Take { .. } if !self.may_write(peer) => {
+            Verdict::Take { .. } if !self.vouches(peer) => {
                 let restricted = self.role(peer) < FolderRole::Write;
                 if let Some(member) = self.members.get_mut(peer).filter(|_| restricted) {
                     member.refuse(path);
@@ -73,9 +68,10 @@ impl Folder {
             }
             Verdict::Take { .. } => {
                 self.drop_want(&path, turn);
-                let collected =
-                    !entry.kind.is_live() && Some(entry.modified_ns) <= self.state.horizon_ns;
-                if self.index.get(&path).is_some() || !collected && self.has_room(turn) {
+
+                if self.index.get(&path).is_some()
+                    || !self.is_collected(&entry) && self.has_room(turn)
+                {
                     self.count_remote_change(&path, &entry, turn);
                     if !entry.kind.is_live()
                         && self.index.get(&path).is_some_and(|row| row.kind().is_live())
@@ -87,6 +83,11 @@ impl Folder {
                 }
             }
         }
+    }
+
+    /// Whether an entry is a deletion that this node has forgotten.
+    pub(super) fn is_collected(&self, entry: &Entry) -> bool {
+        !entry.kind.is_live() && Some(entry.modified_ns) <= self.state.horizon_ns
     }
 
     /// Lets the want of an entry that came almost alone go ahead of a large transfer. New large files do not.
@@ -119,7 +120,7 @@ impl Folder {
         entry: &Entry,
         turn: &mut Turn,
     ) -> bool {
-        let writes = self.may_write(peer);
+        let writes = self.vouches(peer);
         let fixed = self.wants.is_fixed(path);
         let Some(want) = self.wants.get_mut(path) else { return true };
         if want.entry == *entry {
@@ -153,6 +154,7 @@ impl Folder {
         self.end_attempt(path, turn);
         if self.wants.remove(path).is_some() {
             self.settle_again(path, turn);
+            self.replicas.touch(path);
         }
     }
 
@@ -198,6 +200,7 @@ impl Folder {
                     self.offered(&peer, &path, entry, turn);
                 }
             }
+            self.replicas.touch(&path);
         }
         self.wants.retry_due(turn.now);
         self.begin_ready(Priority::Directory, turn);
@@ -470,6 +473,7 @@ impl Folder {
         };
         let look = *look;
         let beside = change.keep.as_ref().map(|(beside, _)| beside.clone());
+        self.replicas.touch(path);
         match why {
             // The file could not be renamed directly, so its content is looked for as usual.
             _ if change.moved_from.is_some() => {

@@ -9,12 +9,12 @@ use crate::folders::contact::Urgency;
 use crate::folders::entry::{Entry, Kind};
 use crate::folders::event::{Answer, Effect, Reader};
 use crate::folders::frame::FolderFrame;
-use crate::folders::history::{Cursor, Page};
+use crate::folders::history::{Cursor, Listed, Page};
 use crate::folders::index::{FolderPath, is_within};
 use crate::folders::restore::catalog::{Catalog, Source};
 use crate::folders::restore::plan::{Plan, plan};
 use crate::folders::restore::undo::Undo;
-use crate::folders::restore::{Refusal, RestoreOptions, RestoreReport, Select};
+use crate::folders::restore::{Refusal, RestoreOptions, RestoreReport, Select, Versions};
 use crate::mesh::{NodeId, Time};
 use crate::pieces::deadline::PATIENCE;
 use crate::pieces::names::check_path;
@@ -24,6 +24,9 @@ use crate::wire::bounded::Text;
 const START_AWAITED: Duration = Duration::from_secs(5);
 /// A member has [`PATIENCE`] for its whole listing, and this much more for each path in the index.
 const LISTING_PER_PATH: Duration = Duration::from_millis(50);
+
+/// Versions and where the listing goes on, or why they cannot be read.
+type Listing = Result<(Vec<Listed>, Option<Cursor>), String>;
 
 /// A command that lists or restores versions.
 #[derive(Debug)]
@@ -130,7 +133,8 @@ impl Folder {
                     .keys()
                     .any(|peer| self.may_write(peer) && !self.members.contains_key(peer));
                 let starting = greeting && self.members.is_empty();
-                let connecting = self.contacts.values().any(|contact| contact.is_awaited());
+                let connecting = self.contacts.values().any(|contact| contact.is_awaited())
+                    || self.awaits_replicas();
                 if turn.now < *until && (self.schedule.is_behind() || starting || connecting) {
                     return None;
                 }
@@ -150,7 +154,7 @@ impl Folder {
             }
             Step::Gathering { catalog, queries } => {
                 queries.retain(|_, query| {
-                    let gone = query.peer.is_some_and(|peer| !self.members.contains_key(&peer));
+                    let gone = query.peer.is_some_and(|peer| !self.is_source(&peer));
                     let lost = gone || query.deadline.is_some_and(|deadline| deadline <= turn.now);
                     job.unasked.extend(query.peer.filter(|_| lost));
                     !lost
@@ -202,9 +206,20 @@ impl Folder {
     /// A page of a history has come. `now_ms`: the clock of the node that has read it.
     pub fn page(
         &mut self,
-        Reader { peer, query }: Reader,
+        reader: Reader,
         now_ms: u64,
         page: Result<Page, String>,
+        turn: &mut Turn,
+    ) {
+        self.listed(reader, now_ms, page.map(|page| (page.records.into_vec(), page.next)), turn);
+    }
+
+    /// The same for any number of versions.
+    pub(super) fn listed(
+        &mut self,
+        Reader { peer, query }: Reader,
+        now_ms: u64,
+        page: Listing,
         turn: &mut Turn,
     ) {
         let asks = |job: &Job| matches!(&job.step, Step::Gathering { queries, .. } if queries.get(&query).is_some_and(|asked| asked.peer == peer));
@@ -220,17 +235,19 @@ impl Folder {
     }
 
     fn take_page(
-        &self,
+        &mut self,
         job: &mut Job,
         query: u64,
         now_ms: u64,
-        page: Result<Page, String>,
+        page: Listing,
         turn: &mut Turn,
     ) -> Result<(), Refusal> {
         let Step::Gathering { catalog, queries } = &mut job.step else { return Ok(()) };
         let Some(Query { peer, cursor, begun, .. }) = queries.remove(&query) else { return Ok(()) };
-        let page = match (page, peer) {
-            (Ok(page), _) if page.next.as_ref().is_none_or(|next| *next > cursor) => page,
+        let (records, next) = match (page, peer) {
+            (Ok((records, next)), _) if next.as_ref().is_none_or(|next| *next > cursor) => {
+                (records, next)
+            }
             (Err(why), None) => return Err(Refusal::Disk(why)),
             _ => {
                 job.unasked.extend(peer);
@@ -240,15 +257,15 @@ impl Folder {
         let ahead_ms = now_ms.cast_signed().saturating_sub(turn.unix_ms.cast_signed());
         let source = peer.map_or(Source::Local, |id| Source::Member {
             id,
-            trusted: self.may_write(&id),
+            trusted: self.vouches(&id),
             ahead_ms,
         });
-        let wanted = page.records.into_vec().into_iter().filter(|listed| {
+        let wanted = records.into_iter().filter(|listed| {
             check_path(&listed.path).is_ok()
                 && !self.is_ignored(&listed.path, listed.record.seen.kind == Kind::Directory)
         });
         catalog.add(&job.path, source, wanted)?;
-        if let Some(next) = page.next {
+        if let Some(next) = next {
             let paths = u32::try_from(self.index.len()).unwrap_or(u32::MAX);
             if peer.is_some() && turn.now.since(begun) > PATIENCE + LISTING_PER_PATH * paths {
                 job.unasked.extend(peer);
@@ -257,6 +274,14 @@ impl Folder {
             let (number, query) = self.ask(&job.path, peer, next, turn);
             queries.insert(number, Query { begun, ..query });
         } else if peer.is_none() {
+            for source in Vec::from_iter(self.replicas.stand_ins()) {
+                let query =
+                    Query { peer: Some(source), cursor: cursor.clone(), deadline: None, begun };
+                match self.ask_replica(&source, &job.path, turn) {
+                    Some(number) => _ = queries.insert(number, query),
+                    None => _ = job.unasked.insert(source),
+                }
+            }
             for id in self.member_ids() {
                 if self.members.get(&id).is_some_and(|member| member.modern) {
                     queries.extend([self.ask(
@@ -282,7 +307,7 @@ impl Folder {
         turn: &mut Turn,
     ) -> Result<Option<Answer>, Refusal> {
         catalog.finish();
-        let unasked: Vec<NodeId> = job.unasked.iter().copied().collect();
+        let unasked: Vec<NodeId> = job.unasked.iter().map(|id| self.replicas.device(*id)).collect();
         let Some(options) = &job.options else {
             return Ok(Some(Answer::Versions(catalog.versions(&job.path, &self.index, unasked))));
         };
@@ -439,9 +464,17 @@ impl Folder {
         &mut self,
         number: u64,
         job: &Job,
-        answer: Result<Answer, Refusal>,
+        mut answer: Result<Answer, Refusal>,
         turn: &mut Turn,
     ) {
+        if let Ok(
+            Answer::Versions(Versions { versions, .. })
+            | Answer::Restored(RestoreReport { files: versions, .. }),
+        ) = &mut answer
+        {
+            let holders = versions.iter_mut().flat_map(|version| &mut version.holders);
+            holders.for_each(|holder| *holder = self.replicas.device(*holder));
+        }
         if let Ok(Answer::Restored(report)) = &answer
             && let Some(RestoreOptions { select: Select::At(at_ms), to: None, dry_run: false }) =
                 job.options

@@ -217,6 +217,7 @@ impl Folder {
         }
         if old.as_ref().is_none_or(|old| old.filter != new.filter) {
             self.declines = false;
+            self.replicas.touch_all();
             self.park_ignored(turn);
             if old.is_some() {
                 self.schedule.rescan(turn.now);
@@ -252,6 +253,7 @@ impl Folder {
         self.save(path, RowUpdate::Park, turn);
         self.index.remove(path);
         self.removals.forget(path);
+        self.replicas.touch(path);
         self.end_damage(path, false, turn);
         for member in self.members.values_mut() {
             member.contested.remove(path);

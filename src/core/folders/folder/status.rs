@@ -25,13 +25,18 @@ impl Folder {
         let settling = !self.receive_only && self.settling.is_pending() && holds.is_empty();
         let (failing, troubles) = self.troubles();
         let troubles = troubles.into_iter().take(PATHS_SHOWN);
-        let wanted = self.wanted_here() + self.owed().max(announced.unwrap_or(0) as usize);
+        let wanted = self.wanted_here()
+            + self.owed().max(self.owed_by_replicas()).max(announced.unwrap_or(0) as usize);
+        let members = self.member_ids().into_iter().map(|id| self.member_status(id, unix_ms));
+        let members = Vec::from_iter(members.chain(self.replica_statuses(unix_ms)));
+        let online = members.iter().filter(|member| member.presence == Presence::Online);
         FolderRow {
             folder: self.id,
             scanned: self.phase == Phase::Running,
             scanning: self.is_active()
                 && (self.schedule.is_behind()
                     || settling
+                    || self.awaits_replicas()
                     || writers().any(|member| member.is_comparing(now))
                     || self.trusted_writers().any(|id| self.is_awaited(&id))),
             receive_only: self.receive_only,
@@ -44,12 +49,8 @@ impl Folder {
             },
             totals: self.index.totals(),
             wanted: wanted.max(failing),
-            with: self.online().collect(),
-            members: self
-                .member_ids()
-                .into_iter()
-                .map(|id| self.member_status(id, unix_ms))
-                .collect(),
+            with: online.map(|member| member.id).collect(),
+            members,
             failing,
             troubles: troubles.map(|(path, why)| (path.to_string(), why.to_owned())).collect(),
             busy: self.schedule.busy(now).take(PATHS_SHOWN).map(ToString::to_string).collect(),
@@ -151,6 +152,7 @@ impl Folder {
                 || member.is_none() && record.is_some_and(|record| record.partial),
             legacy: member
                 .map_or(record.is_some_and(|record| record.legacy), |member| !member.modern),
+            replica: None,
         }
     }
 }

@@ -145,6 +145,7 @@ impl Folder {
         }
         if self.limit_reached && self.index.len() + self.wants.len() < PATHS_MAX - PATHS_MAX / 64 {
             self.limit_reached = false;
+            self.replicas.touch_all();
             self.schedule.rescan(turn.now);
             self.recheck(turn);
         }
@@ -223,6 +224,7 @@ impl Folder {
         // An excluded node sees no members, and they have confirmed nothing.
         self.own_role != FolderRole::Excluded
             && self.wants.len() == 0
+            && self.is_on_all_replicas()
             && self.member_ids().iter().all(|id| self.backlog_of(id) == Some(0))
     }
 

@@ -17,6 +17,11 @@ impl Folder {
         self.has_write_key(member) && self.role(member) == FolderRole::Write
     }
 
+    /// Whether the entries of a peer count. A replica offers only what a writer has signed.
+    pub(super) fn vouches(&self, peer: &NodeId) -> bool {
+        self.may_write(peer) || self.replicas.is_source(peer)
+    }
+
     pub fn has_write_key(&self, member: &NodeId) -> bool {
         self.writers.contains(member)
     }

@@ -17,7 +17,7 @@ fn piece(path: &str, bytes: u64) -> FilePart {
 
 fn with_bundles() -> Requests {
     let mut requests = Requests::new(0);
-    requests.allow_bundles(PEER);
+    requests.allow_bundles(PEER, true);
     requests
 }
 

@@ -133,4 +133,7 @@ pub enum Refusal {
     /// The disk failed, for this reason.
     #[error("{0}")]
     Disk(String),
+    /// A replica cannot do it, for this reason.
+    #[error("{0}")]
+    Replica(String),
 }

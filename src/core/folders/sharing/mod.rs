@@ -92,6 +92,19 @@ pub enum ShareError {
     /// The node has a key that only the member list can overrule.
     #[error("that device already has the folder's key, and only a member list can restrict it")]
     NeedsMemberList,
+    /// The node must never get the folder in plain text.
+    #[error(
+        "that device is or was an encrypted replica of this folder, or has replaced one, so it never gets the plain folder"
+    )]
+    Replica,
+    /// The node cannot be a replica.
+    #[error(
+        "that device has had this folder's key, or was offered it, so encryption would not keep it out"
+    )]
+    HadKey,
+    /// Only a member list keeps older versions from sharing with a replica.
+    #[error("an encrypted replica needs a member list")]
+    ReplicaNeedsMemberList,
     /// There is nothing to withdraw.
     #[error("the folder is not shared with that device")]
     NotShared,

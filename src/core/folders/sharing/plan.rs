@@ -16,6 +16,8 @@ use crate::mesh::view::View;
 pub enum Grant {
     /// None.
     Nothing,
+    /// It stores the folder without being able to read it.
+    Encrypted,
     /// It receives changes.
     Read,
     /// It also makes changes.
@@ -38,6 +40,8 @@ pub struct SharePlan {
     pub change: Option<RoleChange>,
     /// Whether the node has the folder already, with a key that allows what it is granted.
     pub joined: bool,
+    /// Whether the node is an encrypted replica of the folder.
+    pub is_replica: bool,
 }
 
 /// Whether a node understands offers. One whose version is unknown is assumed to.
@@ -68,7 +72,7 @@ impl Folders {
             if folder.own_role == FolderRole::Excluded {
                 return Err(ShareError::ExcludedHere);
             }
-            if grant == Grant::Write && !grants_writing(folder) {
+            if grant != Grant::Read && !grants_writing(folder) {
                 return Err(ShareError::ReadOnlyHere);
             }
             if !self.access.permits(node) {
@@ -79,10 +83,19 @@ impl Folders {
             }
         }
         let listed = self.access.roster.is_some();
+        let replica =
+            self.access.roster.as_ref().and_then(|roster| roster.replicas.get(&(id.0, *node)));
+        let is_replica = replica.is_some_and(Option::is_some);
         let current = restriction(&self.access, id, node);
         let required = |role| Some(RoleChange { role, required: true });
         let precaution = |role| listed.then_some(RoleChange { role, required: false });
         let change = match grant {
+            Grant::Encrypted if !listed => return Err(ShareError::ReplicaNeedsMemberList),
+            Grant::Encrypted if !is_replica && (share.is_some() || folder.knows(node)) => {
+                return Err(ShareError::HadKey);
+            }
+            Grant::Encrypted => None,
+            Grant::Read | Grant::Write if replica.is_some() => return Err(ShareError::Replica),
             Grant::Write => required(FolderRole::Write),
             // A node that has left still has its ticket.
             Grant::Read
@@ -109,6 +122,6 @@ impl Folders {
         if change.is_some() && !listed {
             return Err(ShareError::NeedsMemberList);
         }
-        Ok(SharePlan { change, joined })
+        Ok(SharePlan { change, joined, is_replica })
     }
 }

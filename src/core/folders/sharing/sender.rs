@@ -64,11 +64,12 @@ impl Sharing {
         if !around.folders.contains_key(&folder) {
             return Err(ShareError::NotReady);
         }
-        if grant != Grant::Nothing && !self.make_room(nodes.len()) {
+        let offers_key = matches!(grant, Grant::Read | Grant::Write);
+        if offers_key && !self.make_room(nodes.len()) {
             return Err(ShareError::TooMany);
         }
         for node in nodes {
-            if grant == Grant::Nothing {
+            if !offers_key {
                 self.book.sent.entry((*node, folder)).and_modify(withdraw);
             } else if takes_offers(around.graph, node) {
                 self.book.sent.insert((*node, folder), new_share(grant == Grant::Read, rng));

@@ -128,7 +128,9 @@ impl Forwarder {
         if port == WEB_UI_PORT {
             return self.web_ui.contains(peer).then_some(&WEB_UI);
         }
-        let offer = self.policy.offers.iter().find(|offer| offer.allows(port, peer))?;
+        // An encrypted replica is not trusted, so it gets only what names it.
+        let mut offers = self.policy.offers.iter().filter(|offer| offer.allows(port, peer));
+        let offer = offers.find(|offer| !offer.is_for_all() || !self.access.is_replica(peer))?;
         Some(offer.service())
     }
 

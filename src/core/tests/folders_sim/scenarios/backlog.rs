@@ -43,6 +43,7 @@ impl Receiver {
             sharing: false,
             deltas: false,
             removals: false,
+            replicas: false,
             relayed: false,
         });
         let (proof, writer) = (KEY.proof(&peer, &id_of(0)), KEY.writer_proof(&peer, &id_of(0)));

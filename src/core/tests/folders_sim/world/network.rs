@@ -84,6 +84,7 @@ impl World {
                 sharing,
                 deltas: history,
                 removals: history,
+                replicas: history,
                 relayed,
             };
             self.tell(i, if up { linked } else { Event::LinkDown { peer } });

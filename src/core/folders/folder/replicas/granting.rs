@@ -1,0 +1,100 @@
+//! Decides when a replica's log needs a key record, and who gets the key.
+//!
+//! Every device of the network that is not excluded gets a grant, because any of them may join with a ticket while no writer
+//! is online. The key is replaced as soon as one of its holders has lost access.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::{Purpose, Replica};
+use crate::folders::folder::{Folder, Turn, own_role};
+use crate::folders::replica::job::{Draft, GrantPlan};
+use crate::mesh::NodeId;
+use crate::mesh::access::FolderRole;
+
+/// Minimum time between two key records. Members whose lists differ for a moment undo each other's.
+const GRANTS_EVERY: Duration = Duration::from_secs(2);
+
+impl Replica {
+    pub(super) fn needs_checkpoint(&self) -> bool {
+        !self.log.is_whole()
+            || self.memo.contact.is_some_and(|(_, summary)| {
+                self.log.ledger.needs_checkpoint(summary.now_ms, summary.keep_s)
+            })
+    }
+}
+
+impl Folder {
+    /// Whether this node must wait for a grant. A device that has lost access cannot lock out those that had a key.
+    pub(super) fn is_locked(&self, replica: &Replica) -> bool {
+        let keyring = &replica.keyring;
+        let is_binding = keyring
+            .latest
+            .as_ref()
+            .is_some_and(|latest| self.trusts_signer(&latest.signer) || keyring.keys.is_empty());
+        keyring.current().is_none() && is_binding
+    }
+
+    /// Appends a key record if one is due. Returns whether the current key may be used.
+    pub(super) fn grant_keys(&mut self, replica: &mut Replica, turn: &mut Turn) -> bool {
+        let is_forced = replica.outgoing.needs_new_key || replica.is_asked_to_rekey();
+        let begins_checkpoint = replica.outgoing.checkpoint.is_none() && replica.needs_checkpoint();
+        if !is_forced
+            && (self.is_locked(replica) || replica.outgoing.has_granted && !begins_checkpoint)
+        {
+            return !self.is_locked(replica);
+        }
+        let plan = self.plan_grants(replica, is_forced, turn);
+        let may_be_used = !plan.new_key;
+        if plan.new_key {
+            replica.cancel(|purpose| matches!(purpose, Purpose::Upload { .. }), turn);
+        }
+        replica.outgoing.has_granted = may_be_used
+            && replica.keyring.latest.as_ref().is_some_and(|latest| latest.devices == plan.devices);
+        let is_due = is_forced
+            || (begins_checkpoint || !replica.outgoing.has_granted)
+                && replica.outgoing.grants_at <= turn.now;
+        if is_due
+            && !replica.uses_log()
+            && !replica.is_stale
+            && let Some(position) = replica.log.position
+        {
+            replica.outgoing.grants_at = turn.now + GRANTS_EVERY;
+            let draft = Draft {
+                changes: Vec::new(),
+                position,
+                base: position.base,
+                digest: self.index.digest(),
+                grants: Some(plan),
+            };
+            self.append_keys(replica, draft, turn);
+        }
+        may_be_used
+    }
+
+    fn plan_grants(&self, replica: &Replica, is_forced: bool, turn: &Turn) -> GrantPlan {
+        // Local pins and bans do not count, or members would disagree.
+        let has_access = |id: &NodeId| own_role(&self.access, &self.id, id) != FolderRole::Excluded;
+        let trusted = replica
+            .keyring
+            .latest
+            .as_ref()
+            .filter(|latest| !is_forced && self.trusts_signer(&latest.signer));
+        let kept = trusted.filter(|latest| {
+            latest.recovery == replica.listed.recovery
+                && latest.devices.iter().all(|key| has_access(&NodeId::of_key(key)))
+        });
+        let roster = self.access.roster.iter();
+        let removed = roster.clone().flat_map(|roster| &roster.removed);
+        let barred = BTreeSet::from_iter(
+            removed.chain(trusted.iter().flat_map(|latest| &latest.barred)).copied(),
+        );
+        let members = roster
+            .flat_map(|roster| roster.members.keys())
+            .filter(|id| has_access(id) && !barred.contains(id));
+        let mut devices =
+            BTreeSet::from_iter(members.filter_map(|id| Some(turn.graph.device(id)?.card.key)));
+        devices.extend(kept.iter().flat_map(|latest| &latest.devices));
+        GrantPlan { new_key: kept.is_none(), devices, barred }
+    }
+}

@@ -1,0 +1,347 @@
+//! Compares the index with what a replica has, path by path.
+//!
+//! A replica has one state of each path, and cannot keep the loser of a conflict. So a member replaces a state only after it
+//! has done what the replica would have done as a member: taken the winner, or made the conflict copy.
+
+use std::collections::BTreeMap;
+
+use super::{Replica, stand_in};
+use crate::folders::entry::{Entry, Kind, Verdict};
+use crate::folders::folder::wants::Origin;
+use crate::folders::folder::{Folder, Turn};
+use crate::folders::index::{FolderPath, Row, Seen};
+use crate::folders::member::Priority;
+use crate::folders::packed::PackedMap;
+use crate::folders::replica::ledger::Slot;
+use crate::folders::replica::record::Condition;
+use crate::mesh::NodeId;
+
+/// Maximum number of paths that are compared in one turn.
+const COMPARED_AT_ONCE: usize = 2_048;
+/// At most this many paths count as a single edit, which goes ahead of others.
+const EDIT_MAX: usize = 16;
+/// No further changes are taken while this many wants are under way.
+const TAKEN_MAX: usize = 16_384;
+/// Longer files are uploaded one by one, beside the others.
+pub(super) const LARGE_BYTES: u64 = 8 << 20;
+
+/// What a path needs.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Step {
+    Nothing,
+    /// The replica's entry wins.
+    Take(Entry),
+    /// The replica's entry loses, and this node's does not descend from it yet.
+    Absorb(Entry),
+    /// This row replaces what the replica has.
+    Upload(Row),
+    /// The replica has a later change that nobody vouches for.
+    Ask,
+}
+
+/// Paths in the order of their ranks. A path may be queued twice, so its step is worked out again when it is taken.
+#[derive(Debug, Default)]
+pub(super) struct PathQueue(PackedMap);
+
+impl PathQueue {
+    fn push(&mut self, rank: u8, path: &str) {
+        self.0.insert(&format!("{rank}/{path}"), &[]);
+    }
+
+    pub fn pop(&mut self) -> Option<FolderPath> {
+        self.0.pop_first().map(|(ranked, _)| ranked[2..].into())
+    }
+
+    fn has_rules(&self) -> bool {
+        self.0.starting_with("0/").next().is_some()
+    }
+}
+
+/// How far a comparison of all paths has come.
+#[derive(Debug)]
+enum Sweep {
+    Index(FolderPath),
+    Ledger(FolderPath),
+}
+
+/// The differences between the index and a replica.
+#[derive(Debug, Default)]
+pub(super) struct Comparison {
+    sweep: Option<Sweep>,
+    unchecked: PackedMap,
+    incoming: PathQueue,
+    pub small: PathQueue,
+    pub large: PathQueue,
+    /// The paths whose rows the replica lacks.
+    pub behind: PackedMap,
+    /// The paths that wait for the user.
+    pub disputed: PackedMap,
+    /// The conflict copies that are being fetched, each with the path that waits for it.
+    copies: BTreeMap<FolderPath, FolderPath>,
+}
+
+impl Comparison {
+    pub fn sweep(&mut self) {
+        self.sweep = Some(Sweep::Index("".into()));
+    }
+
+    pub fn touch(&mut self, path: &str) {
+        self.unchecked.insert(path, &[]);
+    }
+
+    pub fn is_done(&self) -> bool {
+        self.sweep.is_none() && self.unchecked.is_empty()
+    }
+
+    pub fn incoming(&self) -> usize {
+        self.incoming.0.len()
+    }
+
+    pub fn has_uploads(&self) -> bool {
+        !self.small.0.is_empty() || !self.large.0.is_empty()
+    }
+}
+
+fn mark(set: &mut PackedMap, path: &str, is_member: bool) {
+    if is_member {
+        set.insert(path, &[])
+    } else {
+        set.remove(path)
+    };
+}
+
+impl Folder {
+    pub(super) fn step(&self, replica: &Replica, path: &str) -> Step {
+        let row = self.index.get(path).filter(Row::is_shared);
+        let Some(slot) = replica.log.ledger.get(path) else {
+            return row.map_or(Step::Nothing, Step::Upload);
+        };
+        let theirs = &slot.stored.entry;
+        let is_ignored = || self.is_ignored(path, theirs.kind == Kind::Directory);
+        if slot.stored.condition != Condition::Sound {
+            let is_news = row.as_ref().map_or(theirs.kind.is_live(), |row| {
+                theirs.version > row.entry.version && theirs.kind != row.entry.kind
+            });
+            let asks = is_news && slot.stored.condition == Condition::Unvouched && !is_ignored();
+            return if asks { Step::Ask } else { row.map_or(Step::Nothing, Step::Upload) };
+        }
+        match (self.judge(path, theirs), row) {
+            (Verdict::Keep, Some(row)) => {
+                let is_kept = || self.conflict_copy(path, theirs, &row.entry.kind).is_none();
+                let descends = row.entry.version > theirs.version
+                    || row.entry.version == theirs.version && is_kept();
+                // The author of the loser then makes the copy on its own disk.
+                let cannot_keep = || {
+                    self.conflict_copy(path, theirs, &row.entry.kind)
+                        .is_some_and(|copy| self.is_ignored(&copy, false))
+                };
+                if descends || cannot_keep() {
+                    Step::Upload(row)
+                } else {
+                    Step::Absorb(slot.stored.entry)
+                }
+            }
+            (Verdict::Take { .. }, _) if is_ignored() => Step::Nothing,
+            (Verdict::Take { .. }, None) if self.is_collected(theirs) => Step::Nothing,
+            (Verdict::Take { .. }, _) if self.is_displaced(replica, path, &slot) => {
+                Step::Absorb(slot.stored.entry)
+            }
+            (Verdict::Take { .. }, _) => Step::Take(slot.stored.entry),
+            _ => Step::Nothing,
+        }
+    }
+
+    /// Where the copy of a loser must still be made.
+    fn conflict_copy(&self, path: &str, loser: &Entry, winner: &Kind) -> Option<FolderPath> {
+        let is_lost = loser.kind.has_content() && !loser.kind.is_like(winner);
+        is_lost.then(|| self.path_beside(path, &Seen::of(loser), &loser.by).ok())?
+    }
+
+    /// Whether a file on the replica is in the place of a directory with files that its author did not know.
+    fn is_displaced(&self, replica: &Replica, path: &str, file: &Slot) -> bool {
+        let is_later = |(path, row): (FolderPath, Row)| {
+            row.stray.is_none()
+                && row.kind().is_live()
+                && replica.log.ledger.get(&path).is_none_or(|slot| {
+                    match row.entry.judge(&slot.stored.entry) {
+                        Verdict::Same => slot.number > file.number,
+                        verdict => verdict == Verdict::Keep,
+                    }
+                })
+        };
+        let loser = &file.stored.entry;
+        loser.kind.has_content()
+            && !self.receive_only
+            && self.index.starting_with(&format!("{path}/")).any(is_later)
+            && self
+                .index
+                .get(path)
+                .is_none_or(|row| row.stray.is_none() && !row.kind().has_content())
+            && self
+                .conflict_copy(path, loser, &Kind::Directory)
+                .is_none_or(|copy| !self.is_ignored(&copy, false))
+    }
+
+    /// Sorts some of the unchecked paths into the queues. This goes on while the replica is offline.
+    pub(super) fn compare_paths(&mut self, replica: &mut Replica, turn: &mut Turn) {
+        if !replica.log.is_at_end {
+            return;
+        }
+        let comparison = &mut replica.comparison;
+        let is_edit = comparison.sweep.is_none() && comparison.unchecked.len() <= EDIT_MAX;
+        let unchecked =
+            std::iter::from_fn(|| comparison.unchecked.pop_first()).take(COMPARED_AT_ONCE);
+        let mut paths = Vec::from_iter(unchecked.map(|(path, _)| FolderPath::from(path)));
+        while paths.len() < COMPARED_AT_ONCE
+            && let Some(sweep) = comparison.sweep.take()
+        {
+            let more: Vec<FolderPath> = match &sweep {
+                Sweep::Index(last) => {
+                    self.index.after(last).map(|(path, _)| path).take(COMPARED_AT_ONCE).collect()
+                }
+                Sweep::Ledger(last) => replica
+                    .log
+                    .ledger
+                    .after(last)
+                    .map(|(path, _)| path)
+                    .take(COMPARED_AT_ONCE)
+                    .collect(),
+            };
+            comparison.sweep = match (sweep, more.last().cloned()) {
+                (Sweep::Index(_), last) => {
+                    Some(last.map_or(Sweep::Ledger("".into()), Sweep::Index))
+                }
+                (Sweep::Ledger(_), last) => last.map(Sweep::Ledger),
+            };
+            paths.extend(more);
+        }
+        for path in paths {
+            self.compare_path(replica, &path, is_edit, turn);
+        }
+    }
+
+    fn compare_path(
+        &mut self,
+        replica: &mut Replica,
+        path: &FolderPath,
+        is_edit: bool,
+        turn: &mut Turn,
+    ) {
+        let step = self.step(replica, path);
+        let comparison = &mut replica.comparison;
+        if self.wants.get(path).is_none()
+            && let Some(original) = comparison.copies.remove(path)
+        {
+            comparison.touch(&original);
+        }
+        let is_behind = match &step {
+            Step::Take(theirs) => self.index.get(path).is_some_and(|row| {
+                row.is_shared()
+                    && theirs
+                        .version
+                        .partial_cmp(&row.entry.version)
+                        .is_none_or(|order| order.is_le())
+            }),
+            Step::Absorb(_) | Step::Upload(_) => true,
+            Step::Nothing | Step::Ask => false,
+        };
+        mark(&mut comparison.behind, path, is_behind);
+        mark(&mut comparison.disputed, path, step == Step::Ask);
+        if !is_behind {
+            replica.outgoing.forget_skipped(path);
+        }
+        if !matches!(step, Step::Take(_)) && !comparison.copies.contains_key(path) {
+            self.withdraw(path, &replica.id, turn);
+        }
+        // Rules come first, then single edits, then the rest.
+        let rank = |order: u8| if order == 0 || is_edit { order } else { order + 3 };
+        match step {
+            Step::Take(entry) | Step::Absorb(entry) => {
+                comparison.incoming.push(rank(Priority::of(path, &entry.kind) as u8), path)
+            }
+            Step::Upload(Row { entry: Entry { kind, .. }, .. }) if self.writes_replicas() => {
+                // If an upload is interrupted, a moved file must not be missing at both of its paths.
+                let order = match Priority::of(path, &kind) {
+                    Priority::Rules => 0,
+                    Priority::File => 2,
+                    Priority::Deletion
+                        if !self.index.has_below(path) && self.index.file_above(path).is_none() =>
+                    {
+                        3
+                    }
+                    Priority::Directory | Priority::Deletion => 1,
+                };
+                let is_large = kind.content().is_some_and(|content| {
+                    content.bytes > LARGE_BYTES && replica.log.ledger.key_of(&content).is_none()
+                });
+                let queue = if is_large { &mut comparison.large } else { &mut comparison.small };
+                queue.push(rank(order), path);
+            }
+            Step::Upload(_) | Step::Nothing | Step::Ask => {}
+        }
+    }
+
+    /// A replica does not offer the wanted entry of a path any more.
+    fn withdraw(&mut self, path: &FolderPath, replica: &NodeId, turn: &mut Turn) {
+        if let Some(want) = self.wants.get_mut(path)
+            && want.origin == Origin::Remote
+            && !want.is_applying()
+            && want.remove_holder(&stand_in(replica))
+            && want.holders.is_empty()
+        {
+            self.drop_want(path, turn);
+            self.recheck(turn);
+        }
+    }
+
+    /// Hands the puller what it has room for.
+    pub(super) fn take_changes(&mut self, replica: &mut Replica, turn: &mut Turn) {
+        let is_edit = replica.comparison.incoming() <= EDIT_MAX;
+        while (self.wants_under_way() < TAKEN_MAX || replica.comparison.incoming.has_rules())
+            && let Some(path) = replica.comparison.incoming.pop()
+        {
+            match self.step(replica, &path) {
+                Step::Take(entry) => {
+                    self.offered(&stand_in(&replica.id), &path, entry, turn);
+                    if is_edit { self.expedite(&path) } else { self.moves.expect_more(turn.now) }
+                }
+                Step::Absorb(loser) if !self.receive_only => {
+                    self.absorb(replica, &path, loser, turn)
+                }
+                Step::Upload(_) => replica.comparison.touch(&path),
+                Step::Absorb(_) | Step::Nothing | Step::Ask => {}
+            }
+        }
+    }
+
+    /// Fetches the conflict copy of a loser. Once that is here, makes this node's entry descend from the loser.
+    fn absorb(&mut self, replica: &mut Replica, path: &FolderPath, loser: Entry, turn: &mut Turn) {
+        let row = self.index.get(path);
+        if let Some(copy) = self.conflict_copy(
+            path,
+            &loser,
+            row.as_ref().map_or(&Kind::Deleted, |row| &row.entry.kind),
+        ) {
+            if self.wants.get(&copy).is_none() {
+                let entry = Entry {
+                    by: loser.by.clone(),
+                    ..turn.successor(self.index.get(&copy).as_ref(), Seen::of(&loser))
+                };
+                self.offered(&stand_in(&replica.id), &copy, entry, turn);
+            }
+            replica.comparison.copies.insert(copy, path.clone());
+        } else if !self.wants.is_applying(path) {
+            let row = match row {
+                Some(row) if self.judge(path, &loser) == Verdict::Keep => {
+                    Row { entry: row.entry.over(&loser), ..row }
+                }
+                Some(row) => Row::new(
+                    turn.entry(&loser.version.joined(&row.entry.version), row.seen()),
+                    row.stamp,
+                ),
+                None => Row::new(turn.entry(&loser.version, Seen::deleted(turn.unix_ms)), None),
+            };
+            self.put(path, row, turn);
+        }
+    }
+}

@@ -1,0 +1,329 @@
+//! Uploads content to a replica, and then appends the records that name it.
+//!
+//! History expires only below the base of the log. A checkpoint raises the base: it begins with a key record, and repeats
+//! every state from before that. The states come from the log and never from the index, which may exclude paths.
+
+use std::collections::BTreeMap;
+
+use super::paths::{LARGE_BYTES, Step};
+use super::{Purpose, Replica, Retry};
+use crate::folders::event::FileState;
+use crate::folders::folder::{Folder, Turn};
+use crate::folders::index::FolderPath;
+use crate::folders::packed::PackedMap;
+use crate::folders::replica::cipher::KeyId;
+use crate::folders::replica::encode;
+use crate::folders::replica::job::{Draft, Skipped, Task};
+use crate::folders::replica::ledger::Slot;
+use crate::folders::replica::protocol::{Denial, ReplicaError};
+use crate::folders::replica::record::{
+    CHANGES_BYTES, Condition, ITEMS_MAX, PathChange, StoredEntry,
+};
+use crate::mesh::Time;
+use crate::wire::bounded::Text;
+
+/// Maximum number of paths in one upload.
+const BATCH_MAX: usize = 1_024;
+/// Number of uploads of small files at a time. One sends while the other waits for an answer.
+const BATCHES_MAX: usize = 2;
+
+/// A state on its way to the replica.
+#[derive(Debug)]
+pub(super) struct Pending {
+    stored: StoredEntry,
+    /// The slot that it was compared with. It is void once that has changed.
+    replaces: Option<Slot>,
+    /// Whether it comes from the index, and not from the log.
+    is_own: bool,
+}
+
+/// A checkpoint under way.
+#[derive(Debug)]
+pub(super) struct Checkpoint {
+    /// The base that it will set.
+    base: u64,
+    /// All states up to this path are repeated.
+    repeated: FolderPath,
+}
+
+/// What is on its way to a replica.
+#[derive(Debug, Default)]
+pub(super) struct Outgoing {
+    pub uploading: BTreeMap<FolderPath, Pending>,
+    /// States whose content is there.
+    pub ready: BTreeMap<FolderPath, Pending>,
+    pub checkpoint: Option<Checkpoint>,
+    /// What the checkpoint is once the running append has succeeded, and whether that append brings a new key.
+    appending: (Option<Checkpoint>, bool),
+    /// The files that could not be uploaded, and when they are tried again.
+    pub unreadable: PackedMap,
+    pub unfitting: PackedMap,
+    pub skipped: Retry,
+    /// Whether the current key record is known to suit the member list.
+    pub has_granted: bool,
+    /// The earliest time for the next key record that no command asks for.
+    pub grants_at: Time,
+    pub needs_new_key: bool,
+}
+
+impl Outgoing {
+    pub fn forget_skipped(&mut self, path: &str) {
+        self.unreadable.remove(path);
+        self.unfitting.remove(path);
+    }
+
+    /// Plans to repeat a state with another condition.
+    pub fn amend(&mut self, path: FolderPath, slot: Slot, condition: Condition) {
+        let stored = StoredEntry { condition, ..slot.stored.clone() };
+        self.ready.insert(path, Pending { stored, replaces: Some(slot), is_own: false });
+    }
+}
+
+impl Replica {
+    pub(super) fn appended(&mut self, turn: &mut Turn) {
+        let (checkpoint, has_new_key) = std::mem::take(&mut self.outgoing.appending);
+        self.outgoing.checkpoint = checkpoint;
+        self.writing = Retry::default();
+        if has_new_key {
+            self.outgoing.needs_new_key = false;
+            self.rekeyed(turn);
+        }
+    }
+
+    pub(super) fn write_failed(&mut self, purpose: &Purpose, error: ReplicaError, turn: &mut Turn) {
+        self.give_back(purpose);
+        if error == Denial::Outdated.into() {
+            // The next record that is read ends this wait. A replica that has none must not keep this node busy.
+            self.outgoing.grants_at = turn.now;
+            self.writing.postpone(turn.now);
+        } else {
+            self.fail_commands(&error, turn);
+            self.writing.fail(error, turn.now);
+        }
+    }
+
+    /// Whether something is still to be written that can be.
+    pub(super) fn is_writing(&self) -> bool {
+        let Outgoing { uploading, ready, checkpoint, .. } = &self.outgoing;
+        self.comparison.has_uploads()
+            || !uploading.is_empty()
+            || !ready.is_empty()
+            || checkpoint.is_some()
+            || self.uses_log()
+    }
+}
+
+/// The changes of one record.
+#[derive(Debug, Default)]
+struct Changes {
+    list: Vec<PathChange>,
+    bytes: usize,
+}
+
+impl Changes {
+    fn is_full(&self) -> bool {
+        self.list.len() >= ITEMS_MAX || self.bytes >= CHANGES_BYTES
+    }
+
+    fn push(&mut self, path: &str, stored: StoredEntry) {
+        let change = (Text::first_of(path), stored);
+        self.bytes += encode(&change).len();
+        self.list.push(change);
+    }
+}
+
+impl Folder {
+    pub(super) fn write_replica(&mut self, replica: &mut Replica, turn: &mut Turn) {
+        if !self.writes_replicas()
+            || turn.now < replica.writing.at
+            || !self.grant_keys(replica, turn)
+        {
+            return;
+        }
+        // New ignore rules may cover what is queued.
+        if self.wants.awaits_rules() {
+            return;
+        }
+        let Outgoing { unreadable, unfitting, skipped, .. } = &mut replica.outgoing;
+        if unreadable.is_empty() && unfitting.is_empty() {
+            *skipped = Retry::default();
+        } else if skipped.at <= turn.now {
+            skipped.postpone(turn.now);
+            unreadable
+                .iter_from("")
+                .chain(unfitting.iter_from(""))
+                .for_each(|item| replica.comparison.touch(&item.path()));
+        }
+        for (large, most) in [(false, BATCHES_MAX), (true, 1)] {
+            let is_alike = |purpose: &&Purpose| matches!(purpose, Purpose::Upload { is_large, .. } if *is_large == large);
+            while replica.jobs.values().filter(is_alike).count() < most
+                && replica.outgoing.ready.len() < ITEMS_MAX
+                && self.upload(replica, large, turn)
+            {}
+        }
+        if !replica.uses_log() && !replica.is_stale {
+            self.append_changes(replica, turn);
+        }
+    }
+
+    /// Takes a batch from a queue. Returns whether there was any.
+    fn upload(&mut self, replica: &mut Replica, is_large: bool, turn: &mut Turn) -> bool {
+        let mut paths = Vec::new();
+        let mut files = Vec::new();
+        let mut bytes = 0;
+        while paths.len() < BATCH_MAX && bytes < LARGE_BYTES {
+            let queue = if is_large {
+                &mut replica.comparison.large
+            } else {
+                &mut replica.comparison.small
+            };
+            let Some(path) = queue.pop() else { break };
+            let is_under_way = replica.outgoing.uploading.contains_key(&path)
+                || replica.outgoing.ready.contains_key(&path);
+            let (Step::Upload(row), false) = (self.step(replica, &path), is_under_way) else {
+                continue;
+            };
+            let stamp = row.stamp.filter(|_| row.kind().is_like(&row.entry.kind));
+            let stored = StoredEntry {
+                entry: row.entry,
+                key: KeyId::default(),
+                condition: Condition::Sound,
+            };
+            if let Some(content) = stored.content() {
+                let known = replica.log.ledger.key_of(&content);
+                bytes += if known.is_none() { content.bytes } else { 0 };
+                files.push((
+                    FileState { folder: self.id, path: path.clone(), content, stamp },
+                    known,
+                ));
+            }
+            let pending = Pending { stored, replaces: replica.log.ledger.get(&path), is_own: true };
+            replica.outgoing.uploading.insert(path.clone(), pending);
+            paths.push(path);
+        }
+        let has_any = !paths.is_empty();
+        if files.is_empty() {
+            self.uploaded(replica, paths, Vec::new(), turn);
+        } else {
+            self.start(replica, Purpose::Upload { is_large, paths }, Task::Upload(files), turn);
+        }
+        has_any
+    }
+
+    /// `results` has one item for each path with content.
+    pub(super) fn uploaded(
+        &mut self,
+        replica: &mut Replica,
+        paths: Vec<FolderPath>,
+        results: Vec<Result<KeyId, Skipped>>,
+        turn: &mut Turn,
+    ) {
+        let outgoing = &mut replica.outgoing;
+        let mut results = results.into_iter();
+        for path in paths {
+            let Some(mut pending) = outgoing.uploading.remove(&path) else { continue };
+            outgoing.forget_skipped(&path);
+            match pending.stored.content().and_then(|_| results.next()).transpose() {
+                Ok(key) => {
+                    pending.stored.key = key.unwrap_or_default();
+                    outgoing.ready.insert(path, pending);
+                }
+                Err(_)
+                    if self
+                        .index
+                        .get(&path)
+                        .is_none_or(|row| row.entry != pending.stored.entry) =>
+                {
+                    replica.comparison.touch(&path)
+                }
+                Err(Skipped::NoRoom) => _ = outgoing.unfitting.insert(&path, &[]),
+                Err(Skipped::Unreadable) => {
+                    outgoing.unreadable.insert(&path, &[]);
+                    self.look(&path, turn);
+                }
+            }
+        }
+    }
+
+    fn append_changes(&mut self, replica: &mut Replica, turn: &mut Turn) {
+        let Some(position) = replica.log.position else { return };
+        let ledger = &replica.log.ledger;
+        let outgoing = &mut replica.outgoing;
+        let mut changes = Changes::default();
+        outgoing.ready.retain(|path, pending| {
+            if changes.is_full() {
+                return true;
+            }
+            let is_valid = ledger.get(path) == pending.replaces
+                && (!pending.is_own || self.index.get(path).is_some());
+            if is_valid {
+                changes.push(path, pending.stored.clone())
+            } else {
+                replica.comparison.touch(path)
+            }
+            is_valid
+        });
+        let mut base = position.base;
+        let mut next = None;
+        if let Some(checkpoint) = &outgoing.checkpoint {
+            let mut slots = ledger.after(&checkpoint.repeated);
+            let mut repeated = checkpoint.repeated.clone();
+            while !changes.is_full()
+                && let Some((path, Slot { number, stored })) = slots.next()
+            {
+                let is_obsolete =
+                    self.index.get(&path).is_none() && self.is_collected(&stored.entry);
+                if number < checkpoint.base && !is_obsolete && !outgoing.ready.contains_key(&path) {
+                    changes.push(&path, stored);
+                }
+                repeated = path;
+            }
+            match slots.next() {
+                None => base = base.max(checkpoint.base),
+                Some(_) => next = Some(Checkpoint { base: checkpoint.base, repeated }),
+            }
+        }
+        if !changes.list.is_empty()
+            || outgoing.checkpoint.is_some()
+            || self.owes_confirmation(replica)
+        {
+            let draft = Draft {
+                changes: changes.list,
+                position,
+                base,
+                digest: self.index.digest(),
+                grants: None,
+            };
+            replica.outgoing.appending = (next, false);
+            self.start(replica, Purpose::Append, Task::Append(draft), turn);
+        } else if !replica.is_writing() && replica.audit.is_none() {
+            replica.writing = Retry::default();
+        }
+    }
+
+    /// Appends a key record, which begins a checkpoint if one is due.
+    pub(super) fn append_keys(&mut self, replica: &mut Replica, draft: Draft, turn: &mut Turn) {
+        let checkpoint = replica
+            .needs_checkpoint()
+            .then(|| Checkpoint { base: draft.position.head.next, repeated: "".into() });
+        replica.outgoing.appending =
+            (checkpoint, draft.grants.as_ref().is_some_and(|plan| plan.new_key));
+        self.start(replica, Purpose::Append, Task::Append(draft), turn);
+    }
+
+    /// Whether members without a link can learn only from the log that this node has their changes.
+    pub(super) fn owes_confirmation(&self, replica: &Replica) -> bool {
+        self.writes_replicas()
+            && self.wants.len() == 0
+            && replica.comparison.incoming() == 0
+            && replica.comparison.behind.is_empty()
+            && self.known().any(|id| {
+                !self.members.contains_key(&id) && self.has_joined(&id) && !self.is_excluded(&id)
+            })
+            && replica
+                .log
+                .digests
+                .get(&self.me)
+                .is_none_or(|(digest, _)| *digest != self.index.digest())
+    }
+}

@@ -1,0 +1,167 @@
+//! Names and encrypts what a replica stores: zstd, Padmé padding, then XChaCha20-Poly1305 with a random nonce.
+
+use std::fmt;
+
+use chacha20::ChaCha20Rng;
+use chacha20::rand_core::{Rng, SeedableRng};
+use chacha20poly1305::XChaCha20Poly1305;
+use chacha20poly1305::aead::{Aead, KeyInit, Payload};
+use hkdf::Hkdf;
+use hmac::{Hmac, Mac};
+use serde::{Deserialize, Serialize};
+use sha2::Sha256;
+use zstd::bulk::{Compressor, Decompressor};
+
+use super::FORMAT;
+use crate::folders::FolderId;
+use crate::folders::entry::Content;
+use crate::mesh::record::domain_separated;
+use crate::wire::compression::looks_compressible;
+
+/// Maximum length of a plain text: the longest piece.
+pub const PLAIN_BYTES_MAX: usize = 16 << 20;
+/// Maximum length of that text after padding and encryption.
+pub const SEALED_BYTES_MAX: usize = 17 << 20;
+const NONCE_BYTES: usize = 24;
+/// Length of the two numbers before the data: its plain length and its stored length.
+const LENGTHS_BYTES: usize = 8;
+const ZSTD_LEVEL: i32 = 6;
+
+/// The name of an object.
+pub type ObjectName = [u8; 16];
+/// Identifies a [`StorageKey`].
+pub type KeyId = [u8; 8];
+
+/// HKDF-SHA-256 without a salt.
+pub(super) fn derive<const N: usize>(secret: &[u8], purpose: &str) -> [u8; N] {
+    let mut key = [0; N];
+    let expanded =
+        Hkdf::<Sha256>::new(None, secret).expand(&domain_separated(purpose, &[]), &mut key);
+    expanded.expect("keys are short");
+    key
+}
+
+/// A random key for objects and records.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StorageKey(pub [u8; 32]);
+
+impl fmt::Debug for StorageKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("StorageKey")
+    }
+}
+
+impl StorageKey {
+    /// The id of the key.
+    pub fn id(&self) -> KeyId {
+        derive(&self.0, "replica-key-id")
+    }
+}
+
+/// What an object holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ObjectKind {
+    /// A piece of a file.
+    Piece = 0,
+    /// The hashes of a file's pieces.
+    List = 1,
+}
+
+/// The subkeys of a storage key, for one folder.
+#[derive(Clone)]
+pub struct Cipher {
+    folder: FolderId,
+    naming: Hmac<Sha256>,
+    aead: XChaCha20Poly1305,
+}
+
+impl Cipher {
+    /// Derives the subkeys.
+    pub fn new(key: &StorageKey, folder: FolderId) -> Cipher {
+        let naming = Hmac::new_from_slice(&derive::<32>(&key.0, "replica-naming"));
+        let aead = XChaCha20Poly1305::new(&derive::<32>(&key.0, "replica-encryption").into());
+        Cipher { folder, naming: naming.expect("HMAC takes keys of any length"), aead }
+    }
+
+    /// The name of the object whose plain text has this hash.
+    pub fn name(&self, kind: ObjectKind, hash: &[u8; 32]) -> ObjectName {
+        let mac = self.naming.clone().chain_update([kind as u8]).chain_update(hash);
+        *mac.finalize().into_bytes().first_chunk().expect("32 bytes")
+    }
+
+    /// The object through which all of a content is found: its list, or its only piece.
+    pub fn root(&self, content: &Content) -> ObjectName {
+        let kind = if content.pieces() > 1 { ObjectKind::List } else { ObjectKind::Piece };
+        self.name(kind, &content.hash)
+    }
+
+    fn associated(&self, context: &[u8]) -> Vec<u8> {
+        [&[FORMAT][..], &self.folder.0, context].concat()
+    }
+}
+
+/// Encrypts. It keeps its zstd context, whose setup costs more than a small file.
+pub struct Sealer {
+    pub(super) rng: ChaCha20Rng,
+    zstd: Compressor<'static>,
+}
+
+impl Sealer {
+    /// `seed` must be secret and random, because nonces and keys come from it.
+    pub fn new(seed: [u8; 32]) -> Sealer {
+        let zstd = Compressor::new(ZSTD_LEVEL).expect("the level is valid");
+        Sealer { rng: ChaCha20Rng::from_seed(seed), zstd }
+    }
+
+    pub(super) fn random<const N: usize>(&mut self) -> [u8; N] {
+        let mut bytes = [0; N];
+        self.rng.fill_bytes(&mut bytes);
+        bytes
+    }
+
+    /// Encrypts at most [`PLAIN_BYTES_MAX`] bytes. `context`: the name of the object, or the header of the record.
+    pub fn seal(&mut self, cipher: &Cipher, context: &[u8], plain: &[u8]) -> Vec<u8> {
+        // zstd fails only if memory runs out. The data is then stored as it is.
+        let compressed =
+            looks_compressible(plain).then(|| self.zstd.compress(plain).ok()).flatten();
+        let data = compressed.as_deref().filter(|data| data.len() < plain.len()).unwrap_or(plain);
+        let length = padded(LENGTHS_BYTES + data.len());
+        let mut text = Vec::with_capacity(length);
+        text.extend((plain.len() as u32).to_be_bytes());
+        text.extend((data.len() as u32).to_be_bytes());
+        text.extend_from_slice(data);
+        text.resize(length, 0);
+        let nonce: [u8; NONCE_BYTES] = self.random();
+        let payload = Payload { msg: &text, aad: &cipher.associated(context) };
+        let sealed = cipher.aead.encrypt(&nonce.into(), payload).expect("the text is short enough");
+        [&nonce[..], &sealed].concat()
+    }
+}
+
+/// Decrypts.
+#[derive(Default)]
+pub struct Unsealer(Decompressor<'static>);
+
+impl Unsealer {
+    /// Reverses [`Sealer::seal`]. None if the key or the context differs, or the bytes were changed.
+    pub fn open(&mut self, cipher: &Cipher, context: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
+        let (nonce, msg) = sealed.split_first_chunk::<NONCE_BYTES>()?;
+        let payload = Payload { msg, aad: &cipher.associated(context) };
+        let text = cipher.aead.decrypt(nonce.into(), payload).ok()?;
+        let (plain, rest) = text.split_first_chunk()?;
+        let (stored, rest) = rest.split_first_chunk()?;
+        let length = u32::from_be_bytes(*plain) as usize;
+        let data = rest.get(..u32::from_be_bytes(*stored) as usize)?;
+        if data.len() == length {
+            return Some(data.to_vec());
+        }
+        let plain = self.0.decompress(data, length.min(PLAIN_BYTES_MAX)).ok()?;
+        (plain.len() == length).then_some(plain)
+    }
+}
+
+/// Padmé (Nikitin et al., 2019): rounds a length up so that it has no more significant bits than its exponent.
+fn padded(length: usize) -> usize {
+    let exponent = length.ilog2();
+    length.next_multiple_of(1 << (exponent - exponent.ilog2() - 1))
+}

@@ -1,0 +1,97 @@
+//! The recovery code, which opens a replica after every member is lost.
+
+use std::fmt;
+use std::str::FromStr;
+
+use data_encoding::BASE32_NOPAD;
+use sha2::{Digest, Sha256};
+
+use super::cipher::derive;
+use super::keys::{PublicKey, SecretKey};
+use crate::folders::FolderKey;
+
+const PREFIX: &str = "kithreplica1";
+const CHECK_BYTES: usize = 3;
+/// Number of characters after the prefix, and of those between two hyphens.
+const CHARACTERS: usize = 56;
+const GROUP: usize = 7;
+
+/// Identifies the key that signs a folder's records.
+pub(super) type Anchor = [u8; 16];
+
+pub(super) fn anchor_of(writers: &PublicKey) -> Anchor {
+    *Sha256::digest(writers).first_chunk().expect("32 bytes")
+}
+
+/// A random secret, then the anchor of the folder.
+#[derive(Clone, PartialEq, Eq)]
+pub struct RecoveryCode([u8; 32]);
+
+/// Why a text is not a recovery code. The text is secret, so it is not repeated.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum BadCode {
+    /// It is something else.
+    #[error("a recovery code begins with {PREFIX}")]
+    Prefix,
+    /// It is too short or too long.
+    #[error(
+        "the recovery code is mistyped: it has {0} letters and digits after {PREFIX}, and needs {CHARACTERS}"
+    )]
+    Length(usize),
+    /// Its checksum does not match.
+    #[error("the recovery code is mistyped: at least one character is wrong")]
+    Mistyped,
+}
+
+impl RecoveryCode {
+    /// A code for the folder with this `Write` key.
+    pub fn new(key: &FolderKey, mut random: [u8; 32]) -> RecoveryCode {
+        random[16..].copy_from_slice(&anchor_of(&SecretKey::of_folder(key).public()));
+        RecoveryCode(random)
+    }
+
+    /// The key to which members seal the storage keys.
+    pub fn key(&self) -> SecretKey {
+        SecretKey::from_seed(&derive(&self.0, "replica-recovery"))
+    }
+
+    pub(super) fn anchor(&self) -> Anchor {
+        *self.0.last_chunk().expect("32 bytes")
+    }
+
+    fn with_checksum(&self) -> Vec<u8> {
+        [&self.0, &Sha256::digest(self.0)[..CHECK_BYTES]].concat()
+    }
+}
+
+impl fmt::Debug for RecoveryCode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("RecoveryCode")
+    }
+}
+
+impl fmt::Display for RecoveryCode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let text = BASE32_NOPAD.encode(&self.with_checksum()).to_ascii_lowercase();
+        f.write_str(PREFIX)?;
+        (0..CHARACTERS).step_by(GROUP).try_for_each(|at| write!(f, "-{}", &text[at..at + GROUP]))
+    }
+}
+
+impl FromStr for RecoveryCode {
+    type Err = BadCode;
+
+    /// A code is copied from paper, so only letters and digits count, in either case. Digits that base32 lacks are read as
+    /// the letters that they resemble.
+    fn from_str(text: &str) -> Result<RecoveryCode, BadCode> {
+        let text: String = text.to_lowercase().chars().filter(|c| c.is_alphanumeric()).collect();
+        let rest = text.strip_prefix(PREFIX).ok_or(BadCode::Prefix)?;
+        if rest.chars().count() != CHARACTERS {
+            return Err(BadCode::Length(rest.chars().count()));
+        }
+        let rest = rest.replace('0', "o").replace('1', "l").to_ascii_uppercase();
+        let bytes = BASE32_NOPAD.decode(rest.as_bytes()).map_err(|_| BadCode::Mistyped)?;
+        let code = bytes.first_chunk().copied().map(RecoveryCode);
+        code.filter(|code| code.with_checksum() == bytes).ok_or(BadCode::Mistyped)
+    }
+}

@@ -1,0 +1,347 @@
+//! What a member does in one conversation with a replica. A job has everything it needs, and changes no state but the
+//! replica's.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::FORMAT;
+use super::cipher::{KeyId, Sealer, StorageKey};
+use super::code::anchor_of;
+use super::download::Download;
+pub use super::download::{Flaw, StoredPart};
+use super::history::Timeline;
+use super::keys::{KeyGrant, PublicKey, SecretKey, shared_secret};
+use super::log::{Keyring, LogReader, OpenRecord, Position};
+use super::protocol::{
+    Conversation, DatedRecord, Greeting, ReplicaError, ReplicaRequest, ReplicaResponse,
+    ReplicaSummary, binding,
+};
+use super::record::{Condition, LogHead, LogRecord, PathChange, RecordContent, RecordHeader};
+pub use super::upload::Skipped;
+use super::upload::Upload;
+use crate::folders::FolderKey;
+use crate::folders::entry::Content;
+use crate::folders::event::FileState;
+use crate::folders::history::Listed;
+use crate::folders::index::FolderPath;
+use crate::folders::layout::Part;
+use crate::mesh::NodeId;
+use crate::mesh::access::ReplicaKeys;
+use crate::pieces::sha256::{Method, digests};
+use crate::wire::bounded::List;
+
+/// The folder on this disk. By default it is empty.
+pub trait LocalFiles {
+    /// A part of a file; none if the file has changed or cannot be read.
+    fn read(&self, _file: &FileState, _part: Part) -> Option<Vec<u8>> {
+        None
+    }
+
+    /// The list of a content, if it is known without reading a file.
+    fn known_list(&self, _content: &Content) -> Option<Vec<u8>> {
+        None
+    }
+
+    /// Whether each text has its hash. The simulator's files have invented hashes.
+    fn have_hashes(&self, texts: &[&[u8]], hashes: &[[u8; 32]]) -> Vec<bool> {
+        digests(Method::best(), texts)
+            .iter()
+            .zip(hashes)
+            .map(|(found, wanted)| found == wanted)
+            .collect()
+    }
+}
+
+/// A conversation to hold.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReplicaJob {
+    /// Identifies it.
+    pub number: u64,
+    /// The replica.
+    pub replica: NodeId,
+    /// The key of the folder.
+    pub key: FolderKey,
+    /// What to do.
+    pub task: Task,
+    pub(in crate::folders) name: String,
+    pub(in crate::folders) listed: ReplicaKeys,
+    pub(in crate::folders) keyring: Arc<Keyring>,
+}
+
+/// The purpose of a job.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Task {
+    /// Read the next records. Ends in [`Done::Log`].
+    Read {
+        /// Where the last job has stopped; none to begin at the base.
+        from: Option<Position>,
+        /// A state that the log has had.
+        seen: LogHead,
+    },
+    /// Add a record. It must wait until the rows so far are saved. Ends in [`Done::Log`].
+    Append(Draft),
+    /// Upload files, each with the key that its content had before.
+    Upload(Vec<(FileState, Option<KeyId>)>),
+    /// Fetch parts for the puller.
+    Fetch {
+        /// The peer that stands for the replica, and the number of the request to it.
+        request: (NodeId, u64),
+        /// The parts.
+        parts: Vec<StoredPart>,
+    },
+    /// List the versions at and below a path.
+    History(FolderPath),
+    /// Have the replica check a pack.
+    Scrub(u64),
+    /// Check that contents are stored.
+    Check {
+        /// The contents.
+        contents: Vec<(KeyId, Content)>,
+        /// Parts of them that are also fetched and decrypted.
+        sample: Vec<StoredPart>,
+    },
+}
+
+/// A record before it is encrypted.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Draft {
+    /// The changes.
+    pub changes: Vec<PathChange>,
+    pub(in crate::folders) position: Position,
+    pub(in crate::folders) base: u64,
+    pub(in crate::folders) digest: u64,
+    /// Present for a key record.
+    pub(in crate::folders) grants: Option<GrantPlan>,
+}
+
+/// Who gets which key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::folders) struct GrantPlan {
+    pub new_key: bool,
+    pub devices: BTreeSet<PublicKey>,
+    pub barred: BTreeSet<NodeId>,
+}
+
+/// The result of a job.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Done {
+    /// Records were read or added.
+    Log(Box<LogPage>),
+    /// For each file, the key under which it is stored.
+    Uploaded(Vec<Result<KeyId, Skipped>>),
+    /// The parts, one after the other.
+    Fetched(Bytes),
+    /// The replica's clock, and the versions with their keys.
+    History(u64, Vec<(Listed, KeyId)>),
+    /// Where the scrub goes on, if it does.
+    Scrubbed(Option<u64>),
+    /// The contents that are damaged.
+    Checked(BTreeMap<Content, Flaw>),
+}
+
+/// Records that continue what was read before.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LogPage {
+    pub(in crate::folders) summary: ReplicaSummary,
+    pub(in crate::folders) keyring: Keyring,
+    pub(in crate::folders) position: Position,
+    pub(in crate::folders) records: Vec<OpenRecord>,
+}
+
+impl ReplicaJob {
+    /// The first message of the conversation.
+    pub fn greeting(&self, me: &NodeId) -> Greeting {
+        Greeting::new(&SecretKey::of_folder(&self.key), &self.name, &binding(me, &self.replica))
+    }
+
+    /// Holds the conversation. `device`: the key of this node. `seed` must be secret and random.
+    pub fn run(
+        &self,
+        replica: &mut dyn Conversation,
+        files: &dyn LocalFiles,
+        device: &SecretKey,
+        seed: [u8; 32],
+    ) -> Result<Done, ReplicaError> {
+        let keyring = Keyring { folder: Some(self.key.id()), ..Keyring::clone(&self.keyring) };
+        let mut log = LogReader::new(
+            keyring,
+            anchor_of(&self.listed.writers),
+            device.clone(),
+            Some(shared_secret(&self.key)),
+        );
+        let ciphers = &mut log.ciphers;
+        match &self.task {
+            Task::Read { from, seen } => read(replica, log, *from, seen),
+            Task::Append(draft) => self.append(replica, log, draft, device, Sealer::new(seed)),
+            Task::Upload(wanted) => {
+                Upload::run(replica, ciphers, files, Sealer::new(seed), wanted).map(Done::Uploaded)
+            }
+            Task::Fetch { parts, .. } => fetch(Download { replica, ciphers, files }, parts),
+            Task::Check { contents, sample } => {
+                check(Download { replica, ciphers, files }, contents, sample)
+            }
+            Task::History(scope) => {
+                let summary = replica.summary()?;
+                let mut timeline = Timeline::default();
+                log.visit(replica, summary.first..summary.head.next, u64::MAX, |record| {
+                    timeline.add(scope, &record)
+                })?;
+                Ok(Done::History(replica.summary()?.now_ms, timeline.into_versions()))
+            }
+            Task::Scrub(from) => match replica.call(ReplicaRequest::Scrub(*from))? {
+                ReplicaResponse::Scrubbed(next) if next.is_none_or(|next| next > *from) => {
+                    Ok(Done::Scrubbed(next))
+                }
+                other => Err(other.unexpected()),
+            },
+        }
+    }
+
+    fn append(
+        &self,
+        replica: &mut dyn Conversation,
+        mut log: LogReader,
+        draft: &Draft,
+        device: &SecretKey,
+        mut sealer: Sealer,
+    ) -> Result<Done, ReplicaError> {
+        let keyring = &mut log.ciphers.keyring;
+        let key = if draft.grants.as_ref().is_some_and(|plan| plan.new_key) {
+            StorageKey(sealer.random())
+        } else {
+            keyring.keys[&keyring.current().ok_or(ReplicaError::Locked)?]
+        };
+        keyring.keys.insert(key.id(), key);
+        let writers = SecretKey::of_folder(&self.key);
+        let mut content = RecordContent { digest: draft.digest, ..RecordContent::default() };
+        let mut header = RecordHeader {
+            format: FORMAT,
+            folder: self.key.id(),
+            after: draft.position.head,
+            base: draft.base,
+            writers: writers.public(),
+            device: device.public(),
+            key: key.id(),
+            grants: List::default(),
+            roots: List::default(),
+        };
+        if let Some(plan) = &draft.grants {
+            content.keys = List::first_of(keyring.keys.values().copied());
+            content.barred = List::first_of(plan.barred.iter().copied());
+            let shared = shared_secret(&self.key);
+            let recovery =
+                KeyGrant::seal(&key, &header.folder, self.listed.recovery, None, &mut sealer);
+            let own = Some(&header.device).filter(|own| !plan.devices.contains(*own));
+            let devices = own.into_iter().chain(&plan.devices).filter_map(|to| {
+                KeyGrant::seal(&key, &header.folder, *to, Some(&shared), &mut sealer)
+            });
+            header.grants =
+                List::first_of([recovery.ok_or(ReplicaError::Locked)?].into_iter().chain(devices));
+        }
+        let mut changes = draft.changes.clone();
+        // The second attempt says which content the replica has lost, so that members upload it again.
+        for _ in 0..2 {
+            header.roots = List::first_of(log.ciphers.roots(&changes).ok_or(ReplicaError::Locked)?);
+            content.changes = List::first_of(changes.iter().cloned());
+            let cipher = log.ciphers.get(&header.key).ok_or(ReplicaError::Locked)?;
+            let record =
+                LogRecord::new(header.clone(), &content, cipher, [&writers, device], &mut sealer);
+            match replica.call(ReplicaRequest::Append(Box::new(record.clone())))? {
+                ReplicaResponse::Summary(summary) if summary.head == record.head() => {
+                    let mut position = draft.position;
+                    let records = Vec::from_iter(
+                        log.advance(&mut position, &DatedRecord { at_ms: summary.now_ms, record }),
+                    );
+                    return Ok(Done::Log(Box::new(LogPage {
+                        summary,
+                        keyring: log.ciphers.keyring,
+                        position,
+                        records,
+                    })));
+                }
+                ReplicaResponse::Has(has) => {
+                    let stored =
+                        changes.iter_mut().filter(|(_, stored)| stored.content().is_some());
+                    for ((_, stored), _) in stored.zip(has.iter()).filter(|(_, has)| !**has) {
+                        stored.condition = Condition::Lost;
+                    }
+                }
+                other => return Err(other.unexpected()),
+            }
+        }
+        Err(ReplicaError::Damaged)
+    }
+}
+
+fn read(
+    replica: &mut dyn Conversation,
+    mut log: LogReader,
+    from: Option<Position>,
+    seen: &LogHead,
+) -> Result<Done, ReplicaError> {
+    let summary = replica.summary()?;
+    let mut position = from.unwrap_or(Position::at(summary.base.min(summary.head.next)));
+    let known = Position { head: *seen, ..position };
+    if summary.head.next < seen.next.max(position.head.next)
+        || known.contradicts(&summary.head)
+        || position.contradicts(&summary.head)
+    {
+        return Err(ReplicaError::RolledBack);
+    }
+    let mut records = Vec::new();
+    if position.head.next < summary.head.next {
+        let page = log.page(replica, position.head.next, false)?;
+        let keys = &log.ciphers.keyring.keys;
+        if from.is_none() || page.iter().any(|dated| !keys.contains_key(&dated.record.header.key)) {
+            log.read_keys(replica, from.map_or(0, |from| from.head.next))?;
+        }
+        if page.is_empty() {
+            position = Position { head: summary.head, whole_from: summary.head.next, ..position };
+        }
+        for dated in &page {
+            if known.contradicts(&dated.record.header.after) {
+                return Err(ReplicaError::RolledBack);
+            }
+            records.extend(log.advance(&mut position, dated));
+        }
+    }
+    if position.head.next == summary.head.next {
+        // The replica forgets the hash of a last record that is damaged, and may have set a base in one.
+        position.head = summary.head;
+        position.base = position.base.max(summary.base.min(position.whole_from.saturating_sub(1)));
+    }
+    Ok(Done::Log(Box::new(LogPage { summary, keyring: log.ciphers.keyring, position, records })))
+}
+
+fn fetch(mut download: Download, parts: &[StoredPart]) -> Result<Done, ReplicaError> {
+    let mut bytes = Vec::new();
+    let mut is_sound = true;
+    download.parts(parts, &mut |_, part| {
+        is_sound = part.map(|part| bytes.extend_from_slice(&part)).is_ok();
+        is_sound
+    })?;
+    if is_sound { Ok(Done::Fetched(bytes.into())) } else { Err(ReplicaError::Damaged) }
+}
+
+fn check(
+    mut download: Download,
+    contents: &[(KeyId, Content)],
+    sample: &[StoredPart],
+) -> Result<Done, ReplicaError> {
+    let roots =
+        contents.iter().map(|(key, content)| Some(download.ciphers.get(key)?.root(content)));
+    let roots: Vec<_> = roots.collect::<Option<_>>().ok_or(ReplicaError::Locked)?;
+    let missing = contents.iter().zip(download.replica.has(&roots)?).filter(|(_, has)| !has);
+    let mut flaws = BTreeMap::from_iter(missing.map(|((_, content), _)| (*content, Flaw::Missing)));
+    download.parts(sample, &mut |at, part| {
+        if let Err(flaw) = part
+            && flaws.get(&sample[at].content) != Some(&Flaw::Forged)
+        {
+            flaws.insert(sample[at].content, flaw);
+        }
+        true
+    })?;
+    Ok(Done::Checked(flaws))
+}

@@ -1,0 +1,129 @@
+//! What a replica has at each path: the last state that its log gives the path.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::cipher::KeyId;
+use super::record::{Condition, StoredEntry};
+use super::{decode, encode};
+use crate::folders::PATHS_MAX;
+use crate::folders::entry::Content;
+use crate::folders::index::FolderPath;
+use crate::folders::packed::PackedMap;
+
+/// A log may repeat this many states more than its paths need, before a checkpoint shortens it.
+const REPEATS_MAX: usize = 8_192;
+/// History begins to expire at most this share of its lifetime after it arose.
+const CHECKPOINT_SHARE: u64 = 4;
+
+/// The state of a path, and the record that has set it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Slot {
+    pub number: u64,
+    pub stored: StoredEntry,
+}
+
+/// The states of all paths.
+#[derive(Debug, Default)]
+pub struct Ledger {
+    slots: PackedMap,
+    /// The key of each content, by the beginning of its hash. Replaced content stays listed, because it may have moved.
+    keys: BTreeMap<[u8; 8], KeyId>,
+    /// Number of records and states since the base.
+    statements: usize,
+    /// When content was first replaced since the base, by the replica's clock, and the last record with such content.
+    replaced: Option<(u64, u64)>,
+}
+
+fn short(content: &Content) -> [u8; 8] {
+    *content.hash.first_chunk().expect("32 bytes")
+}
+
+fn slot_of(value: &[u8]) -> Slot {
+    decode(value).expect("the ledger has encoded it")
+}
+
+impl Ledger {
+    pub fn get(&self, path: &str) -> Option<Slot> {
+        self.slots.get(path).map(slot_of)
+    }
+
+    /// The slots whose paths follow this one.
+    pub fn after<'a>(&'a self, path: &'a str) -> impl Iterator<Item = (FolderPath, Slot)> {
+        let slots = self
+            .slots
+            .iter_from(path)
+            .map(|item| (FolderPath::from(item.path()), slot_of(item.value)));
+        slots.skip_while(move |(first, _)| **first == *path)
+    }
+
+    /// Whether anything exists below a path.
+    pub fn has_below(&self, path: &str) -> bool {
+        self.slots
+            .starting_with(&format!("{path}/"))
+            .any(|item| slot_of(item.value).stored.entry.kind.is_live())
+    }
+
+    pub fn key_of(&self, content: &Content) -> Option<KeyId> {
+        self.keys.get(&short(content)).copied()
+    }
+
+    /// Notes the key of a content from the history.
+    pub fn note_key(&mut self, content: &Content, key: KeyId) {
+        self.keys.entry(short(content)).or_insert(key);
+    }
+
+    pub fn count_record(&mut self) {
+        self.statements += 1;
+    }
+
+    /// Follows a change in a record that arrived at this time.
+    pub fn set(&mut self, path: &str, slot: &Slot, at_ms: u64) {
+        self.statements += 1;
+        let old = match slot.stored.condition {
+            Condition::Dropped => self.slots.remove(path),
+            _ if self.slots.len() >= 2 * PATHS_MAX && self.slots.get(path).is_none() => return,
+            _ => self.slots.insert(path, &encode(slot)),
+        };
+        if let Some(old) = old.as_deref().map(slot_of)
+            && old.stored.content().is_some_and(|content| Some(content) != slot.stored.content())
+        {
+            let (_, last) = self.replaced.get_or_insert((at_ms, old.number));
+            *last = old.number.max(*last);
+        }
+        match (slot.stored.entry.kind.content(), slot.stored.condition) {
+            (Some(content), Condition::Sound) => {
+                _ = self.keys.insert(short(&content), slot.stored.key)
+            }
+            (Some(content), Condition::Unvouched) => self.note_key(&content, slot.stored.key),
+            (Some(content), Condition::Lost) => _ = self.keys.remove(&short(&content)),
+            _ => {}
+        }
+    }
+
+    /// Forgets the states that no record from `base` on has repeated. Returns their paths.
+    pub fn rebase(&mut self, base: u64) -> Vec<FolderPath> {
+        let mut keys = BTreeMap::new();
+        let mut dropped = Vec::new();
+        for (path, Slot { number, stored }) in self.after("") {
+            if number < base {
+                dropped.push(path);
+            } else {
+                keys.extend(stored.content().map(|content| (short(&content), stored.key)));
+            }
+        }
+        dropped.iter().for_each(|path| _ = self.slots.remove(path));
+        self.keys = keys;
+        self.statements = self.slots.len();
+        self.replaced.take_if(|(_, last)| *last < base);
+        dropped
+    }
+
+    /// Whether all states should be repeated, so that the records so far can expire.
+    pub fn needs_checkpoint(&self, now_ms: u64, keep_s: u64) -> bool {
+        let wait_ms = keep_s.saturating_mul(1_000) / CHECKPOINT_SHARE;
+        self.statements > 2 * self.slots.len() + REPEATS_MAX
+            || self.replaced.is_some_and(|(since_ms, _)| since_ms.abs_diff(now_ms) >= wait_ms)
+    }
+}

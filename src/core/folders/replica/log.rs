@@ -1,0 +1,238 @@
+//! Reads a replica's log. Nothing in it is believed unless the folder's writers have signed it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::cipher::{Cipher, KeyId, ObjectName, StorageKey, Unsealer};
+use super::code::{Anchor, anchor_of};
+use super::keys::{PublicKey, SecretKey};
+use super::protocol::{Conversation, DatedRecord, ReplicaError, ReplicaRequest, ReplicaResponse};
+use super::record::{ITEMS_MAX, LogHead, LogRecord, PathChange, RecordContent};
+use crate::folders::FolderId;
+use crate::mesh::NodeId;
+
+/// The storage keys of a replica, as far as they are known.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Keyring {
+    pub folder: Option<FolderId>,
+    pub keys: BTreeMap<KeyId, StorageKey>,
+    pub latest: Option<KeyRecord>,
+}
+
+/// What a key record says.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KeyRecord {
+    pub number: u64,
+    pub key: KeyId,
+    pub signer: NodeId,
+    pub recovery: PublicKey,
+    pub devices: BTreeSet<PublicKey>,
+    pub barred: BTreeSet<NodeId>,
+}
+
+impl Keyring {
+    /// The key for new data, if this device has it.
+    pub fn current(&self) -> Option<KeyId> {
+        Some(self.latest.as_ref()?.key).filter(|key| self.keys.contains_key(key))
+    }
+
+    fn add(&mut self, key: StorageKey) {
+        if self.keys.len() < ITEMS_MAX {
+            self.keys.entry(key.id()).or_insert(key);
+        }
+    }
+}
+
+/// A keyring with the subkeys that were derived so far.
+pub struct Ciphers {
+    pub keyring: Keyring,
+    derived: BTreeMap<KeyId, Cipher>,
+}
+
+impl Ciphers {
+    pub fn new(keyring: Keyring) -> Ciphers {
+        Ciphers { keyring, derived: BTreeMap::new() }
+    }
+
+    pub fn get(&mut self, id: &KeyId) -> Option<&Cipher> {
+        let (key, folder) = self.keyring.keys.get(id).zip(self.keyring.folder)?;
+        Some(self.derived.entry(*id).or_insert_with(|| Cipher::new(key, folder)))
+    }
+
+    /// The roots that a record with these changes must name. None if a key is unknown.
+    pub fn roots(&mut self, changes: &[PathChange]) -> Option<Vec<ObjectName>> {
+        let stored = changes.iter().filter_map(|(_, stored)| Some((stored.key, stored.content()?)));
+        stored.map(|(key, content)| Some(self.get(&key)?.root(&content))).collect()
+    }
+}
+
+/// How far a log was read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Position {
+    pub head: LogHead,
+    /// The highest base so far.
+    pub base: u64,
+    /// All records from this number on were read.
+    pub whole_from: u64,
+}
+
+impl Position {
+    pub fn at(number: u64) -> Position {
+        Position { head: LogHead { next: number, last: [0; 32] }, base: 0, whole_from: number }
+    }
+
+    /// Whether the records that were read describe the whole folder.
+    pub fn is_whole(&self) -> bool {
+        self.whole_from <= self.base
+    }
+
+    /// Whether this is another log of the same length.
+    pub fn contradicts(&self, other: &LogHead) -> bool {
+        let are_known = self.head.last != [0; 32] && other.last != [0; 32];
+        self.head.next == other.next && are_known && self.head.last != other.last
+    }
+}
+
+/// A verified and decrypted record.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OpenRecord {
+    pub number: u64,
+    pub at_ms: u64,
+    pub signer: NodeId,
+    pub content: RecordContent,
+}
+
+/// Opens records for a device, or for a recovery code.
+pub struct LogReader {
+    pub ciphers: Ciphers,
+    anchor: Anchor,
+    recipient: SecretKey,
+    /// None for a recovery code.
+    shared: Option<[u8; 32]>,
+    unsealer: Unsealer,
+}
+
+impl LogReader {
+    pub(super) fn new(
+        keyring: Keyring,
+        anchor: Anchor,
+        recipient: SecretKey,
+        shared: Option<[u8; 32]>,
+    ) -> LogReader {
+        LogReader {
+            ciphers: Ciphers::new(keyring),
+            anchor,
+            recipient,
+            shared,
+            unsealer: Unsealer::default(),
+        }
+    }
+
+    /// The next authentic records. The list is empty only if none follows.
+    pub fn page(
+        &self,
+        replica: &mut dyn Conversation,
+        mut from: u64,
+        only_keys: bool,
+    ) -> Result<Vec<DatedRecord>, ReplicaError> {
+        let mut records = match replica.call(ReplicaRequest::Records { from, only_keys })? {
+            ReplicaResponse::Records(records) => records.into_vec(),
+            other => return Err(other.unexpected()),
+        };
+        records.retain(|DatedRecord { record, .. }| {
+            let is_next = (from..u64::MAX).contains(&record.number());
+            let is_authentic =
+                is_next && anchor_of(&record.header.writers) == self.anchor && record.is_valid();
+            from = if is_authentic { record.number() + 1 } else { from };
+            is_authentic
+        });
+        Ok(records)
+    }
+
+    /// Learns the keys of all key records from this number on. A later one may open earlier records.
+    pub fn read_keys(
+        &mut self,
+        replica: &mut dyn Conversation,
+        mut from: u64,
+    ) -> Result<(), ReplicaError> {
+        loop {
+            let page = self.page(replica, from, true)?;
+            let Some(last) = page.last() else { return Ok(()) };
+            from = last.record.number() + 1;
+            page.iter().for_each(|dated| _ = self.open(&dated.record));
+        }
+    }
+
+    /// Moves past an authentic record. None if it cannot be opened.
+    pub fn advance(&mut self, position: &mut Position, dated: &DatedRecord) -> Option<OpenRecord> {
+        let DatedRecord { at_ms, record } = dated;
+        if record.number() > position.head.next || position.contradicts(&record.header.after) {
+            position.whole_from = record.number();
+        }
+        position.head = record.head();
+        position.base = position.base.max(record.header.base);
+        let Some(content) = self.open(record) else {
+            position.whole_from = position.head.next;
+            return None;
+        };
+        let signer = NodeId::of_key(&record.header.device);
+        Some(OpenRecord { number: record.number(), at_ms: *at_ms, signer, content })
+    }
+
+    fn open(&mut self, record: &LogRecord) -> Option<RecordContent> {
+        let header = &record.header;
+        let folder = *self.ciphers.keyring.folder.get_or_insert(header.folder);
+        let own = self.recipient.public();
+        let grant = header.grants.iter().find(|grant| grant.recipient == own);
+        if let Some(key) =
+            grant.and_then(|grant| grant.open(&folder, &self.recipient, self.shared.as_ref()))
+        {
+            self.ciphers.keyring.add(key);
+        }
+        let content = self
+            .ciphers
+            .get(&header.key)
+            .and_then(|cipher| record.open(cipher, &mut self.unsealer));
+        let keyring = &mut self.ciphers.keyring;
+        content.iter().flat_map(|content| content.keys.iter()).for_each(|key| keyring.add(*key));
+        if let Some((recovery, devices)) = header.grants.split_first()
+            && keyring.latest.as_ref().is_none_or(|latest| latest.number <= record.number())
+        {
+            keyring.latest = Some(KeyRecord {
+                number: record.number(),
+                key: header.key,
+                signer: NodeId::of_key(&header.device),
+                recovery: recovery.recipient,
+                devices: devices.iter().map(|grant| grant.recipient).collect(),
+                barred: content.iter().flat_map(|content| content.barred.iter().copied()).collect(),
+            });
+        }
+        // Content that a record does not name would expire while its entry looks sound.
+        content.filter(|content| {
+            self.ciphers.roots(&content.changes).is_some_and(|roots| roots == *header.roots)
+        })
+    }
+
+    /// Visits the records from a number on that arrived until a time. Returns where that has ended.
+    pub fn visit(
+        &mut self,
+        replica: &mut dyn Conversation,
+        numbers: std::ops::Range<u64>,
+        until_ms: u64,
+        mut visit: impl FnMut(OpenRecord),
+    ) -> Result<Position, ReplicaError> {
+        let mut position = Position::at(numbers.start);
+        while position.head.next < numbers.end {
+            let page = self.page(replica, position.head.next, false)?;
+            if page.is_empty() {
+                return Ok(Position { whole_from: numbers.end, ..position });
+            }
+            for dated in &page {
+                if dated.at_ms > until_ms {
+                    return Ok(position);
+                }
+                self.advance(&mut position, dated).into_iter().for_each(&mut visit);
+            }
+        }
+        Ok(position)
+    }
+}

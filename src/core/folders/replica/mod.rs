@@ -1,0 +1,46 @@
+//! Encrypted replicas: devices that store a folder and its history without being able to read it.
+//!
+//! A replica keeps encrypted objects, and one log of signed records that says which entry each path has. It never compares
+//! versions: a member reads the log to its end, settles conflicts on its own disk, and appends the result.
+//!
+//! - The format (docs/replica-format.md): [`cipher`], [`keys`], [`record`], [`code`] and [`packs`].
+//! - The replica: [`host`] answers the requests of [`protocol`].
+//! - A member: `folder::replicas` decides, and each [`job`] is one conversation, with `log`, `upload`, `download` and
+//!   `history`. [`recovery`] reads a replica without being a member.
+//!
+//! Jobs and the host block, but only on traits, so the simulator runs them as they are.
+
+pub mod cipher;
+pub mod code;
+mod download;
+mod history;
+pub mod host;
+pub mod job;
+pub mod keys;
+pub(super) mod ledger;
+pub(super) mod log;
+pub mod packs;
+pub mod protocol;
+pub mod record;
+pub mod recovery;
+pub mod status;
+mod upload;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+/// The version of the storage format.
+pub const FORMAT: u8 = 1;
+
+/// The postcard encoding of a value.
+pub fn encode(value: &impl Serialize) -> Vec<u8> {
+    postcard::to_stdvec(value).expect("plain data always encodes")
+}
+
+/// The value that exactly these bytes encode.
+pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+    match postcard::take_from_bytes(bytes) {
+        Ok((value, [])) => Some(value),
+        _ => None,
+    }
+}

@@ -1,0 +1,160 @@
+//! The records of a replica's log.
+
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+
+use super::cipher::{Cipher, KeyId, ObjectName, Sealer, StorageKey, Unsealer};
+use super::keys::{KeyGrant, PublicKey, SecretKey, Signature, is_signed};
+use super::{FORMAT, decode, encode};
+use crate::folders::FolderId;
+use crate::folders::entry::{Content, Entry};
+use crate::mesh::NodeId;
+use crate::pieces::names::{PATH_BYTES_MAX, check_path};
+use crate::wire::bounded::{Blob, List, Text};
+
+/// Maximum length of each list in a record.
+pub const ITEMS_MAX: usize = 4_096;
+/// Maximum length of an encoded record.
+pub const RECORD_BYTES_MAX: usize = 4 << 20;
+const BODY_BYTES_MAX: usize = RECORD_BYTES_MAX / 2;
+/// Once the changes of a record have this many bytes, no more are added.
+pub const CHANGES_BYTES: usize = BODY_BYTES_MAX / 2;
+const PURPOSE: &str = "replica-record";
+
+/// The end of a log.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogHead {
+    /// The number of the next record. The first has 0.
+    pub next: u64,
+    /// The hash of the last record; zeros if there is none, or it is damaged.
+    pub last: [u8; 32],
+}
+
+/// The part of a record that the replica can read.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecordHeader {
+    /// [`FORMAT`].
+    pub format: u8,
+    /// The folder.
+    pub folder: FolderId,
+    /// The log that this record continues.
+    pub after: LogHead,
+    /// The records from this number on describe the whole folder. Earlier ones are history.
+    pub base: u64,
+    /// The key that all writers of the folder share.
+    pub writers: PublicKey,
+    /// The device that wrote the record.
+    pub device: PublicKey,
+    /// The key of the body.
+    pub key: KeyId,
+    /// In a key record, that key for the recovery code and then for each device. Otherwise empty.
+    pub grants: List<KeyGrant, ITEMS_MAX>,
+    /// The root of each change that has stored content.
+    pub roots: List<ObjectName, ITEMS_MAX>,
+}
+
+/// The encrypted part of a record.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RecordContent {
+    /// In a key record, all storage keys so far.
+    pub keys: List<StorageKey, ITEMS_MAX>,
+    /// In a key record, the removed devices. A member that has missed a removal must not grant them the key.
+    pub barred: List<NodeId, ITEMS_MAX>,
+    /// New states of paths.
+    pub changes: List<PathChange, ITEMS_MAX>,
+    /// The digest of the writer's index, which tells other members how far it has come.
+    pub digest: u64,
+}
+
+/// A path and its new state.
+pub type PathChange = (Text<PATH_BYTES_MAX>, StoredEntry);
+
+/// The state of a path on a replica.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredEntry {
+    /// The entry.
+    pub entry: Entry,
+    /// The key of its content.
+    pub key: KeyId,
+    /// What members do with it.
+    pub condition: Condition,
+}
+
+/// What members do with an entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Condition {
+    /// They sync it.
+    Sound,
+    /// It comes from a device that may not write any more, so they take it only if a user says so.
+    Unvouched,
+    /// Its content is damaged. Any member that has the path replaces it.
+    Lost,
+    /// The path has no state any more.
+    Dropped,
+}
+
+impl StoredEntry {
+    /// The content that the replica must keep for this state.
+    pub fn content(&self) -> Option<Content> {
+        let is_kept = matches!(self.condition, Condition::Sound | Condition::Unvouched);
+        self.entry.kind.content().filter(|content| is_kept && content.bytes > 0)
+    }
+}
+
+/// A record as it is sent and stored.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogRecord {
+    /// The header.
+    pub header: RecordHeader,
+    body: Blob<BODY_BYTES_MAX>,
+    /// By the writers' key, and by the device.
+    signatures: [Signature; 2],
+}
+
+impl LogRecord {
+    /// Encrypts and signs a record with the keys that its header names.
+    pub fn new(
+        header: RecordHeader,
+        content: &RecordContent,
+        cipher: &Cipher,
+        signers: [&SecretKey; 2],
+        sealer: &mut Sealer,
+    ) -> LogRecord {
+        let body = sealer.seal(cipher, &encode(&header), &encode(content));
+        let body = Blob::new(body).expect("writers keep to CHANGES_BYTES");
+        let hash = Sha256::digest(encode(&(&header, &body)));
+        LogRecord { header, body, signatures: signers.map(|key| key.sign(PURPOSE, &hash)) }
+    }
+
+    /// The number of the record.
+    pub fn number(&self) -> u64 {
+        self.header.after.next
+    }
+
+    /// The end of the log after this record.
+    pub fn head(&self) -> LogHead {
+        let last = Sha256::digest(encode(&(&self.header, &self.body))).into();
+        LogHead { next: self.number().saturating_add(1), last }
+    }
+
+    /// Whether it is well-formed, and signed by the keys that it names.
+    pub fn is_valid(&self) -> bool {
+        let hash = self.head().last;
+        let mut signed =
+            [&self.header.writers, &self.header.device].into_iter().zip(&self.signatures);
+        self.header.format == FORMAT
+            && self.header.base <= self.number()
+            && signed.all(|(key, signature)| is_signed(key, PURPOSE, &hash, signature))
+    }
+
+    /// Decrypts the body. None if that fails, or a change is invalid.
+    pub fn open(&self, cipher: &Cipher, unsealer: &mut Unsealer) -> Option<RecordContent> {
+        let content: RecordContent =
+            decode(&unsealer.open(cipher, &encode(&self.header), &self.body)?)?;
+        let is_valid = content
+            .changes
+            .iter()
+            .all(|(path, stored)| check_path(path).is_ok() && stored.entry.is_valid());
+        is_valid.then_some(content)
+    }
+}

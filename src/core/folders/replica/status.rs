@@ -1,0 +1,128 @@
+//! What a member remembers and reports about a replica.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::protocol::{Denial, ReplicaError, ReplicaSummary};
+use super::record::LogHead;
+use crate::text::{first_few, quantity};
+
+/// What a member saves about a replica. Everything else is read from its log. Times are Unix milliseconds.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReplicaMemo {
+    /// The furthest that its log was read.
+    pub seen: LogHead,
+    /// When it last answered, and what it said.
+    pub contact: Option<(u64, ReplicaSummary)>,
+    /// Its backlog, and the folder's count of changes at that time.
+    pub backlog: Option<(u64, u64)>,
+    /// When it was last verified.
+    pub verified_ms: Option<u64>,
+    /// When the wait for the next scrub began.
+    pub scrubbed_ms: u64,
+    /// Where an unfinished scrub goes on.
+    pub scrubbing: Option<u64>,
+    /// The [`ReplicaSummary::damaged_ms`] that this node has dealt with.
+    pub damaged_ms: u64,
+    /// What has happened to its storage, until the user dismisses it.
+    pub incident: Option<Incident>,
+}
+
+/// Something that has happened to a replica's storage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Incident {
+    /// Its log has lost records that this node had read.
+    RolledBack,
+    /// Records or content were missing or wrong.
+    Damaged,
+}
+
+/// The status of a replica, beyond what it has in common with members.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReplicaStatus {
+    /// Its name on the member list.
+    pub name: String,
+    /// What it last said.
+    pub summary: Option<ReplicaSummary>,
+    /// When it was last verified, Unix milliseconds.
+    pub verified_ms: Option<u64>,
+    /// What needs attention.
+    pub troubles: Vec<ReplicaTrouble>,
+}
+
+/// What is wrong with a replica. The description is untrusted text until it is escaped.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ReplicaTrouble {
+    /// It cannot be read or written.
+    Failing(ReplicaError),
+    /// It runs a version without replicas.
+    OlderVersion,
+    /// This many files cannot be read for their upload; the first ones are named.
+    Unreadable(usize, Vec<String>),
+    /// This many changes wait for the user; the first ones are named.
+    Unvouched(usize, Vec<String>),
+    /// Its storage has failed.
+    Incident(Incident),
+}
+
+impl ReplicaTrouble {
+    /// Whether the replica's user has yet to answer, which is no fault.
+    pub fn is_offer(&self) -> bool {
+        *self == ReplicaTrouble::Failing(Denial::NotAccepted.into())
+    }
+}
+
+impl fmt::Display for ReplicaTrouble {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ReplicaTrouble::Failing(error) => error.fmt(f),
+            ReplicaTrouble::OlderVersion => f.write_str("it runs an older version, and gets nothing until it is upgraded"),
+            ReplicaTrouble::Unreadable(count, paths) => write!(f, "it lacks {} that cannot be read here: {}", quantity(*count as u64, "file"), first_few(paths)),
+            ReplicaTrouble::Unvouched(count, paths) => write!(
+                f, "it has {} of a removed or restricted device, not applied here: {}", quantity(*count as u64, "change"), first_few(paths)),
+            ReplicaTrouble::Incident(Incident::RolledBack) => f.write_str(
+                "its storage was rolled back or cut short. Members upload their files again, but some history is lost; check its disk"),
+            ReplicaTrouble::Incident(Incident::Damaged) => f.write_str(
+                "its storage was damaged. Members upload their files again, but some history may be lost; check its disk"),
+        }
+    }
+}
+
+/// A request of the user about a replica.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReplicaCommand {
+    /// Check its storage, and repair it.
+    Verify {
+        /// Whether every piece is decrypted, and not only a sample.
+        all: bool,
+    },
+    /// Encrypt new data with a new key.
+    Rekey,
+    /// Decide about the changes of devices that may not write any more.
+    Vouch {
+        /// Whether members take them. Otherwise they become history.
+        accept: bool,
+    },
+}
+
+/// The result of a verification.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct VerifyReport {
+    /// Number of current files that have content.
+    pub files: u64,
+    /// Their size.
+    pub bytes: u64,
+    /// How many of those bytes were fetched and decrypted.
+    pub decrypted: u64,
+    /// Whether records were damaged or missing, and the log was written again.
+    pub log_repaired: bool,
+    /// Number of damaged files that were uploaded again.
+    pub repaired: u64,
+    /// Number of damaged files whose version this node could not upload.
+    pub lost: u64,
+    /// The first of them.
+    pub lost_paths: Vec<String>,
+    /// Number of records and objects that the replica still lacks. Unless files are lost, they belong to old versions.
+    pub missing: u64,
+}

@@ -1,0 +1,114 @@
+//! Which devices are encrypted replicas, and of which folders.
+//!
+//! A replica is excluded from its folder with the highest serial, so no version can give it a role again. Its three public keys
+//! travel as [`Statement::Folder`]s that older versions pass on and that restrict nothing: a tag stands in place of the
+//! folder, and the key in place of the node.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use super::Members;
+use super::event::{Effect, Outcome, Refusal};
+use super::list::MemberList;
+use super::statement::{Statement, hash};
+use crate::mesh::NodeId;
+use crate::mesh::access::{FolderRole, ReplicaKeys, Roster};
+
+const PREFIX: &[u8; 7] = b"replica";
+const PERMANENT: u32 = u32::MAX;
+/// In place of each key, this ends the sharing.
+const NO_KEY: [u8; 32] = [0; 32];
+
+/// A serial and a key.
+type StatedKey = (u32, [u8; 32]);
+
+/// The tags of the keys of the writers, the readers and the recovery code.
+fn tags(folder: &[u8; 16], replica: &NodeId) -> [[u8; 16]; 3] {
+    [0, 1, 2].map(|which| {
+        let tag = [&PREFIX[..], &[which], &hash::<8>(&[folder, &replica.0])].concat();
+        tag.try_into().expect("16 bytes")
+    })
+}
+
+impl Statement {
+    /// The tag, the serial and the key, if this states a key of a replica.
+    pub(super) fn as_replica_key(&self) -> Option<([u8; 16], StatedKey)> {
+        let Statement::Folder { folder, id, serial, .. } = self else { return None };
+        folder.starts_with(PREFIX).then_some((*folder, (*serial, id.0)))
+    }
+}
+
+impl MemberList {
+    /// The serial and key that count for each tag.
+    fn replica_keys(&self) -> BTreeMap<[u8; 16], StatedKey> {
+        let mut keys = BTreeMap::new();
+        for (tag, stated) in
+            self.entries().filter_map(|(_, entry)| entry.statement.as_replica_key())
+        {
+            let winner = keys.entry(tag).or_insert(stated);
+            *winner = stated.max(*winner);
+        }
+        keys
+    }
+
+    /// Adds the replicas to a roster. The replacement of one is no more trusted, and must be shared with again. A replica
+    /// that is an admin could state its own recovery key, so it gets nothing.
+    pub(super) fn add_replicas(&self, roster: &mut Roster) {
+        let stated = self.replica_keys();
+        let roles = self.folder_roles().into_iter();
+        for ((folder, id), _) in
+            roles.filter(|(_, role)| *role == (PERMANENT, Reverse(FolderRole::Excluded)))
+        {
+            let keys =
+                tags(&folder, &id).map(|tag| stated.get(&tag).map_or(NO_KEY, |(_, key)| *key));
+            let [writers, readers, recovery] = keys;
+            let is_active = !keys.contains(&NO_KEY)
+                && roster.members.contains_key(&id)
+                && !self.admins().contains(&id);
+            roster.replicas.insert(
+                (folder, id),
+                is_active.then_some(ReplicaKeys { writers, readers, recovery }),
+            );
+            if let Some(successor) = roster.successors.get(&id) {
+                roster.replicas.entry((folder, *successor)).or_default();
+                roster.folders.insert((folder, *successor), FolderRole::Excluded);
+            }
+        }
+    }
+}
+
+impl Members {
+    pub(super) fn set_replica(
+        &mut self,
+        folder: [u8; 16],
+        id: NodeId,
+        keys: Option<ReplicaKeys>,
+        out: &mut Vec<Effect>,
+    ) -> Result<Outcome, Refusal> {
+        let stated = self.administered()?.replica_keys();
+        self.check_member(&id)?;
+        if keys.is_some() {
+            self.check_room()?;
+            if self.is_admin(&id) {
+                return Err(Refusal::ReplicaAsAdmin);
+            }
+        }
+        let keys = keys.map_or([NO_KEY; 3], |keys| [keys.writers, keys.readers, keys.recovery]);
+        let mut statements =
+            vec![Statement::Folder { folder, id, serial: PERMANENT, role: FolderRole::Excluded }];
+        for (tag, key) in tags(&folder, &id).into_iter().zip(keys) {
+            let serial = stated
+                .get(&tag)
+                .map_or(0, |(serial, _)| *serial)
+                .checked_add(1)
+                .ok_or(Refusal::Full)?;
+            statements.push(Statement::Folder {
+                folder: tag,
+                id: NodeId(key),
+                serial,
+                role: FolderRole::Write,
+            });
+        }
+        self.sign(&statements, out)
+    }
+}
