@@ -34,6 +34,8 @@ pub enum Topic {
     Identity,
     /// An offered port names a node that is unknown, or whose name has passed to another key.
     Offers,
+    /// The encrypted replicas on this node.
+    Replicas,
     /// The member list cannot be saved, or needs a decision.
     Members,
     /// A hook has failed, has dropped events or is disabled.

@@ -44,6 +44,7 @@ use crate::store::letters::LetterStore;
 use crate::store::log_file::{LogFile, Streams};
 use crate::store::members::MemberStore;
 use crate::store::pieces::PieceStore;
+use crate::store::replicas::ReplicaStore;
 use crate::store::runtime;
 use crate::store::state_dir::{StateDir, StateError};
 use crate::store::{random_secret, unix_ms};
@@ -219,6 +220,7 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
         root: AtomicU64::new(0),
         counters: Arc::default(),
     });
+    let replica_key = identity.replica_key();
     let crypto: Arc<dyn Crypto + Send + Sync> = Arc::new(identity);
     let nobody = View { me: id, changed_ms: start_ms, ..View::nothing() };
     let (view, _) = watch::channel(Arc::new(nobody));
@@ -230,6 +232,7 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
     let store = open_pieces(settings, state.as_deref())?;
     let folders =
         open_folders(state.as_deref(), private_paths(&sources, &loaded, state.as_deref()))?;
+    let replicas = ReplicaStore::open(state.clone());
     let downloads = state.as_ref().map(|state| default_download_dir(state.path(), &sources.env));
     let voice = StdoutPrinter::new().map_err(|e| failed("cannot start a thread", &e, ""))?;
     let tally = shared.counters.clone();
@@ -272,6 +275,8 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
         view,
         store,
         folders,
+        replicas,
+        replica_key,
         downloads,
         pieces,
         letters,

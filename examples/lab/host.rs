@@ -11,8 +11,8 @@ use kith::actors::connection::{self, Connection};
 use kith::actors::listener::Listener;
 use kith::actors::mesh::{Mesh, MeshConfig, MeshOutputs};
 use kith::actors::messages::{
-    AskRouter, Child, Close, Exited, Hangup, LabelsPinned, LinkRef, Open, SaveBook, SaveDirectory,
-    StreamOpened, Tell, WholeFrom,
+    AskRouter, Child, Close, Exited, Hangup, LabelsPinned, LinkRef, Open, ReplicaCalled, SaveBook,
+    SaveDirectory, StreamOpened, Tell, WholeFrom,
 };
 use kith::actors::{Lifeline, StdoutPrinter, send_unbounded, to};
 use kith::alarms::Alarms;
@@ -221,6 +221,7 @@ fn outputs(host: &Addr<Host>) -> MeshOutputs {
         wholes: to(host),
         folders: to(host),
         folder_wholes: to(host),
+        replicas: to(host),
         forwarder: to(host),
         opened: to(host),
         labels: to(host),
@@ -312,6 +313,7 @@ takes_no_notice!(
     Tell<Folders>,
     Tell<Forwarder>,
     StreamOpened,
+    ReplicaCalled,
     WholeFrom,
     LabelsPinned
 );

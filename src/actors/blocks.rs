@@ -135,7 +135,7 @@ pub(super) trait MovesBlocks: Driver {
 }
 
 impl<D: MovesBlocks> CoreActor<D> {
-    fn take_buffer(&mut self, bytes: u32, ctx: &mut Context<Self>) -> Buffer {
+    pub(super) fn take_buffer(&mut self, bytes: u32, ctx: &mut Context<Self>) -> Buffer {
         let blocks = self.blocks();
         blocks.used = true;
         let buffer = blocks.buffers.take(usize::try_from(bytes).expect("32 bits fit"));

@@ -13,6 +13,7 @@ use super::messages::{Answers, MailView, PiecesView, Stop};
 use super::services::Services;
 use super::stdout_printer::StdoutPrinter;
 use crate::alarms::Alarms;
+use crate::folders::replica::keys::SecretKey;
 use crate::mail::rows::Recalled;
 use crate::mesh::address_book::AddressBook;
 use crate::mesh::peers::LocalNode;
@@ -26,6 +27,7 @@ use crate::store::book_db::BookDb;
 use crate::store::folders::FolderStore;
 use crate::store::letters::LetterStore;
 use crate::store::pieces::PieceStore;
+use crate::store::replicas::ReplicaStore;
 use crate::store::state_dir::StateDir;
 
 /// What Control needs to start.
@@ -92,6 +94,10 @@ pub struct Boot {
     pub store: PieceStore,
     /// The folders that stay the same on all machines.
     pub folders: FolderStore,
+    /// The encrypted replicas on this node.
+    pub replicas: ReplicaStore,
+    /// This node's key, for the replicas of its folders.
+    pub replica_key: SecretKey,
     /// The default directory for downloads.
     pub downloads: Option<PathBuf>,
     /// Publishes files and transfers.

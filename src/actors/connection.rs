@@ -19,7 +19,8 @@ pub use self::membership::MemberPorts;
 use super::cores::Cores;
 use super::lifeline::Lifeline;
 use super::messages::{
-    Closed, Confirmed, Handshaken, Hangup, LinkRef, StreamOpened, Tell, Verdict, WholeFrom,
+    Closed, Confirmed, Handshaken, Hangup, LinkRef, ReplicaCalled, ReplicaCaller, StreamOpened,
+    Tell, Verdict, WholeFrom,
 };
 use super::send::{send_unbounded, try_send};
 use crate::folders::FOLDER_REQUEST;
@@ -38,6 +39,7 @@ use crate::net::lanes::{Lanes, Link};
 use crate::net::session::{Clock, Incoming, LinkContext, LinkReader, LinkWriter, Origin, Session};
 use crate::pieces::event::Event as ExchangeEvent;
 use crate::pieces::frame::PieceFrame;
+use crate::streams::frame::StreamTarget;
 use crate::wire::bounded::List;
 use crate::wire::{ByeFrame, Frame, LaneLimits, OnionPacket};
 use crate::wiring::Signal;
@@ -85,6 +87,8 @@ pub struct Ports {
     pub wholes: Recipient<WholeFrom>,
     /// Folders: receives complete answers.
     pub folder_wholes: Recipient<WholeFrom>,
+    /// Folders: receives conversations with the replicas on this node.
+    pub replicas: Recipient<ReplicaCalled>,
     /// Forwarder: receives streams that peers open.
     pub opened: Recipient<StreamOpened>,
     /// Maximum duration of a handshake.
@@ -385,6 +389,16 @@ impl Talk<'_> {
                 Incoming::Alive { at } => self.tell_heartbeat(HeartbeatEvent::Alive { peer, at }),
                 Incoming::Frame(Frame::Beat(beat)) => {
                     self.tell_heartbeat(HeartbeatEvent::FromPeer { peer, beat });
+                }
+                Incoming::Opened { stream, to: StreamTarget::Replica } => {
+                    stream.accept();
+                    let called = ReplicaCalled {
+                        caller: ReplicaCaller::Member(peer, conn),
+                        stream: Box::new(stream),
+                    };
+                    if ports.replicas.send(called).await.is_err() {
+                        return ConnectionEnd::Ours;
+                    }
                 }
                 Incoming::Opened { stream, to } => {
                     let opened = StreamOpened { peer, stream, to };

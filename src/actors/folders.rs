@@ -3,8 +3,11 @@
 mod commands;
 mod disk;
 pub(super) mod events;
+mod hosting;
+mod replica_jobs;
 mod requests;
 mod scans;
+mod serving;
 mod sharing;
 mod staging;
 mod write_ahead;
@@ -14,6 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, fut};
+use actix_rt::ArbiterHandle;
 use tokio::sync::watch;
 
 use self::commands::{Caller, Reply};
@@ -26,19 +30,23 @@ use super::core_actor::{CoreActor, Driver};
 use super::cores::Cores;
 use super::gathering::Gathering;
 use super::worker::Workers;
+use crate::alarms::Alarms;
 use crate::folders::event::{Effect, Event, FileState, Limits};
 use crate::folders::frame::FolderFrame;
 use crate::folders::layout::Part;
+use crate::folders::replica::keys::SecretKey;
 use crate::folders::{FolderId, Folders as FoldersCore};
 use crate::hooks::Dispatcher;
 use crate::mesh::NodeId;
 use crate::mesh::peers::CloseReason;
 use crate::mesh::view::View;
 use crate::net::lanes::Flow;
+use crate::net::replica::Throttle;
 use crate::pieces::event as exchange;
 use crate::pieces::frame::Reject;
 use crate::settings::Settings;
 use crate::store::folders::{FolderStore, OffersFile};
+use crate::store::replicas::ReplicaStore;
 use crate::wire::Frame;
 use crate::wiring::{self, Signal};
 
@@ -59,6 +67,20 @@ pub struct Ports {
     pub large: Workers<FolderStore>,
     /// Reads and writes the offers of folders.
     pub offers: Workers<OffersFile>,
+    /// Holds conversations with encrypted replicas.
+    pub replica_jobs: Workers<FolderStore>,
+    /// Holds those that fetch content, of which there can be many.
+    pub replica_fetches: Workers<FolderStore>,
+    /// This node's key.
+    pub device: SecretKey,
+    /// The encrypted replicas on this node.
+    pub hosted: ReplicaStore,
+    /// Reads and writes them.
+    pub hosts: Workers<ReplicaStore>,
+    /// The thread that copies the bytes of their conversations.
+    pub net: ArbiterHandle,
+    /// Shows their failures.
+    pub alarms: Alarms,
     /// The other cores.
     pub cores: Cores,
     /// The graph: which members are reachable, and their addresses for tickets.
@@ -101,11 +123,24 @@ pub struct FoldersDriver {
     sharers: BTreeMap<u64, Caller<()>>,
     last_job: u64,
     events: Events,
+    /// The running conversations with replicas. Each ends when its sender is dropped.
+    replica_jobs: BTreeMap<u64, watch::Sender<()>>,
+    throttle: Arc<Throttle>,
+    hosting: hosting::Hosting,
 }
 
 impl FoldersDriver {
     /// A driver without links.
     pub fn new(ports: Ports, store: FolderStore, limits: &Limits) -> FoldersDriver {
+        let cores = ports.cores.clone();
+        let peer = ports.graph.borrow().me;
+        let throttle = Throttle::new(move |given| {
+            cores.tell([
+                Signal::Exchange(exchange::Event::Elsewhere { peer, asked: 0, given }),
+                Signal::Folders(Event::Elsewhere { peer, asked: 0, given }),
+            ])
+        });
+        throttle.set(replica_rate(limits));
         FoldersDriver {
             ports,
             store,
@@ -125,6 +160,9 @@ impl FoldersDriver {
             sharers: BTreeMap::new(),
             last_job: 0,
             events: Events::default(),
+            replica_jobs: BTreeMap::new(),
+            throttle,
+            hosting: hosting::Hosting::default(),
         }
     }
 }
@@ -185,6 +223,11 @@ impl Folders {
     }
 }
 
+/// The lower of the two upload limits; 0 if there is none.
+fn replica_rate(limits: &Limits) -> u64 {
+    [limits.upload, limits.upload_per_peer].into_iter().filter(|rate| *rate > 0).min().unwrap_or(0)
+}
+
 impl MovesBlocks for FoldersDriver {
     const READ_TIMEOUT: Option<Duration> = Some(Duration::from_secs(10));
 
@@ -214,6 +257,7 @@ impl Driver for FoldersDriver {
         actor.watch(ctx);
         actor.follow_graph(ctx);
         actor.load_offers(ctx);
+        actor.tend_hosted(ctx);
         for folder in actor.store.folders() {
             actor.open(folder.key.id(), ctx);
         }
@@ -222,6 +266,7 @@ impl Driver for FoldersDriver {
     fn configure(actor: &mut Folders, settings: &Settings, ctx: &mut Context<Folders>) {
         let limits = Limits::of(&settings.pieces.exchange);
         actor.limited = limits.any();
+        actor.throttle.set(replica_rate(&limits));
         actor.handle_event(Event::Configure(limits), ctx);
     }
 
@@ -233,6 +278,9 @@ impl Driver for FoldersDriver {
     fn receive(actor: &mut Folders, event: Event, ctx: &mut Context<Folders>) {
         if let Event::LinkUp { peer, .. } | Event::LinkDown { peer } = &event {
             actor.blocks.reading.forget(*peer);
+        }
+        if let Event::Access(access) = &event {
+            actor.hosting.access.send_replace(access.clone());
         }
         actor.handle_event(event, ctx);
     }
@@ -269,6 +317,8 @@ impl Driver for FoldersDriver {
                     }
                 });
             }
+            Effect::ReplicaJob(job) => actor.plan_replica_job(*job, ctx),
+            Effect::CancelReplicaJob(number) => drop(actor.replica_jobs.remove(&number)),
             Effect::SaveShares(book) => actor.save_offers(book, ctx),
             Effect::Shared { job, result } => actor.shared(job, result),
             Effect::Scan { folder, scan, scope } => actor.scan(folder, scan, scope, ctx),

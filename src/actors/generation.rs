@@ -41,6 +41,8 @@ use crate::streams::forwarder as streams;
 
 /// Number of threads in each pool that works on files: enough to keep two processors hashing.
 const FILE_THREADS: usize = 2;
+/// Number of conversations with replicas in each pool. They mostly wait for the network.
+const REPLICA_THREADS: usize = 8;
 /// Maximum number of threads for the cryptography of letters.
 const CRYPTO_THREADS_MAX: usize = 8;
 
@@ -173,6 +175,7 @@ impl Generation {
             labels: to(&forwarder),
             folders: to(&folders),
             folder_wholes: to(&folders),
+            replicas: to(&folders),
         };
         let mesh = Mesh::build(mesh, outputs);
 
@@ -224,7 +227,7 @@ impl Generation {
         let ports = forwarder::Ports {
             cores: mesh.cores.clone(),
             arrived: mesh.carried_arrivals(),
-            net,
+            net: net.clone(),
             view: graph.clone(),
             counters: shared.counters.clone(),
             state: boot.state.clone(),
@@ -244,6 +247,13 @@ impl Generation {
             looks: workers(FILE_THREADS),
             long: workers(2 * FILE_THREADS),
             large: workers(FILE_THREADS),
+            replica_jobs: workers(REPLICA_THREADS),
+            replica_fetches: workers(REPLICA_THREADS),
+            device: boot.replica_key.clone(),
+            hosts: Workers::new(1, boot.replicas.clone(), lifelines(Child::Shelf)),
+            hosted: boot.replicas.clone(),
+            net,
+            alarms: boot.alarms.clone(),
             offers: Workers::new(1, OffersFile(boot.state.clone()), lifelines(Child::Shelf)),
             cores: mesh.cores.clone(),
             graph,
@@ -340,6 +350,9 @@ impl Generation {
             control_folder: to(&self.folders),
             folder_versions: to(&self.folders),
             folder_log: to(&self.folders),
+            control_replica: to(&self.folders),
+            hosted: to(&self.folders),
+            change_hosting: to(&self.folders),
             config: supervisor.config.clone(),
             pending_restart: supervisor.pending_restart.clone(),
             reload: supervisor.reload.clone(),

@@ -14,7 +14,7 @@ use super::lifeline::Lifeline;
 use super::members::{self, Members, MembersDriver};
 use super::messages::{
     Arrived, AskRouter, CarriedArrived, Child, Close, Configure, Exited, LabelsPinned, Open,
-    SaveBook, SaveDirectory, Stop, StreamOpened, Tell, WholeFrom,
+    ReplicaCalled, SaveBook, SaveDirectory, Stop, StreamOpened, Tell, WholeFrom,
 };
 use super::peer_registry::{self, PeerRegistry, RegistryDriver};
 use super::policy;
@@ -99,6 +99,8 @@ pub struct MeshOutputs {
     pub folders: Recipient<Tell<Folders>>,
     /// Folders: receives the answers to its requests.
     pub folder_wholes: Recipient<WholeFrom>,
+    /// Folders: receives conversations with the replicas on this node.
+    pub replicas: Recipient<ReplicaCalled>,
     /// Forwarder: receives events of its core.
     pub forwarder: Recipient<Tell<Forwarder>>,
     /// Forwarder: receives the streams that peers open.
@@ -228,6 +230,7 @@ impl Mesh {
             },
             wholes: outputs.wholes.clone(),
             folder_wholes: outputs.folder_wholes.clone(),
+            replicas: outputs.replicas.clone(),
             opened: outputs.opened.clone(),
             handshake: settings.network.link.handshake_timeout,
             stalled: settings.network.link.stalled_timeout,

@@ -6,6 +6,7 @@ mod folders;
 mod mail;
 mod members;
 mod pieces;
+mod replicas;
 mod streams;
 
 use std::net::{SocketAddr, TcpStream};
@@ -27,6 +28,7 @@ pub use folders::*;
 pub use mail::*;
 pub use members::*;
 pub use pieces::*;
+pub use replicas::*;
 pub use streams::*;
 
 // ---- start and end of actors: these messages are never lost ----

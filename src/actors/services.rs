@@ -3,15 +3,16 @@
 use actix::Recipient;
 
 use super::messages::{
-    AcceptFolder, Acknowledge, AddFolder, AddOffer, ChangeMembers, ChangeSetting, ChangeSharing,
-    ChangeTags, ClearTransfers, CloseForward, ConfigWanted, ConflictWanted, Connect, ControlFolder,
-    ConversationWanted, Decide, DeclineFiles, DeleteLetters, DeliveriesWanted, FiguresWanted,
-    FilesSent, FindLetters, FolderLogWanted, FolderOffersWanted, FoldersWanted, Forget,
-    ForwardsWanted, GetFile, LeaveFolder, LeftoversWanted, LetterWanted, LettersWanted,
-    MembersWanted, OpenForward, OpenPort, PeersWanted, PendingRestartWanted, PinsWanted,
-    PlanSharing, Probe, Pull, Push, RefreshRouterPort, RelaysWanted, Reload, ResolveConflict,
-    RestoreFile, SettingsWanted, Share, Shout, Shutdown, StartQuery, StatusWanted, StopOffer,
-    StopTransfer, Trace, UnpinLabel, VersionsWanted, WebUiAccess, WhyWanted,
+    AcceptFolder, Acknowledge, AddFolder, AddOffer, ChangeHosting, ChangeMembers, ChangeSetting,
+    ChangeSharing, ChangeTags, ClearTransfers, CloseForward, ConfigWanted, ConflictWanted, Connect,
+    ControlFolder, ControlReplica, ConversationWanted, Decide, DeclineFiles, DeleteLetters,
+    DeliveriesWanted, FiguresWanted, FilesSent, FindLetters, FolderLogWanted, FolderOffersWanted,
+    FoldersWanted, Forget, ForwardsWanted, GetFile, HostedWanted, LeaveFolder, LeftoversWanted,
+    LetterWanted, LettersWanted, MembersWanted, OpenForward, OpenPort, PeersWanted,
+    PendingRestartWanted, PinsWanted, PlanSharing, Probe, Pull, Push, RefreshRouterPort,
+    RelaysWanted, Reload, ResolveConflict, RestoreFile, SettingsWanted, Share, Shout, Shutdown,
+    StartQuery, StatusWanted, StopOffer, StopTransfer, Trace, UnpinLabel, VersionsWanted,
+    WebUiAccess, WhyWanted,
 };
 use crate::hooks::Dispatcher;
 
@@ -113,6 +114,12 @@ pub struct Services {
     pub folder_log: Recipient<FolderLogWanted>,
     /// Folders: acts on a folder.
     pub control_folder: Recipient<ControlFolder>,
+    /// Folders: acts on an encrypted replica of a folder.
+    pub control_replica: Recipient<ControlReplica>,
+    /// Folders: lists the encrypted replicas on this node.
+    pub hosted: Recipient<HostedWanted>,
+    /// Folders: accepts, changes or leaves one of them.
+    pub change_hosting: Recipient<ChangeHosting>,
     /// Folders: lists the folders.
     pub folders: Recipient<FoldersWanted>,
     /// Folders: lists the versions that lost a conflict in a folder, and its trash.

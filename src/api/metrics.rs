@@ -21,6 +21,7 @@ use actix_web::{HttpResponse, web};
 
 use self::sheet::MetricSheet;
 use super::folders::Folder;
+use super::folders::hosting::{HostedReplica, hosted};
 use super::operation::operations;
 use crate::actors::messages::{
     ConfigWanted, FiguresWanted, ForwardsReport, ForwardsWanted, MailFigures, MailView, PeerRow,
@@ -42,6 +43,7 @@ struct Scrape {
     figures: Option<MailFigures>,
     settings: Option<Vec<SettingRow>>,
     folders: Option<Vec<Folder>>,
+    hosted: Option<Vec<HostedReplica>>,
     forwards: Option<ForwardsReport>,
     view: Arc<View>,
     pieces: Arc<PiecesView>,
@@ -51,12 +53,13 @@ struct Scrape {
 impl Scrape {
     async fn of(context: &ApiContext) -> Scrape {
         let services = &context.services;
-        let (status, peers, figures, settings, folders, forwards) = tokio::join!(
+        let (status, peers, figures, settings, folders, hosted, forwards) = tokio::join!(
             ask("registry", &services.status, StatusWanted),
             ask("registry", &services.peers, PeersWanted),
             ask("courier", &services.figures, FiguresWanted),
             ask("supervisor", &services.config, ConfigWanted),
             folders_now(context),
+            hosted(context),
             ask("forwarder", &services.forwards, ForwardsWanted),
         );
         Scrape {
@@ -65,6 +68,7 @@ impl Scrape {
             figures: figures.ok(),
             settings: settings.ok(),
             folders,
+            hosted: hosted.ok(),
             forwards: forwards.ok(),
             view: context.view(),
             pieces: context.pieces(),

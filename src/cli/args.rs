@@ -11,6 +11,7 @@ mod members;
 pub mod open;
 mod overview;
 mod receive;
+mod replicas;
 mod setup;
 mod spellings;
 mod timeout;
@@ -32,6 +33,7 @@ pub use self::members::{
 };
 pub use self::open::OpenArgs;
 pub use self::receive::{MsgArgs, ReceiveArgs};
+pub use self::replicas::{RecoverArgs, RemovedChanges, ReplicaArgs, ReplicaPolicy, VerifyArgs};
 pub use self::setup::{ConfigVerb, LogsArgs, RelaunchArgs, StopArgs, UpArgs};
 pub use folders::{
     AcceptArgs, ConflictSide, FolderMode, FolderOptions, FolderVerb, OneFolder, OnePath,

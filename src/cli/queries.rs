@@ -89,6 +89,9 @@ pub fn folders(
 ) -> Result<(), CliError> {
     let draw = |all: Folders, now, style| match name {
         Some(name) if !all.folders.is_empty() => {
+            if let Some(replica) = folders::hosted_named(&all, name)? {
+                return Ok(table::hosted_replicas(std::slice::from_ref(replica), style));
+            }
             let folder = folders::lookup(&all.folders, name)?;
             // The status is needed most when the folder's disk does not answer.
             let (conflicts, warning) =

@@ -32,6 +32,7 @@ use super::counters::LinkCounters;
 use super::goodbye::{read_bye, send_bye};
 use super::proof::{Role, proof, proof_fits};
 use super::reader::FrameReader;
+use super::replica::Duplex;
 use super::stream::Stream;
 use super::streams::LinkStream;
 use super::tls::{Tls, identity_mismatch};
@@ -185,6 +186,8 @@ pub enum Greeted {
     Peer(Session),
     /// A machine that wants to use an invitation. It has not proven the network's secret.
     Newcomer(Box<Newcomer>),
+    /// A machine that wants to recover a folder, and the exporter of its connection. It has proven nothing.
+    Recovery(Box<dyn Duplex>, [u8; 32]),
 }
 
 /// Establishes a session: TCP, TLS and hello. The caller limits the time.
@@ -256,8 +259,11 @@ async fn exchange_hellos(
     crypto: &(dyn Crypto + Send + Sync),
 ) -> Result<Greeted, ConnectionEnd> {
     let broken = |e: &dyn std::fmt::Display| ConnectionEnd::Broken(e.to_string());
-    let (peer, key) = stream.peer_id().map_err(|e| broken(&e))?;
     let bound = stream.exporter().map_err(|e| broken(&e))?;
+    if stream.is_recovery() {
+        return Ok(Greeted::Recovery(Box::new(stream), bound));
+    }
+    let (peer, key) = stream.peer_id().map_err(|e| broken(&e))?;
     let secret = (!shared.secret.is_empty()).then_some(&shared.secret);
     let hello = Hello {
         version: VERSION,

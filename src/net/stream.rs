@@ -16,7 +16,7 @@ use rustls::{ClientConfig, ServerConfig};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
-use super::tls::{TlsError, exporter, peer_id, server_name};
+use super::tls::{RECOVERY_ALPN, TlsError, exporter, peer_id, server_name};
 use crate::mesh::NodeId;
 
 /// Size of the first read after a pause: enough for heartbeats and gossip.
@@ -64,6 +64,11 @@ impl<S> Stream<S> {
     /// Number of encrypted bytes that were read from the transport, including those of an incomplete record.
     pub fn bytes_received(&self) -> u64 {
         self.tls.get_ref().0.received
+    }
+
+    /// Whether the ends have negotiated [`RECOVERY_ALPN`].
+    pub fn is_recovery(&self) -> bool {
+        self.tls.get_ref().1.alpn_protocol() == Some(RECOVERY_ALPN)
     }
 
     /// The id and key of the peer; see [`super::tls::peer_id`].

@@ -31,6 +31,8 @@ use crate::store::identity::Identity;
 
 /// The protocol name that both ends must negotiate (ALPN).
 pub const ALPN: &[u8] = b"kith/1";
+/// The protocol of a recovery from an encrypted replica. Such a connection never becomes a link.
+pub const RECOVERY_ALPN: &[u8] = b"kith-replica/1";
 /// Exporter label for the proof of the network's secret (RFC 5705).
 const EXPORTER_LABEL: &[u8] = b"EXPORTER-kith-network";
 
@@ -99,7 +101,7 @@ impl Tls {
             .map_err(TlsError::Setup)?
             .with_client_cert_verifier(anyone)
             .with_cert_resolver(ours);
-        server.alpn_protocols = vec![ALPN.to_vec()];
+        server.alpn_protocols = vec![ALPN.to_vec(), RECOVERY_ALPN.to_vec()];
         server.session_storage = Arc::new(NoServerSessionStorage {});
         server.send_tls13_tickets = 0;
         server.max_early_data_size = 0;
@@ -116,6 +118,13 @@ impl Tls {
         let mut config = ClientConfig::clone(&self.client);
         let verifier = Verifier { expect, algorithms: self.algorithms };
         config.dangerous().set_certificate_verifier(Arc::new(verifier));
+        Arc::new(config)
+    }
+
+    /// Configuration for dialling a replica with a recovery code.
+    pub fn recovery_client(&self) -> Arc<ClientConfig> {
+        let mut config = ClientConfig::clone(&self.client);
+        config.alpn_protocols = vec![RECOVERY_ALPN.to_vec()];
         Arc::new(config)
     }
 
@@ -192,7 +201,7 @@ struct OwnCertificate(Arc<CertifiedKey>);
 impl ResolvesServerCert for OwnCertificate {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         // Only clients that offer our protocol see our certificate. For others the handshake ends here.
-        hello.alpn()?.any(|name| name == ALPN).then(|| self.0.clone())
+        hello.alpn()?.any(|name| name == ALPN || name == RECOVERY_ALPN).then(|| self.0.clone())
     }
 }
 

@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
+use aws_lc_rs::encoding::{AsBigEndian, Curve25519SeedBin};
 use aws_lc_rs::pkcs8::Document;
 use aws_lc_rs::signature::{ED25519, Ed25519KeyPair, KeyPair as _, UnparsedPublicKey};
 use rcgen::{
@@ -16,6 +17,7 @@ pub use super::key_file::IdentityError;
 use super::key_file::{FileAccess, read_certificate, read_key};
 use super::private_key::{NodeKey, OriginalKey};
 use super::state_dir::{Durability, StateDir};
+use crate::folders::replica::keys::SecretKey;
 use crate::mesh::NodeId;
 use crate::mesh::record::Crypto;
 
@@ -181,6 +183,15 @@ fn pem_text(tag: &str, der: &[u8]) -> String {
     // The section is a copy that may contain a private key, so it is zeroed.
     drop(Zeroizing::new(section.into_contents()));
     text
+}
+
+impl Identity {
+    /// The same key for encrypted replicas, which also open grants with it.
+    pub fn replica_key(&self) -> SecretKey {
+        let seed: Curve25519SeedBin =
+            self.pair.seed().and_then(|seed| seed.as_be_bytes()).expect("a private key has a seed");
+        SecretKey::from_seed(seed.as_ref().try_into().expect("a seed has 32 bytes"))
+    }
 }
 
 impl Crypto for Identity {

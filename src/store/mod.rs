@@ -23,6 +23,7 @@ pub mod paths;
 pub mod pieces;
 mod private_key;
 pub mod recovery_mark;
+pub mod replicas;
 pub mod runtime;
 pub mod state_dir;
 pub mod sync;

@@ -61,6 +61,10 @@ pub fn find<T: Code>(text: &str) -> Result<T, PasteError<T::Err>> {
     }
 }
 
+impl Code for kith_core::folders::replica::code::RecoveryCode {
+    const PREFIX: &str = "kithreplica";
+}
+
 impl Code for kith_core::members::OwnerKey {
     const PREFIX: &str = "kithrecover";
 }

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use super::Ports;
 use super::membership::stopping;
-use crate::actors::messages::{MayJoin, Redeem};
+use crate::actors::messages::{MayJoin, Redeem, ReplicaCalled, ReplicaCaller};
 use crate::members::frame::{MemberFrame, Rejection};
 use crate::mesh::NodeId;
 use crate::mesh::peers::{ConnectionEnd, Event as PeersEvent};
@@ -41,6 +41,11 @@ pub(super) async fn greet(
     // The rare cases are boxed, so that their memory is not reserved in each handshake.
     match (establish(&ports.shared, origin, card, &*ports.crypto, answered).await, dial) {
         (Ok(Greeted::Peer(session)), _) => Ok(session),
+        (Ok(Greeted::Recovery(stream, exporter)), _) => {
+            let called = ReplicaCalled { caller: ReplicaCaller::Recovery(exporter), stream };
+            ports.replicas.send(called).await.map_err(|_| ConnectionEnd::Lost)?;
+            Err(ConnectionEnd::Ours)
+        }
         (Ok(Greeted::Newcomer(newcomer)), Some(dial)) => {
             Box::pin(dial.admit_and_link(*newcomer)).await
         }

@@ -63,7 +63,7 @@ impl Folders {
     }
 
     /// Hands the core a command. `result` turns its answer into the caller's.
-    fn command<T: 'static>(
+    pub(super) fn command<T: 'static>(
         &mut self,
         folder: FolderId,
         command: Command,

@@ -12,6 +12,7 @@ use crate::folders::event::{Apply, Event, Reader, RowUpdate, Tidy};
 use crate::folders::history::Cursor;
 use crate::folders::index::FolderPath;
 use crate::folders::removal::Removed;
+use crate::folders::replica::job::ReplicaJob;
 use crate::folders::state::FolderState;
 use crate::store::folders::FolderStore;
 use crate::store::unix_ms;
@@ -40,6 +41,8 @@ pub(super) struct Batch {
     pub trust: Option<u64>,
     /// Pages of the history, which are read once the rows before them are saved.
     pub pages: Vec<(Reader, FolderPath, Cursor)>,
+    /// Records for replicas, which are appended once the rows before them are saved.
+    pub appends: Vec<ReplicaJob>,
     /// The scans that wait for this batch.
     pub checkpoints: Vec<Checkpoint>,
 }
@@ -121,6 +124,13 @@ impl Folders {
             self.changed_ms.insert(folder, unix_ms());
         }
         self.save(folder, &mut batch, ctx);
+        for job in batch.appends.drain(..) {
+            self.ports.writer.lane(folder.0).run(
+                ctx,
+                |_| (),
+                |actor, (), ctx| actor.run_replica_job(job, ctx),
+            );
+        }
         if !batch.changes.iter().all(|change| change.urgent) {
             let urgent = batch.changes.extract_if(.., |change| change.urgent).collect();
             self.apply_ahead(folder, urgent, ctx);

@@ -89,7 +89,11 @@ impl Handler<PlanSharing> for Folders {
             }
             let folder = known.key.id();
             let plans = nodes.iter().map(|node| actor.core.plan_sharing(&folder, node, grant));
-            caller.answer(Ok(SharingPlan { folder, name: known.name, plans: plans.collect() }));
+            caller.answer(Ok(SharingPlan {
+                key: known.key,
+                name: known.name,
+                plans: plans.collect(),
+            }));
         })
     }
 }

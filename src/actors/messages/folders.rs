@@ -13,7 +13,7 @@ use crate::folders::restore::{RestoreOptions, RestoreReport, Versions};
 use crate::folders::sharing::{self, Grant, ShareCommand, ShareError, SharePlan, ShareRow};
 use crate::folders::status::LogEntry;
 use crate::folders::ticket::FolderTicket;
-use crate::folders::{FolderId, FolderRow};
+use crate::folders::{FolderId, FolderKey, FolderRow};
 use crate::mesh::NodeId;
 use crate::store::folders::{AcceptMode, Conflict, Destination, Leftovers, Resolution};
 
@@ -59,8 +59,8 @@ pub struct PlanSharing {
 /// The answer to [`PlanSharing`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SharingPlan {
-    /// The folder.
-    pub folder: FolderId,
+    /// The key of the folder.
+    pub key: FolderKey,
     /// Its name.
     pub name: String,
     /// What the request takes for each node, in the same order.

@@ -2,6 +2,7 @@
 
 use actix_web::web;
 
+use super::hosting::hosted;
 use super::notices::{notices, unanswered};
 use super::offers::offers;
 use super::roster::OfferState;
@@ -33,7 +34,11 @@ operations! {
 }
 
 async fn folders(context: web::Data<ApiContext>) -> Answer<Folders> {
-    answer(Folders { folders: current(&context).await?, offers: offers(&context).await? })
+    answer(Folders {
+        folders: current(&context).await?,
+        offers: offers(&context).await?,
+        replicas: hosted(&context).await?,
+    })
 }
 
 /// The current status of all folders.
@@ -150,6 +155,7 @@ fn progress(member: &MemberStatus, is_paused: bool, view: &View) -> MemberProgre
         differing: member.differing,
         partial: member.partial,
         legacy: member.legacy,
+        replica: member.replica.as_ref().map(Into::into),
     }
 }
 

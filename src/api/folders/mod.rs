@@ -5,6 +5,7 @@ pub(super) mod control;
 pub(super) mod discarding;
 pub(super) mod files;
 pub(super) mod history;
+pub(super) mod hosting;
 pub(super) mod leftovers;
 pub(super) mod list;
 mod lookup;
@@ -13,6 +14,7 @@ mod merge;
 mod notices;
 pub(super) mod offers;
 mod progress;
+pub(super) mod replicas;
 pub(super) mod roster;
 mod shapes;
 pub(super) mod sharing;
@@ -37,8 +39,12 @@ pub use membership::{AddedFolder, AskFolder, AskLeaveFolder, LeftFolder};
 pub use notices::{FixAction, FolderFix, FolderNotice, NoticeKind, restore_command};
 
 pub use crate::text::quantity;
+pub use hosting::{AskHostedPolicy, AskLeaveHosted, HostedReplica};
 pub use offers::{
     AcceptedFolder, AcceptedFolders, AskAccept, AskAcceptAll, AskDecline, FolderOffer,
+};
+pub use replicas::{
+    AskReplicas, ReplicaAction, ReplicaDetails, ReplicaResult, ReplicaResults, ReplicaVerified,
 };
 pub use roster::{FolderParticipant, FolderParticipants, OfferState};
 pub use shapes::{

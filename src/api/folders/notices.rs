@@ -11,8 +11,11 @@ use super::shapes::{
     PollingReason,
 };
 use crate::folders::problem::FolderProblem;
+use crate::folders::replica::protocol::{Denial, ReplicaError};
+use crate::folders::replica::status::ReplicaTrouble;
+use crate::folders::sharing::directory_name;
 use crate::folders::status::Stop;
-use crate::text::program::KITH;
+use crate::text::program::{KITH, PROGRAM};
 use crate::text::{ITEMS_NAMED, first_few, in_shell, quantity};
 
 /// What a notice is about.
@@ -57,6 +60,8 @@ pub enum NoticeKind {
     Damaged,
     /// Damaged files were repaired from a member.
     Repaired,
+    /// An encrypted replica needs attention, or has not accepted yet.
+    Replica,
     /// Clients use this kind for kinds that they do not know.
     #[serde(other)]
     Other,
@@ -113,6 +118,13 @@ pub enum FixAction {
     Resume,
     /// `POST folders/include`
     Include,
+
+    /// `POST folders/replicas` with `keep_removed`
+    KeepRemoved,
+    /// `POST folders/replicas` with `discard_removed`
+    DiscardRemoved,
+    /// No route here: the command is for the replica's device.
+    OnReplica,
     /// Clients use this action for actions that they do not know.
     #[serde(other)]
     Other,
@@ -162,6 +174,11 @@ impl Folder {
         }
     }
 
+    /// Its encrypted replicas.
+    pub fn replicas(&self) -> impl Iterator<Item = &MemberProgress> {
+        self.members.iter().filter(|member| member.replica.is_some())
+    }
+
     /// The notices that need attention.
     pub fn problems(&self) -> impl Iterator<Item = &FolderNotice> {
         self.notices.iter().filter(|notice| notice.problem)
@@ -180,7 +197,8 @@ impl Folder {
 pub(super) fn notices(folder: &Folder, problems: &[FolderProblem]) -> Vec<FolderNotice> {
     let mut all = Vec::from_iter(problems.iter().map(|problem| {
         let (kind, fixes) = remedies(folder, problem);
-        FolderNotice { kind, problem: true, text: problem.to_string(), fixes }
+        let is_offer = matches!(problem, FolderProblem::Replica(_, trouble) if trouble.is_offer());
+        FolderNotice { kind, problem: !is_offer, text: problem.to_string(), fixes }
     }));
     if folder.paused {
         let resume =
@@ -231,10 +249,7 @@ fn remedies(folder: &Folder, problem: &FolderProblem) -> (NoticeKind, Vec<Folder
             NoticeKind::Damaged,
             revert_or_confirm("fetch the members' copy", "publish it as an intended change"),
         ),
-        FolderProblem::Repaired(_) => {
-            let clear = FolderFix { effect: "clear this notice".into(), ..dismiss(folder) };
-            (NoticeKind::Repaired, vec![clear])
-        }
+        FolderProblem::Repaired(_) => (NoticeKind::Repaired, vec![clear(folder)]),
         FolderProblem::AfterRemoval(_) => {
             let command = format!("{KITH} folder restore {} --removed", in_shell(&folder.path));
             let undo = FolderFix { removed: true, ..undo(folder, command) };
@@ -253,7 +268,49 @@ fn remedies(folder: &Folder, problem: &FolderProblem) -> (NoticeKind, Vec<Folder
         FolderProblem::Unsaved(_) => (NoticeKind::Unsaved, Vec::new()),
         FolderProblem::LimitReached => (NoticeKind::LimitReached, Vec::new()),
         FolderProblem::Failing(..) => (NoticeKind::Failing, Vec::new()),
+        FolderProblem::Replica(_, trouble) => {
+            (NoticeKind::Replica, replica_remedies(folder, trouble))
+        }
     }
+}
+
+fn replica_remedies(folder: &Folder, trouble: &ReplicaTrouble) -> Vec<FolderFix> {
+    let root = root(folder);
+    let name = in_shell(directory_name(&folder.name));
+    match trouble {
+        ReplicaTrouble::Incident(_) => vec![clear(folder)],
+        ReplicaTrouble::Unvouched(..) => vec![
+            fix(
+                FixAction::DiscardRemoved,
+                "discard them",
+                format!("{KITH} folder verify {root} --removed discard"),
+            ),
+            fix(
+                FixAction::KeepRemoved,
+                "apply them",
+                format!("{KITH} folder verify {root} --removed keep"),
+            ),
+        ],
+        ReplicaTrouble::Failing(ReplicaError::Denied(Denial::NotAccepted | Denial::Declined)) => {
+            vec![fix(
+                FixAction::OnReplica,
+                "accept it, run there",
+                format!("{PROGRAM} folder accept {name} DIR"),
+            )]
+        }
+        ReplicaTrouble::Failing(ReplicaError::Denied(Denial::Full)) => vec![fix(
+            FixAction::OnReplica,
+            "raise its quota, run there",
+            format!("{PROGRAM} folder set {name} --max SIZE"),
+        )],
+        ReplicaTrouble::Failing(_)
+        | ReplicaTrouble::OlderVersion
+        | ReplicaTrouble::Unreadable(..) => Vec::new(),
+    }
+}
+
+fn clear(folder: &Folder) -> FolderFix {
+    FolderFix { effect: "clear this notice".into(), ..dismiss(folder) }
 }
 
 /// Names the added and modified files that a revert would discard; empty if there are none.

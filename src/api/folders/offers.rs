@@ -9,8 +9,11 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::FolderMember;
+use super::hosting;
 use super::list::labelled;
-use crate::actors::messages::{AcceptFolder, ChangeSharing, FolderOffersWanted, Refused};
+use crate::actors::messages::{
+    AcceptFolder, ChangeSharing, FolderOffersWanted, Refused, ShownReplica,
+};
 use crate::api::common::answers::{Answer, answer, ask, ask_patiently};
 use crate::api::common::context::ApiContext;
 use crate::api::common::failure::{Code, Failure};
@@ -19,6 +22,7 @@ use crate::api::operation::operations;
 use crate::folders::FolderId;
 use crate::folders::sharing::{ShareCommand, directory_name};
 use crate::store::folders::{AcceptMode, Destination};
+use crate::store::replicas::HostChange;
 use crate::text::program::KITH;
 use crate::text::typed::folded;
 
@@ -53,6 +57,9 @@ pub struct FolderOffer {
     pub read_only: bool,
     /// Whether the offer adds write access to a folder that is here already.
     pub upgrade: bool,
+    /// Whether this node would be an encrypted replica, which cannot read the folder.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub encrypted: bool,
 }
 
 /// Body of `POST folders/accept`.
@@ -70,6 +77,12 @@ pub struct AskAccept {
     /// Whether `path` may have files already. They are sent to all members.
     #[serde(default)]
     pub merge: bool,
+    /// For an encrypted replica, how long history stays, in seconds; 90 days by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keep_s: Option<u32>,
+    /// For an encrypted replica, its quota; none by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_bytes: Option<u64>,
     /// Whether changes made here stay here.
     #[serde(default)]
     pub receive_only: bool,
@@ -130,9 +143,27 @@ async fn accept_folder(
         }
         None => Destination::Below(parent(body.parent.as_deref())?),
     };
-    let (folder, offer) = find(with_ids(&context).await?, &body.offer)?;
+    let mut offers = with_ids(&context).await?;
+    if body.path.is_some() && !offers.iter().any(|(_, offer)| offer.answers_to(&body.offer)) {
+        // A replica can be given another directory, also after it was left.
+        offers = replica_offers(&context, |_| true).await?;
+    }
+    let (folder, offer) = find(offers, &body.offer)?;
     let mode = AcceptMode { receive_only: body.receive_only, gitignore: body.gitignore };
-    let path = accept(&context, folder, to, mode).await?;
+    let policy = (body.keep_s, body.max_bytes);
+    if offer.encrypted && (body.merge || mode != AcceptMode::default()) {
+        return Err(Failure::usage(
+            "an encrypted replica has no files to merge, publish or ignore",
+            "use only --keep and --max",
+        ));
+    }
+    if !offer.encrypted && policy != (None, None) {
+        return Err(Failure::usage(
+            "this offer is not encrypted, so --keep and --max do not apply",
+            "leave them out, or decline the offer",
+        ));
+    }
+    let path = accept(&context, (folder, &offer), to, mode, policy).await?;
     let path =
         path.map_err(|why| Failure::refused(&format!("cannot accept {}", offer.name), why))?;
     answer(AcceptedFolders {
@@ -148,10 +179,12 @@ async fn accept_all_folders(
     let mode = AcceptMode { receive_only: body.receive_only, gitignore: body.gitignore };
     let mut folders = Vec::new();
     for (folder, offer) in with_ids(&context).await? {
-        folders.push(match accept(&context, folder, to.clone(), mode).await? {
-            Ok(path) => AcceptedFolder { offer, path: Some(path), error: None },
-            Err(refused) => AcceptedFolder { offer, path: None, error: Some(refused.why) },
-        });
+        folders.push(
+            match accept(&context, (folder, &offer), to.clone(), mode, (None, None)).await? {
+                Ok(path) => AcceptedFolder { offer, path: Some(path), error: None },
+                Err(refused) => AcceptedFolder { offer, path: None, error: Some(refused.why) },
+            },
+        );
     }
     answer(AcceptedFolders { folders })
 }
@@ -161,20 +194,36 @@ async fn decline_folder(
     body: web::Json<AskDecline>,
 ) -> Answer<FolderOffer> {
     let (folder, offer) = find(with_ids(&context).await?, &body.offer)?;
-    let message = ChangeSharing(ShareCommand::Decline(folder));
-    let declined = ask_patiently(&context, "folders", &context.services.change_sharing, message);
-    declined
-        .await?
-        .map_err(|why| Failure::refused(&format!("cannot decline {}", offer.name), why))?;
+    let declined = if offer.encrypted {
+        hosting::change(&context, folder, HostChange::Decline).await?
+    } else {
+        let message = ChangeSharing(ShareCommand::Decline(folder));
+        ask_patiently(&context, "folders", &context.services.change_sharing, message).await?
+    };
+    declined.map_err(|why| Failure::refused(&format!("cannot decline {}", offer.name), why))?;
     answer(offer)
 }
 
 async fn accept(
     context: &ApiContext,
-    folder: FolderId,
+    (folder, offer): (FolderId, &FolderOffer),
     to: Destination,
     mode: AcceptMode,
+    (keep_s, max_bytes): (Option<u32>, Option<u64>),
 ) -> Result<Result<String, Refused>, Failure> {
+    if offer.encrypted {
+        let path = match to {
+            Destination::At { path, .. } => path,
+            Destination::Below(parent) => parent.join(&offer.name),
+        };
+        let changed = hosting::change(
+            context,
+            folder,
+            hosting::setting(Some(path.clone()), keep_s, max_bytes)?,
+        )
+        .await?;
+        return Ok(changed.map(|()| path.display().to_string()));
+    }
     let message = AcceptFolder { folder, to, mode };
     let path = ask_patiently(context, "folders", &context.services.accept_folder, message).await?;
     Ok(path.map(|path| path.display().to_string()))
@@ -200,10 +249,22 @@ async fn with_ids(context: &ApiContext) -> Result<Vec<(FolderId, FolderOffer)>, 
             from: labelled(row.from, &view),
             read_only: !row.offer.key.writes(),
             upgrade: row.upgrade,
+            encrypted: false,
         };
         (id, offer)
     });
-    Ok(offers.collect())
+    let is_open = |one: &ShownReplica| {
+        one.is_shared && !one.row.hosted.declined && one.row.hosted.directory().is_none()
+    };
+    Ok(offers.chain(replica_offers(context, is_open).await?).collect())
+}
+
+async fn replica_offers(
+    context: &ApiContext,
+    which: fn(&ShownReplica) -> bool,
+) -> Result<Vec<(FolderId, FolderOffer)>, Failure> {
+    let chosen = hosting::shown(context).await?.into_iter().filter(which);
+    Ok(chosen.map(|one| (one.row.folder, hosting::as_offer(&one, &context.view()))).collect())
 }
 
 impl FolderOffer {

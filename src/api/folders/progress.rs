@@ -77,7 +77,11 @@ pub(super) fn pending(folder: &Folder, chosen: &[HexId]) -> Result<Vec<String>, 
     }
     if folder.receive_only {
         // This node only knows that it has everything while it hears from the members.
-        if chosen.is_empty() && !members.iter().any(|member| member.writer && is_heard(member)) {
+        if chosen.is_empty()
+            && !members
+                .iter()
+                .any(|member| (member.writer || member.replica.is_some()) && is_heard(member))
+        {
             pending.push("no member that can change the folder is connected".into());
         }
         let silent = members.iter().filter(|member| !chosen.is_empty() && !is_heard(member));
@@ -89,7 +93,9 @@ pub(super) fn pending(folder: &Folder, chosen: &[HexId]) -> Result<Vec<String>, 
             return Err(Obstacle::Legacy(member.label.clone()));
         }
         if member.backlog != Some(0) {
-            pending.extend(lag(folder, member));
+            let obstacle = member.replica.as_ref().and_then(|replica| replica.obstacle.as_ref());
+            let reason = obstacle.map_or(String::new(), |why| format!(": {why}"));
+            pending.extend(lag(folder, member).map(|lag| lag + &reason));
         }
     }
     Ok(pending)
@@ -105,6 +111,7 @@ pub(super) fn warnings(folder: &Folder, chosen: &[HexId]) -> Vec<String> {
         NoticeKind::Busy,
         NoticeKind::Withheld,
         NoticeKind::Excluded,
+        NoticeKind::Replica,
     ];
     let notices = folder.notices.iter().filter(|notice| relevant.contains(&notice.kind));
     let mut warnings: Vec<String> = notices.map(|notice| notice.text.clone()).collect();

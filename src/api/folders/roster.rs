@@ -110,7 +110,7 @@ fn participants<'a>(
         let participant = FolderParticipant {
             id: member.id,
             label: member.label.clone(),
-            access: FolderAccess::of(member.writer),
+            access: member.access(),
             presence: Some(folder.presence_of(member)),
             offer: None,
             last_contact_ms: member.last_contact_ms,

@@ -3,8 +3,10 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::hosting::HostedReplica;
 use super::notices::FolderNotice;
 use super::offers::FolderOffer;
+use super::replicas::ReplicaDetails;
 use crate::api::shapes::HexId;
 
 /// Response to `GET folders`.
@@ -15,6 +17,9 @@ pub struct Folders {
     /// The folders that other nodes offer to this one.
     #[serde(default)]
     pub offers: Vec<FolderOffer>,
+    /// The encrypted replicas that this node stores.
+    #[serde(default)]
+    pub replicas: Vec<HostedReplica>,
 }
 
 /// What a node may do in a folder.
@@ -27,6 +32,8 @@ pub enum FolderAccess {
     ReadOnly,
     /// The member list excludes it.
     Excluded,
+    /// It is an encrypted replica.
+    Encrypted,
 }
 
 impl FolderAccess {
@@ -41,6 +48,7 @@ impl FolderAccess {
             FolderAccess::ReadWrite => "read-write",
             FolderAccess::ReadOnly => "read-only",
             FolderAccess::Excluded => "excluded",
+            FolderAccess::Encrypted => "encrypted",
         }
     }
 }
@@ -222,6 +230,16 @@ pub struct MemberProgress {
     pub partial: bool,
     /// Whether it runs a version that does not report its backlog.
     pub legacy: bool,
+    /// Present if it is an encrypted replica.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replica: Option<ReplicaDetails>,
+}
+
+impl MemberProgress {
+    /// What it may do.
+    pub fn access(&self) -> FolderAccess {
+        if self.replica.is_some() { FolderAccess::Encrypted } else { FolderAccess::of(self.writer) }
+    }
 }
 
 /// Whether a member is syncing.

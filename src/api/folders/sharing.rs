@@ -13,12 +13,15 @@ use crate::api::common::local_path::expand_home;
 use crate::api::operation::operations;
 use crate::api::peers::commands::named;
 use crate::api::shapes::HexId;
-use crate::folders::FolderId;
+use crate::folders::FolderKey;
 use crate::folders::frame::MEMBERS_MAX;
+use crate::folders::replica::code::RecoveryCode;
+use crate::folders::replica::keys::public_keys;
 use crate::folders::sharing::{Grant, ShareCommand, ShareError, SharePlan};
 use crate::members::Command;
 use crate::mesh::NodeId;
 use crate::mesh::access::FolderRole;
+use crate::store::random_secret;
 use crate::text::program::KITH;
 
 operations! {
@@ -45,6 +48,9 @@ pub struct AskShareFolder {
     /// Whether they only receive changes.
     #[serde(default)]
     pub read_only: bool,
+    /// Whether they become encrypted replicas, which cannot read the folder. This needs an admin.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub encrypted: bool,
 }
 
 /// Body of `POST folders/unshare`.
@@ -77,6 +83,9 @@ pub struct SharedWith {
     pub outcome: ShareOutcome,
     /// Why the member list could not be changed, so that a key from an earlier offer still works.
     pub warning: Option<String>,
+    /// The recovery code of a new encrypted replica. It is stored nowhere, so it cannot be shown again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recovery_code: Option<String>,
 }
 
 /// What sharing or unsharing has done for a node.
@@ -97,7 +106,24 @@ async fn share_folder(
     context: web::Data<ApiContext>,
     body: web::Json<AskShareFolder>,
 ) -> Answer<FolderShared> {
-    let grant = if body.read_only { Grant::Read } else { Grant::Write };
+    let grant = match (body.encrypted, body.read_only) {
+        (true, true) => {
+            return Err(Failure::usage(
+                "an encrypted replica cannot read the folder at all",
+                "leave out read_only",
+            ));
+        }
+        // A failure for one device must not lose the code of another.
+        (true, false) if body.with.len() > 1 => {
+            return Err(Failure::usage(
+                "each encrypted replica gets its own recovery code",
+                "name one device at a time",
+            ));
+        }
+        (true, false) => Grant::Encrypted,
+        (false, true) => Grant::Read,
+        (false, false) => Grant::Write,
+    };
     answer(Request { context: &context, folder: &body.folder, grant }.run(&body.with).await?)
 }
 
@@ -127,23 +153,42 @@ impl Request<'_> {
         let folder = expand_home(self.folder)?.into();
         let message = PlanSharing { folder, nodes: nodes.clone(), grant: self.grant };
         let planned = ask_patiently(context, "folders", &context.services.plan_sharing, message);
-        let SharingPlan { folder, name, plans } =
+        let SharingPlan { key, name, plans } =
             planned.await?.map_err(|why| self.refusal(None, why))?;
+        let folder = key.id();
         let mut steps = Vec::new();
         for (id, plan) in nodes.iter().zip(plans) {
             let node = labelled(*id, &context.view());
             let plan = plan.map_err(|error| self.objection(&node.label, &error))?;
             let outcome = self.outcome(&plan);
             steps.push((
-                plan.change,
-                SharedWith { id: node.id, label: node.label, outcome, warning: None },
+                plan,
+                SharedWith {
+                    id: node.id,
+                    label: node.label,
+                    outcome,
+                    warning: None,
+                    recovery_code: None,
+                },
             ));
         }
+        for (_, node) in
+            steps.iter_mut().filter(|(plan, _)| plan.is_replica != (self.grant == Grant::Encrypted))
+        {
+            node.recovery_code = self.set_replica(&key, node).await?;
+        }
         // Required changes come first, so that a node that is no admin is refused before anything has changed.
-        steps.sort_by_key(|(change, _)| !change.is_some_and(|change| change.required));
-        for (change, node) in &mut steps {
-            let Some(change) = change else { continue };
-            match self.set_role(folder, node.id.0, change.role).await? {
+        steps.sort_by_key(|(plan, _)| !plan.change.is_some_and(|change| change.required));
+        for (plan, node) in &mut steps {
+            let Some(change) = plan.change else { continue };
+            match self
+                .change_list(Command::FolderRole {
+                    folder: folder.0,
+                    member: node.id.0,
+                    role: change.role,
+                })
+                .await?
+            {
                 Ok(()) if change.role == FolderRole::Excluded => {
                     node.outcome = ShareOutcome::Excluded
                 }
@@ -152,9 +197,12 @@ impl Request<'_> {
                 Err(refused) => node.warning = Some(refused.why),
             }
         }
-        let message = ChangeSharing(ShareCommand::Set { folder, nodes, grant: self.grant });
-        let changed = ask_patiently(context, "folders", &context.services.change_sharing, message);
-        changed.await?.map_err(|why| self.refusal(None, why))?;
+        if self.grant != Grant::Encrypted {
+            let message = ChangeSharing(ShareCommand::Set { folder, nodes, grant: self.grant });
+            let changed =
+                ask_patiently(context, "folders", &context.services.change_sharing, message);
+            changed.await?.map_err(|why| self.refusal(None, why))?;
+        }
         Ok(FolderShared { name, nodes: steps.into_iter().map(|(_, node)| node).collect() })
     }
 
@@ -173,20 +221,32 @@ impl Request<'_> {
         Ok(nodes)
     }
 
-    async fn set_role(
+    /// Makes a node a replica and returns its recovery code, or ends that.
+    async fn set_replica(
         &self,
-        folder: FolderId,
-        member: NodeId,
-        role: FolderRole,
-    ) -> Result<Result<(), Refused>, Failure> {
-        let message = ChangeMembers(Command::FolderRole { folder: folder.0, member, role });
+        key: &FolderKey,
+        node: &SharedWith,
+    ) -> Result<Option<String>, Failure> {
+        let random = random_secret()
+            .map_err(|error| self.refusal(None, Refused { why: error.to_string() }))?;
+        let code = (self.grant == Grant::Encrypted).then(|| RecoveryCode::new(key, random));
+        let keys = code.as_ref().map(|code| public_keys(key, code.key().public()));
+        let changed = self
+            .change_list(Command::Replica { folder: key.id().0, member: node.id.0, keys })
+            .await?;
+        changed.map_err(|why| self.refusal(Some(&node.label), why))?;
+        Ok(code.map(|code| code.to_string()))
+    }
+
+    async fn change_list(&self, command: Command) -> Result<Result<(), Refused>, Failure> {
+        let message = ChangeMembers(command);
         let service = &self.context.services.change_members;
         Ok(ask_patiently(self.context, "member list", service, message).await?.map(drop))
     }
 
     /// The outcome if the member list does not change.
     fn outcome(&self, plan: &SharePlan) -> ShareOutcome {
-        match (self.grant, plan.joined) {
+        match (self.grant, plan.joined || plan.is_replica) {
             (Grant::Nothing, true) => ShareOutcome::Excluded,
             (Grant::Nothing, false) => ShareOutcome::Withdrawn,
             (_, true) => ShareOutcome::Member,
@@ -197,8 +257,15 @@ impl Request<'_> {
     fn objection(&self, who: &str, error: &ShareError) -> Failure {
         let failure = self.refusal(Some(who), Refused { why: error.to_string() });
         match error {
-            ShareError::NeedsMemberList => failure
+            ShareError::HadKey => failure.trying(
+                "remove the folder on all devices, and add it again; it then has a new key"
+                    .to_owned(),
+            ),
+            ShareError::NeedsMemberList | ShareError::ReplicaNeedsMemberList => failure
                 .trying(format!("{KITH} members enable creates one; then repeat this on an admin")),
+            ShareError::OlderVersion if self.grant == Grant::Encrypted => {
+                failure.trying("upgrade it".to_owned())
+            }
             ShareError::OlderVersion => failure.trying(format!(
                 "upgrade it, or give it the ticket that {KITH} folder ticket NAME prints"
             )),

@@ -3,7 +3,7 @@
 use super::Scrape;
 use super::mesh::PEER_DIGITS;
 use super::sheet::{FamilyInfo, Labels, MetricSheet, bytes, plain, seconds};
-use crate::api::folders::{Folder, MemberProgress};
+use crate::api::folders::{Folder, HostedReplica, MemberProgress, ReplicaDetails};
 use crate::text::{escape, escape_to};
 
 /// Maximum number of members with their own series, over all folders.
@@ -46,6 +46,7 @@ pub(super) fn add_to(sheet: &mut MetricSheet, seen: &Scrape) {
         .flat_map(|folder| folder.members.iter().map(move |member| (folder, member)))
         .take(MEMBERS_MAX)
         .collect();
+    add_replicas(sheet, &members, seen.hosted.as_deref().unwrap_or_default());
     sheet.gauges_of(
         plain("folder_member_backlog", "Changes that a member lacks; absent if unknown"),
         members.iter().filter_map(|(folder, member)| {
@@ -63,9 +64,47 @@ pub(super) fn add_to(sheet: &mut MetricSheet, seen: &Scrape) {
     );
 }
 
-/// Names are not unique, so the path is a label, too.
+/// The sizes of the encrypted replicas of this node's folders, and of those that it stores.
+fn add_replicas(
+    sheet: &mut MetricSheet,
+    members: &[(&Folder, &MemberProgress)],
+    hosted: &[HostedReplica],
+) {
+    let of_members = |value: fn(&ReplicaDetails) -> Option<f64>| {
+        members.iter().filter_map(move |(folder, member)| {
+            Some((member_labels(folder, member), value(member.replica.as_ref()?)?))
+        })
+    };
+    let of_hosted = |value: fn(&HostedReplica) -> Option<u64>| {
+        hosted.iter().filter_map(move |replica| {
+            Some((named(&replica.name, &replica.path), value(replica)? as f64))
+        })
+    };
+    sheet.gauges_of(
+        bytes("folder_replica", "Size of an encrypted replica of a folder"),
+        of_members(|replica| Some(replica.bytes? as f64)),
+    );
+    sheet.gauges_of(
+        seconds("folder_replica_verified", "When a replica was last verified, Unix time"),
+        of_members(|replica| Some(replica.verified_ms? as f64 / 1000.0)),
+    );
+    sheet.gauges_of(
+        bytes("replica", "Size of an encrypted replica on this node"),
+        of_hosted(|replica| replica.bytes),
+    );
+    sheet.gauges_of(
+        bytes("replica_room", "What such a replica still takes; 0 if it has stopped"),
+        of_hosted(|replica| replica.room_bytes.or(replica.problem.as_ref().map(|_| 0))),
+    );
+}
+
 fn labels(folder: &Folder) -> Labels {
-    vec![("folder", escape(&folder.name)), ("path", escape_to(&folder.path, 256))]
+    named(&folder.name, &folder.path)
+}
+
+/// Names are not unique, so the path is a label, too.
+fn named(name: &str, path: &str) -> Labels {
+    vec![("folder", escape(name)), ("path", escape_to(path, 256))]
 }
 
 fn member_labels(folder: &Folder, member: &MemberProgress) -> Labels {

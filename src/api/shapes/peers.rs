@@ -66,6 +66,10 @@ pub struct Peer {
     /// The host names at which it is dialled, as `host:port`; absent if there are none. Hostile text until escaped.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hosts: Vec<String>,
+    /// The addresses at which it says that it listens.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(value_type = Vec<String>)]
+    pub listens: Vec<SocketAddr>,
     /// Whether it was reached, but one end has refused the last connection; absent otherwise.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub refused: bool,
@@ -148,6 +152,7 @@ impl Peer {
             indirect: row.indirect.clone(),
             low_power: node.is_some_and(|node| PowerMode::of(&node.card) == PowerMode::Low),
             hosts: row.hosts.clone(),
+            listens: node.map_or(Vec::new(), |node| node.card.addrs.to_vec()),
             refused: row.refused,
             tags: device.map(|node| Tags::of(&node.card).into_map()).unwrap_or_default(),
         }
@@ -171,6 +176,7 @@ impl Peer {
             indirect: None,
             low_power: PowerMode::of(&node.card) == PowerMode::Low,
             hosts: node.card.hosts().map(str::to_owned).collect(),
+            listens: node.card.addrs.to_vec(),
             refused: false,
             tags: Tags::of(&node.card).into_map(),
         }

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
 
+use super::{RecoverArgs, ReplicaArgs, ReplicaPolicy, VerifyArgs};
 use crate::api::folders::LOG_LIMIT_MAX;
 use crate::text::amount::{self, AmountError};
 
@@ -54,6 +55,9 @@ pub enum FolderVerb {
         /// Let them receive changes but not make any
         #[arg(long)]
         read_only: bool,
+        /// Make the device an encrypted replica: a backup that syncs, and cannot read the folder (unaudited)
+        #[arg(long, conflicts_with = "read_only")]
+        encrypted: bool,
     },
     /// Withdraw an offer, or exclude a device from a folder; its copy of the files stays
     Unshare(ShareArgs),
@@ -165,6 +169,12 @@ pub enum FolderVerb {
         #[arg(long)]
         json: bool,
     },
+    /// Check a folder's encrypted replicas, and repair them
+    Verify(VerifyArgs),
+    /// Encrypt new data on a folder's replicas with a new key
+    Rekey(ReplicaArgs),
+    /// Rebuild a folder from an encrypted replica; reads the recovery code from standard input
+    Recover(RecoverArgs),
     /// Change the options of a folder, or print them
     Set {
         /// The folder.
@@ -183,7 +193,7 @@ pub struct FolderOptions {
     #[arg(long, value_name = "BOOL")]
     pub confirm_deletes: Option<bool>,
     /// Size cap of the history, such as 5GiB; 0 selects the default, a tenth of the disk
-    #[arg(long, value_name = "SIZE", value_parser = history_max)]
+    #[arg(long, value_name = "SIZE", value_parser = size_or_zero)]
     pub history_max: Option<u64>,
     /// Whether .gitignore files apply, too
     #[arg(long, value_name = "BOOL")]
@@ -191,6 +201,9 @@ pub struct FolderOptions {
     /// Whether to ignore .DS_Store, Thumbs.db, the lock files of editors and similar files
     #[arg(long, value_name = "BOOL")]
     pub ignore_litter: Option<bool>,
+    /// The options of an encrypted replica.
+    #[command(flatten)]
+    pub policy: ReplicaPolicy,
 }
 
 /// Options of `folder add` and `folder join`.
@@ -254,11 +267,14 @@ pub struct AcceptArgs {
     /// The local directory [default: a new one in the current directory]
     pub dir: Option<PathBuf>,
     /// Accept all offers, each into a new directory in the current directory
-    #[arg(long, conflicts_with = "offer")]
+    #[arg(long, conflicts_with_all = ["offer", "keep_s", "max_bytes"])]
     pub all: bool,
     /// Allow a non-empty directory; its files are sent to all devices that have the folder
     #[arg(long, requires = "dir")]
     pub merge: bool,
+    /// The options of an encrypted replica.
+    #[command(flatten)]
+    pub policy: ReplicaPolicy,
     /// Do not publish changes made here
     #[arg(long)]
     pub receive_only: bool,
@@ -342,7 +358,7 @@ pub struct WaitArgs {
     pub json: bool,
 }
 
-fn history_max(text: &str) -> Result<u64, AmountError> {
+pub(super) fn size_or_zero(text: &str) -> Result<u64, AmountError> {
     if text == "0" { Ok(0) } else { amount::bytes(text) }
 }
 
@@ -352,8 +368,8 @@ mod tests {
 
     #[test]
     fn a_history_cap_needs_a_unit_unless_it_is_zero() {
-        assert_eq!(history_max("0"), Ok(0));
-        assert_eq!(history_max("5GiB"), Ok(5 << 30));
-        assert!(history_max("5").is_err());
+        assert_eq!(size_or_zero("0"), Ok(0));
+        assert_eq!(size_or_zero("5GiB"), Ok(5 << 30));
+        assert!(size_or_zero("5").is_err());
     }
 }

@@ -6,6 +6,7 @@ use std::path::Path;
 use super::call_and_print;
 use super::membership::MARKER;
 use super::naming::{SANDBOXED, absolute, around, is_missing, name_or_path, whole};
+use super::replicas;
 use crate::api::folders::{
     AskAboutFolder, AskFolderOptions, AskFolderPath, AskMoveFolder, AskRescan, AskRevert, Folder,
     FolderResult, PathAction, quantity,
@@ -138,7 +139,14 @@ fn confirm_purge(folder: &str) -> Result<(), CliError> {
 
 /// Changes the given options, and prints all options.
 pub fn set(client: &Client, one: &OneFolder, options: FolderOptions) -> Result<(), CliError> {
+    if let Some(replica) = replicas::hosted(client, &one.folder)? {
+        return replicas::set(client, replica, one, options);
+    }
     let mut folder = around(client, &one.folder)?;
+    if options.policy != Default::default() {
+        let why = "only an encrypted replica can change its own --keep and --max";
+        return Err(CliError::usage("cannot set this option", why, "run this on the replica"));
+    }
     if options != FolderOptions::default() {
         let ask = AskFolderOptions {
             folder: folder.key().to_owned(),

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use super::naming::{SANDBOXED, absolute, is_missing, whole};
+use super::replicas;
 use crate::api::folders::{AddedFolder, AskFolder, AskLeaveFolder};
 use crate::api::op;
 use crate::cli::args::FolderMode;
@@ -91,6 +92,9 @@ pub fn ticket(client: &Client, folder: &str, read_only: bool) -> Result<(), CliE
 }
 
 pub fn leave(client: &Client, folder: &str) -> Result<(), CliError> {
+    if let Some(replica) = replicas::hosted(client, folder)? {
+        return replicas::leave(client, replica);
+    }
     let found = whole(client, folder).map_err(|error| match error.exit() {
         // Scripts rely on the exit status 1 for a folder that does not exist.
         Exit::Usage => error.ending(Exit::Failed),

@@ -5,12 +5,15 @@ mod control;
 mod history;
 mod membership;
 mod naming;
+mod recover;
+mod replicas;
 mod sharing;
 mod time;
 mod wait;
 
 pub use conflicts::conflicts_in;
 pub use naming::lookup;
+pub use replicas::hosted_named;
 pub use time::parse_time;
 
 use serde::de::DeserializeOwned;
@@ -20,45 +23,58 @@ use super::client::{Client, Reply};
 use super::daemon;
 use super::error::CliError;
 use super::terminal_style::{TerminalStyle, print};
+use crate::api::folders::{FolderAccess, ReplicaAction};
 use crate::api::operation::Request;
 
 /// Performs the command and prints the result.
 pub fn folder(flags: &Flags, verb: &FolderVerb, style: TerminalStyle) -> Result<(), CliError> {
-    let client = &Client::to(daemon::find(flags)?);
+    let client = || daemon::find(flags).map(Client::to);
     match verb {
         FolderVerb::List { name, show } => {
-            super::queries::folders(client, name.as_deref(), *show, style)
+            super::queries::folders(&client()?, name.as_deref(), *show, style)
         }
-        FolderVerb::Add { dir, mode } => membership::add(client, dir, *mode),
-        FolderVerb::Join { ticket, dir, mode } => membership::join(client, ticket, dir, *mode),
-        FolderVerb::Ticket { folder, read_only } => membership::ticket(client, folder, *read_only),
-        FolderVerb::Share { args, read_only } => sharing::share(client, args, *read_only),
-        FolderVerb::Unshare(args) => sharing::unshare(client, args),
-        FolderVerb::Members(one) => sharing::members(client, one, style),
-        FolderVerb::Accept(args) => sharing::accept(client, args),
-        FolderVerb::Decline { offer, json } => sharing::decline(client, offer, *json),
-        FolderVerb::Leave { folder } => membership::leave(client, folder),
-        FolderVerb::Versions { path, json } => history::versions(client, path, *json, style),
-        FolderVerb::Restore(args) => history::restore(client, args),
+        FolderVerb::Add { dir, mode } => membership::add(&client()?, dir, *mode),
+        FolderVerb::Join { ticket, dir, mode } => membership::join(&client()?, ticket, dir, *mode),
+        FolderVerb::Ticket { folder, read_only } => {
+            membership::ticket(&client()?, folder, *read_only)
+        }
+        FolderVerb::Share { args, encrypted: true, .. } => {
+            sharing::share(&client()?, args, FolderAccess::Encrypted)
+        }
+        FolderVerb::Share { args, read_only, .. } => {
+            sharing::share(&client()?, args, FolderAccess::of(!read_only))
+        }
+        FolderVerb::Unshare(args) => sharing::unshare(&client()?, args),
+        FolderVerb::Members(one) => sharing::members(&client()?, one, style),
+        FolderVerb::Accept(args) => sharing::accept(&client()?, args),
+        FolderVerb::Decline { offer, json } => sharing::decline(&client()?, offer, *json),
+        FolderVerb::Leave { folder } => membership::leave(&client()?, folder),
+        FolderVerb::Versions { path, json } => history::versions(&client()?, path, *json, style),
+        FolderVerb::Restore(args) => history::restore(&client()?, args),
         FolderVerb::Log { folder, limit, json } => {
-            history::log(client, folder.as_deref(), *limit, *json, style)
+            history::log(&client()?, folder.as_deref(), *limit, *json, style)
         }
         FolderVerb::Conflicts { folder, json } => {
-            conflicts::conflicts(client, folder.as_deref(), *json, style)
+            conflicts::conflicts(&client()?, folder.as_deref(), *json, style)
         }
-        FolderVerb::Resolve(args) => conflicts::resolve(client, args),
-        FolderVerb::Wait(args) => wait::wait(client, args),
-        FolderVerb::Pause(one) => control::pause(client, one),
-        FolderVerb::Resume(one) => control::resume(client, one),
-        FolderVerb::Rescan { one, verify } => control::rescan(client, one, *verify),
-        FolderVerb::Confirm(one) => control::confirm(client, one),
-        FolderVerb::Revert { one, dry_run, yes } => control::revert(client, one, *dry_run, *yes),
-        FolderVerb::Dismiss(one) => control::dismiss(client, one),
-        FolderVerb::Move { one, dir } => control::relocate(client, one, dir),
-        FolderVerb::Exclude(one) => control::exclude(client, one),
-        FolderVerb::Include(one) => control::include(client, one),
-        FolderVerb::Purge { folder, yes, json } => control::purge(client, folder, *yes, *json),
-        FolderVerb::Set { one, options } => control::set(client, one, *options),
+        FolderVerb::Resolve(args) => conflicts::resolve(&client()?, args),
+        FolderVerb::Wait(args) => wait::wait(&client()?, args),
+        FolderVerb::Pause(one) => control::pause(&client()?, one),
+        FolderVerb::Resume(one) => control::resume(&client()?, one),
+        FolderVerb::Rescan { one, verify } => control::rescan(&client()?, one, *verify),
+        FolderVerb::Confirm(one) => control::confirm(&client()?, one),
+        FolderVerb::Revert { one, dry_run, yes } => {
+            control::revert(&client()?, one, *dry_run, *yes)
+        }
+        FolderVerb::Dismiss(one) => control::dismiss(&client()?, one),
+        FolderVerb::Move { one, dir } => control::relocate(&client()?, one, dir),
+        FolderVerb::Exclude(one) => control::exclude(&client()?, one),
+        FolderVerb::Include(one) => control::include(&client()?, one),
+        FolderVerb::Purge { folder, yes, json } => control::purge(&client()?, folder, *yes, *json),
+        FolderVerb::Verify(args) => replicas::verify(&client()?, args),
+        FolderVerb::Rekey(args) => replicas::control(&client()?, args, ReplicaAction::Rekey),
+        FolderVerb::Recover(args) => recover::recover(flags, args),
+        FolderVerb::Set { one, options } => control::set(&client()?, one, *options),
     }
 }
 

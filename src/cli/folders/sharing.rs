@@ -2,39 +2,67 @@
 
 use std::path::Path;
 
-use super::call_and_print;
 use super::membership::{MARKER, warn_of_disk};
 use super::naming::{SANDBOXED, absolute, around, is_missing, whole};
+use super::{call_and_print, replicas};
 use crate::api::folders::{
     AcceptedFolders, AskAccept, AskAcceptAll, AskDecline, AskShareFolder, AskUnshareFolder,
     FolderAccess, FolderOffer, FolderShared, ShareOutcome, quantity,
 };
 use crate::api::op;
-use crate::cli::args::{AcceptArgs, OneFolder, ShareArgs};
+use crate::cli::args::{AcceptArgs, OneFolder, ReplicaPolicy, ShareArgs};
 use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::letters::print_note;
 use crate::cli::members::prompt;
 use crate::cli::send::recipients::rejoined;
-use crate::cli::table::{folder_members, sentence};
-use crate::cli::terminal_style::TerminalStyle;
+use crate::cli::table::{folder_members, hosted_policy, sentence};
+use crate::cli::terminal_style::{TerminalStyle, print};
 use crate::store::unix_ms;
 use crate::text::program::{KITH, PROGRAM};
 use crate::text::{escape, in_shell};
 
-pub fn share(client: &Client, args: &ShareArgs, read_only: bool) -> Result<(), CliError> {
-    let access = FolderAccess::of(!read_only);
+const CODE_ADVICE: &str = "Keep it away from your devices and from the replica. It is not shown again, and nothing else can\n\
+                           recover the folder once your devices are lost. Encrypted replicas have had no independent audit.";
+
+pub fn share(client: &Client, args: &ShareArgs, access: FolderAccess) -> Result<(), CliError> {
     let names = rejoined(client, &args.with);
+    if args.all && access != FolderAccess::Encrypted {
+        check_no_replica(client, &names)?;
+    }
     for_each_folder(client, args, |folder| {
         let with =
             if args.all { unrestricted(client, &folder, &names, access)? } else { names.clone() };
         if with.is_empty() {
             return Ok(());
         }
-        let ask = AskShareFolder { folder, with, read_only };
+        let ask = AskShareFolder {
+            folder,
+            with,
+            read_only: access == FolderAccess::ReadOnly,
+            encrypted: access == FolderAccess::Encrypted,
+        };
         call_and_print(client, &op::share_folder(&ask), args.json, |done| outcomes(done, access))
             .map(drop)
     })
+}
+
+/// A device that may not read one folder must not get all others because `--encrypted` was forgotten.
+fn check_no_replica(client: &Client, nodes: &[String]) -> Result<(), CliError> {
+    let folders = client.call(&op::folders())?.folders;
+    for replica in folders.iter().flat_map(|folder| folder.replicas()) {
+        for who in nodes {
+            if client.call(&op::why(who))?.id == replica.id {
+                let what = format!("cannot share all folders with {who}");
+                return Err(CliError::usage(
+                    &what,
+                    "it is an encrypted replica",
+                    "add --encrypted, or name each folder that it may read",
+                ));
+            }
+        }
+    }
+    Ok(())
 }
 
 /// The nodes that have not been given less than `access` to a folder. Sharing all folders must not undo a restriction
@@ -114,6 +142,12 @@ fn outcomes(done: &FolderShared, access: FolderAccess) -> String {
                 format!("{who} is excluded from {name}; files that it already has stay there\n")
             }
         };
+        if let Some(code) = &node.recovery_code {
+            text += &format!(
+                "\nRecovery code of {name} on {who}:\n\n    {}\n\n{CODE_ADVICE}\n{who} now gets only the ports that are offered to it by name.\n",
+                sentence(code)
+            );
+        }
         if let Some(why) = &node.warning {
             text += &format!(
                 "  ! a key that {who} has already received still works: {}\n",
@@ -132,7 +166,8 @@ pub fn members(client: &Client, one: &OneFolder, style: TerminalStyle) -> Result
 }
 
 pub fn accept(client: &Client, args: &AcceptArgs) -> Result<(), CliError> {
-    let AcceptArgs { receive_only, gitignore, .. } = *args;
+    let AcceptArgs { receive_only, gitignore, policy: ReplicaPolicy { keep_s, max_bytes }, .. } =
+        *args;
     let path = args.dir.as_deref().map(absolute).transpose()?;
     let parent = path.is_none().then(|| absolute(Path::new("."))).transpose()?;
     if path.is_none() {
@@ -140,7 +175,16 @@ pub fn accept(client: &Client, args: &AcceptArgs) -> Result<(), CliError> {
     }
     let done = match args.offer.clone() {
         Some(offer) => {
-            let ask = AskAccept { offer, path, parent, merge: args.merge, receive_only, gitignore };
+            let ask = AskAccept {
+                offer,
+                path,
+                parent,
+                merge: args.merge,
+                keep_s,
+                max_bytes,
+                receive_only,
+                gitignore,
+            };
             call_and_print(client, &op::accept_folder(&ask), args.json, accepted)?
         }
         None => {
@@ -148,7 +192,11 @@ pub fn accept(client: &Client, args: &AcceptArgs) -> Result<(), CliError> {
             call_and_print(client, &op::accept_all_folders(&ask), args.json, accepted)?
         }
     };
-    let new = done.folders.iter().filter(|folder| !folder.offer.upgrade);
+    for folder in done.folders.iter().filter(|folder| folder.offer.encrypted && !args.json) {
+        replicas::hosted(client, &folder.offer.id)?
+            .map_or(Ok(()), |replica| print(&hosted_policy(&replica)))?;
+    }
+    let new = done.folders.iter().filter(|folder| !folder.offer.upgrade && !folder.offer.encrypted);
     let mut paths = new.filter_map(|folder| folder.path.as_deref());
     if let Some(path) = paths.clone().find(|path| is_missing(&Path::new(path).join(MARKER))) {
         let remedy =
@@ -181,7 +229,8 @@ pub fn accept(client: &Client, args: &AcceptArgs) -> Result<(), CliError> {
 /// Warns of each offer whose name is that of a directory with files in it. Asks only if a person reads the output.
 fn confirm_new_directories(client: &Client, wanted: Option<&str>) -> Result<(), CliError> {
     for offer in client.call(&op::folders())?.offers {
-        let is_wanted = !offer.upgrade && wanted.is_none_or(|text| offer.answers_to(text));
+        let is_wanted =
+            !offer.upgrade && !offer.encrypted && wanted.is_none_or(|text| offer.answers_to(text));
         let dir = Path::new(".").join(&offer.name);
         if is_wanted && dir.read_dir().is_ok_and(|mut entries| entries.next().is_some()) {
             let name = sentence(&in_shell(&offer.name));
@@ -205,6 +254,9 @@ fn accepted(done: &AcceptedFolders) -> String {
     for folder in &done.folders {
         let offer = described(&folder.offer);
         text += &match &folder.path {
+            Some(path) if folder.offer.encrypted => {
+                format!("accepted {offer} as an encrypted replica into {}\n", sentence(path))
+            }
             Some(path) if folder.offer.upgrade => {
                 format!("accepted write access to {offer} in {}\n", sentence(path))
             }

@@ -10,7 +10,8 @@ use crate::cli::folders::parse_time;
 use crate::cli::terminal_style::print;
 use crate::cli::time_zone::local_zone;
 use crate::cli::{daemon, table};
-use crate::text::escape;
+use crate::text::program::KITH;
+use crate::text::{escape, in_shell};
 
 /// Shows what a removal would do, removes the node once that is confirmed, and reports who enforces it.
 pub fn remove(flags: &Flags, args: &RemoveArgs) -> Result<(), CliError> {
@@ -35,7 +36,22 @@ pub fn remove(flags: &Flags, args: &RemoveArgs) -> Result<(), CliError> {
         ask.who = plan.id.0.to_string();
     }
     let answer = client.reply(&op::remove_member(&ask))?;
-    print(&if args.json { answer.pretty()? } else { table::removal(&answer.body()?) })
+    if args.json {
+        return print(&answer.pretty()?);
+    }
+    print(&table::removal(&answer.body()?))?;
+    // The removal has succeeded, whatever the folders say.
+    print(&rekey_advice(&client).unwrap_or_else(|error| {
+        format!("cannot list the encrypted replicas: {}\n", error.in_short())
+    }))
+}
+
+fn rekey_advice(client: &Client) -> Result<String, CliError> {
+    let folders = client.call(&op::folders())?.folders;
+    let replicated = folders.iter().filter(|folder| folder.replicas().next().is_some());
+    let lines = replicated.map(|folder| { let name = table::sentence(&in_shell(&folder.name));
+format!("{name} gets a new key at the next contact with its encrypted replica; to be sure of that now: {KITH} folder rekey {name}\n") });
+    Ok(lines.collect())
 }
 
 fn since(text: &str) -> Result<u64, CliError> {

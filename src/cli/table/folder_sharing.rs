@@ -30,7 +30,12 @@ const MEMBERS: [Column; 5] = [
 pub(super) fn offers(offers: &[FolderOffer], style: TerminalStyle) -> String {
     let mut table = Table::new(&OFFERS, style);
     for offer in offers {
-        let access = FolderAccess::of(!offer.read_only).as_str();
+        let access = if offer.encrypted {
+            FolderAccess::Encrypted
+        } else {
+            FolderAccess::of(!offer.read_only)
+        }
+        .as_str();
         let upgrade = if offer.upgrade { " (now read-only)" } else { "" };
         table.row([
             escape(&offer.name).into(),

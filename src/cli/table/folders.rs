@@ -1,10 +1,11 @@
 //! Formats the status of synced folders.
 
 use super::folder_sharing::offers;
+use super::replicas::{hosted_replicas, replica_lines};
 use super::{Cell, Column, SENTENCE_COLUMNS_MAX, Table, ago, sentence};
 use crate::api::folders::{
-    Folder, FolderAccess, FolderNotice, FolderState, Folders, LostVersion, MemberPresence,
-    NoticeKind, Reverted, quantity,
+    Folder, FolderNotice, FolderState, Folders, LostVersion, MemberPresence, NoticeKind, Reverted,
+    quantity,
 };
 use crate::cli::terminal_style::TerminalStyle;
 use crate::store::folders::SKIPPED_MAX;
@@ -36,12 +37,14 @@ const MEMBERS: [Column; 6] = [
 
 /// `node folders`
 pub fn folders(all: &Folders, style: TerminalStyle) -> String {
-    let here = || overview(&by_name(&all.folders), FILES_SHOWN, style);
-    match (all.folders.is_empty(), all.offers.is_empty()) {
-        (true, true) => format!("no folders; {KITH} folder add DIR creates one\n"),
-        (true, false) => offers(&all.offers, style),
-        (false, true) => here(),
-        (false, false) => format!("{}\n{}", here(), offers(&all.offers, style)),
+    let tables = [
+        (!all.folders.is_empty()).then(|| overview(&by_name(&all.folders), FILES_SHOWN, style)),
+        (!all.replicas.is_empty()).then(|| hosted_replicas(&all.replicas, style)),
+        (!all.offers.is_empty()).then(|| offers(&all.offers, style)),
+    ];
+    match Vec::from_iter(tables.into_iter().flatten()) {
+        none if none.is_empty() => format!("no folders; {KITH} folder add DIR creates one\n"),
+        tables => tables.join("\n"),
     }
 }
 
@@ -64,6 +67,7 @@ pub fn folder_details(
         text += &format!("\n{}", members(folder, now_ms, style));
     }
     let mut table = Table::pairs(style);
+    replica_lines(folder, now_ms).for_each(|line| table.pair("replica", line));
     let history = &folder.history;
     let versions = quantity(history.versions, "version");
     let usage = format!("{versions}, {}", size(history.bytes));
@@ -182,7 +186,7 @@ fn members(folder: &Folder, now_ms: u64, style: TerminalStyle) -> String {
             escape(&member.label).into(),
             member.id.0.short().into(),
             style.word(folder.presence_of(member).as_str(), released).into(),
-            FolderAccess::of(member.writer).as_str().into(),
+            member.access().as_str().into(),
             Cell::number(member.backlog.map_or("unknown".into(), |count| count.to_string())),
             contact.into(),
         ]);

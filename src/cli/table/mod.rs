@@ -14,6 +14,7 @@ mod history;
 mod layout;
 mod letters;
 mod members;
+mod replicas;
 mod route;
 mod vocabulary;
 
@@ -28,14 +29,13 @@ pub use files::{
 pub use folder_sharing::folder_members;
 pub use folders::{by_name, folder, folder_details, folder_options, folders, reverted};
 pub use forwards::{forwards, offers};
-#[cfg(test)]
-pub use history::local_time;
-pub use history::{folder_log, restored, versions};
+pub use history::{folder_log, local_time, restored, versions};
 pub use layout::{Cell, Color, Column, Table, fit, fold, painted};
 pub use letters::{
     empty, inbox, letter, letters, plain_inbox, pushed, recipient, relays, sent, turned,
 };
 pub use members::{invitations, members, removal, removal_plan, validity};
+pub use replicas::{hosted_policy, hosted_replicas, replica_results};
 pub use route::{path, ping};
 pub use vocabulary::{activity, connection, device_state, reach};
 

@@ -385,6 +385,11 @@ impl FolderStore {
         )
     }
 
+    /// The hashes of a content's pieces, if they are known without reading it.
+    pub fn known_list(&self, id: &FolderId, content: Content) -> Option<Vec<u8>> {
+        sources::known_list(&*self.site(id)?, content)
+    }
+
     fn read_part(
         &self,
         opener: &mut Opener,

@@ -197,6 +197,7 @@ impl Site {
             items.push((Item::State, encode(state)));
             items.push((Item::Alerts, encode(&state.alerts)));
             items.push((Item::Health, encode(&state.health)));
+            items.push((Item::Replicas, encode(&state.replicas)));
             if !state.removals.is_empty() {
                 items.push((Item::Removals, encode(&state.removals)));
             }

@@ -93,6 +93,8 @@ pub(super) enum Item {
     Alerts = 16,
     /// [`FolderState::health`].
     Health = 17,
+    /// [`FolderState::replicas`].
+    Replicas = 18,
     /// The rule files, the options for ignoring, and how to recognise private files.
     Privacy = 12,
 }
@@ -181,7 +183,9 @@ impl Tables {
         let removals = self.item(id, Item::Removals)?.unwrap_or_default();
         let alerts = self.item(id, Item::Alerts)?.unwrap_or_default();
         let health = self.item(id, Item::Health)?.unwrap_or_default();
+        let replicas = self.item(id, Item::Replicas)?.unwrap_or_default();
         Ok(FolderState {
+            replicas,
             removals,
             alerts,
             health,

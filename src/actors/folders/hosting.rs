@@ -1,0 +1,180 @@
+//! The encrypted replicas on this node: their housekeeping, their news for members, and the user's commands.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use actix::{AsyncContext, Context, Handler, MessageResult};
+use tokio::sync::{Semaphore, watch};
+
+use super::Folders;
+use super::commands::Caller;
+use super::requests::{Later, refused};
+use super::serving::{Mark, Served, Server, Users};
+use crate::actors::messages::{ChangeHosting, HostedWanted, ReplicaCalled, ShownReplica};
+use crate::actors::send::to;
+use crate::alarms::Topic;
+use crate::folders::FolderId;
+use crate::folders::frame::FolderFrame;
+use crate::mesh::access::Access;
+use crate::store::replicas::ReplicaStore;
+use crate::text::escape;
+use crate::wire::Frame;
+
+/// Interval of the housekeeping while nobody uses a replica.
+const TIDY_EVERY: Duration = Duration::from_secs(60);
+/// Maximum number of conversations with members, and of those with callers from outside the network.
+const CONVERSATIONS_MAX: [usize; 2] = [256, 16];
+
+/// What the actor keeps for hosting.
+pub(super) struct Hosting {
+    pub access: watch::Sender<Arc<Access>>,
+    users: Users,
+    slots: [Arc<Semaphore>; 2],
+    /// The replicas that are being tidied, and whether each needs another round.
+    tidying: BTreeMap<FolderId, bool>,
+    has_timer: bool,
+}
+
+impl Default for Hosting {
+    fn default() -> Hosting {
+        let slots = CONVERSATIONS_MAX.map(|max| Arc::new(Semaphore::new(max)));
+        Hosting {
+            access: watch::Sender::default(),
+            users: Users::default(),
+            slots,
+            tidying: BTreeMap::new(),
+            has_timer: false,
+        }
+    }
+}
+
+impl Folders {
+    /// Tidies all replicas, now and regularly. A node without any sets no timer.
+    pub(super) fn tend_hosted(&mut self, ctx: &mut Context<Self>) {
+        self.report_hosted();
+        for row in self.ports.hosted.rows().iter().filter(|row| row.hosted.directory().is_some()) {
+            self.tidy_hosted(row.folder, ctx);
+            if !std::mem::replace(&mut self.hosting.has_timer, true) {
+                ctx.run_later(TIDY_EVERY, |actor, ctx| {
+                    actor.hosting.has_timer = false;
+                    actor.tend_hosted(ctx);
+                });
+            }
+        }
+    }
+
+    fn tidy_hosted(&mut self, folder: FolderId, ctx: &mut Context<Self>) {
+        if *self.hosting.tidying.entry(folder).and_modify(|again| *again = true).or_default() {
+            return;
+        }
+        self.ports.hosts.lane(folder).run(
+            ctx,
+            move |store: &ReplicaStore| store.tidy(folder),
+            move |actor, has_more, ctx| {
+                actor.report_hosted();
+                if actor.hosting.tidying.remove(&folder) == Some(true) || has_more {
+                    actor.tidy_hosted(folder, ctx);
+                }
+            },
+        );
+    }
+
+    /// Tells linked members of changes, and the user of failures.
+    fn report_hosted(&mut self) {
+        let store = &self.ports.hosted;
+        self.hosting.users.lock().retain(|(folder, peer, conn), told| {
+            let mark = Mark::of(store, folder);
+            let is_linked = self.is_current(peer, *conn);
+            if is_linked && std::mem::replace(told, mark) != mark {
+                self.tell_peer(
+                    peer,
+                    "replicas",
+                    &Frame::Folders(FolderFrame::ReplicaChanged { folder: *folder }),
+                );
+            }
+            is_linked
+        });
+        let failures = store.rows().into_iter().filter_map(|row| {
+            let (directory, denial) = row.hosted.directory().zip(row.condition?.err())?;
+            Some(format!(
+                "encrypted replica {} in {}: {denial}",
+                escape(&row.hosted.name),
+                directory.display()
+            ))
+        });
+        match Vec::from_iter(failures.chain(store.unreadable().map(str::to_owned))).join("; ") {
+            none if none.is_empty() => self.ports.alarms.clear(Topic::Replicas),
+            failures => self.ports.alarms.raise(Topic::Replicas, failures),
+        }
+    }
+}
+
+impl Handler<ReplicaCalled> for Folders {
+    type Result = ();
+
+    fn handle(&mut self, call: ReplicaCalled, ctx: &mut Context<Self>) {
+        let Ok(slot) =
+            self.hosting.slots[usize::from(call.member().is_none())].clone().try_acquire_owned()
+        else {
+            return log::debug!("a conversation with a replica was refused: too many are open");
+        };
+        let server = Server {
+            me: self.ports.graph.borrow().me,
+            access: self.hosting.access.subscribe(),
+            store: self.ports.hosted.clone(),
+            workers: self.ports.hosts.clone(),
+            users: self.hosting.users.clone(),
+            hooks: self.ports.hooks.clone(),
+            throttle: self.throttle.clone(),
+            served: to(&ctx.address()),
+            _slot: slot,
+        };
+        if !self.ports.net.spawn(server.serve(call)) {
+            log::error!("the thread for replicas has ended");
+        }
+    }
+}
+
+impl Handler<Served> for Folders {
+    type Result = ();
+
+    fn handle(&mut self, Served(folder): Served, ctx: &mut Context<Self>) {
+        self.report_hosted();
+        self.tidy_hosted(folder, ctx);
+    }
+}
+
+impl Handler<HostedWanted> for Folders {
+    type Result = MessageResult<HostedWanted>;
+
+    fn handle(&mut self, _: HostedWanted, _: &mut Context<Self>) -> Self::Result {
+        let me = self.ports.graph.borrow().me;
+        let access = self.hosting.access.borrow();
+        let shown = self.ports.hosted.rows().into_iter().map(|row| ShownReplica {
+            is_shared: access.replicas().any(|(folder, id, _)| folder == row.folder.0 && id == me),
+            row,
+        });
+        MessageResult(shown.collect())
+    }
+}
+
+impl Handler<ChangeHosting> for Folders {
+    type Result = Later<()>;
+
+    fn handle(
+        &mut self,
+        ChangeHosting { folder, change }: ChangeHosting,
+        ctx: &mut Context<Self>,
+    ) -> Self::Result {
+        let (caller, later) = Caller::new();
+        let call = move |store: &ReplicaStore| {
+            store.change(folder, change).map(|()| _ = store.tidy(folder))
+        };
+        self.ports.hosts.lane(folder).run(ctx, call, |actor, changed, ctx| {
+            actor.tend_hosted(ctx);
+            caller.answer(changed.map_err(refused));
+        });
+        later
+    }
+}

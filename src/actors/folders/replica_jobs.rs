@@ -1,0 +1,112 @@
+//! Runs the core's conversations with encrypted replicas, each on a worker thread and a stream of its own.
+
+use actix::{Context, Handler};
+use tokio::sync::watch;
+
+use super::Folders;
+use super::requests::Later;
+use crate::actors::messages::ControlReplica;
+use crate::folders::FolderId;
+use crate::folders::entry::Content;
+use crate::folders::event::{Answer, Command, Event, FileState};
+use crate::folders::layout::Part;
+use crate::folders::replica::job::{Done, LocalFiles, ReplicaJob, Task};
+use crate::folders::replica::protocol::ReplicaError;
+use crate::folders::replica::status::VerifyReport;
+use crate::mesh::NodeId;
+use crate::net::replica::{Call, Messages};
+use crate::store::folders::FolderStore;
+use crate::store::random_secret;
+use crate::streams::frame::StreamTarget;
+
+struct FolderFiles<'a>(&'a FolderStore, FolderId);
+
+impl LocalFiles for FolderFiles<'_> {
+    fn read(&self, file: &FileState, part: Part) -> Option<Vec<u8>> {
+        let mut buffer = vec![0; file.content.part_bytes(part) as usize];
+        // The store logs the reason.
+        self.0.read(&[(file.clone(), part)], 0, &mut buffer).ok().map(|()| buffer)
+    }
+
+    fn known_list(&self, content: &Content) -> Option<Vec<u8>> {
+        self.0.known_list(&self.1, *content)
+    }
+}
+
+impl Folders {
+    /// Begins a job. A record waits for the rows before it, as entries do in `write_ahead`.
+    pub(super) fn plan_replica_job(&mut self, job: ReplicaJob, ctx: &mut Context<Self>) {
+        let folder = job.key.id();
+        self.replica_jobs.insert(job.number, watch::Sender::new(()));
+        if matches!(job.task, Task::Append(_)) && self.unsaved.contains_key(&folder) {
+            self.enqueue(folder, ctx, |batch| batch.appends.push(job));
+        } else {
+            self.run_replica_job(job, ctx);
+        }
+    }
+
+    pub(super) fn run_replica_job(&mut self, job: ReplicaJob, ctx: &mut Context<Self>) {
+        let ReplicaJob { number, replica, .. } = job;
+        let folder = job.key.id();
+        let Some(wanted) = self.replica_jobs.get(&number).map(watch::Sender::subscribe) else {
+            return;
+        };
+        let (workers, request) = match job.task {
+            Task::Fetch { request, .. } => {
+                (self.ports.replica_fetches.lane((folder, replica.0)), Some(request))
+            }
+            _ => (self.ports.replica_jobs.lane(number), None),
+        };
+        let streams = self.links.get(&replica).map(|link| link.lanes.streams().clone());
+        let device = self.ports.device.clone();
+        let throttle = self.throttle.clone();
+        let call = move |store: &FolderStore| {
+            let stream = streams
+                .filter(|_| wanted.has_changed().is_ok())
+                .and_then(|streams| streams.open(StreamTarget::Replica));
+            let stream =
+                Box::new(stream.ok_or_else(|| ReplicaError::Connection("it has ended".into()))?);
+            let seed =
+                random_secret().map_err(|error| ReplicaError::Connection(error.to_string()))?;
+            let greeting = job.greeting(&NodeId::of_key(&device.public()));
+            job.run(
+                &mut Call::begin(Messages { stream, throttle }, &greeting, wanted)?,
+                &FolderFiles(store, folder),
+                &device,
+                seed,
+            )
+        };
+        workers.run(ctx, call, move |actor, result, ctx| {
+            actor.replica_jobs.remove(&number);
+            match (&result, request) {
+                (Ok(Done::Fetched(bytes)), Some(request)) => {
+                    let mut buffer = actor.take_buffer(bytes.len() as u32, ctx);
+                    buffer.copy_from_slice(bytes);
+                    actor.blocks.arrived.insert(request, buffer);
+                    actor.tell_exchange(replica, (bytes.len() as u32, 0));
+                }
+                (Err(error), _) => {
+                    log::debug!("{}, replica {}: {error:?}", actor.name_of(folder), replica.short())
+                }
+                _ => {}
+            }
+            actor.handle_event(Event::ReplicaJobEnded { folder, replica, number, result }, ctx);
+            // The bytes were handed to the disk, or are not needed.
+            request.and_then(|request| actor.blocks.arrived.remove(&request));
+        });
+    }
+}
+
+impl Handler<ControlReplica> for Folders {
+    type Result = Later<Option<VerifyReport>>;
+
+    fn handle(&mut self, message: ControlReplica, ctx: &mut Context<Self>) -> Self::Result {
+        let ControlReplica { folder, replica, command } = message;
+        self.with_folder(folder.as_ref(), ctx, move |actor, folder, _, caller, ctx| {
+            let result = |answer: Answer| {
+                Some(if let Answer::Verified(report) = answer { Some(report) } else { None })
+            };
+            actor.command(folder.key.id(), Command::Replica(replica, command), caller, result, ctx);
+        })
+    }
+}

@@ -1,0 +1,72 @@
+//! Messages about encrypted replicas, all to the Folders actor.
+
+use actix::Message;
+
+use super::Refused;
+use crate::folders::FolderId;
+use crate::folders::replica::status::{ReplicaCommand, VerifyReport};
+use crate::mesh::{ConnId, NodeId};
+use crate::net::replica::Duplex;
+use crate::store::replicas::{HostChange, HostedRow};
+
+/// Someone begins a conversation with a replica on this node.
+#[derive(Message)]
+#[rtype(result = "()")]
+pub struct ReplicaCalled {
+    /// Who calls.
+    pub caller: ReplicaCaller,
+    /// The bytes of the conversation.
+    pub stream: Box<dyn Duplex>,
+}
+
+/// How a conversation has arrived.
+#[derive(Clone, Copy)]
+pub enum ReplicaCaller {
+    /// On this link.
+    Member(NodeId, ConnId),
+    /// On a TLS connection with this exporter. The caller has proved nothing yet.
+    Recovery([u8; 32]),
+}
+
+impl ReplicaCalled {
+    /// The peer and its link, unless this is a recovery.
+    pub fn member(&self) -> Option<(NodeId, ConnId)> {
+        if let ReplicaCaller::Member(peer, conn) = self.caller { Some((peer, conn)) } else { None }
+    }
+}
+
+/// Act on a replica of a folder that is synced here. Only a verification has a report.
+#[derive(Debug, Message)]
+#[rtype(result = "Result<Option<VerifyReport>, Refused>")]
+pub struct ControlReplica {
+    /// The folder's name or path.
+    pub folder: String,
+    /// The replica.
+    pub replica: NodeId,
+    /// What to do.
+    pub command: ReplicaCommand,
+}
+
+/// List the replicas that this node stores or is offered.
+#[derive(Debug, Message)]
+#[rtype(result = "Vec<ShownReplica>")]
+pub struct HostedWanted;
+
+/// One of them.
+#[derive(Clone, Debug)]
+pub struct ShownReplica {
+    /// What the store knows.
+    pub row: HostedRow,
+    /// Whether the member list still names this node as a replica of the folder.
+    pub is_shared: bool,
+}
+
+/// Accept, change or leave a replica on this node.
+#[derive(Debug, Message)]
+#[rtype(result = "Result<(), Refused>")]
+pub struct ChangeHosting {
+    /// The folder.
+    pub folder: FolderId,
+    /// The change.
+    pub change: HostChange,
+}

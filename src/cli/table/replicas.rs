@@ -1,0 +1,133 @@
+//! Formats encrypted replicas.
+
+use super::{Column, Table, ago, sentence};
+use crate::api::folders::{Folder, HostedReplica, ReplicaAction, ReplicaResults, ReplicaVerified};
+use crate::cli::terminal_style::TerminalStyle;
+use crate::text::{escape, quantity, size};
+
+const HOSTED: [Column; 7] = [
+    Column::new("REPLICA").cut(8),
+    Column::new("FROM").spare(1),
+    Column::new("STATE"),
+    Column::new("SIZE"),
+    Column::new("ROOM").spare(0),
+    Column::new("KEEP"),
+    Column::new("PATH").cut_front(12),
+];
+
+/// A duration in the largest unit that divides it, as `--keep` takes it.
+fn keep(seconds: u64) -> String {
+    let unit = [(86_400, "d"), (3_600, "h"), (60, "m")]
+        .into_iter()
+        .find(|(unit, _)| seconds.is_multiple_of(*unit));
+    unit.map_or(format!("{seconds}s"), |(unit, name)| format!("{}{name}", seconds / unit))
+}
+
+fn usage(bytes: Option<u64>, max_bytes: Option<u64>) -> String {
+    bytes.map_or("-".into(), size)
+        + &max_bytes.map_or(String::new(), |max| format!(" of {}", size(max)))
+}
+
+/// The replicas that this device stores.
+pub fn hosted_replicas(all: &[HostedReplica], style: TerminalStyle) -> String {
+    let mut table = Table::new(&HOSTED, style);
+    let mut notes = String::new();
+    for replica in all {
+        let name = escape(&replica.name);
+        let state = match replica.problem {
+            Some(_) => "stopped",
+            None if replica.shared => "encrypted",
+            None => "unshared",
+        };
+        table.row([
+            name.clone().into(),
+            escape(&replica.from.label).into(),
+            state.into(),
+            usage(replica.bytes, replica.max_bytes).into(),
+            replica.room_bytes.map_or("-".into(), size).into(),
+            keep(replica.keep_s.into()).into(),
+            sentence(&replica.path).into(),
+        ]);
+        notes.extend(replica.problem.iter().map(|why| format!("! {name}: {}\n", sentence(why))));
+        if replica.missing > 0 {
+            notes += &format!(
+                "! {name}: {} damaged or missing; members repair current files\n",
+                quantity(replica.missing, "item")
+            );
+        }
+    }
+    table.lines() + &notes
+}
+
+/// The policy of a replica on this device.
+pub fn hosted_policy(replica: &HostedReplica) -> String {
+    let quota = replica
+        .max_bytes
+        .map_or("has no quota".into(), |max| format!("takes at most {}", size(max)));
+    format!(
+        "{} keeps old versions for {} and {quota}\n",
+        escape(&replica.name),
+        keep(replica.keep_s.into())
+    )
+}
+
+/// One line for each replica of a folder that has answered.
+pub(super) fn replica_lines(folder: &Folder, now_ms: u64) -> impl Iterator<Item = String> {
+    folder.members.iter().filter_map(move |member| {
+        let replica = member.replica.as_ref()?;
+        let verified = replica
+            .verified_ms
+            .map_or("not verified yet".into(), |ms| format!("verified {} ago", ago(ms, now_ms)));
+        Some(format!(
+            "{}: {}, keeps {}, {verified}",
+            escape(&member.label),
+            usage(replica.bytes, replica.max_bytes),
+            keep(replica.keep_s?)
+        ))
+    })
+}
+
+/// What `folder verify` or `folder rekey` has done.
+pub fn replica_results(done: &ReplicaResults, action: ReplicaAction) -> String {
+    let lines = done.replicas.iter().filter(|replica| replica.error.is_none()).map(|replica| {
+        let result = match (&replica.verified, action) {
+            (Some(found), _) => verified(found),
+            (None, ReplicaAction::KeepRemoved) => {
+                "the changes of removed devices are applied".into()
+            }
+            (None, ReplicaAction::DiscardRemoved) => {
+                "the changes of removed devices are in its history only".into()
+            }
+            (None, _) => "new data gets a new key; the recovery code is unchanged".into(),
+        };
+        format!("{} on {}: {result}\n", escape(&done.name), escape(&replica.label))
+    });
+    lines.collect()
+}
+
+fn verified(found: &ReplicaVerified) -> String {
+    let mut damage =
+        Vec::from_iter(found.log_repaired.then(|| "repaired its damaged list of files".to_owned()));
+    damage.extend(
+        (found.repaired > 0)
+            .then(|| format!("repaired {}", quantity(found.repaired, "damaged file"))),
+    );
+    damage.extend(found.lost_paths.iter().map(|path| format!("not repaired: {}", sentence(path))));
+    if found.missing > 0 && found.lost == 0 {
+        damage.push(format!(
+            "old versions lack {}, which cannot be repaired",
+            quantity(found.missing, "damaged item")
+        ));
+    }
+    let damage = if damage.is_empty() {
+        "; no damage".into()
+    } else {
+        format!("\n  {}", damage.join("\n  "))
+    };
+    format!(
+        "checked {} ({}), decrypted {}{damage}",
+        quantity(found.files, "file"),
+        size(found.bytes),
+        size(found.decrypted)
+    )
+}

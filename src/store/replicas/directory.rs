@@ -1,0 +1,171 @@
+//! The directory of a replica. Files are opened for each call, so a directory that was replaced or unmounted is noticed.
+
+use std::fs;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+
+use data_encoding::HEXLOWER;
+
+use crate::folders::FolderId;
+use crate::folders::replica::FORMAT;
+use crate::folders::replica::packs::Storage;
+use crate::folders::replica::protocol::Denial;
+use crate::os::space::Space;
+use crate::os::sync::sync_dir_of;
+use crate::os::{File, Open, private};
+use crate::wire::bounded::Text;
+
+/// The file that says which folder the directory stores, and in which format.
+const MARKER: &str = "kith-replica";
+const MARKER_BYTES_MAX: usize = 256;
+
+/// Why a directory cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum DirectoryError {
+    /// It has no marker.
+    #[error("its directory is missing, emptied or not mounted")]
+    Missing,
+    /// It has other files.
+    #[error("the directory is not empty, and is no replica of this folder")]
+    Occupied,
+    /// It has no packs.
+    #[error("the directory is not that of a replica")]
+    NoReplica,
+    /// Its format is unknown.
+    #[error("a newer version of kith has written the directory")]
+    Newer,
+    /// The disk has failed.
+    #[error(transparent)]
+    Io(#[from] io::Error),
+}
+
+/// A replica's files.
+pub struct ReplicaDirectory(pub PathBuf);
+
+pub(super) fn disk_denial(error: impl ToString) -> Denial {
+    Denial::Disk(Text::first_of(&error.to_string()))
+}
+
+fn denial(error: io::Error) -> Denial {
+    match error.kind() {
+        ErrorKind::StorageFull | ErrorKind::QuotaExceeded => Denial::Full,
+        _ => disk_denial(error),
+    }
+}
+
+fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+fn names_in(directory: &Path) -> io::Result<Vec<String>> {
+    directory
+        .read_dir()?
+        .map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()))
+        .collect()
+}
+
+impl ReplicaDirectory {
+    /// The folder that the marker names; none if the marker is damaged, which does not affect the packs.
+    fn marked(&self) -> Result<Option<FolderId>, DirectoryError> {
+        let file = unless_missing(File::open(&self.0.join(MARKER), Open::Read))?
+            .ok_or(DirectoryError::Missing)?;
+        let text = String::from_utf8_lossy(&file.read_at_most(MARKER_BYTES_MAX)?).into_owned();
+        let mut lines = text.lines();
+        let format =
+            lines.next().and_then(|line| line.strip_prefix("kith replica ")?.parse::<u32>().ok());
+        if format > Some(FORMAT.into()) {
+            return Err(DirectoryError::Newer);
+        }
+        Ok(lines
+            .next()
+            .and_then(|id| HEXLOWER.decode(id.as_bytes()).ok()?.try_into().ok())
+            .map(FolderId))
+    }
+
+    /// Fails unless the directory stores this folder.
+    pub(super) fn check(&self, folder: &FolderId) -> Result<(), DirectoryError> {
+        if self.marked()?.is_some_and(|marked| marked != *folder) {
+            Err(DirectoryError::Occupied)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Fails unless a recovery can read the directory. That needs no marker.
+    pub fn check_readable(&self) -> Result<(), DirectoryError> {
+        match self.marked() {
+            Err(DirectoryError::Missing)
+                if names_in(&self.0)?.iter().any(|name| name.ends_with(".pack")) =>
+            {
+                Ok(())
+            }
+            Err(DirectoryError::Missing) => Err(DirectoryError::NoReplica),
+            result => result.map(drop),
+        }
+    }
+
+    /// Marks a new or empty directory. One that stores this folder already is used as it is.
+    pub(super) fn claim(&self, folder: &FolderId) -> Result<(), DirectoryError> {
+        private::create_dir_all(&self.0)?;
+        match self.check(folder) {
+            Err(DirectoryError::Missing)
+                if names_in(&self.0)?.iter().all(|name| name == "lost+found") => {}
+            Err(DirectoryError::Missing) => return Err(DirectoryError::Occupied),
+            result => return result,
+        }
+        let path = self.0.join(MARKER);
+        let marker = File::open(&path, Open::MakeNew)?;
+        marker.write_at(
+            format!("kith replica {FORMAT}\n{}\n", HEXLOWER.encode(&folder.0)).as_bytes(),
+            0,
+        )?;
+        marker.sync_all()?;
+        sync_dir_of(&path)?;
+        Ok(sync_dir_of(&self.0)?)
+    }
+
+    fn open(&self, file: &str, how: Open) -> Result<File, Denial> {
+        File::open(&self.0.join(file), how).map_err(denial)
+    }
+}
+
+impl Storage for ReplicaDirectory {
+    fn list(&self) -> Result<Vec<String>, Denial> {
+        names_in(&self.0).map_err(denial)
+    }
+
+    fn length(&self, file: &str) -> Result<Option<u64>, Denial> {
+        unless_missing(fs::metadata(self.0.join(file)).map(|meta| meta.len())).map_err(denial)
+    }
+
+    fn read(&self, file: &str, offset: u64, bytes: usize) -> Result<Vec<u8>, Denial> {
+        let mut buffer = vec![0; bytes];
+        self.open(file, Open::Read)?.read_at(&mut buffer, offset).map_err(denial)?;
+        Ok(buffer)
+    }
+
+    fn write(&self, file: &str, offset: u64, bytes: &[u8]) -> Result<(), Denial> {
+        let file = self.open(file, if offset == 0 { Open::Make } else { Open::Write })?;
+        file.write_at(bytes, offset).map_err(denial)?;
+        file.begin_write_back();
+        Ok(())
+    }
+
+    fn sync(&self, file: &str) -> Result<(), Denial> {
+        let open = self.open(file, Open::Write)?;
+        // After a failed sync, the cache would still show what the disk has lost.
+        open.sync().inspect_err(|_| open.drop_cached()).map_err(denial)?;
+        sync_dir_of(&self.0.join(file)).map_err(denial)
+    }
+
+    fn remove(&self, file: &str) -> Result<(), Denial> {
+        unless_missing(fs::remove_file(self.0.join(file))).map(drop).map_err(denial)
+    }
+
+    fn room(&self) -> Result<u64, Denial> {
+        Space::at(&self.0).map(|space| space.usable()).map_err(denial)
+    }
+}
