@@ -152,6 +152,12 @@ page_is_built() {
     rm -r "$built"
 }
 
+# A reader that follows only docs/replica-format.md must recover what the daemons store.
+replica_format() (
+    mapfile -t packages <scripts/replica_reader/requirements.txt &&
+        use_python_packages replica-reader "${packages[@]}" && python3 scripts/replica_reader/check.py
+)
+
 browser() (
     cd "$ROOT/web" && npm run --silent test:page && npm run --silent e2e
 )
@@ -188,6 +194,7 @@ step 'cargo doc' env RUSTDOCFLAGS='-D warnings' cargo doc --quiet --locked --no-
 step 'cargo test' tests
 step 'page' page
 export KITH_NODE=${CARGO_TARGET_DIR:-$ROOT/target}/debug/kith # as the tests have built it
+step 'replica format' replica_format
 step 'browser' browser
 step 'five nodes' scripts/start.sh --fresh --for 5
 [[ -z $cross_builds ]] || step 'cross builds' await_cross_builds
