@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Compares kith with other systems in alternating runs: meshes (bench_mesh/), files and forwarded ports
 # (bench_pieces/), folders (bench_folders/), letters (bench_mail/), hashing (bench_hash/), tunnels (bench_tunnels/),
-# the member list (bench_members/), offline members (bench_offline/).
+# the member list (bench_members/), offline members (bench_offline/), encrypted replicas (bench_replicas/).
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -22,6 +22,7 @@ usage: scripts/bench.sh targets                     the mesh beside serf, and me
        scripts/bench.sh path [--rounds R]          a file over a path with delay and loss
        scripts/bench.sh start [--stock N]          a daemon with N letters and N files (100,000)
        scripts/bench.sh folders [--help for more]   synced folders: home line, fast link, scale, idle cost
+       scripts/bench.sh replicas [--help for more]   encrypted replicas: uploads, recovery, latency, memory
        scripts/bench.sh tunnels [--help for more]   forwarded ports: latency, throughput, memory, outages
        scripts/bench.sh members [--help for more]   the member list: join time, removal time, memory
        scripts/bench.sh offline [--help for more]   offline members: time from a start or wake, memory, idle traffic
@@ -140,13 +141,14 @@ if [[ $1 == members ]]; then
     in_own_network python3 "$ROOT/scripts/bench_members" "$@"
 fi
 
-if [[ $1 == tunnels || $1 == offline ]]; then
+if [[ $1 == tunnels || $1 == offline || $1 == replicas ]]; then
     program=$ROOT/scripts/bench_$1
     shift
     command -v python3 >/dev/null || die 'python3 is missing'
     [[ "$*" != *--help* ]] || exec python3 "$program" --help
     ((EUID == 0)) || die 'this benchmark needs root, for network namespaces'
     [[ $program != *tunnels ]] || use_python_packages quic aioquic==1.7.2 || say 'aioquic could not be installed'
+    [[ $program != *replicas ]] || use_python_packages xxhash xxhash==4.1.0
     build
     with_named_networks python3 "$program" "$@"
 fi
