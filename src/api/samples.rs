@@ -6,14 +6,17 @@ use super::shapes::{Health, HexId, NatWord, Status};
 use crate::actors::messages::{
     Amounts, ClientRow, File, ForwardRow, ForwardSource, ForwardUsage, ForwardsReport, LinkPhase,
     MailFigures, OfferRow, PeerRow, PiecesView, Receiver, RelayRow, Relays, ShownFolder,
-    TraceReport, Transfer,
+    ShownReplica, TraceReport, Transfer,
 };
 use crate::folders::entry::{Content, Kind};
 use crate::folders::index::Totals;
+use crate::folders::replica::host::HostState;
+use crate::folders::replica::protocol::ReplicaSummary;
+use crate::folders::replica::status::ReplicaStatus;
 use crate::folders::restore::FileVersion;
 use crate::folders::status::{MemberStatus, Presence};
 use crate::folders::ticket::FolderTicket;
-use crate::folders::{FolderKey, FolderRow};
+use crate::folders::{FolderId, FolderKey, FolderRow};
 use crate::mail::LetterId;
 use crate::mail::rows::{Conversation, InLetter, LetterState, OutLetter};
 use crate::mesh::NodeId;
@@ -26,6 +29,7 @@ use crate::pieces::rows::{
 use crate::pieces::ticket::{Hints, Ticket};
 use crate::settings::ExplainedSetting;
 use crate::store::folders::{Conflict, FoundFile, Leftovers, LostVersion, TrashedFile};
+use crate::store::replicas::HostedRow;
 use crate::wire::bounded::{List, Text};
 
 /// A node id made from a seed.
@@ -401,6 +405,7 @@ pub fn folder() -> ShownFolder {
         differing: 0,
         partial: false,
         legacy: false,
+        replica: None,
     };
     let row = FolderRow {
         scanned: true,
@@ -506,4 +511,49 @@ pub fn folder_offer() -> crate::folders::sharing::OfferRow {
 pub fn folder_ticket() -> FolderTicket {
     let name = Text::new("notes").expect("short");
     FolderTicket { key: FolderKey::Write([7; 32]), name, hints: Default::default() }
+}
+
+fn replica_summary() -> ReplicaSummary {
+    ReplicaSummary {
+        keep_s: 86_400,
+        bytes: 300 * MIB,
+        max_bytes: Some(1024 * MIB),
+        room: 700 * MIB,
+        ..ReplicaSummary::default()
+    }
+}
+
+/// Makes carol an encrypted replica of [`folder`].
+pub fn add_replica(shown: &mut ShownFolder) {
+    let replica = Some(ReplicaStatus {
+        name: "carol".into(),
+        summary: Some(replica_summary()),
+        verified_ms: Some(1_800_000_000_000),
+        troubles: Vec::new(),
+    });
+    shown.row.members.push(MemberStatus {
+        id: id(3),
+        writer: false,
+        replica,
+        ..shown.row.members[0].clone()
+    });
+}
+
+/// An encrypted replica that alice stores for bob. Without a directory, it is an offer.
+pub fn hosted_replica(directory: Option<&str>) -> ShownReplica {
+    let state = HostState { keep_s: 86_400, max_bytes: Some(1024 * MIB), ..HostState::default() };
+    let hosted = serde_json::json!({
+        "name": "taxes",
+        "from": id(2),
+        "declined": false,
+        "state": state,
+        "directory": directory.map(str::as_bytes),
+        "codes": [],
+    });
+    let row = HostedRow {
+        folder: FolderId([5; 16]),
+        hosted: serde_json::from_value(hosted).expect("all fields"),
+        condition: directory.map(|_| Ok(replica_summary())),
+    };
+    ShownReplica { row, is_shared: true }
 }

@@ -7,9 +7,10 @@ use actix_web::test::{init_service, try_call_service};
 use super::*;
 use crate::actors::policy::setting_rows;
 use crate::api::Drain;
-use crate::api::folders::described;
+use crate::api::folders::FolderMember;
 use crate::api::http::server::app;
 use crate::api::samples;
+use crate::api::shapes::HexId;
 use crate::api::tests::{Fake, call, context_of, request, rows, services};
 use crate::mesh::NodeId;
 use crate::settings::{Sources, load};
@@ -65,7 +66,20 @@ fn seen() -> Scrape {
         peers: Some(rows()),
         figures: Some(samples::figures()),
         settings: Some(setting_rows(&load(&Sources::default()).unwrap())),
-        folders: Some(vec![described(samples::folder(), &samples::view())]),
+        folders: Some(vec![samples::described_folder(samples::add_replica)]),
+        hosted: Some(vec![HostedReplica {
+            id: "05".repeat(16),
+            name: "taxes".into(),
+            from: FolderMember { id: HexId(samples::id(2)), label: "bob".into() },
+            path: "/srv/taxes".into(),
+            shared: true,
+            keep_s: 60,
+            max_bytes: None,
+            bytes: Some(300),
+            room_bytes: Some(700),
+            missing: 0,
+            problem: None,
+        }]),
         forwards: Some(samples::forwards()),
         view: Arc::new(samples::view()),
         pieces: Arc::new(samples::pieces()),
@@ -144,6 +158,19 @@ async fn what_is_seen_is_what_is_told() {
     }
 }
 
+#[actix::test]
+async fn replicas_have_sizes_and_a_stopped_one_has_no_room() {
+    let only = |seen: &Scrape, name| Vec::from_iter(values(&told(seen), name).into_values());
+    let mut seen = seen();
+    assert_eq!(only(&seen, "kith_folder_replica_bytes"), [f64::from(300 << 20)]);
+    assert_eq!(only(&seen, "kith_folder_replica_verified_seconds"), [1.8e9]);
+    assert_eq!(only(&seen, "kith_replica_bytes"), [300.0]);
+    assert_eq!(only(&seen, "kith_replica_room_bytes"), [700.0]);
+    let hosted = &mut seen.hosted.as_mut().unwrap()[0];
+    (hosted.room_bytes, hosted.problem) = (None, Some("it is not mounted".into()));
+    assert_eq!(only(&seen, "kith_replica_room_bytes"), [0.0]);
+}
+
 /// Each counter gets a unique value, so a missing one is noticed.
 #[actix::test]
 async fn all_that_the_cores_count_is_told() {
@@ -215,7 +242,7 @@ async fn however_much_there_is_the_number_of_series_stays() {
     assert_eq!(all["kith_link_rtt_seconds"].samples.len(), mesh::LINKS_MAX);
     assert_eq!(values(&all, "kith_link_rtt_max_seconds")[""], 0.005);
     let many = all.values().map(|f| f.samples.len()).sum::<usize>();
-    assert!(few < 220 && many < few + mesh::LINKS_MAX, "{few} and {many} samples");
+    assert!(few < 226 && many < few + mesh::LINKS_MAX, "{few} and {many} samples");
     assert!(text.len() < 128 * 1024, "{} bytes", text.len());
 }
 

@@ -242,6 +242,9 @@ fn bodies() -> BTreeMap<&'static str, Value> {
         ("/api/v1/folders/exclude", json!({"path": "/srv/notes/videos"})),
         ("/api/v1/folders/include", json!({"path": "/srv/notes/videos"})),
         ("/api/v1/folders/move", json!({"folder": "notes", "to": "/mnt/notes"})),
+        ("/api/v1/folders/replicas", json!({"folder": "notes", "action": "verify"})),
+        ("/api/v1/folders/hosted/set", json!({"id": "05".repeat(16), "keep_s": 60})),
+        ("/api/v1/folders/hosted/leave", json!({"id": "05".repeat(16)})),
         ("/api/v1/save", json!({"path": "/srv/notes/todo.txt"})),
         ("/api/v1/uploads", json!({"name": "film.mkv", "bytes": 1})),
         ("/api/v1/settings", json!({"key": "log.levels", "value": "debug"})),
@@ -270,7 +273,7 @@ async fn answers_and_refusals_look_as_documented() {
     let mut compared = 0;
     for (path, item) in document["paths"].as_object().unwrap() {
         for (method, operation) in item.as_object().unwrap() {
-            let fake = Fake::default();
+            let fake = replicas::fake(Some("/srv/taxes"));
             fake.mail.arrive(bob_says(1, "hello"));
             fake.mail.turn(samples::letter_id(1), crate::mail::rows::LetterState::Sent, "");
             if (path.as_str(), method.as_str()) != ("/api/v1/invitation", "get") {

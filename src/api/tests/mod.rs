@@ -12,6 +12,7 @@ mod letters;
 mod letters_came;
 mod local_files;
 mod members;
+mod replicas;
 mod routes;
 mod rules;
 mod session;
@@ -38,7 +39,7 @@ use crate::api::http::access::AllowedHosts;
 use crate::api::http::server::app;
 use crate::api::members::join_info::JoinInfo;
 use crate::api::ui::sessions::Sessions;
-use crate::folders::FolderId;
+use crate::folders::replica::status::{ReplicaCommand, VerifyReport};
 use crate::folders::restore::{RestoreOptions, RestoreReport, Versions};
 use crate::folders::sharing::SharePlan;
 use crate::folders::status::{Action, LogEntry};
@@ -63,6 +64,8 @@ pub struct Fake {
     pub mail: Arc<Mail>,
     /// The synced folders.
     pub folders: Arc<Mutex<Vec<ShownFolder>>>,
+    /// The encrypted replicas on this node; none by default.
+    pub hosted: Arc<Mutex<Vec<ShownReplica>>>,
     /// The member list; none by default.
     pub members: Arc<Mutex<crate::members::Report>>,
 }
@@ -77,6 +80,7 @@ impl Default for Fake {
             pieces: Arc::new(watch::Sender::new(Arc::new(samples::pieces()))),
             mail: Arc::default(),
             members: Arc::default(),
+            hosted: Arc::default(),
             folders: Arc::new(Mutex::new(vec![samples::folder()])),
         }
     }
@@ -332,12 +336,19 @@ answers!(
 answers!(ResolveConflict, |fake, m| format!("resolve {:?}", m.resolution), fake.result(()));
 answers!(FoldersWanted, |fake, _m| "folders".into(), fake.folders.lock().unwrap().clone());
 answers!(PlanSharing, |fake, m| format!("plan {} {:?}", m.folder, m.grant), {
-    let plans = vec![Ok(SharePlan { change: None, joined: false }); m.nodes.len()];
-    fake.result(SharingPlan { folder: FolderId([1; 16]), name: "notes".into(), plans })
+    let plans =
+        vec![Ok(SharePlan { change: None, joined: false, is_replica: false }); m.nodes.len()];
+    fake.result(SharingPlan { key: samples::folder_ticket().key, name: "notes".into(), plans })
 });
 answers!(ChangeSharing, |fake, m| format!("{:?}", m.0), fake.result(()));
 answers!(FolderOffersWanted, |_fake, _m| "folder offers".into(), vec![samples::folder_offer()]);
 answers!(AcceptFolder, |fake, m| format!("accept {:?}", m.to), fake.result("/srv/photos".into()));
+answers!(ChangeHosting, |fake, m| format!("host {:?}", m.change), fake.result(()));
+answers!(ControlReplica, |fake, m| format!("replica {:?}", m.command), {
+    let report = VerifyReport { files: 3, repaired: 1, ..VerifyReport::default() };
+    fake.result(matches!(m.command, ReplicaCommand::Verify { .. }).then_some(report))
+});
+answers!(HostedWanted, |fake, _m| "hosted".into(), fake.hosted.lock().unwrap().clone());
 answers!(RelaysWanted, |_fake, _m| "relays".into(), samples::relays());
 answers!(FiguresWanted, |_fake, _m| "figures".into(), samples::figures());
 answers!(Shutdown, |_fake, m| format!("shutdown {} {}", m.why, m.leave), ());
@@ -413,6 +424,9 @@ pub fn services(fake: &Fake) -> Services {
         resolve_conflict: addr.clone().recipient(),
         folders: addr.clone().recipient(),
         control_folder: addr.clone().recipient(),
+        control_replica: addr.clone().recipient(),
+        hosted: addr.clone().recipient(),
+        change_hosting: addr.clone().recipient(),
         folder_versions: addr.clone().recipient(),
         folder_log: addr.clone().recipient(),
         leftovers: addr.clone().recipient(),

@@ -60,7 +60,10 @@ async fn peers_are_the_registrys_and_the_graphs() {
       "banned": false,
       "problem": null,
       "over": [],
-      "indirect": null
+      "indirect": null,
+      "listens": [
+        "127.0.0.1:9002"
+      ]
     }
     "#);
     assert_eq!(row("dave")["state"], "failed");

@@ -276,7 +276,11 @@ mod tests {
 
     #[test]
     fn files_that_wait_or_are_left_out_are_named() {
-        let all = Folders { offers: Vec::new(), folders: vec![folder("notes"), folder("photos")] };
+        let all = Folders {
+            offers: Vec::new(),
+            replicas: Vec::new(),
+            folders: vec![folder("notes"), folder("photos")],
+        };
         let style = TerminalStyle::default();
         insta::assert_snapshot!(folders(&all, style), @r#"
         NAME    PATH         STATE      FILES  SIZE     WITH
@@ -325,7 +329,7 @@ mod tests {
     fn a_healthy_folder_takes_one_row() {
         let healthy = described_folder(|shown| shown.skipped.clear());
         let text = folders(
-            &Folders { offers: Vec::new(), folders: vec![healthy] },
+            &Folders { offers: Vec::new(), replicas: Vec::new(), folders: vec![healthy] },
             TerminalStyle::default(),
         );
         assert_eq!(text.lines().count(), 2, "{text}");
@@ -339,7 +343,7 @@ mod tests {
             shown.row.stopped = Some(Stop::RootMissing);
             shown.skipped.clear();
         });
-        let all = Folders { offers: Vec::new(), folders: vec![missing] };
+        let all = Folders { offers: Vec::new(), replicas: Vec::new(), folders: vec![missing] };
         insta::assert_snapshot!(folders(&all, TerminalStyle::default()), @r#"
         NAME   PATH                    STATE    FILES  SIZE     WITH
         notes  /srv/bob's node status  missing  1204   310 MiB  bob   1 conflict copy

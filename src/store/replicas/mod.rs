@@ -5,6 +5,8 @@
 
 mod directory;
 mod recovered;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
