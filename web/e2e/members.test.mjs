@@ -1,10 +1,11 @@
-// The member list and folder offers, on five daemons that only this file uses. The tests build on each other.
+// The member list, folder offers and replicas, on five daemons that only this file uses. The tests build on each other.
 
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { ails } from "./harness/axe.mjs";
+import { Visit } from "./harness/browser.mjs";
 import { suite } from "./harness/suite.mjs";
 import { until } from "./harness/wait.mjs";
 
@@ -106,4 +107,67 @@ test("an offered folder is accepted, shared with another member and unshared", w
   await page.click(`[data-participant="${five.bob.id}"] .unshare`);
   await page.click("dialog [name=yes]");
   await page.waitForSelector(`[data-participant="${five.bob.id}"][data-access=excluded]`);
+}));
+
+test("an encrypted replica is added, accepted, verified, unshared and removed", world.page({}, async (visit, t, five) => {
+  const { page } = visit;
+  const [plain, stored] = ["taxes", "taxes-replica"].map((name) => join(five.home, name));
+  mkdirSync(plain);
+  writeFileSync(join(plain, "due.txt"), "none\n");
+  await five.alice.ask("folder", "add", plain);
+  await visit.tab("folders");
+  const folder = page.locator(`[data-folder="${plain}"]`);
+  await folder.locator(".share").click();
+  await page.click("[name=add-replica]");
+  await page.selectOption("dialog select", "carol");
+  await page.click('[name="add replica"] [type=submit]');
+  const shown = page.locator('[name="replica code"]');
+  const code = await shown.locator("code").textContent();
+  for (const key of ["Escape", "Escape"]) await page.keyboard.press(key);
+  await page.mouse.click(1, 1);
+  await shown.locator("[type=submit]").click();
+  assert.ok(await shown.isVisible(), "the code stays until it is stored");
+  await shown.locator("[name=stored]").check();
+  await shown.locator("[type=submit]").click();
+  await shown.waitFor({ state: "detached" });
+  const kept = await page.evaluate(() => JSON.stringify([{ ...localStorage }, { ...sessionStorage }, document.body.innerHTML]));
+  assert.ok(!kept.includes(code), "the browser does not keep the recovery code");
+
+  const host = await Visit.open(world.browser, { origin: five.carol.origin });
+  await host.enter(await five.carol.link());
+  assert.equal(await folder.locator("[data-notice=replica] code").textContent(), "kith folder accept taxes DIR");
+  await host.page.click('[data-attention=offer]:has-text("encrypted replica") [data-fix=accept]');
+  await until("a directory is proposed", () => host.page.inputValue("dialog [name=path]"));
+  await host.page.fill("dialog [name=path]", stored);
+  await host.page.fill("dialog [name=max]", "2 GiB");
+  await host.page.click("dialog [type=submit]");
+  await host.tab("folders");
+  await host.page.click('[data-hosted]:has-text("keeps 90 d") .options');
+  await host.page.fill("dialog [name=keep]", "30d");
+  await host.page.click("dialog [type=submit]");
+  await host.page.waitForSelector('[data-hosted]:has-text("quota 2.0 GiB · keeps 30 d")');
+
+  await five.alice.ask("folder", "wait", "taxes", "--for", "carol");
+  await folder.locator(".members .verify").click();
+  for (const [task, result] of [["verify_all", "decrypted 5 B. No damage."], ["rekey", "new data gets a new key"]]) {
+    await page.selectOption("dialog [name=task]", task);
+    await page.click("dialog [type=submit]");
+    await page.waitForSelector(`dialog [role=status]:has-text("${result}")`);
+  }
+  await page.keyboard.press("Escape");
+  await folder.locator(".opener").click();
+  await folder.locator(".send").click();
+  await page.waitForSelector("dialog [name=to]");
+  assert.deepEqual(await page.locator("dialog[open] option").allTextContents(), ["Choose a device", "bob", "dave"], "a replica gets no ticket");
+  await page.keyboard.press("Escape");
+  await folder.locator(".share").click();
+  assert.deepEqual(await page.locator(".picker label").allTextContents(), ["bob", "dave"], "a replica gets no plain access");
+  await page.click("[data-access=encrypted] .unshare");
+  await page.click("dialog [name=yes]");
+
+  await host.page.click('[data-hosted]:has-text("unshared") .leave');
+  await host.page.click("dialog [name=yes]");
+  await host.page.waitForSelector("[data-hosted]", { state: "detached" });
+  assert.ok(existsSync(stored), "the directory stays");
+  await host.close();
 }));

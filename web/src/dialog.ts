@@ -9,6 +9,8 @@ export interface Field {
   label: string;
   kind?: "text" | "lines" | "check" | "time";
   hint?: string;
+  /** The initial text of a one-line input. */
+  value?: string;
   required?: boolean;
   max?: number;
   /** The only values allowed, each with its description. The first is the default. */
@@ -20,7 +22,7 @@ export interface Field {
 let lists = 0;
 
 /** A form field with a label. */
-export function field({ name, label, kind = "text", hint, required, max, choices, beside }: Field): HTMLElement {
+export function field({ name, label, kind = "text", hint, value, required, max, choices, beside }: Field): HTMLElement {
   const shared = { name, required: required ?? false, maxlength: max, placeholder: hint };
   if (kind === "check") return h("label", { class: "check" }, h("input", { type: "checkbox", name, required }), label);
   if (choices) {
@@ -30,7 +32,7 @@ export function field({ name, label, kind = "text", hint, required, max, choices
   const input =
     kind === "lines"
       ? h("textarea", { ...shared, rows: 4 })
-      : h("input", { type: kind === "time" ? "datetime-local" : "text", autocomplete: "off", spellcheck: "false", ...shared });
+      : h("input", { type: kind === "time" ? "datetime-local" : "text", autocomplete: "off", spellcheck: "false", value, ...shared });
   // A button in a label would be part of its text.
   if (beside && input instanceof HTMLInputElement) {
     input.id = `beside-${(lists += 1)}`;
@@ -42,10 +44,11 @@ export function field({ name, label, kind = "text", hint, required, max, choices
 /** The trimmed text of a form field; empty if the form has none of that name. */
 export const textIn = (data: FormData, name: string): string => String(data.get(name) ?? "").trim();
 
-function open(dialog: HTMLDialogElement): void {
+/** Shows a dialog, and removes it when it closes. With `closedby`, it gets no Close button. */
+export function open(dialog: HTMLDialogElement): void {
   const before = document.activeElement;
   // Touch screens have no Esc, and the other buttons may be below the edge of a small one.
-  dialog.prepend(h("button", { type: "button", class: "icon dismiss", "aria-label": "Close", onclick: () => dialog.close() }, icon("close")));
+  if (!dialog.hasAttribute("closedby")) dialog.prepend(h("button", { type: "button", class: "icon dismiss", "aria-label": "Close", onclick: () => dialog.close() }, icon("close")));
   document.body.append(dialog);
   dialog.addEventListener("close", () => {
     dialog.remove();

@@ -2,7 +2,7 @@
 
 import { post } from "./api";
 import type { App } from "./app";
-import { recipientField } from "./devices/picker";
+import { type Except, recipientField } from "./devices/picker";
 import { formDialog, textIn } from "./dialog";
 import type { Pushed, ShareBegun } from "./shapes";
 import { attempt, noted, said } from "./toast";
@@ -32,9 +32,9 @@ export function askWhoGets(app: App, fileId: string, file: Sent): void {
 }
 
 /** Asks who may take part in a folder. */
-export function askWhoJoins(app: App, { name, ticket }: { name: string; ticket: string }): void {
+export function askWhoJoins(app: App, { name, ticket }: { name: string; ticket: string }, except: Except): void {
   const words = `Sends an invitation to join ${name}. Anyone with its ticket can read and change everything in the folder.`;
-  formDialog("Send ticket", words, [recipientField(app)], "Send", async (data) => {
+  formDialog("Send ticket", words, [recipientField(app, except)], "Send", async (data) => {
     const text = `Folder ${name}\n${ticket}`;
     const letter = await post<Pushed>("letters", { to: String(data.get("to")).trim(), text });
     app.written.keep(letter.id, text);

@@ -71,18 +71,22 @@ function tell(): void {
   show(words, grave ? "grave" : "news", grave ? BAD_MS : GOOD_MS);
 }
 
-export async function copy(text: string, what: string): Promise<void> {
+/** Returns whether the text is in the clipboard. */
+export async function copy(text: string, what: string): Promise<boolean> {
   try {
     await navigator.clipboard.writeText(text);
     said(`${what} copied`);
+    return true;
   } catch {
     // Without a secure context there is no clipboard API, so this uses the older method.
     const area = h("textarea", { class: "unseen" });
     area.value = text;
-    document.body.append(area);
+    // Nothing behind a dialog can be selected.
+    ([...document.querySelectorAll("dialog")].at(-1) ?? document.body).append(area);
     area.select();
     const done = document.execCommand("copy");
     area.remove();
     said(done ? `${what} copied` : `${what} could not be copied`);
+    return done;
   }
 }

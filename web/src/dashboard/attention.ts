@@ -1,7 +1,7 @@
 // Decides what needs the user's attention, and what fixes it. Knows neither the DOM nor the network.
 
 import type { SentFile } from "../previews";
-import type { Conversation, Folder, FolderFix, FolderOffer } from "../shapes";
+import type { Conversation, Folder, FolderFix, FolderOffer, HostedReplica } from "../shapes";
 import type { State } from "../store";
 import { capitalized, count, nameOf, size, visible } from "../words";
 
@@ -24,6 +24,7 @@ export interface Facts {
   state: Pick<State, "status" | "files" | "transfers">;
   folders: readonly Folder[];
   offers: readonly FolderOffer[];
+  replicas: readonly HostedReplica[];
   conversations: readonly Conversation[];
   /** The newest message from a device. */
   preview: (id: string) => string;
@@ -51,19 +52,25 @@ const details = (path: string, label: string): Remedy => ({ kind: "view", view: 
 function problemsOf({ name, path, notices = [] }: Folder): Item[] {
   const title = visible(name, 80);
   return notices.filter((notice) => notice.problem).map(({ text, fixes }): Item => {
-    const known = fixes.filter((fix) => fix.action !== "other");
+    const known = fixes.filter((fix) => fix.action !== "other" && fix.action !== "on_replica");
     const remedies = known.map((fix): Remedy => ({ kind: "fix", folder: path, fix, label: capitalized(visible(fix.effect, 80)) }));
     return { kind: "problem", title, text: capitalized(visible(text, TEXT_MAX)), remedies: remedies.length ? remedies : [details(path, "Show details")] };
   });
 }
 
 /** Problems first, then what is waiting for the user. */
-export function attention({ state, folders, offers, conversations, preview, sent }: Facts): Item[] {
+export function attention({ state, folders, offers, replicas, conversations, preview, sent }: Facts): Item[] {
   // The status repeats the problems of folders, without their fixes.
   const isOfFolder = (problem: string): boolean => folders.some(({ name }) => problem.startsWith(`folder ${name}: `));
   const started = new Set([...state.transfers.values()].filter(({ phase }) => phase !== "failed").map(({ file_id }) => file_id));
   return [
     ...folders.flatMap(problemsOf),
+    ...replicas.filter(({ problem }) => problem).map(({ name, path, problem }): Item => ({
+      kind: "problem",
+      title: `Encrypted replica ${visible(name, 80)}`,
+      text: capitalized(visible(problem, TEXT_MAX)),
+      remedies: [details(path, "Show details")],
+    })),
     ...(state.status?.problems ?? []).filter((problem) => !isOfFolder(problem)).map(ofStatus),
     ...folders.filter(({ conflicts }) => conflicts > 0).map(({ name, path, conflicts }): Item => ({
       kind: "conflict",
@@ -74,7 +81,7 @@ export function attention({ state, folders, offers, conversations, preview, sent
     ...offers.map((offer): Item => ({
       kind: "offer",
       title: visible(offer.name, 80),
-      text: `${nameOf(offer.from)} wants to share this folder with you`,
+      text: `${nameOf(offer.from)} wants to ${offer.encrypted ? "store an encrypted replica of this folder here" : "share this folder with you"}`,
       remedies: [{ kind: "accept", offer, label: "Accept…" }, { kind: "decline", offer, label: "Decline" }],
     })),
     ...sent.filter(({ file_id: id }) => !state.files.has(id) && !started.has(id)).map((file): Item => ({

@@ -156,6 +156,7 @@ export function dashboardPanel(app: App, { folders, peers, letters }: Sources): 
       state,
       folders: all,
       offers: folders.value.offers ?? [],
+      replicas: folders.value.replicas ?? [],
       conversations: letters.conversations(),
       preview: (id) => letters.previews().of(id)?.text ?? "",
       sent: [...letters.previews().files.values()].filter(({ file_id: id }) => !done.includes(id)).reverse(),
@@ -185,8 +186,10 @@ export function dashboardPanel(app: App, { folders, peers, letters }: Sources): 
     keyed(changeList, changes, (change) => JSON.stringify(change), makeChange, (item, { action, by, folder, at_ms: at }) =>
       setText(partOf(item, ".numbers"), `${action} by ${visible(by)} in ${visible(folder, 80)} · ${ago(at)} ago`));
 
+    const hosted = folders.value?.replicas?.length;
     const facts = [
       all.length > 0 && `${all.filter((folder) => folder.state === "up_to_date").length} of ${count(all.length, "folder")} up to date`,
+      hosted && `${count(hosted, "encrypted replica")} stored here`,
       devices.length > 0 && `${devices.filter((node) => node.state === "alive").length} of ${count(devices.length, "other device")} online`,
     ];
     setText(summary, folders.value && state.whole ? facts.filter(Boolean).join(" · ") || "Welcome to kith." : "Loading…");

@@ -3,23 +3,30 @@
 import type { App } from "../app";
 import type { Field } from "../dialog";
 import { h, muted } from "../dom";
+import type { Choice } from "./choices";
 
 const NO_DEVICES = "No other devices yet";
 
+/** The devices that a picker leaves out. */
+export type Except = readonly { id: string }[];
+
+const devices = (app: App, except: Except = []): Choice[] => app.devices().filter(({ id }) => !except.some((one) => one.id === id));
+
 /** The options of a picker. `none` describes the empty choice. */
-export function deviceOptions(app: App, none?: string): [string, string][] {
-  const options = app.devices().map(({ id, text }): [string, string] => [id, text]);
+export function deviceOptions(app: App, none?: string, except?: Except): [string, string][] {
+  const options = devices(app, except).map(({ id, text }): [string, string] => [id, text]);
   return [["", none ?? (options.length ? "Choose a device" : NO_DEVICES)], ...options];
 }
 
-export const recipientField = (app: App): Field => ({ name: "to", label: "To", required: true, choices: deviceOptions(app) });
+export const recipientField = (app: App, except?: Except): Field =>
+  ({ name: "to", label: "To", required: true, choices: deviceOptions(app, undefined, except) });
 
 export const optionalRecipientField = (app: App): Field =>
   ({ name: "to", label: "Send to", choices: deviceOptions(app, "Nobody: only create a ticket") });
 
 /** A check box for each device. */
-export function deviceBoxes(app: App, legend: string): HTMLElement {
-  const labels = app.devices().map(({ id, text }) =>
+export function deviceBoxes(app: App, legend: string, except?: Except): HTMLElement {
+  const labels = devices(app, except).map(({ id, text }) =>
     h("label", { class: "check peer" }, h("input", { type: "checkbox", name: "to", value: id }), text));
   const list = h("div", { class: "picker" }, ...labels, labels.length === 0 && muted(NO_DEVICES));
   return h("fieldset", {}, h("legend", {}, legend), list);

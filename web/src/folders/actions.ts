@@ -5,6 +5,7 @@ import { browseButton } from "../browse";
 import { confirmed, type Field, formDialog, sheet, textIn } from "../dialog";
 import { h } from "../dom";
 import { failureOf } from "../failure";
+import { withReplicas } from "../replicas/load";
 import type { Excluded, Folder, FolderFix, FolderResult, FolderWaited, Reverted } from "../shapes";
 import { attempt, failed, said } from "../toast";
 import { count, size, visible } from "../words";
@@ -137,10 +138,11 @@ export const wait: Action = async (folder, changed) => {
   changed();
 };
 
-/** The action of a remedy that the daemon proposes; none if this page does not know it. */
+/** The action of a remedy that the daemon proposes; none if this page does not know it, or cannot run it. */
 export function actionOf({ action, path, at_ms: atMs, removed }: FolderFix): Action | undefined {
   if (action === "include") return path ? (_, changed) => include(path, changed) : undefined;
   if (action === "restore" && removed) return (folder, changed) => openHistory(folder, changed, { removed });
   if (action === "restore") return (folder, changed) => openHistory(folder, changed, typeof atMs === "number" ? { atMs } : {});
-  return { confirm, revert, move, dismiss, purge, resume, other: undefined }[action];
+  if (action === "keep_removed" || action === "discard_removed") return (folder, changed) => withReplicas((views) => views.settleRemoved(folder, action, changed));
+  return { confirm, revert, move, dismiss, purge, resume, on_replica: undefined, other: undefined }[action];
 }

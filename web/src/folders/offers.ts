@@ -4,16 +4,17 @@ import { post } from "../api";
 import { browseButton, home } from "../browse";
 import { type Field, formDialog, textIn } from "../dialog";
 import { button, h, keyed } from "../dom";
+import { withReplicas } from "../replicas/load";
 import type { AcceptedFolders, FolderOffer } from "../shapes";
 import { attempt, noted, said } from "../toast";
 import { count, nameOf, short, visible } from "../words";
 import { RECEIVE_ONLY } from "./actions";
 
-const directoryField = (name: string, label: string): Field =>
+export const directoryField = (name: string, label: string): Field =>
   ({ name, label, hint: "~/Sync", required: true, max: 4096, beside: browseButton({ title: "Choose a directory", folders: true }) });
 
 /** Proposes a path below the home directory in the dialog's first field. Without one, the user types it. */
-function propose(dialog: HTMLElement, below: string): void {
+export function propose(dialog: HTMLElement, below: string): void {
   const input = dialog.querySelector("input") as HTMLInputElement;
   void home().then((at) => (input.value ||= at + below), () => undefined);
 }
@@ -42,7 +43,7 @@ export class FolderOffers {
 
   #card(offer: FolderOffer): HTMLElement {
     const name = visible(offer.name, 80);
-    const access = offer.upgrade ? "adds write access to a folder that is here" : offer.read_only ? "read-only" : "read-write";
+    const access = offer.encrypted ? "encrypted replica" : offer.upgrade ? "adds write access to a folder that is here" : offer.read_only ? "read-only" : "read-write";
     return h("article", { class: "item", "data-folder-offer": offer.id },
       h("header", {},
         h("strong", { class: "peer name" }, name),
@@ -55,7 +56,9 @@ export class FolderOffers {
     void attempt(post("folders/decline", { offer: id }), () => `Declined ${visible(name, 80)}`).then(this.changed);
   }
 
-  accept({ id, name, upgrade, read_only: readOnly }: FolderOffer): void {
+  accept(offer: FolderOffer): void {
+    if (offer.encrypted) return withReplicas((views) => views.acceptReplica(offer, this.changed));
+    const { id, name, upgrade, read_only: readOnly } = offer;
     const words = upgrade ? "Changes made here are then sent to all devices." : "The directory is created if it is missing.";
     const merge: Field = { name: "merge", label: `Merge with files that are already there${readOnly ? "" : ", and send them to all devices"}`, kind: "check" };
     const fields = upgrade ? [] : [directoryField("path", "Directory"), merge, ...(readOnly ? [] : [RECEIVE_ONLY])];

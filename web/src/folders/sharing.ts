@@ -8,7 +8,9 @@ import { alertBox, h, keyed, partOf, setText } from "../dom";
 import { failureOf } from "../failure";
 import { call, read } from "../operations";
 import { Polled } from "../poll";
-import type { Folder, FolderParticipant, FolderParticipants, FolderShared, OfferState, ShareOutcome } from "../shapes";
+import { withReplicas } from "../replicas/load";
+import { askWhoJoins } from "../send";
+import type { Folder, FolderMember, FolderParticipant, FolderParticipants, FolderShared, OfferState, ShareOutcome } from "../shapes";
 import { attempt, noted } from "../toast";
 import { ago, byName, nameOf, visible } from "../words";
 
@@ -43,12 +45,21 @@ function outcomes({ nodes }: FolderShared): HTMLElement[] {
   ]);
 }
 
+const replicasOf = ({ members = [] }: Folder): FolderMember[] => members.filter((member) => member.replica);
+
+/** Asks who gets the ticket. Replicas are left out, and so are excluded devices, which include former replicas. */
+export async function sendTicket(app: App, { name, path, ticket }: Folder): Promise<void> {
+  const listed = await attempt(read("folders/members", { folder: path }));
+  if (listed) askWhoJoins(app, { name: visible(name, 80), ticket }, listed.members.filter(({ access }) => access === "encrypted" || access === "excluded"));
+}
+
 /** Asks which folder to share with a device. */
 export async function shareWithDevice(id: string, name: string): Promise<void> {
   const listed = await attempt(read("folders", {}));
   if (!listed) return;
-  if (listed.folders.length === 0) return noted("There is no folder to share yet. Add one in Folders.");
-  const folders = listed.folders.toSorted(byName).map((folder): [string, string] => [folder.path, `${visible(folder.name, 80)} (${visible(folder.path, 200)})`]);
+  const allowed = listed.folders.filter((folder) => !replicasOf(folder).some((replica) => replica.id === id));
+  if (allowed.length === 0) return noted("There is no folder to share yet. Add one in Folders.");
+  const folders = allowed.toSorted(byName).map((folder): [string, string] => [folder.path, `${visible(folder.name, 80)} (${visible(folder.path, 200)})`]);
   const picker: Field = { name: "folder", label: "Folder", required: true, choices: [["", "Choose a folder"], ...folders] };
   formDialog(`Share a folder with ${name}`, `${name} gets an offer, and chooses where to keep the folder.`, [picker, READ_ONLY], "Share", async (data) => {
     const shared = await call("folders/share", { folder: String(data.get("folder")), with: [id], read_only: data.has("read_only") });
@@ -62,10 +73,15 @@ export function openSharing(app: App, folder: Folder, changed: () => void): void
   const result = h("div", { class: "stack", role: "status" });
   const problem = alertBox();
   const button = h("button", { type: "submit", class: "primary" }, "Share");
+  const addReplica = (): void => {
+    dialog.close();
+    withReplicas((views) => views.addReplica(app, folder, changed));
+  };
   const form = h("form", { name: "share folder" },
-    deviceBoxes(app, "Share with, or change the access of"),
+    deviceBoxes(app, "Share with, or change the access of", replicasOf(folder)),
     field(READ_ONLY),
-    h("div", {}, button), problem, result);
+    h("div", { class: "apart" }, button, h("button", { type: "button", name: "add-replica", onclick: addReplica }, "Add an encrypted replica…")),
+    problem, result);
   const dialog = sheet(`Share ${visible(folder.name, 80)}`, form, h("h3", {}, "Shared with"), none, list);
 
   const path = `folders/members?folder=${encodeURIComponent(folder.path)}`;
@@ -83,7 +99,9 @@ export function openSharing(app: App, folder: Folder, changed: () => void): void
     show(await get(path));
   };
   const unshare = async (member: FolderParticipant): Promise<void> => {
-    const words = "It no longer receives or sends changes. Files that it already has stay there.";
+    const words = member.access === "encrypted"
+      ? "It no longer stores changes. The recovery code still opens what it has."
+      : "It no longer receives or sends changes. Files that it already has stay there.";
     if (await confirmed(`Unshare with ${nameOf(member)}?`, words, "Unshare")) await change("folders/unshare", { with: [member.id] });
   };
   const row = (member: FolderParticipant): HTMLElement =>

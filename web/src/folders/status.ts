@@ -1,7 +1,8 @@
 // The parts of a folder's card that show its notices, members and local differences.
 
-import { button, h, keyed, setText } from "../dom";
-import type { Folder, FolderFix, FolderNotice } from "../shapes";
+import { button, h, keyed, partOf, setText } from "../dom";
+import { withReplicas } from "../replicas/load";
+import type { Folder, FolderFix, FolderNotice, MemberProgress } from "../shapes";
 import { capitalized, count, nameOf, size, visible } from "../words";
 import { type Action, actionOf, include } from "./actions";
 import { memberLine } from "./words";
@@ -13,6 +14,7 @@ export type Run = (action: Action) => void;
 const SHOWN_ELSEWHERE: readonly FolderNotice["kind"][] = ["member", "failing"];
 
 function fixButton(fix: FolderFix, run: Run): HTMLElement | null {
+  if (fix.action === "on_replica") return h("p", {}, `To ${visible(fix.effect, 80)}: `, h("code", {}, visible(fix.command, 400)));
   const action = actionOf(fix);
   if (!action) return null;
   return button(capitalized(visible(fix.effect, 80)), "small", () => run(action), { "data-fix": fix.action });
@@ -27,9 +29,13 @@ export function fillNotices(list: HTMLElement, folder: Folder, run: Run): void {
   keyed(list, notices, key, make, (item, notice) => setText(item.firstElementChild as HTMLElement, capitalized(visible(notice.text, 600))));
 }
 
-export function fillMembers(list: HTMLElement, folder: Folder): void {
-  keyed(list, folder.members ?? [], (member) => member.id, () => h("li"),
-    (item, member) => setText(item, folder.paused ? `${nameOf(member)}: ${member.presence === "offline" ? "offline" : "online"}` : memberLine(member)));
+export function fillMembers(list: HTMLElement, folder: Folder, run: Run): void {
+  const make = (member: MemberProgress): HTMLElement => {
+    const onclick = (): void => run((now, changed) => withReplicas((views) => views.openReplica(now, member, changed)));
+    return h("li", {}, h("span"), member.replica && button("Verify or rekey…", "small verify", onclick));
+  };
+  keyed(list, folder.members ?? [], (member) => member.id, make,
+    (item, member) => setText(partOf(item, "span"), folder.paused ? `${nameOf(member)}: ${member.presence === "offline" ? "offline" : "online"}` : memberLine(member)));
 }
 
 /** Lists the history usage, the unpublished changes, and the paths that are not synced. */

@@ -1,6 +1,7 @@
 // Texts about synced folders. All text of peers goes through `visible`.
 
-import type { Folder, FolderMember, MemberProgress, PathVersion, Restored, Reverted } from "../shapes";
+import type { Folder, FolderMember, MemberProgress, PathVersion, ReplicaDetails, Restored, Reverted } from "../shapes";
+import { withUnit } from "../units";
 import { ago, count, nameOf, size, time, visible } from "../words";
 
 /** Most edited files that the description of a revert names. */
@@ -25,19 +26,25 @@ export function pathIn(root: string, typed: string): string {
   return typed === "" || typed === "." ? root : `${root}/${typed}`;
 }
 
+/** The size and policy of an encrypted replica, as far as they are known. */
+export const storageFacts = ({ bytes, max_bytes: max, keep_s: keep }: Pick<ReplicaDetails, "bytes" | "max_bytes" | "keep_s">): (string | false)[] =>
+  [typeof bytes === "number" && size(bytes), !!max && `quota ${size(max)}`, !!keep && `keeps ${withUnit(String(keep), "seconds")}`];
+
 /** A member with its presence, backlog and last contact. */
 export function memberLine(member: MemberProgress, now = Date.now()): string {
-  const { backlog, last_contact_ms: contact } = member;
+  const { backlog, replica, last_contact_ms: contact } = member;
   const outdated = member.presence === "offline" || member.presence === "connecting";
   const unknown = member.legacy ? "older version, backlog unknown" : "backlog unknown";
   const parts = [
+    replica && "encrypted replica",
     member.presence,
     typeof backlog !== "number" ? unknown : backlog === 0 ? "up to date" : `needs ${outdated ? "up to " : ""}${count(backlog, "change")}`,
     member.failing > 0 && `cannot apply ${count(member.failing, "change")}`,
     member.differing > 0 && count(member.differing, "unpublished local change"),
     member.partial && "ignores or excludes some paths",
     outdated && (contact ? `last contact ${ago(contact, now)} ago` : "never connected"),
-    !member.writer && "read-only",
+    !member.writer && !replica && "read-only",
+    ...(replica ? [...storageFacts(replica), replica.verified_ms ? `verified ${ago(replica.verified_ms, now)} ago` : "not verified yet"] : []),
   ];
   return `${nameOf(member)}: ${parts.filter(Boolean).join(" · ")}`;
 }

@@ -9,7 +9,7 @@ import type { Advice } from "./words";
 /** A line of code with a Copy button. A dialog lies above the notifications, so the button shows the result. */
 export function copyable(text: string, what: string, style = "small"): HTMLElement {
   const button = h("button", { type: "button", class: style }, "Copy");
-  button.addEventListener("click", () => void copy(text, what).then(() => (button.textContent = "Copied")));
+  button.addEventListener("click", () => void copy(text, what).then((done) => (button.textContent = done ? "Copied" : "Not copied")));
   return h("div", { class: "line" }, h("code", {}, visible(text, 4000)), button);
 }
 

@@ -8,15 +8,15 @@ import { type Action, addFolder, exclude, leave, move, options, pause, purge, re
 import { FileBrowser } from "../folders/browser";
 import { openHistory, openLog } from "../folders/history";
 import { FolderOffers } from "../folders/offers";
-import { openSharing } from "../folders/sharing";
+import { openSharing, sendTicket } from "../folders/sharing";
 import { fillDetails, fillMembers, fillNotices, type Run } from "../folders/status";
 import { progressOf, stateWords } from "../folders/words";
 import { joinFolder } from "../join";
 import { menu } from "../menu";
 import type { Polled } from "../poll";
+import { withReplicas } from "../replicas/load";
 import { addressOf, go } from "../route";
 import { save } from "../save";
-import { askWhoJoins } from "../send";
 import type { Folder, Folders, FoundFile, Leftovers, LostVersion, Restored, TrashedFile } from "../shapes";
 import type { Panel } from "../tabs";
 import { attempt, copy, failed } from "../toast";
@@ -33,6 +33,7 @@ const cards = new WeakMap<HTMLElement, { row: Folder; run: Run }>();
 export function foldersPanel(app: App, folders: Polled<Folders>): Panel {
   const changed = (): void => void folders.now();
   const list = h("div", { class: "list" });
+  const hosted = h("div", { class: "list hosted" });
   const none = hint("No synced folders yet. Add one to keep it in sync across your devices, with a history of changed and deleted files.");
   const offers = new FolderOffers(changed);
   const browser = new FileBrowser(changed);
@@ -40,7 +41,7 @@ export function foldersPanel(app: App, folders: Polled<Folders>): Panel {
     h("div", { class: "buttons above" },
       button("Add folder…", "primary", () => addFolder(changed), { name: "add-folder" }),
       button("Join with a ticket…", "", () => joinFolder({}, changed), { name: "join-folder" })),
-    offers.element, none, list);
+    offers.element, none, list, hosted);
   /** The folder whose details the address asks for. */
   let expanded: string | null = null;
   return {
@@ -56,10 +57,11 @@ export function foldersPanel(app: App, folders: Polled<Folders>): Panel {
       // The status comes every 2 seconds.
       if (!before || state.status !== before.status) folders.stale();
       if (before && state !== before) return;
-      none.hidden = folders.value?.folders.length !== 0;
+      none.hidden = folders.value?.folders.length !== 0 || !!folders.value.replicas?.length;
       if (!folders.value) return;
-      const { folders: rows, offers: offered = [] } = folders.value;
+      const { folders: rows, offers: offered = [], replicas = [] } = folders.value;
       offers.show(offered);
+      if (replicas.length > 0 || hosted.firstChild) withReplicas((views) => views.fillHosted(hosted, replicas, changed));
       keyed(list, rows.toSorted(byName), (row) => row.path, (row) => make(app, row, changed), (item, row) => {
         change(item, row);
         if (row.path !== expanded) return;
@@ -99,7 +101,7 @@ function make(app: App, row: Folder, changed: () => void): HTMLElement {
         act("rescan", "Rescan", rescan),
         act("changes divided", "Recent changes…", openLog),
         act("versions", "Restore from history…", (now) => openHistory(now, changed)),
-        act("send divided", "Send ticket…", ({ name, ticket }) => askWhoJoins(app, { name: visible(name, 80), ticket })),
+        act("send divided", "Send ticket…", (now) => sendTicket(app, now)),
         act("ticket", "Copy ticket", ({ ticket }) => copy(ticket, "Ticket")),
         act("copy-place", "Copy path", () => copy(path, "Path")),
         act("options divided", "Settings…", options),
@@ -135,7 +137,7 @@ function change(item: HTMLElement, row: Folder): void {
   setText(part(".problem"), problem || (waits || ""));
   setText(part(".pause"), row.paused ? "Resume" : "Pause");
   fillNotices(part(".notices"), row, card.run);
-  fillMembers(part(".members"), row);
+  fillMembers(part(".members"), row, card.run);
   fillDetails(part(".differences"), row, card.run);
   const why = (word: string) => (file: string) => `${word}: ${visible(file, 400)}`;
   const files = [...(row.waiting ?? []).filter((file) => file !== row.problem).map(why("Pending")), ...(row.left_out ?? []).map(why("Not synced"))];

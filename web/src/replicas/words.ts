@@ -1,0 +1,26 @@
+// Texts about the results of actions on encrypted replicas.
+
+import type { Advice } from "../members/words";
+import type { ReplicaAction, ReplicaResult } from "../shapes";
+import { count, nameOf, size, visible } from "../words";
+
+const DONE: Partial<Record<ReplicaAction, string>> = {
+  rekey: "new data gets a new key. The recovery code is unchanged.",
+  keep_removed: "the changes are applied.",
+  discard_removed: "the changes are in its history only.",
+};
+
+export function resultLines(result: ReplicaResult, action: ReplicaAction): Advice[] {
+  const { error, verified } = result;
+  const name = nameOf(result);
+  if (error) return [{ text: `Failed on ${name}: ${visible(error, 600)}`, warning: true }];
+  if (!verified) return [{ text: `${name}: ${DONE[action]}` }];
+  const { files, bytes, decrypted, repaired, lost, lost_paths: paths, missing } = verified;
+  const damage = [
+    verified.log_repaired && "Repaired its list of files.",
+    repaired > 0 && `Repaired ${count(repaired, "file")}.`,
+    lost > 0 && `Could not repair ${count(lost, "file")}: ${paths.map((path) => visible(path, 200)).join(", ")}${lost > paths.length ? " and others" : ""}`,
+    lost === 0 && missing > 0 && `Old versions lack ${count(missing, "item")}, which cannot be repaired.`,
+  ].flatMap((text) => (text ? [{ text, warning: true }] : []));
+  return [{ text: `Checked ${count(files, "file")} (${size(bytes)}), decrypted ${size(decrypted)}.${damage.length ? "" : " No damage."}` }, ...damage];
+}

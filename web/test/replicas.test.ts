@@ -1,0 +1,54 @@
+import { expect, it } from "vitest";
+import { attention, type Facts } from "../src/dashboard/attention";
+import { memberLine } from "../src/folders/words";
+import { policyOf } from "../src/replicas/policy";
+import { resultLines } from "../src/replicas/words";
+import type { Folder, HostedReplica, MemberProgress, ReplicaVerified } from "../src/shapes";
+import { EMPTY } from "../src/store";
+
+const NAS = { id: "1", label: "nas" };
+const NOTHING: Facts = { state: EMPTY, folders: [], offers: [], replicas: [], conversations: [], preview: () => "", sent: [] };
+
+const line = (replica: object): string => memberLine({ ...NAS, presence: "online", backlog: 2, writer: false, replica } as MemberProgress, 61_000);
+
+it("describes a replica as encrypted, with what it has reported", () => {
+  expect(line({ bytes: 0, max_bytes: 2 ** 30, keep_s: 86_400, verified_ms: 1000 }))
+    .toBe("nas: encrypted replica · online · needs 2 changes · 0 B · quota 1.0 GiB · keeps 1 d · verified 60 s ago");
+  expect(line({ bytes: null, keep_s: null })).toBe("nas: encrypted replica · online · needs 2 changes · not verified yet");
+});
+
+it("reads a policy with or without a quota", () => {
+  expect(policyOf("90d", "1.5 GiB")).toEqual({ keep_s: 7_776_000, max_bytes: 1.5 * 2 ** 30 });
+  for (const max of ["", "0"]) expect(policyOf("1 h", max)).toEqual({ keep_s: 3600, max_bytes: 0 });
+});
+
+it("refuses a policy that would have to be guessed", () => {
+  for (const keep of ["90", "", "0 d", "-1 d", "3 m", "5 ms", "1 GiB"]) expect(() => policyOf(keep, "")).toThrow(`Cannot use "${keep}"`);
+  for (const max of ["200", "lots", "0.1 B"]) expect(() => policyOf("1 d", max)).toThrow(`Cannot use "${max}"`);
+});
+
+it("reports no damage only if a verification found none", () => {
+  const sound = { files: 2, bytes: 9, decrypted: 5, log_repaired: false, repaired: 0, lost: 0, lost_paths: [], missing: 0 };
+  const lines = (found: Partial<ReplicaVerified>): string[] => resultLines({ ...NAS, error: null, verified: { ...sound, ...found } }, "verify").map(({ text }) => text);
+  const checked = "Checked 2 files (9 B), decrypted 5 B.";
+  expect(lines({})).toEqual([`${checked} No damage.`]);
+  expect(lines({ log_repaired: true, repaired: 1 })).toEqual([checked, "Repaired its list of files.", "Repaired 1 file."]);
+  expect(lines({ lost: 2, lost_paths: ["a"], missing: 2 })).toEqual([checked, "Could not repair 2 files: a and others"]);
+  expect(lines({ missing: 1 })).toEqual([checked, "Old versions lack 1 item, which cannot be repaired."]);
+});
+
+it("reports a replica's error instead of success", () => {
+  expect(resultLines({ ...NAS, error: "it is offline", verified: null }, "rekey")).toEqual([{ text: "Failed on nas: it is offline", warning: true }]);
+});
+
+it("asks for attention if a hosted replica has stopped", () => {
+  const replicas = [{ name: "a", problem: null }, { name: "b", problem: "no disk" }] as HostedReplica[];
+  expect(attention({ ...NOTHING, replicas })).toMatchObject([{ title: "Encrypted replica b", text: "No disk" }]);
+});
+
+it("has a button for each fix, but not for a command that runs on the replica", () => {
+  const notices = [["discard_removed", "keep_removed"], ["on_replica"]]
+    .map((actions) => ({ kind: "replica", problem: true, text: "", fixes: actions.map((action) => ({ action, effect: "", command: "" })) }));
+  const items = attention({ ...NOTHING, folders: [{ name: "a", notices } as Folder] });
+  expect(items.map(({ remedies }) => remedies.map(({ kind }) => kind))).toEqual([["fix", "fix"], ["view"]]);
+});
