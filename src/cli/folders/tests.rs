@@ -15,7 +15,7 @@ fn client(fake: &Fake) -> Client {
 
 fn asked(fake: &Fake) -> Vec<String> {
     let mut asked = std::mem::take(&mut *fake.asked.lock().unwrap());
-    asked.retain(|what| what != "folders" && what != "folder offers");
+    asked.retain(|what| !["folders", "folder offers", "hosted"].contains(&what.as_str()));
     asked
 }
 
