@@ -61,7 +61,7 @@ def arguments() -> argparse.Namespace:
         parser.add_argument(flag, type=partial(selection, names), default=names, help=f"some of {','.join(names)}")
     for flag, default, about in [
         ("--rounds", 1, "rounds of all systems in turns"),
-        ("--limit", 120, "seconds after which a system is reported as not done"),
+        ("--limit", 180, "seconds after which a system is reported as not done"),
         ("--mbit", 40, "rate of the line in Mbit/s"),
         ("--rtt", 30, "round-trip time in ms"),
         ("--mib", 48, "size of the incompressible file"),
