@@ -7,7 +7,7 @@ import { addressOf, routeOf } from "../src/route";
 import type { FileRow, Folder, PathVersion, Status, Transfer } from "../src/shapes";
 import { EMPTY } from "../src/store";
 
-const NOTHING: Facts = { state: EMPTY, folders: [], offers: [], replicas: [], conversations: [], preview: () => "", sent: [] };
+const NOTHING: Facts = { state: EMPTY, folders: [], offers: [], conversations: [], preview: () => "", sent: [] };
 const withProblems = (...problems: string[]): Facts["state"] => ({ ...EMPTY, status: { problems } as Status });
 const labels = (facts: Partial<Facts>): string[][] => attention({ ...NOTHING, ...facts }).map(({ remedies }) => remedies.map(({ label }) => label));
 

@@ -3,11 +3,11 @@ import { attention, type Facts } from "../src/dashboard/attention";
 import { memberLine } from "../src/folders/words";
 import { policyOf } from "../src/replicas/policy";
 import { resultLines } from "../src/replicas/words";
-import type { Folder, HostedReplica, MemberProgress, ReplicaVerified } from "../src/shapes";
+import type { Folder, MemberProgress, ReplicaVerified } from "../src/shapes";
 import { EMPTY } from "../src/store";
 
 const NAS = { id: "1", label: "nas" };
-const NOTHING: Facts = { state: EMPTY, folders: [], offers: [], replicas: [], conversations: [], preview: () => "", sent: [] };
+const NOTHING: Facts = { state: EMPTY, folders: [], offers: [], conversations: [], preview: () => "", sent: [] };
 
 const line = (replica: object): string => memberLine({ ...NAS, presence: "online", backlog: 2, writer: false, replica } as MemberProgress, 61_000);
 
@@ -39,11 +39,6 @@ it("reports no damage only if a verification found none", () => {
 
 it("reports a replica's error instead of success", () => {
   expect(resultLines({ ...NAS, error: "it is offline", verified: null }, "rekey")).toEqual([{ text: "Failed on nas: it is offline", warning: true }]);
-});
-
-it("asks for attention if a hosted replica has stopped", () => {
-  const replicas = [{ name: "a", problem: null }, { name: "b", problem: "no disk" }] as HostedReplica[];
-  expect(attention({ ...NOTHING, replicas })).toMatchObject([{ title: "Encrypted replica b", text: "No disk" }]);
 });
 
 it("has a button for each fix, but not for a command that runs on the replica", () => {

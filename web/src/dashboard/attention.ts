@@ -1,7 +1,7 @@
 // Decides what needs the user's attention, and what fixes it. Knows neither the DOM nor the network.
 
 import type { SentFile } from "../previews";
-import type { Conversation, Folder, FolderFix, FolderOffer, HostedReplica } from "../shapes";
+import type { Conversation, Folder, FolderFix, FolderOffer } from "../shapes";
 import type { State } from "../store";
 import { capitalized, count, nameOf, size, visible } from "../words";
 
@@ -24,7 +24,6 @@ export interface Facts {
   state: Pick<State, "status" | "files" | "transfers">;
   folders: readonly Folder[];
   offers: readonly FolderOffer[];
-  replicas: readonly HostedReplica[];
   conversations: readonly Conversation[];
   /** The newest message from a device. */
   preview: (id: string) => string;
@@ -59,18 +58,12 @@ function problemsOf({ name, path, notices = [] }: Folder): Item[] {
 }
 
 /** Problems first, then what is waiting for the user. */
-export function attention({ state, folders, offers, replicas, conversations, preview, sent }: Facts): Item[] {
+export function attention({ state, folders, offers, conversations, preview, sent }: Facts): Item[] {
   // The status repeats the problems of folders, without their fixes.
   const isOfFolder = (problem: string): boolean => folders.some(({ name }) => problem.startsWith(`folder ${name}: `));
   const started = new Set([...state.transfers.values()].filter(({ phase }) => phase !== "failed").map(({ file_id }) => file_id));
   return [
     ...folders.flatMap(problemsOf),
-    ...replicas.filter(({ problem }) => problem).map(({ name, path, problem }): Item => ({
-      kind: "problem",
-      title: `Encrypted replica ${visible(name, 80)}`,
-      text: capitalized(visible(problem, TEXT_MAX)),
-      remedies: [details(path, "Show details")],
-    })),
     ...(state.status?.problems ?? []).filter((problem) => !isOfFolder(problem)).map(ofStatus),
     ...folders.filter(({ conflicts }) => conflicts > 0).map(({ name, path, conflicts }): Item => ({
       kind: "conflict",

@@ -156,7 +156,6 @@ export function dashboardPanel(app: App, { folders, peers, letters }: Sources): 
       state,
       folders: all,
       offers: folders.value.offers ?? [],
-      replicas: folders.value.replicas ?? [],
       conversations: letters.conversations(),
       preview: (id) => letters.previews().of(id)?.text ?? "",
       sent: [...letters.previews().files.values()].filter(({ file_id: id }) => !done.includes(id)).reverse(),
