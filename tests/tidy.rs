@@ -510,7 +510,8 @@ fn command(rest: &str, example: bool, program: &Command) -> Option<Vec<String>> 
             break;
         } else if said.len() > 1 && !bare.is_empty() && (value || filled || no_prose || example) {
             value = false;
-            said.push(if filled { "1".into() } else { bare.into() });
+            let sample = if bare == "SIZE" { "1MiB" } else { "1" };
+            said.push(if filled { sample } else { bare }.into());
         } else {
             break;
         }

@@ -12,7 +12,7 @@ const KIB: usize = 1 << 10;
 const MIB: usize = 1 << 20;
 
 /// The bytes that cross the links of a machine, in both directions, while a function runs.
-fn traffic(machine: &Machine, run: impl FnOnce()) -> usize {
+pub fn traffic(machine: &Machine, run: impl FnOnce()) -> usize {
     let total = || {
         let series = |direction| format!("kith_link_bytes_total{{direction=\"{direction}\"}}");
         machine.node().metric(&series("in")) + machine.node().metric(&series("out"))

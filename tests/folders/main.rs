@@ -16,6 +16,7 @@ mod machine;
 mod mounts;
 mod platforms;
 mod privacy;
+mod replicas;
 mod sharing;
 mod status;
 

@@ -9,7 +9,7 @@ fn offers(machine: &Machine) -> Value {
     machine.node().json("folders")["offers"].take()
 }
 
-fn until_offered(machine: &Machine, count: usize) -> Value {
+pub fn until_offered(machine: &Machine, count: usize) -> Value {
     let what = format!("{} has {count} offers", machine.label);
     wait_or_say(&what, || list(&offers(machine)).len() == count, || offers(machine).to_string());
     offers(machine)
@@ -23,7 +23,7 @@ fn until_listed(machine: &Machine, other: &Machine, field: &str, value: &str) {
 }
 
 /// Creates a member list with the first machine as its admin, and has the others enforce it.
-fn enable_list(admin: &Machine, others: &[&Machine]) {
+pub fn enable_list(admin: &Machine, others: &[&Machine]) {
     admin.node().tell(&["members", "enable"]);
     let id = text(&admin.node().json("members")["list"]);
     for other in others {
@@ -37,7 +37,7 @@ fn enable_list(admin: &Machine, others: &[&Machine]) {
 }
 
 #[track_caller]
-fn assert_refused(done: Done, why: &str) {
+pub fn assert_refused(done: Done, why: &str) {
     assert!(done.code != Some(0) && done.stderr.contains(why), "{done:?}");
 }
 

@@ -1,0 +1,91 @@
+//! Encrypted replicas, and what their tests share.
+
+mod bad_input;
+mod recovery;
+mod secrecy;
+mod storage;
+mod syncing;
+
+use std::fs::{self, File};
+
+use serde_json::Value;
+
+use crate::common::{Done, program, text, wait_until};
+use crate::machine::{Files, Machine, files_in, mentions, row_of, running};
+use crate::sharing::{enable_list, until_offered};
+
+const KIB: usize = 1 << 10;
+/// The replica's directory, in its home.
+const STORE: &str = "disk/store";
+/// The file with the recovery code, in the admin's home.
+const CODE: &str = "code";
+
+/// Running machines on a member list. The first is the admin and has the folder, and the second is its replica.
+fn replicated<const N: usize>(labels: [&str; N], policy: &[&str]) -> [Machine; N] {
+    let machines = running(labels);
+    replicate(&machines.each_ref(), policy);
+    machines
+}
+
+fn replicate(machines: &[&Machine], policy: &[&str]) {
+    let (admin, replica) = (machines[0], machines[1]);
+    for machine in &machines[1..] {
+        wait_until("the admin knows the device", || admin.node().sees(&machine.id) == "alive");
+    }
+    enable_list(admin, &machines[1..]);
+    admin.add(&[]);
+    share_encrypted(admin, replica);
+    until_offered(replica, 1);
+    replica.folder(&[&["accept", "notes", STORE], policy].concat());
+    visit(admin, replica);
+}
+
+fn share_encrypted(admin: &Machine, replica: &Machine) {
+    let shared = admin.folder_json(&["share", "notes", "--with", &replica.id, "--encrypted"]);
+    fs::write(admin.at(CODE), text(&shared["nodes"][0]["recovery_code"])).expect("written");
+}
+
+/// Syncs in both directions. `folder wait` alone does not wait for an offline replica that lacks nothing.
+fn visit(member: &Machine, replica: &Machine) {
+    member.until("the replica is online", |status| row_of(status, replica)["presence"] == "online");
+    member.wait_for(&[replica]);
+}
+
+fn until_notice(member: &Machine, part: &str) {
+    member.until(part, |status| mentions(&status["notices"], part));
+}
+
+/// What a replica says about itself.
+fn hosted(replica: &Machine) -> Value {
+    replica.node().json("folders")["replicas"][0].take()
+}
+
+fn directory(replica: &Machine) -> String {
+    replica.at(STORE).display().to_string()
+}
+
+fn address(replica: &Machine) -> String {
+    replica.node().addr.to_string()
+}
+
+/// Runs `folder recover` into the directory `recovered`. The machine's daemon need not run.
+fn try_recover(admin: &Machine, source: &str, options: &[&str]) -> Done {
+    let mut command = program(admin.home.path());
+    command.env("KITH_STATE", admin.at("state")).stdin(File::open(admin.at(CODE)).expect("there"));
+    command.args(["folder", "recover", source, "recovered"]).args(options);
+    Done::of(command.output().expect("it starts"))
+}
+
+/// Returns the recovered files, and deletes them.
+fn take_recovered(admin: &Machine) -> Files {
+    let files = files_in(&admin.at("recovered"));
+    fs::remove_dir_all(admin.at("recovered")).expect("there");
+    files
+}
+
+#[track_caller]
+fn recover(admin: &Machine, source: &str, options: &[&str]) -> Files {
+    let done = try_recover(admin, source, options);
+    assert_eq!(done.code, Some(0), "{done:?}");
+    take_recovered(admin)
+}

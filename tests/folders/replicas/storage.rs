@@ -1,0 +1,172 @@
+//! A replica's storage fills up, fails, expires and is interrupted. `KITH_REPLICA_KILLS` sets the number of crashes.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use super::{
+    KIB, STORE, address, directory, hosted, recover, replicate, replicated, take_recovered,
+    try_recover, until_notice, visit,
+};
+use crate::common::{LONG, wait_until};
+use crate::machine::{Machine, disk_use, mentions, names, noise, running, walk};
+use crate::mounts::Disk;
+use crate::sharing::assert_refused;
+
+#[test]
+fn a_full_replica_takes_what_fits_and_the_rest_once_its_quota_is_raised() {
+    let [desk, vps] = replicated(["desk", "vps"], &["--max", "1MiB"]);
+    desk.write_atomically("large", noise(1, 1_100 * KIB));
+    until_notice(&desk, "it is full");
+    desk.write("small", "fits");
+    assert_refused(desk.try_wait_for(&[&vps], 1), "it is full");
+    wait_until("the small file is stored", || {
+        names(&recover(&desk, &address(&vps), &[])) == ["small"]
+    });
+    assert!(disk_use(&vps.at(STORE)) <= 1 << 20);
+    vps.folder(&["set", "notes", "--max", "4MiB"]);
+    desk.wait_for(&[&vps]);
+    assert_eq!(recover(&desk, &address(&vps), &[]), desk.files());
+    assert!(!mentions(&desk.status()["notices"], "full"));
+}
+
+/// The names of the packs of a series.
+fn packs(replica: &Machine, series: &str) -> BTreeSet<String> {
+    let names = walk(&replica.at(STORE)).into_iter().map(|(name, _)| name);
+    names.filter(|name| name.starts_with(series) && name.ends_with(".pack")).collect()
+}
+
+/// Changes the latest pack of a series.
+fn damage(replica: &Machine, series: &str, change: fn(&mut Vec<u8>)) {
+    let path = replica.at(STORE).join(packs(replica, series).last().expect("a pack"));
+    let mut bytes = fs::read(&path).expect("there");
+    change(&mut bytes);
+    fs::write(path, bytes).expect("written");
+}
+
+#[test]
+fn damaged_truncated_and_rolled_back_storage_is_reported_and_repaired() {
+    let [desk, mut vps] = replicated(["desk", "vps"], &[]);
+    desk.write("sound", "milk");
+    desk.wait_for(&[&vps]);
+    vps.sh("cp -a disk backup");
+    let flip: fn(&mut Vec<u8>) = |bytes| *bytes.last_mut().expect("not empty") ^= 1;
+    let cut: fn(&mut Vec<u8>) = |bytes| bytes.truncate(bytes.len() - 20);
+    let faults =
+        [Some(("data", flip)), Some(("data", cut)), Some(("log", flip)), Some(("log", cut)), None];
+    for (fault, round) in faults.into_iter().zip(1..) {
+        desk.write_atomically("data", noise(round, 10 * KIB));
+        desk.wait_for(&[&vps]);
+        let files = desk.files();
+        vps.crash();
+        match fault {
+            Some((series, change)) => damage(&vps, series, change),
+            None => drop(vps.sh("rm -r disk; mv backup disk")),
+        }
+        if let Some(("data", _)) = fault {
+            assert_refused(try_recover(&desk, &directory(&vps), &[]), "data: it is damaged");
+            assert_eq!(names(&take_recovered(&desk)), ["sound"]);
+        }
+        vps.start();
+        desk.folder(&["verify", "notes"]);
+        until_notice(&desk, "check its disk");
+        desk.wait_for(&[&vps]);
+        assert_eq!(desk.files(), files, "round {round}");
+        assert_eq!(recover(&desk, &address(&vps), &[]), files, "round {round}");
+        desk.folder(&["dismiss", "notes"]);
+        assert!(!mentions(&desk.status()["notices"], "check its disk"), "round {round}");
+    }
+}
+
+#[test]
+fn an_unmounted_replica_writes_nothing_and_goes_on_when_its_disk_is_back() {
+    let [desk, vps] = running(["desk", "vps"]);
+    let Some(disk) = Disk::bound(&vps.at(STORE), &vps.at("device")) else { return };
+    desk.write("before", "1");
+    replicate(&[&desk, &vps], &[]);
+    disk.unplug();
+    desk.write("after", "2");
+    until_notice(&desk, "not mounted");
+    assert!(mentions(&hosted(&vps)["problem"], "not mounted"));
+    wait_until("the replica is degraded", || {
+        mentions(&vps.node().json("status")["problems"], "not mounted")
+    });
+    assert_eq!(walk(&vps.at(STORE)), []);
+    disk.plug_in();
+    visit(&desk, &vps);
+    assert_eq!(names(&recover(&desk, &address(&vps), &[])), ["after", "before"]);
+    assert!(!mentions(&desk.status()["notices"], "check its disk"));
+}
+
+/// Returns as soon as a condition holds. Meanwhile it adds empty files, because an idle replica is rarely tidied.
+fn work_until(member: &Machine, what: &str, done: impl Fn() -> bool) {
+    let begun = Instant::now();
+    let mut next = begun;
+    while !done() {
+        assert!(begun.elapsed() < LONG, "waited in vain until {what}\n{:#}", member.status());
+        if next <= Instant::now() {
+            member.write(&format!("tick-{}", jiff::Timestamp::now().as_millisecond()), "");
+            next = Instant::now() + Duration::from_millis(500);
+        }
+        sleep(Duration::from_millis(1));
+    }
+}
+
+#[test]
+fn old_versions_expire_and_current_files_do_not() {
+    let [desk, vps] = replicated(["desk", "vps"], &[]);
+    desk.write("current", noise(1, 200 * KIB));
+    desk.write("replaced", noise(2, 500 * KIB));
+    desk.wait_for(&[&vps]);
+    let (earlier, time) = (desk.files(), jiff::Timestamp::now().to_string());
+    desk.write("replaced", "short");
+    desk.wait_for(&[&vps]);
+    assert_eq!(recover(&desk, &address(&vps), &["--at", &time]), earlier);
+    vps.folder(&["set", "notes", "--keep", "1s"]);
+    work_until(&desk, "the room is free", || disk_use(&vps.at(STORE)) < 400 << 10);
+    desk.wait_for(&[&vps]);
+    assert_refused(try_recover(&desk, &address(&vps), &["--at", &time]), "oldest state");
+    assert_eq!(recover(&desk, &address(&vps), &[]), desk.files());
+    assert!(desk.folder(&["verify", "notes", "--all"]).contains("no damage"));
+}
+
+#[test]
+fn every_confirmed_file_survives_crashes_during_uploads_and_compactions() {
+    let kills =
+        std::env::var("KITH_REPLICA_KILLS").map_or(4, |text| text.parse().expect("a number"));
+    let [mut desk, mut vps] = replicated(["desk", "vps"], &["--keep", "1s"]);
+    for round in 0..kills {
+        let (kills_replica, is_compacting) = (round % 2 == 0, round % 4 >= 2);
+        desk.write_atomically(&format!("confirmed-{}", round % 5), noise(2 * round, 150 * KIB));
+        visit(&desk, &vps);
+        let mut confirmed = desk.files();
+        let (old_packs, old_bytes) = (packs(&vps, "data"), disk_use(&vps.at(STORE)));
+        desk.write_atomically("busy", noise(2 * round + 1, 1_200 * KIB));
+        let versions = [confirmed.remove("busy"), desk.files().remove("busy")];
+        if is_compacting {
+            work_until(&desk, "a pack is rewritten", || packs(&vps, "data") != old_packs);
+        } else {
+            work_until(&desk, "data arrives", || {
+                disk_use(&vps.at(STORE)).abs_diff(old_bytes) > 100 << 10
+            });
+        }
+        sleep(Duration::from_micros(round / 4 % 25 * 400));
+        let source = if kills_replica { directory(&vps) } else { address(&vps) };
+        if kills_replica {
+            vps.crash()
+        } else {
+            desk.crash()
+        }
+
+        let mut found = recover(&desk, &source, &[]);
+        assert!(versions.contains(&found.remove("busy")), "round {round}");
+        found.retain(|path, _| confirmed.contains_key(path));
+        assert_eq!(found, confirmed, "round {round}");
+        if kills_replica { vps.start() } else { desk.start() }
+    }
+    visit(&desk, &vps);
+    assert_eq!(recover(&desk, &address(&vps), &[]), desk.files());
+    assert!(desk.folder(&["verify", "notes", "--all"]).contains("no damage"));
+    assert!(!mentions(&desk.status()["notices"], "check its disk"), "a crash is no damage");
+}

@@ -1,0 +1,151 @@
+//! Members sync through a replica.
+
+use std::fs::File;
+use std::net::Ipv4Addr;
+use std::os::unix::fs::FileExt;
+
+use super::{KIB, directory, recover, replicate, replicated, until_notice, visit};
+use crate::common::internet::{Internet, Place};
+use crate::common::wait_until;
+use crate::efficiency::traffic;
+use crate::machine::{Machine, list, mentions, noise, stopped, texts};
+
+#[test]
+fn members_that_are_never_on_together_converge_and_keep_both_sides_of_a_conflict() {
+    let [mut desk, mut vps, mut lap] = replicated(["desk", "vps", "lap"], &[]);
+    let ticket = desk.folder(&["ticket", "notes"]);
+    lap.stop();
+    desk.sh("cd notes; printf first >list; printf gone >old; printf moved >here");
+    desk.wait_for(&[&vps]);
+    vps.crash();
+    desk.stop();
+    vps.start();
+
+    lap.start();
+    lap.folder(&["join", ticket.trim(), "notes"]);
+    visit(&lap, &vps);
+    assert_eq!(lap.files(), desk.files());
+    lap.sh("cd notes; printf lap >list; rm old; mv here there");
+    lap.wait_for(&[&vps]);
+    lap.crash();
+    desk.write("list", "desk");
+    desk.start();
+    visit(&desk, &vps);
+    desk.crash();
+    lap.start();
+    visit(&lap, &vps);
+    assert_eq!(texts(&lap.files()), ["desk", "lap", "moved"]);
+    assert_eq!(lap.files(), desk.files());
+
+    // This device has deleted the file itself, so only the replica has its content.
+    lap.folder(&["restore", "notes/old"]);
+    lap.until_has("old", "gone");
+}
+
+#[test]
+fn renames_and_copies_upload_no_content_and_an_edit_uploads_one_piece() {
+    let [desk, vps] = replicated(["desk", "vps"], &[]);
+    let cost = |change: &dyn Fn()| {
+        traffic(&vps, || {
+            change();
+            desk.wait_for(&[&vps]);
+        })
+    };
+    assert!(cost(&|| desk.write_atomically("a", noise(1, 1_024 * KIB))) > 1_024 * KIB);
+    let edit = cost(&|| {
+        let file = File::options().write(true).open(desk.path("a")).expect("there");
+        file.write_all_at(b"12345", 500_000).expect("written");
+    });
+    assert!(edit < 256 * KIB, "{edit}");
+    for (rekeys, script) in [
+        (false, "mv notes/a notes/b"),
+        (true, "mv notes/b notes/c"),
+        (false, "cp notes/c draft; mv draft notes/d"),
+    ] {
+        if rekeys {
+            desk.folder(&["rekey", "notes"]);
+        }
+        let sent = cost(&|| drop(desk.sh(script)));
+        assert!(sent < 64 * KIB, "{script}: {sent}");
+    }
+    assert_eq!(recover(&desk, &directory(&vps), &[]), desk.files());
+}
+
+#[test]
+fn changes_of_a_removed_device_wait_until_they_are_kept_or_discarded() {
+    for (decision, expected) in [("keep", &["edited", "new"][..]), ("discard", &["first"])] {
+        let [mut desk, mut vps, mut lap] = replicated(["desk", "vps", "lap"], &[]);
+        desk.write("list", "first");
+        lap.join(&desk, &[]);
+        desk.wait_for(&[&vps, &lap]);
+        desk.stop();
+        lap.write("list", "edited");
+        lap.write("more", "new");
+        visit(&lap, &vps);
+        lap.crash();
+        vps.stop();
+
+        desk.start();
+        desk.until("the folder is read", |status| mentions(&status["members"], &vps.id));
+        let advice = desk.node().tell(&["remove", "lap", "--yes"]);
+        assert!(advice.contains("folder rekey notes"), "{advice}");
+        vps.start();
+        until_notice(&desk, "2 changes of a removed");
+        desk.folder(&["rekey", "notes"]);
+        assert_eq!(texts(&desk.files()), ["first"]);
+        desk.folder(&["verify", "notes", "--removed", decision]);
+        desk.wait_for(&[&vps]);
+        assert_eq!(texts(&desk.files()), expected);
+        assert_eq!(recover(&desk, &directory(&vps), &[]), desk.files());
+        assert!(!mentions(&desk.status()["notices"], "--removed keep"));
+    }
+}
+
+#[test]
+fn an_upload_and_a_download_go_on_after_a_pause() {
+    let [desk, vps, lap] = replicated(["desk", "vps", "lap"], &[]);
+    let limit = |sender: &Machine, rate| {
+        sender.node().tell(&["config", "set", "pieces.upload_bytes_per_second", rate]);
+    };
+    let interrupt = |member: &Machine, sender: &Machine, begin: &dyn Fn()| {
+        let sent = || sender.node().metric("kith_link_bytes_total{direction=\"out\"}");
+        limit(sender, "65536");
+        let before = sent();
+        begin();
+        wait_until("content is on its way", || sent() > before + 40_000.0);
+        member.folder(&["pause", "notes"]);
+        limit(sender, "0");
+    };
+    interrupt(&desk, &desk, &|| desk.write_atomically("film", noise(1, 2_048 * KIB)));
+    assert_eq!(recover(&desk, &directory(&vps), &[]).len(), 0);
+    desk.folder(&["resume", "notes"]);
+    visit(&desk, &vps);
+
+    let ticket = desk.folder(&["ticket", "notes", "--read-only"]);
+    desk.folder(&["leave", "notes"]);
+    interrupt(&lap, &vps, &|| drop(lap.folder(&["join", ticket.trim(), "notes"])));
+    assert_eq!(lap.files().len(), 0);
+    lap.folder(&["resume", "notes"]);
+    visit(&lap, &vps);
+    assert_eq!(lap.files(), desk.files());
+}
+
+#[test]
+fn a_replica_behind_nat_is_written_and_read_through_a_relay() {
+    let Some(mut internet) = Internet::new() else { return };
+    let hosts = [Place::Open, Place::RandomPorts, Place::RandomPorts].map(|at| internet.host(at));
+    let mut machines = stopped(["relay", "desk", "nas"]);
+    for (machine, host) in machines.iter_mut().zip(&hosts) {
+        machine.within = host.machine.within().map(|word| &*word.leak()).into();
+        let ip = if host.routers.is_empty() { host.public } else { Ipv4Addr::UNSPECIFIED };
+        machine.settings.push(format!("network.controller.listen.addr={ip}"));
+        machine.start();
+    }
+    let [relay, desk, nas] = &machines;
+    desk.write("film", noise(1, 600 * KIB));
+    replicate(&[desk, nas, relay], &[]);
+    let verified = desk.folder_json(&["verify", "notes", "--all"]);
+    assert_eq!(verified["replicas"][0]["verified"]["decrypted"], 600 * KIB);
+    assert!(!list(&desk.node().peer(&nas.id)["over"]).is_empty());
+    assert_eq!(recover(desk, &directory(nas), &[]), desk.files());
+}
