@@ -22,7 +22,7 @@ pub struct Device {
     pub machine: Machine,
     /// The node's id in hex; empty until it is set up.
     pub id: String,
-    /// Contains `home`, `backup` and `log`.
+    /// Contains `home`, `backup`, `log`, and for a replica `code`.
     dir: PathBuf,
     program: PathBuf,
     clock: [(&'static str, PathBuf); 2],
@@ -146,8 +146,8 @@ impl Device {
     }
 
     /// Saves a file in the folder as an editor does, or deletes it.
-    pub fn change(&self, name: &str, content: Option<&str>, now: Duration) {
-        let path = self.home().join(FOLDER).join(name);
+    pub fn change(&self, folder: &str, name: &str, content: Option<&str>, now: Duration) {
+        let path = self.home().join(folder).join(name);
         let Some(content) = content else { return fs::remove_file(path).expect("it has arrived") };
         let draft = self.home().join("draft");
         fs::write(&draft, content).expect("our own file");
@@ -155,14 +155,28 @@ impl Device {
         fs::rename(draft, path).expect("our own file");
     }
 
-    pub fn create_folder(&self) {
-        fs::create_dir(self.home().join(FOLDER)).expect("our own directory");
-        self.tell(&["folder", "add", FOLDER]);
+    pub fn create_folder(&self, folder: &str) {
+        fs::create_dir(self.home().join(folder)).expect("our own directory");
+        self.tell(&["folder", "add", folder]);
     }
 
-    /// The names and contents of the files in the folder.
-    pub fn files(&self) -> BTreeMap<String, String> {
-        let entries = fs::read_dir(self.home().join(FOLDER)).expect("the folder").flatten();
+    pub fn save_recovery_code(&self, code: &str) {
+        fs::write(self.dir.join("code"), code).expect("our own file");
+    }
+
+    /// The files that a recovery finds in the directory of a replica, or its error.
+    pub fn recover(&self, directory: &str) -> Result<BTreeMap<String, String>, String> {
+        let target = tempfile::tempdir_in(&self.dir).expect("our own directory");
+        let target = target.path().to_str().expect("UTF-8");
+        let mut command = self.command(&["folder", "recover", directory, target]);
+        command.stdin(File::open(self.dir.join("code")).expect("it was saved"));
+        let done = Done::of(command.output().expect("nsenter"));
+        if done.code == Some(0) { Ok(self.files(target)) } else { Err(done.stderr) }
+    }
+
+    /// The names and contents of the files in a folder.
+    pub fn files(&self, folder: &str) -> BTreeMap<String, String> {
+        let entries = fs::read_dir(self.home().join(folder)).expect("the folder").flatten();
         // This leaves out `.kith`, and a file that is just being deleted.
         let read = |entry: fs::DirEntry| {
             let content = fs::read_to_string(entry.path()).ok()?;

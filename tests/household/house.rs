@@ -146,6 +146,7 @@ impl House {
             self.model.publish(who, |card| card.address = address);
         }
         self.model.gossip();
+        self.model.spread_notes();
         let groups = BTreeSet::from_iter(self.model.running().iter().map(|w| self.model.group(*w)));
         let groups = Vec::from_iter(groups.iter().map(|group| self.names(group)));
         self.narrate(&format!("together: {}", groups.join(" ")));

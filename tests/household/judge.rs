@@ -10,13 +10,19 @@ use crate::device::FOLDER;
 use crate::house::House;
 use crate::model::{Fact, Who};
 use crate::network::Site;
+use crate::replica;
 
 pub type Complaints = Vec<String>;
 type Check = fn(&House, Who) -> Complaints;
 
 /// What is checked once the devices are connected, with the names that `KITH_HOUSEHOLD_CHECKS` selects.
-pub const CHECKS: [(&str, Check); 4] =
-    [("devices", devices), ("messages", messages), ("receipts", receipts), ("files", files)];
+pub const CHECKS: [(&str, Check); 5] = [
+    ("devices", devices),
+    ("messages", messages),
+    ("receipts", receipts),
+    ("files", files),
+    (replica::CHECK, replica::notes),
+];
 
 const INBOX: &str = "inbox?peek=true&limit=1000";
 const SENT: &str = "letters?limit=1000";
@@ -208,7 +214,7 @@ fn files(house: &House, who: Who) -> Complaints {
     let changes = &house.model.changes;
     let device = &house.devices[who];
     let name = house.name(who);
-    let found = device.files();
+    let found = device.files(FOLDER);
     let written = BTreeSet::from_iter(changes.iter().map(|change| &change.file));
     for file in found.keys() {
         assert!(written.contains(file), "{name} has {file}, which nobody wrote");

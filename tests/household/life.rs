@@ -8,12 +8,12 @@ use crate::common::text;
 use crate::device::FOLDER;
 use crate::house::{Ending, House};
 use crate::judge::{self, rows};
-use crate::model::{Change, Fact, Who};
+use crate::model::{Change, Fact, NAS, Who};
 use crate::network::Site;
+use crate::replica::{self, PRIVATE};
 
 /// The device that creates the network. It is never lost, but it is off and away as often as the others.
 const ADMIN: Who = 0;
-const NAS: &str = "nas";
 const DEVICES: usize = 5;
 const FILES: usize = 6;
 /// The addresses in each LAN. They are few, so that a device often gets one that another has had.
@@ -75,7 +75,7 @@ impl Life<'_> {
     fn begin(&mut self) {
         self.house.model.admit("laptop", Site::Home, None);
         self.house.install(Site::Home, HOSTS.start, &["-s", "label=laptop"]);
-        self.house.devices[ADMIN].create_folder();
+        self.folders().iter().for_each(|folder| self.house.devices[ADMIN].create_folder(folder));
         self.join(NAS, None);
     }
 
@@ -122,9 +122,29 @@ impl Life<'_> {
             self.bring_home(who);
         }
         self.house.settle();
+        self.take_turns();
         for who in self.house.model.running() {
             self.house.switch_off(who, Ending::Shutdown);
         }
+    }
+
+    /// With any seed, one note has no other way than through the replica.
+    fn take_turns(&mut self) {
+        let mut others = self.house.model.running();
+        others.retain(|who| *who != ADMIN && !self.is_nas(*who));
+        let Some(reader) = self.pick(&others) else { return };
+        others.iter().for_each(|who| self.house.switch_off(*who, Ending::Shutdown));
+        replica::write_note(self.house, ADMIN);
+        self.house.settle();
+        self.house.switch_off(ADMIN, Ending::Shutdown);
+        self.bring_home(reader);
+        self.house.settle();
+        let notes = |who: Who| &self.house.model.members[who].disk.notes;
+        assert_eq!(notes(reader), notes(ADMIN), "the model has demanded too little");
+    }
+
+    fn folders(&self) -> &'static [&'static str] {
+        if self.house.wants(replica::CHECK) { &[FOLDER, PRIVATE] } else { &[FOLDER] }
     }
 
     fn pick<T: Copy>(&mut self, items: &[T]) -> Option<T> {
@@ -275,15 +295,23 @@ impl Life<'_> {
         self.house.model.publish(ADMIN, |card| card.address = address);
         let new = self.house.model.admit(name, site, Some(ADMIN));
         self.house.install(site, host, &[invitation.trim()]);
-        match replaced {
-            Some(old) => self.house.model.remove(old, ADMIN),
-            None => {
-                drop(self.house.devices[ADMIN].tell(&["folder", "share", FOLDER, "--with", name]))
+        if let Some(old) = replaced {
+            self.house.model.remove(old, ADMIN);
+        }
+        let folders = self.folders();
+        for folder in folders {
+            let share = ["folder", "share", folder, "--with", name];
+            if (name, *folder) == (NAS, PRIVATE) {
+                let code = self.house.devices[ADMIN].tell(&[&share[..], &["--encrypted"]].concat());
+                self.house.devices[new].save_recovery_code(&code);
+            } else if replaced.is_none() {
+                self.house.devices[ADMIN].tell(&share);
             }
         }
         self.house.wait_for(10 * MINUTE, |house, who| {
-            let lacks = who == new && rows(&house.devices[new].get("folders"), "offers").is_empty();
-            Vec::from_iter(lacks.then(|| "has not been offered the folder".into()))
+            let lacks = who == new
+                && rows(&house.devices[new].get("folders"), "offers").len() < folders.len();
+            Vec::from_iter(lacks.then(|| "has not been offered the folders".into()))
         });
         self.house.devices[new].tell(&["folder", "accept", "--all"]);
         self.house.settle();
@@ -296,6 +324,7 @@ impl Life<'_> {
             }
             if self.rng.below(2) == 0 {
                 self.change_file(who);
+                replica::write_note(self.house, who);
             }
             if self.rng.below(4) == 0 {
                 self.read_messages(who);
@@ -341,7 +370,7 @@ impl Life<'_> {
         let is_deleted = exists && prefers_deleting;
         let content = (!is_deleted).then(|| format!("change {}", model.changes.len()));
         self.house.say(who, &format!("sets {file} to {content:?}"));
-        self.house.devices[who].change(&file, content.as_deref(), self.house.clock.now());
+        self.house.devices[who].change(FOLDER, &file, content.as_deref(), self.house.clock.now());
         self.house.model.change(who, Change { file, content });
     }
 }

@@ -1,5 +1,5 @@
 //! Months in a household, on real daemons with the settings of `kith up`: a NAS that is mostly on, and four machines that
-//! are on a third of the time, at home or elsewhere behind NAT.
+//! are on a third of the time, at home or elsewhere behind NAT. The NAS is also an encrypted replica of a second folder.
 //!
 //! `life` decides what happens, `model` derives what each device must know by then, and `judge` asks the daemons.
 //! CONTRIBUTING.md lists the environment variables.
@@ -13,6 +13,7 @@ mod judge;
 mod life;
 mod model;
 mod network;
+mod replica;
 
 use std::env;
 use std::panic::{AssertUnwindSafe, catch_unwind};

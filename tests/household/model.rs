@@ -14,6 +14,9 @@ use crate::network::Site;
 /// A little less than the default lifetime of a message.
 const LIFETIME: Duration = Duration::from_secs(30 * 24 * 3600 - 3600);
 
+/// The name of the device that is mostly on.
+pub const NAS: &str = "nas";
+
 /// A device, by the order of joining. A replacement is a new device.
 pub type Who = usize;
 
@@ -41,6 +44,10 @@ pub struct Disk {
     pub facts: BTreeSet<Fact>,
     /// Indexes into [`Model::messages`].
     pub inbox: BTreeSet<usize>,
+    /// The files of the folder that has a replica.
+    pub notes: BTreeSet<String>,
+    /// On the replica, the devices for which it has a key.
+    pub granted: BTreeSet<Who>,
 }
 
 #[derive(Debug)]
@@ -134,6 +141,7 @@ impl Model {
 
     pub fn remove(&mut self, who: Who, admin: Who) {
         self.members[who].is_removed = true;
+        self.distrust_uploads();
         self.members[admin].disk.facts.insert(Fact::Removed(who));
         for message in self.messages.iter_mut().filter(|m| m.from == who || m.to == who) {
             message.journey.holders.clear();
