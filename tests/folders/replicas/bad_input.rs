@@ -113,6 +113,9 @@ async fn garbage_oversized_messages_and_wrong_proofs_are_refused() {
     let id = member.id().to_string();
     desk.node().tell(&["members", "add", &id, "reader"]);
     wait_until("the replica knows the member", || mentions(&vps.node().json("members"), &id));
+    // A member whose key is still unknown must not hold up the others.
+    desk.write("list", "tea");
+    desk.wait_for(&[&vps]);
     let ticket = desk.folder(&["ticket", "notes", "--read-only"]);
     let key = SecretKey::of_folder(&ticket.trim().parse::<FolderTicket>().expect("a ticket").key);
     timeout(LONG, call_on_a_link(&vps, member, &key)).await.expect("no call hangs");
