@@ -106,7 +106,7 @@ pub struct Health {
 /// A member as it was last seen.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberRecord {
-    /// When it was last connected, Unix milliseconds.
+    /// When it was last connected, Unix milliseconds; 0 if it is known only through a replica.
     pub last_contact_ms: u64,
     /// Why it is not syncing, while it is not.
     pub presence: Presence,

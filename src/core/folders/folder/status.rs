@@ -139,9 +139,10 @@ impl Folder {
             id,
             presence: self.presence(&id),
             writer: self.may_write(&id),
-            last_contact_ms: member
-                .map(|_| unix_ms)
-                .or(record.map(|record| record.last_contact_ms)),
+            last_contact_ms: member.map(|_| unix_ms).or(record
+                .map(|record| record.last_contact_ms)
+                .filter(|ms| *ms > 0)
+                .max(self.replicas.heard_ms(&id))),
             // A folder that does not run may have changes that it has not seen.
             backlog: self.backlog_of(&id).filter(|count| {
                 *count > 0 || self.phase == Phase::Running && !self.is_awaited(&id)

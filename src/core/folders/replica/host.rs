@@ -139,7 +139,11 @@ impl Host {
         if self.failed
             || !(self.data.is_current()? && self.log.is_current()? && self.keys.is_current()?)
         {
+            let failed = self.failed;
             *self = Host::open(self.storage.clone(), self.state)?;
+            if failed {
+                self.sync()?;
+            }
         }
         Ok(())
     }

@@ -1,11 +1,13 @@
 //! What a member remembers and reports about a replica.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
 use super::protocol::{Denial, ReplicaError, ReplicaSummary};
 use super::record::LogHead;
+use crate::mesh::NodeId;
 use crate::text::{first_few, quantity};
 
 /// What a member saves about a replica. Everything else is read from its log. Times are Unix milliseconds.
@@ -27,6 +29,8 @@ pub struct ReplicaMemo {
     pub damaged_ms: u64,
     /// What has happened to its storage, until the user dismisses it.
     pub incident: Option<Incident>,
+    /// When each writer last added a record.
+    pub heard_ms: BTreeMap<NodeId, u64>,
 }
 
 /// Something that has happened to a replica's storage.

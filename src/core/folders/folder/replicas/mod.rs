@@ -79,6 +79,11 @@ impl Replicas {
         Some(stand_in(&holder)).filter(|id| self.all.contains_key(id)).unwrap_or(holder)
     }
 
+    /// When a member last wrote to any of them, Unix milliseconds.
+    pub fn heard_ms(&self, member: &NodeId) -> Option<u64> {
+        self.all.values().filter_map(|replica| replica.memo.heard_ms.get(member).copied()).max()
+    }
+
     /// The row or the want of a path has changed.
     pub fn touch(&mut self, path: &str) {
         if let Some(touched) = &mut self.touched {

@@ -301,6 +301,11 @@ impl Folder {
             && let Some(path) = replica.comparison.incoming.pop()
         {
             match self.step(replica, &path) {
+                // Offering it again would end the pause after a failure.
+                Step::Take(entry)
+                    if self.wants.get(&path).is_some_and(|want| {
+                        want.entry == entry && want.holders.contains(&stand_in(&replica.id))
+                    }) => {}
                 Step::Take(entry) => {
                     self.offered(&stand_in(&replica.id), &path, entry, turn);
                     if is_edit { self.expedite(&path) } else { self.moves.expect_more(turn.now) }

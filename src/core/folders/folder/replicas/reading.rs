@@ -24,8 +24,14 @@ const POLL_EVERY: Duration = Duration::from_secs(300);
 /// The same in low-power mode.
 const LOW_POWER_POLL_EVERY: Duration = Duration::from_secs(6 * 3_600);
 
-/// How much older than the last contact with a member its record may seem, and still count as later.
-const CLOCK_SLACK_MS: u64 = 1_000;
+/// What a record says about its writer's index.
+#[derive(Debug)]
+pub(super) struct Confirmation {
+    pub digest: u64,
+    number: u64,
+    /// The time by this node's clock.
+    at_ms: u64,
+}
 
 /// What the log has said so far.
 #[derive(Debug, Default)]
@@ -37,10 +43,10 @@ pub(super) struct LogView {
     pub was_read: bool,
     /// The devices that have written records, and whether each was trusted when they were read.
     pub signers: BTreeMap<NodeId, bool>,
-    /// The last index digest of each trusted writer, and its time by this node's clock.
-    pub digests: BTreeMap<NodeId, (u64, u64)>,
-    /// The folder's count of changes when those were last compared with the index.
-    compared: Option<u64>,
+    /// The last record of each trusted writer.
+    pub confirmations: BTreeMap<NodeId, Confirmation>,
+    /// The folder's count of changes and its digest when those were last compared with the index.
+    compared: Option<(u64, u64)>,
 }
 
 impl LogView {
@@ -141,6 +147,11 @@ impl Folder {
                 replica.comparison.touch(&path);
             }
             replica.outgoing.checkpoint = None;
+            // Members that begin to read at the base need a new confirmation.
+            replica
+                .log
+                .confirmations
+                .retain(|id, last| *id != self.me || last.number >= position.base);
         }
         if position.head.next >= replica.memo.seen.next && position.head != replica.memo.seen {
             replica.memo.seen = position.head;
@@ -175,7 +186,11 @@ impl Folder {
             replica.log.signers.insert(signer, is_trusted);
         }
         if is_trusted {
-            replica.log.digests.insert(signer, (content.digest, at_ms));
+            replica
+                .log
+                .confirmations
+                .insert(signer, Confirmation { digest: content.digest, number, at_ms });
+            replica.memo.heard_ms.insert(signer, at_ms);
             replica.log.compared = None;
             self.writer_named(signer, turn);
         }
@@ -200,23 +215,22 @@ impl Folder {
 
     /// A writer that is out of reach has everything, if its last record has the digest of this index.
     pub(super) fn follow_confirmations(&mut self, replica: &mut Replica, turn: &Turn) {
-        if replica.log.compared.replace(self.state.changes) == Some(self.state.changes) {
+        let digest = self.index.digest();
+        if replica.log.compared.replace((self.state.changes, digest))
+            == Some((self.state.changes, digest))
+        {
             return;
         }
-        let digest = self.index.digest();
-        for (id, (theirs, at_ms)) in &replica.log.digests {
+        for (id, last) in &replica.log.confirmations {
             if !self.may_write(id) || self.members.contains_key(id) {
                 continue;
             }
             let record = self.state.members.entry(*id).or_default();
             let before = *record;
-            // The conversion between the clocks varies a little from job to job.
-            if at_ms.saturating_add(CLOCK_SLACK_MS) >= record.last_contact_ms {
-                record.last_contact_ms = record.last_contact_ms.max(*at_ms);
-                if *theirs == digest {
-                    record.backlog = Some(0);
-                    record.changes = self.state.changes;
-                }
+            // What the member has said on a link since then counts more.
+            if last.digest == digest && last.at_ms >= record.last_contact_ms {
+                record.backlog = Some(0);
+                record.changes = self.state.changes;
             }
             if *record != before {
                 self.state_changed(turn.now);

@@ -322,8 +322,8 @@ impl Folder {
             })
             && replica
                 .log
-                .digests
+                .confirmations
                 .get(&self.me)
-                .is_none_or(|(digest, _)| *digest != self.index.digest())
+                .is_none_or(|last| last.digest != self.index.digest())
     }
 }
