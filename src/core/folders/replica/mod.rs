@@ -24,6 +24,8 @@ pub mod protocol;
 pub mod record;
 pub mod recovery;
 pub mod status;
+#[cfg(test)]
+mod tests;
 mod upload;
 
 use serde::Serialize;

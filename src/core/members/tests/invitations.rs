@@ -7,9 +7,10 @@ use crate::members::invitation::{MemberInvitation, Terms, Token};
 use crate::members::{Command, Event, Refusal, Standing};
 use crate::mesh::access::{Access, FolderRole};
 
-const ONCE: Terms = Terms { uses: Some(1), lifetime_ms: Some(60_000), name: None, replaces: None };
+pub(super) const ONCE: Terms =
+    Terms { uses: Some(1), lifetime_ms: Some(60_000), name: None, replaces: None };
 
-fn invite(w: &mut World, by: usize, terms: Terms) -> MemberInvitation {
+pub(super) fn invite(w: &mut World, by: usize, terms: Terms) -> MemberInvitation {
     let token =
         Token([w.rng.below(256) as u8, w.rng.below(256) as u8].repeat(8).try_into().unwrap());
     w.command(by, Command::Invite { token, terms }).unwrap();
@@ -26,7 +27,7 @@ fn begin(w: &mut World, at: usize, line: &MemberInvitation, newcomer: usize) -> 
     w.knock(at, id(newcomer), line.redemption(&id(newcomer), name("pi"), true))
 }
 
-fn join(
+pub(super) fn join(
     w: &mut World,
     at: usize,
     line: &MemberInvitation,

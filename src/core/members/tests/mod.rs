@@ -4,6 +4,7 @@ mod commands;
 mod golden;
 mod invitations;
 mod partitions;
+mod replicas;
 mod statements;
 mod world;
 

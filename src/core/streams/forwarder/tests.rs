@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::mesh::Ver;
+use crate::mesh::access::Roster;
 use crate::mesh::graph::NodeChange;
 use crate::mesh::record::Record;
 use crate::mesh::tests::{id, node, plain_card};
@@ -244,4 +245,20 @@ fn the_web_ui_needs_a_grant_which_no_offer_implies_and_which_opens_no_port() {
     assert_eq!(tell(&mut forwarder, Event::Configure(policy(&[], 0))), []);
     assert_ends(&tell(&mut forwarder, Event::WebUiGrants(BTreeSet::new())), 1, NOT_GRANTED);
     assert_ends(&tell(&mut forwarder, request(2, WEB_UI_PORT, 2)), 2, NOT_GRANTED);
+}
+
+#[test]
+fn a_replica_reaches_only_ports_that_name_it_and_loses_its_other_connections() {
+    let mut forwarder = serving(&["22", &format!("23 for {}", id(2))]);
+    let members = [2, 3].map(|n| (id(n), format!("n{n}"))).into();
+    let roster =
+        Roster { members, replicas: [(([1; 16], id(2)), None)].into(), ..Roster::default() };
+    let access = Access { roster: Some(roster.into()), ..Access::default() };
+    assert_ends(&tell(&mut forwarder, Event::Access(access.into())), 1, "offer");
+    let mut open = |ticket, n, port| {
+        tell(&mut forwarder, Event::Opened { ticket, peer: id(n), to: StreamTarget::Port(port) })
+    };
+    assert_ends(&open(7, 2, 22), 7, "forward.offer");
+    assert!(matches!(open(8, 2, 23)[..], [Effect::Connect { port: 23, .. }]));
+    assert!(matches!(open(9, 3, 22)[..], [Effect::Connect { port: 22, .. }]));
 }

@@ -1,0 +1,133 @@
+//! History expires by the replica's policy, and no writer can hasten that.
+
+use super::bench::{Bench, KEEP_S, PIECE, content_of, noise};
+use crate::folders::replica::protocol::{Denial, Object, ReplicaRequest, ReplicaResponse, Right};
+use crate::folders::replica::record::RecordHeader;
+use crate::folders::replica::recovery::RecoveryError;
+use crate::mesh::NodeId;
+use crate::wire::bounded::{Blob, List};
+
+const DAY_S: u32 = 86_400;
+
+fn put(name: [u8; 16], children: &[[u8; 16]]) -> ReplicaRequest {
+    let sealed = Blob::new(vec![0; 2_000]).unwrap();
+    ReplicaRequest::Put(List::first_of([Object {
+        name,
+        children: List::first_of(children.to_vec()),
+        sealed,
+    }]))
+}
+
+fn is_taken(answer: ReplicaResponse) -> bool {
+    matches!(answer, ReplicaResponse::Summary(_) | ReplicaResponse::Stored)
+}
+
+/// Files that are much older than the policy stay recoverable for its whole length after an abuse.
+fn check_survives(abuse: impl FnOnce(&mut Bench)) {
+    let mut bench = Bench::new();
+    bench.save("a", &noise(1, PIECE + 1)).unwrap();
+    bench.pass(30 * DAY_S).unwrap();
+    let (before_ms, files) = (bench.unix_ms, bench.files.clone());
+    bench.pass(1).unwrap();
+    abuse(&mut bench);
+    bench.reopen();
+    bench.pass(KEEP_S).unwrap();
+    bench.check_recovers(Some(before_ms), &files);
+}
+
+#[test]
+fn an_empty_checkpoint_expires_nothing_early() {
+    check_survives(|bench| {
+        assert!(is_taken(bench.craft(|header, _| header.base = header.after.next)))
+    });
+}
+
+#[test]
+fn a_false_clock_expires_nothing_early() {
+    check_survives(|bench| {
+        bench.save("a", b"other").unwrap();
+        bench.checkpoint().unwrap();
+        bench.unix_ms = u64::MAX / 2;
+    });
+}
+
+#[test]
+fn a_checkpoint_without_roots_expires_nothing_early_and_does_not_pass_for_sound() {
+    check_survives(|bench| {
+        let changes = List::first_of(bench.states.values().cloned());
+        assert!(is_taken(bench.craft(
+            |header, content| (header.base, content.changes) = (header.after.next, changes)
+        )));
+        assert!(!bench.recover(None).unwrap().1);
+    });
+}
+
+#[test]
+fn a_flood_fills_the_quota_and_displaces_nothing() {
+    check_survives(|bench| {
+        bench.host.state.max_bytes = Some(200_000);
+        let full = ReplicaResponse::Denied(Denial::Full);
+        assert!((0..100).any(|name| bench.ask(put([name; 16], &[])) == full));
+        assert!((0..100).any(|_| bench.craft(|header, _| header.base = header.after.next) == full));
+        assert!(bench.summary().bytes <= 200_000);
+    });
+}
+
+#[test]
+fn an_object_is_neither_overwritten_nor_parted_from_its_pieces() {
+    check_survives(|bench| {
+        let root = bench.cipher().root(&content_of(&bench.files["a"]));
+        assert!(is_taken(bench.ask(put(root, &[]))) && is_taken(bench.ask(put([0; 16], &[root]))));
+        assert!(is_taken(bench.craft(|header, _| header.roots = List::first_of([[0; 16]]))));
+    });
+}
+
+#[test]
+fn only_a_writer_appends_and_only_its_own_record_at_the_end() {
+    let mut bench = Bench::new();
+    bench.checkpoint().unwrap();
+    let before = bench.summary();
+    let mut check = |change: fn(&mut RecordHeader), denial| {
+        assert_eq!(bench.craft(|header, _| change(header)), ReplicaResponse::Denied(denial));
+    };
+    check(|header| header.after.next -= 1, Denial::Outdated);
+    check(|header| header.after.last = [0; 32], Denial::Outdated);
+    check(|header| header.base = 0, Denial::Outdated);
+    check(|header| header.base = u64::MAX, Denial::Invalid);
+    check(|header| header.format += 1, Denial::Invalid);
+    let Right::Write { writers, device } = bench.right else { panic!("no writer") };
+    for (right, denial) in [
+        (Right::Write { writers, device: NodeId([5; 32]) }, Denial::Invalid),
+        (Right::Write { writers: [5; 32], device }, Denial::Invalid),
+        (Right::Read, Denial::NoAccess),
+    ] {
+        bench.right = right;
+        assert_eq!(bench.craft(|_, _| {}), ReplicaResponse::Denied(denial));
+    }
+    assert_eq!(bench.ask(put([1; 16], &[])), ReplicaResponse::Denied(Denial::NoAccess));
+    assert_eq!(bench.summary(), before);
+}
+
+#[test]
+fn expiry_frees_the_space_of_replaced_content() {
+    let mut bench = Bench::new();
+    bench.save("a", &noise(1, 2 * PIECE)).unwrap();
+    bench.pass(1).unwrap();
+    bench.save("a", b"short").unwrap();
+    bench.checkpoint().unwrap();
+    bench.pass(KEEP_S + 1).unwrap();
+    assert!(bench.disk.lock().files.values().map(|file| file.bytes.len()).sum::<usize>() < 4_000);
+    assert_eq!(bench.recover(Some(1_000)), Err(RecoveryError::TooEarly(2_000)));
+    bench.check_recovers(None, &bench.files.clone());
+}
+
+#[test]
+fn an_unfinished_upload_stays_for_a_week() {
+    let mut bench = Bench::new();
+    let empty = bench.summary().bytes;
+    bench.upload(b"unfinished").unwrap();
+    bench.pass(7 * DAY_S).unwrap();
+    assert!(bench.summary().bytes > empty);
+    bench.pass(DAY_S).unwrap();
+    assert_eq!(bench.summary().bytes, empty);
+}

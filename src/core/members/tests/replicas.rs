@@ -1,0 +1,88 @@
+//! Encrypted replicas on the member list.
+
+use super::invitations::{ONCE, invite, join};
+use super::world::World;
+use super::{id, key, remove, set_admin};
+use crate::members::{Command, Refusal};
+use crate::mesh::access::{FolderRole, ReplicaKeys};
+
+const FOLDER: [u8; 16] = [1; 16];
+const KEYS: ReplicaKeys = ReplicaKeys { writers: [2; 32], readers: [3; 32], recovery: [4; 32] };
+
+fn share(n: usize, keys: Option<ReplicaKeys>) -> Command {
+    Command::Replica { folder: FOLDER, member: id(n), keys }
+}
+
+/// Node 2 is a replica.
+fn shared() -> World {
+    let mut w = World::new(3, 1);
+    w.command(0, share(2, Some(KEYS))).unwrap();
+    w
+}
+
+/// Node 1 keeps the plain folder from node `n`, and has these keys for it.
+#[track_caller]
+fn check(w: &World, n: usize, keys: Option<ReplicaKeys>) {
+    let access = &w.hosts[1].access;
+    assert_eq!(
+        Vec::from_iter(access.replicas()),
+        Vec::from_iter(keys.map(|keys| (FOLDER, id(n), keys)))
+    );
+    assert_eq!(access.folder_role(&FOLDER, &id(n)), FolderRole::Excluded);
+    assert!(access.is_replica(&id(n)));
+}
+
+#[test]
+fn a_replica_stays_excluded_when_it_is_unshared_and_shared_again() {
+    let mut w = shared();
+    for keys in [None, Some(KEYS), Some(ReplicaKeys { recovery: [1; 32], ..KEYS })] {
+        w.command(0, share(2, keys)).unwrap();
+        let promotion =
+            Command::FolderRole { folder: FOLDER, member: id(2), role: FolderRole::Write };
+        w.command(0, promotion).unwrap_err();
+        w.crash(1);
+        check(&w, 2, keys);
+        w.link_all();
+    }
+}
+
+#[test]
+fn the_successor_of_a_replica_is_excluded_and_must_be_shared_with_again() {
+    let mut w = shared();
+    let mut terms = ONCE;
+    terms.replaces = Some(id(2));
+    let line = invite(&mut w, 0, terms);
+    assert_eq!(join(&mut w, 0, &line, 8), Ok(true));
+    check(&w, 8, None);
+    w.command(1, Command::Reset { key: key(50) }).unwrap();
+    check(&w, 8, None);
+    w.command(1, share(8, Some(KEYS))).unwrap();
+    check(&w, 8, Some(KEYS));
+}
+
+#[test]
+fn a_replica_and_an_admin_are_never_the_same_device() {
+    let mut w = shared();
+    assert_eq!(w.command(0, set_admin(2, true)), Err(Refusal::ReplicaAsAdmin));
+    assert_eq!(w.command(0, share(0, Some(KEYS))), Err(Refusal::ReplicaAsAdmin));
+    w.command(1, share(2, None)).unwrap_err();
+    check(&w, 2, Some(KEYS));
+}
+
+#[test]
+fn a_reset_keeps_a_replica_and_a_removal_ends_it() {
+    let mut w = shared();
+    w.command(1, Command::Reset { key: key(50) }).unwrap();
+    check(&w, 2, Some(KEYS));
+    w.command(1, remove(2)).unwrap();
+    assert_eq!(w.hosts[1].access.replicas().count(), 0);
+}
+
+#[test]
+fn a_replica_outlasts_the_admin_that_has_added_it() {
+    let mut w = World::new(4, 1);
+    w.command(0, set_admin(3, true)).unwrap();
+    w.command(3, share(2, Some(KEYS))).unwrap();
+    w.command(0, super::remove_with_code(3, None)).unwrap();
+    check(&w, 2, Some(KEYS));
+}
