@@ -120,7 +120,8 @@ impl Folder {
 
     pub(super) fn log_read(&mut self, replica: &mut Replica, page: LogPage, turn: &mut Turn) {
         let LogPage { summary, keyring, position, records } = page;
-        let opens_more = keyring.keys.len() > replica.keyring.keys.len() && !replica.log.is_whole();
+        let opens_more = keyring.keys.len() > replica.keyring.keys.len()
+            && !(replica.log.is_whole() && position.is_whole());
         replica.outgoing.has_granted &= keyring.latest == replica.keyring.latest;
         replica.keyring = Arc::new(keyring);
         replica.reading = Retry::default();
