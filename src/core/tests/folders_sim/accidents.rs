@@ -1,12 +1,13 @@
 //! What goes wrong on a machine, and how it is put right.
 
 use kith_core::folders::entry::{Content, Kind};
-use kith_core::folders::event::Event;
+use kith_core::folders::event::{Command, Event};
 use kith_core::folders::index::Seen;
+use kith_core::folders::replica::status::ReplicaCommand;
 
 use crate::store::Db;
 use crate::tree::{MOUNT, Submount, Tree};
-use crate::world::{KEY, Next, Operation, SECOND, World, inviter_of};
+use crate::world::{KEY, Next, Operation, SECOND, World, inviter_of, replica_id};
 
 /// Maximum pause between two files that are copied or removed.
 const FILE_GAP: u64 = SECOND / 8;
@@ -94,6 +95,14 @@ pub enum Step {
     AnswerHolds,
     UseHistory,
     BackUp,
+    /// The machine is online for a few seconds.
+    Visit,
+    Offline,
+    /// The disk of a replica begins to fail, and soon it loses power.
+    FailReplica(usize),
+    DamageReplica(usize),
+    ReplicaDown(usize, bool),
+    CommandReplica(usize, ReplicaCommand),
     Begin(Accident),
     End(Accident),
     /// The next file is copied into the root with this inode.
@@ -111,6 +120,26 @@ impl World {
             Step::AnswerHolds => self.answer_holds(i),
             Step::UseHistory => self.use_history(i),
             Step::BackUp => self.back_up(i),
+            Step::Visit => {
+                self.set_offline(i, false);
+                self.meet_others(self.now, i);
+                let most = [SECOND / 2, 4 * SECOND, 12 * SECOND][self.rng.index(3)];
+                let end = self.now + self.rng.below(most);
+                self.at(end, Next::Step(i, Step::Offline));
+            }
+            Step::Offline => self.set_offline(i, true),
+            Step::DamageReplica(r) => self.replicas[r].damage(&mut self.rng),
+            Step::FailReplica(r) => {
+                self.replicas[r].disk.lock().changes_left = Some(self.rng.index(12));
+                let at = self.now + self.rng.below(8 * SECOND);
+                self.at(at, Next::Step(i, Step::ReplicaDown(r, true)));
+                self.at(at + 3 * SECOND, Next::Step(i, Step::ReplicaDown(r, false)));
+            }
+            Step::ReplicaDown(r, is_down) => self.set_replica_down(r, is_down),
+            Step::CommandReplica(r, command) => {
+                self.step(i, Step::Visit);
+                self.command(i, Command::Replica(replica_id(r), command));
+            }
             Step::Begin(accident) => {
                 self.begin(i, accident);
                 let end = self.now + SECOND + self.rng.below(25 * SECOND);
@@ -333,6 +362,7 @@ impl World {
             // A long file is first there in part, with the date of the copy.
             if let Some(Content { bytes: bytes @ 3.., mut hash }) = kind.content() {
                 hash[0] = PARTIAL;
+                hash[1] += 1;
                 let content = Content { bytes: bytes / 2, hash };
                 let modified_ns = self.unix_ms(i).cast_signed() * 1_000_000;
                 let kind = Kind::File { content, executable: false };

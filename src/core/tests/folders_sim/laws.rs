@@ -6,6 +6,7 @@ use kith_core::folders::entry::{Entry, Kind, Verdict};
 use kith_core::folders::event::Effect;
 use kith_core::folders::frame::FolderFrame;
 use kith_core::folders::index::{Index, is_within};
+use kith_core::folders::replica::job::Task;
 use kith_core::folders::{CONFLICT_COPIES_MAX, FolderRow};
 
 use crate::ledger::{content, copies_of};
@@ -17,6 +18,8 @@ const IN_FLIGHT: u64 = SECOND / 2;
 const REST: u64 = 600 * SECOND;
 /// Maximum number of turns of a core in that time, for each member.
 const RESTING_TURNS_MAX: u64 = 60;
+/// Number of records of a small checkpoint. Each member may begin one before the first is complete.
+const CHECKPOINT_RECORDS: u64 = 2;
 
 impl World {
     pub fn index(&self, i: usize) -> Option<&Index> {
@@ -38,7 +41,28 @@ impl World {
             let own = self.machines[i].receive_only && self.ledger.saved.get(&kind) == Some(&i);
             assert!(!own, "the receive-only member {i} reveals its own {path}");
         };
+        if let Effect::Send { peer, frame } | Effect::Ask { peer, frame, .. } = effect {
+            let is_machine = self.all().any(|any| id_of(any) == *peer);
+            let only_ends_link =
+                *frame == FolderFrame::Release && self.replica_number(peer).is_some();
+            assert!(is_machine || only_ends_link, "member {i} sends a replica {frame:?}");
+        }
         match effect {
+            Effect::ReplicaJob(job) => match &job.task {
+                Task::Append(draft) => draft
+                    .changes
+                    .iter()
+                    .for_each(|(path, stored)| check_public(path, &stored.entry.kind)),
+                Task::Upload(files) => {
+                    for (file, _) in files {
+                        check_public(
+                            &file.path,
+                            &Kind::File { content: file.content, executable: false },
+                        );
+                    }
+                }
+                _ => {}
+            },
             Effect::Send { frame: FolderFrame::Entries { entries, .. }, .. } => {
                 entries.iter().for_each(|(path, entry)| check_public(path, &entry.kind));
             }
@@ -67,7 +91,11 @@ impl World {
         // Nobody takes changes from a member that can only read.
         let status = self.status(i).filter(|_| !self.machines[i].reads_only);
         let Some((status, index)) = status.zip(self.index(i)) else { return };
-        for member in status.members.iter().filter(|member| member.backlog == Some(0)) {
+        for member in status
+            .members
+            .iter()
+            .filter(|member| member.backlog == Some(0) && member.replica.is_none())
+        {
             let other = number_of(&member.id);
             let machine = &self.machines[other];
             let heard_at = self.machines[i].heard_at.get(&other).copied().unwrap_or(0);
@@ -129,6 +157,7 @@ impl World {
             agreed &= self.check_pair(a, b);
         }
         self.check_nothing_is_lost();
+        self.check_replicas_settled(&free);
         if agreed {
             self.check_rest();
         }
@@ -157,7 +186,8 @@ impl World {
         let machine = &self.machines[i];
         let idle = status.scanned && status.wanted == 0 && status.troubles.is_empty();
         assert!(idle && status.holds.is_empty(), "member {i} is stuck: {status:?}");
-        assert_eq!(status.with.len() + 1, self.machines.len(), "member {i} misses a member");
+        let others = if self.setup.apart { 0 } else { self.machines.len() - 1 };
+        assert_eq!(status.with.len(), others + self.replicas.len(), "member {i} misses a member");
         assert!(machine.jobs.is_empty(), "member {i} has not answered {:?}", machine.jobs);
         assert!(machine.store.partials.is_empty(), "member {i} keeps {:?}", machine.store.partials);
         let doubts = machine.store.db.anchors.doubts();
@@ -193,8 +223,11 @@ impl World {
             assert!(diverged, "members {a} and {b} differ at {path}: {ours:?}, {theirs:?}");
         }
         let status = self.status(a).expect("the folder is open");
+        // A replica passes on only the digest of a whole index, which says nothing to a member that leaves out other paths.
+        let can_know = !self.setup.apart
+            || self.index(a).map(Index::digests) == self.index(b).map(Index::digests);
         if let Some(member) =
-            status.members.iter().find(|member| member.id == id_of(b) && !diverged)
+            status.members.iter().find(|member| member.id == id_of(b) && !diverged && can_know)
         {
             let legacy = self.machines[a].legacy || self.machines[b].legacy;
             assert_eq!(member.backlog, (!legacy).then_some(0), "backlog of member {b} at {a}");
@@ -224,7 +257,20 @@ impl World {
     /// The cores do little more than their routine scans and comparisons.
     fn check_rest(&mut self) {
         let before: Vec<u64> = self.machines.iter().map(|machine| machine.turns).collect();
+        let records = |world: &World| {
+            Vec::from_iter(world.replicas.iter().map(|replica| replica.summary().head.next))
+        };
+        let logged = records(self);
         self.run_for(REST);
+        for (before, after) in logged.into_iter().zip(records(self)) {
+            // One checkpoint may still be due.
+            let most = if self.setup.keep_s.is_some() {
+                CHECKPOINT_RECORDS * self.machines.len() as u64
+            } else {
+                0
+            };
+            assert!(after - before <= most, "a log grows from {before} to {after} records");
+        }
         for (i, before) in before.into_iter().enumerate() {
             let turns = self.machines[i].turns - before;
             let most = RESTING_TURNS_MAX * self.machines.len() as u64;

@@ -3,13 +3,15 @@
 //!
 //! `world` drives the cores, `store` models the disk, `people` and `accidents` act, and `laws` judges by the `ledger`.
 //!
-//! `KITH_SIM_SEEDS` sets the number of seeds (default 100), `KITH_SIM_SEED` replays one, `KITH_SIM_TRACE=1` prints
+//! `KITH_SIM_SEEDS` sets the number of seeds (default 100, fewer with replicas), `KITH_SIM_SEED` replays one, `KITH_SIM_TRACE=1` prints
 //! every event.
 
 mod accidents;
 mod laws;
 mod ledger;
 mod people;
+mod replica;
+mod replica_storms;
 mod scenarios;
 mod store;
 mod storm;
@@ -19,23 +21,28 @@ mod world;
 use storm::Storm;
 use world::Setup;
 
-fn seeds() -> Vec<u64> {
+fn seeds(default: u64) -> Vec<u64> {
     let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     match number("KITH_SIM_SEED") {
         Some(seed) => vec![seed],
-        None => (1..=number("KITH_SIM_SEEDS").unwrap_or(100).max(1)).collect(),
+        None => (1..=number("KITH_SIM_SEEDS").unwrap_or(default).max(1)).collect(),
     }
 }
 
 /// Runs each seed on its own thread, and tells which ones failed.
 fn for_each_seed(test: impl Fn(u64) + Send + Copy + 'static) {
+    for_seeds(100, test);
+}
+
+/// The same with another default number of seeds.
+fn for_seeds(default: u64, test: impl Fn(u64) + Send + Copy + 'static) {
     let fails = |seed: &u64| {
         let seed = *seed;
         let run = std::thread::Builder::new().name(format!("seed {seed}"));
         let run = run.spawn(move || test(seed)).expect("a thread");
         run.join().is_err()
     };
-    let failed: Vec<u64> = seeds().into_iter().filter(fails).take(10).collect();
+    let failed: Vec<u64> = seeds(default).into_iter().filter(fails).take(10).collect();
     assert!(
         failed.is_empty(),
         "seeds {failed:?} failed; replay one with\n\

@@ -3,9 +3,10 @@
 use kith_core::folders::FolderRow;
 use kith_core::folders::event::Command;
 use kith_core::folders::filter::RULES_FILE;
+use kith_core::folders::replica::status::ReplicaCommand;
 
 use crate::accidents::{Accident, Step};
-use crate::world::{Next, SECOND, Setup, World};
+use crate::world::{Next, SECOND, Setup, World, replica_id};
 
 /// Time in which people change files and accidents begin.
 const STORM: u64 = 120 * SECOND;
@@ -46,8 +47,22 @@ impl Storm {
         world.plan(self.disasters, |world| world.accident_of(&Accident::DESTRUCTIVE));
         world.plan(self.commands * 2, |_| Step::AnswerHolds);
         world.plan(self.commands, |_| Step::UseHistory);
+        for r in 0..setup.replicas {
+            world.plan(setup.replica_damages, |_| Step::DamageReplica(r));
+            world.plan(self.changes / 2, |_| Step::Visit);
+            world.plan(self.faults / 4, |_| Step::FailReplica(r));
+            for command in [ReplicaCommand::Rekey, ReplicaCommand::Verify { all: false }] {
+                world.plan(self.commands / 3, |_| Step::CommandReplica(r, command));
+            }
+        }
         world.run_for(STORM + REPAIRS);
+        for i in world.all().filter(|_| setup.replicas > 0) {
+            world.set_offline(i, false);
+        }
         world.stormy = false;
+        if setup.replica_damages > 0 {
+            world.verify_replica();
+        }
         world.calm_down();
         if self.filter_changes > 0 {
             for i in world.all() {
@@ -83,6 +98,16 @@ impl World {
         Step::Begin(accidents[self.rng.index(accidents.len())])
     }
 
+    /// A person has the replica verified, and later dismisses the reports.
+    fn verify_replica(&mut self) {
+        self.run_for(REPAIRS);
+        let job =
+            self.command(0, Command::Replica(replica_id(0), ReplicaCommand::Verify { all: false }));
+        self.run_for(CALM);
+        assert!(self.answers[&job].is_ok(), "{:?}", self.answers[&job]);
+        self.all().for_each(|i| _ = self.command(i, Command::Dismiss));
+    }
+
     /// People deal with what the status shows, and then all laws must hold.
     fn calm_down(&mut self) {
         for i in self.all() {
@@ -115,6 +140,10 @@ impl World {
             && statuses().flat_map(|status| status.members).any(|member| member.backlog > Some(0));
         if statuses().any(is_busy) || is_unconfirmed {
             self.run_for(REPAIRS);
+        }
+        // Without a standing link, a change and then its confirmation each wait for a poll of the replica.
+        if self.setup.replicas > 0 && self.setup.relay.is_some() {
+            self.run_for(CALM);
         }
         self.check_settled();
     }

@@ -14,6 +14,7 @@ mod mail;
 mod notation;
 mod queries;
 mod records;
+mod replicas;
 mod tickets;
 
 use std::fmt::Debug;

@@ -12,18 +12,19 @@ mod on_demand;
 mod privacy;
 mod progress;
 mod removal;
+mod replica_damage;
+mod replicas;
 mod restore;
 mod tombstones;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use kith_core::folders::FolderRow;
 use kith_core::folders::entry::Kind;
-use kith_core::folders::event::{Answer, Command, Event};
+use kith_core::folders::event::{Answer, Command};
 use kith_core::folders::restore::Refusal;
 use kith_core::folders::status::MemberStatus;
-use kith_core::mesh::access::{Access, FolderRole, Roster};
+use kith_core::mesh::access::FolderRole;
 
 use crate::accidents::Accident;
 use crate::for_each_seed;
@@ -101,27 +102,10 @@ impl World {
         self.row(i).members.into_iter().find(|member| member.id == id_of(other))
     }
 
-    /// Changes the member list on all machines. Creates it if there is none.
-    fn change_list(&mut self, change: impl FnOnce(&mut Roster)) {
-        let mut roster = self.machines[0].access.roster.as_deref().cloned().unwrap_or_default();
-        change(&mut roster);
-        let members = self.all().map(id_of).filter(|id| !roster.removed.contains(id));
-        roster.members = members.map(|id| (id, id.short())).collect();
-        let roster = Some(Arc::new(roster));
-        for i in self.all() {
-            self.set_access(i, Access { roster: roster.clone(), ..Access::default() });
-        }
-    }
-
     fn set_role(&mut self, i: usize, role: FolderRole) {
         self.change_list(|roster| {
             roster.folders.insert((KEY.id().0, id_of(i)), role);
         });
-    }
-
-    fn set_access(&mut self, i: usize, access: Access) {
-        self.machines[i].access = Arc::new(access);
-        self.tell(i, Event::Access(self.machines[i].access.clone()));
     }
 
     fn restart(&mut self, i: usize) {

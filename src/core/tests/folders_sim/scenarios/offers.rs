@@ -3,6 +3,7 @@
 use kith_core::folders::FolderKey;
 use kith_core::folders::event::Event;
 use kith_core::folders::frame::FolderFrame;
+use kith_core::folders::replica::keys::public_keys;
 use kith_core::folders::sharing::{
     Grant, OFFERS_PER_SENDER, Offer, OfferRow, RoleChange, ShareCommand, ShareError, ShareState,
 };
@@ -220,4 +221,47 @@ fn taking_access_back_needs_the_member_list() {
         assert_eq!(world.role_change(0, 1, Grant::Write), required(FolderRole::Write));
         assert_eq!(world.role_change(1, new, Grant::Read), Err(ShareError::ExcludedHere));
     });
+}
+
+#[test]
+fn in_no_order_of_commands_does_a_device_become_a_replica_and_get_the_key() {
+    const GRANTS: [Grant; 4] = [Grant::Nothing, Grant::Encrypted, Grant::Read, Grant::Write];
+    for order in 0..256 {
+        let mut world = World::new(1, members(1));
+        world.boot(0);
+        let new = world.add_stranger(false);
+        world.wait();
+        assert_eq!(
+            world.role_change(0, new, Grant::Encrypted),
+            Err(ShareError::ReplicaNeedsMemberList)
+        );
+        world.change_list(|_| {});
+        let (mut was_replica, mut had_key) = (false, false);
+        let grants = [0, 2, 4, 6].map(|shift| GRANTS[order >> shift & 3]);
+        for grant in grants {
+            let is_plain = matches!(grant, Grant::Read | Grant::Write);
+            let refusal = match grant {
+                Grant::Encrypted if had_key => Some(ShareError::HadKey),
+                _ => (is_plain && was_replica).then_some(ShareError::Replica),
+            };
+            let plan = world.role_change(0, new, grant);
+            assert_eq!(plan.as_ref().err(), refusal.as_ref(), "{grant:?} of {grants:?}");
+            let Ok(change) = plan else { continue };
+            had_key |= is_plain;
+            was_replica |= grant == Grant::Encrypted;
+            world.change_list(|roster| {
+                let at = (KEY.id().0, id_of(new));
+                roster.folders.extend(change.map(|change| (at, change.role)));
+                if was_replica {
+                    roster.folders.insert(at, FolderRole::Excluded);
+                    roster.replicas.insert(
+                        at,
+                        (grant == Grant::Encrypted).then(|| public_keys(&KEY, [1; 32])),
+                    );
+                }
+            });
+            world.share(0, new, grant);
+            assert_eq!(world.offers(new).len(), usize::from(is_plain), "{grants:?}");
+        }
+    }
 }

@@ -65,6 +65,7 @@ impl World {
         let waiting = rows.filter(|(path, row)| machine.store.db.rows.get(path) != Some(row));
         let mut unsaved: Vec<_> = waiting.map(|(_, row)| row.entry).collect();
         machine.jobs.clear();
+        machine.replica_jobs.clear();
         machine.heard_at.clear();
         unsaved.extend(machine.store.crash(lost));
         if !unsaved.is_empty() {
@@ -72,6 +73,7 @@ impl World {
         }
         self.ledger.forgotten.extend(unsaved);
         self.all().for_each(|other| self.link(i, other, false));
+        self.unlink_replicas(i);
         self.spread_graph();
     }
 
@@ -149,6 +151,7 @@ impl World {
             Task::Sync => self.machines[i].store.sync(),
             Task::Tell(event) => self.tell(i, event),
             Task::Open => self.open(i),
+            Task::Converse(r, epoch, job) => self.converse(i, r, epoch, &job),
             Task::Wake => {
                 if self.machines[i].wake_at.take_if(|at| *at <= self.now).is_some() {
                     self.turn(i, |core, now, out| core.wake(now, out));
@@ -200,9 +203,11 @@ impl World {
             self.perform(i, effect);
         }
         self.check_backlogs(i);
+        (0..self.replicas.len()).for_each(|r| self.check_replica_backlog(i, r));
     }
 
     fn perform(&mut self, i: usize, effect: Effect) {
+        let Some(effect) = self.perform_for_replica(i, effect) else { return };
         let machine = &mut self.machines[i];
         match effect {
             Effect::Send { peer, frame } => self.send_frame(i, number_of(&peer), frame),
@@ -210,7 +215,7 @@ impl World {
                 self.send_request(i, number_of(&peer), request, frame)
             }
             Effect::Drop { peer, request } => {
-                machine.open.remove(&(number_of(&peer), request));
+                machine.open.retain(|(from, open)| (id_of(*from), *open) != (peer, request));
             }
             Effect::CloseLink { peer } => self.close(i, number_of(&peer)),
             Effect::NeedLink { peer } if self.setup.relay.is_some() => {
@@ -244,14 +249,14 @@ impl World {
     }
 
     /// The work of a disk and its answers stay in order.
-    fn enqueue(&mut self, i: usize, task: Task) {
+    pub(super) fn enqueue(&mut self, i: usize, task: Task) {
         let machine = &mut self.machines[i];
         machine.busy_until = machine.busy_until.max(self.now) + 1 + self.rng.below(3_000);
         let at = machine.busy_until;
         self.task(at, i, task);
     }
 
-    fn fails(&mut self, i: usize, operation: Operation) -> bool {
+    pub(super) fn fails(&mut self, i: usize, operation: Operation) -> bool {
         self.machines[i].failing.contains(&operation) && self.rng.below(4) > 0
     }
 

@@ -3,14 +3,17 @@
 mod actor;
 mod network;
 mod relay;
+mod replicas;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use kith_core::folders::entry::Kind;
 use kith_core::folders::event::{Answer, Command, Effect, Event};
 use kith_core::folders::filter::Filter;
 use kith_core::folders::frame::FolderFrame;
+use kith_core::folders::replica::job::ReplicaJob;
+use kith_core::folders::replica::keys::SecretKey;
 use kith_core::folders::restore::Refusal;
 use kith_core::folders::sharing::{ShareBook, ShareError};
 use kith_core::folders::{FolderKey, FolderRow, Folders};
@@ -21,6 +24,7 @@ use kith_core::mesh::seeded_rng::SeededRng;
 pub use self::relay::Relay;
 use crate::accidents::{Backup, Step};
 use crate::ledger::Ledger;
+use crate::replica::Replica;
 use crate::store::{Db, Store};
 use crate::tree::{MOUNT, Submount};
 
@@ -52,6 +56,14 @@ pub struct Setup {
     pub skewed: bool,
     /// All machines are in low-power mode.
     pub low_power: bool,
+    /// Number of encrypted replicas.
+    pub replicas: usize,
+    /// How long they keep history, if not as by default.
+    pub keep_s: Option<u32>,
+    /// How often a storm damages their storage.
+    pub replica_damages: usize,
+    /// Whether members never reach each other.
+    pub apart: bool,
 }
 
 /// A kind of disk operation.
@@ -78,6 +90,8 @@ pub enum Task {
     Sync,
     /// The core takes an event.
     Tell(Event),
+    /// A job reaches a replica, on the link with this epoch.
+    Converse(usize, u64, Box<ReplicaJob>),
     Wake,
     /// The folder is opened with the saved index, once the disk is idle.
     Open,
@@ -100,6 +114,8 @@ pub enum Next {
     Step(usize, Step),
     /// A link comes up.
     Link(usize, usize),
+    /// The link between a machine and a replica comes up or goes down.
+    ReplicaLink(usize, usize, bool),
     /// A machine asks the relay for a link, and repeats that until the given time.
     Dial(usize, usize, u64),
     /// A machine learns which machines are reachable.
@@ -159,6 +175,8 @@ pub struct Machine {
     overdue: u32,
     /// Requests for which a buffer is reserved, by peer and number.
     open: BTreeSet<(usize, u64)>,
+    /// The jobs for replicas that have neither run nor been cancelled.
+    replica_jobs: BTreeSet<u64>,
 }
 
 pub struct World {
@@ -166,6 +184,7 @@ pub struct World {
     pub now: u64,
     pub setup: Setup,
     pub machines: Vec<Machine>,
+    pub replicas: Vec<Replica>,
     pub ledger: Ledger,
     /// Whether frames and notices are lost, and scans are slow.
     pub stormy: bool,
@@ -179,12 +198,25 @@ pub struct World {
     trace: bool,
 }
 
+/// The ids and keys of all devices, by id. The replicas come after the machines.
+static DEVICES: LazyLock<Vec<(NodeId, SecretKey)>> = LazyLock::new(|| {
+    let keys = (0..=u8::MAX).map(|seed| SecretKey::from_seed(&[seed; 32]));
+    let mut devices = Vec::from_iter(keys.map(|key| (NodeId::of_key(&key.public()), key)));
+    devices.sort_by_key(|(id, _)| *id);
+    devices
+});
+const FIRST_REPLICA: usize = 250;
+
 pub fn id_of(i: usize) -> NodeId {
-    NodeId([i as u8 + 1; 32])
+    DEVICES[i].0
+}
+
+pub fn replica_id(r: usize) -> NodeId {
+    id_of(FIRST_REPLICA + r)
 }
 
 pub fn number_of(id: &NodeId) -> usize {
-    usize::from(id.0[0]) - 1
+    DEVICES[..FIRST_REPLICA].binary_search_by_key(id, |(id, _)| *id).expect("the id of a machine")
 }
 
 /// The member that a machine's ticket names.
@@ -212,8 +244,9 @@ impl World {
             }
             machine
         });
-        World {
+        let mut world = World {
             machines: machines.collect(),
+            replicas: Vec::new(),
             rng,
             now: 0,
             setup,
@@ -226,7 +259,9 @@ impl World {
             steps: 0,
             queue: BTreeMap::new(),
             trace: std::env::var("KITH_SIM_TRACE").is_ok(),
-        }
+        };
+        (0..setup.replicas).for_each(|_| world.add_replica());
+        world
     }
 
     /// Starts one more machine, whose ticket names `inviter`.
@@ -282,6 +317,7 @@ impl World {
                 Next::Step(i, step) => self.step(i, step),
                 Next::Link(a, b) => self.link(a, b, true),
                 Next::Dial(a, b, until) => self.dial(a, b, until),
+                Next::ReplicaLink(i, r, up) => self.link_replica(i, r, up),
                 Next::Graph(i) => self.show_graph(i),
                 Next::Task(i, boot, task) => {
                     if self.machines[i].core.is_some() && self.machines[i].boot == boot {

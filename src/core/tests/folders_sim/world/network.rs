@@ -5,12 +5,14 @@ use std::sync::Arc;
 use kith_core::folders::event::Event;
 use kith_core::folders::frame::FolderFrame;
 use kith_core::mesh::Ver;
-use kith_core::mesh::record::{Card, FOLDERS, HISTORY, LOW_POWER, SHARING, SLOW_HEARTBEATS};
+use kith_core::mesh::record::{
+    Card, FOLDERS, HISTORY, LOW_POWER, REPLICAS, SHARING, SLOW_HEARTBEATS,
+};
 use kith_core::mesh::view::{NodeState, NodeView, View};
 use kith_core::pieces::frame::Reject;
 use kith_core::wire::bounded::Text;
 
-use super::{KEY, Message, Next, SECOND, World, id_of};
+use super::{DEVICES, FIRST_REPLICA, KEY, Message, Next, SECOND, World, id_of, replica_id};
 
 pub(super) fn pair(a: usize, b: usize) -> (usize, usize) {
     (a.min(b), a.max(b))
@@ -20,11 +22,16 @@ impl World {
     /// Links a machine with the others. In a row, it is linked only with its neighbours, and must find the rest itself.
     /// Links through a relay come up only on request.
     pub fn meet_others(&mut self, at: u64, i: usize) {
+        self.meet_replicas(at, i);
         for other in self.all().filter(|_| self.setup.relay.is_none()).collect::<Vec<_>>() {
             if !self.setup.in_a_row || i.abs_diff(other) == 1 {
                 self.at(at, Next::Link(i, other));
             }
         }
+    }
+
+    pub(super) fn can_meet(&self, a: usize, b: usize) -> bool {
+        self.is_reachable(a) && self.is_reachable(b) && (a == b || !self.setup.apart)
     }
 
     pub(super) fn is_reachable(&self, i: usize) -> bool {
@@ -49,17 +56,34 @@ impl World {
                 tags += &format!(" {SLOW_HEARTBEATS} {LOW_POWER}");
             }
             let ver = Ver { epoch: machine.boot, ..Ver::default() };
-            let card = Arc::new(Card { ver, tags: Text::first_of(&tags), ..Card::default() });
-            let alive = self.is_reachable(i) && self.is_reachable(other);
+            let card = Arc::new(Card {
+                ver,
+                key: DEVICES[other].1.public(),
+                tags: Text::first_of(&tags),
+                ..Card::default()
+            });
+            let alive = self.can_meet(i, other);
             let state = if alive { NodeState::Alive } else { NodeState::Failed };
             NodeView { id: id_of(other), state, since_ms: 0, card }
         });
-        let graph = View { me: id_of(i), nodes: nodes.collect(), ..View::nothing() };
+        let replicas = self.replicas.iter().enumerate().map(|(r, replica)| {
+            let tags = Text::first_of(&format!("{FOLDERS} {HISTORY} {SHARING} {REPLICAS}"));
+            let card = Arc::new(Card {
+                key: DEVICES[FIRST_REPLICA + r].1.public(),
+                tags,
+                ..Card::default()
+            });
+            let alive = self.is_reachable(i) && !replica.is_down;
+            let state = if alive { NodeState::Alive } else { NodeState::Failed };
+            NodeView { id: replica_id(r), state, since_ms: 0, card }
+        });
+        let graph =
+            View { me: id_of(i), nodes: nodes.chain(replicas).collect(), ..View::nothing() };
         self.tell(i, Event::Graph(Arc::new(graph)));
     }
 
     pub fn link(&mut self, a: usize, b: usize, up: bool) {
-        let running = self.is_reachable(a) && self.is_reachable(b);
+        let running = self.can_meet(a, b);
         if a == b || up == self.links.contains_key(&pair(a, b)) || up && !running {
             return;
         }
@@ -84,7 +108,7 @@ impl World {
                 sharing,
                 deltas: history,
                 removals: history,
-                replicas: history,
+                replicas: false,
                 relayed,
             };
             self.tell(i, if up { linked } else { Event::LinkDown { peer } });

@@ -36,7 +36,7 @@ impl World {
             return;
         }
         let full = Some(self.links.len() + self.relay.foreign) >= self.setup.relay;
-        let reachable = self.is_reachable(from) && self.is_reachable(to);
+        let reachable = self.can_meet(from, to);
         if reachable && !full && !self.relay.refused.contains(&pair(from, to)) {
             self.link(from, to, true);
             self.relay.opened += 1;
@@ -59,6 +59,7 @@ impl World {
         self.machines[i].offline = offline;
         if offline {
             self.all().for_each(|other| self.link(i, other, false));
+            self.unlink_replicas(i);
         }
         self.spread_graph();
     }

@@ -1,0 +1,144 @@
+//! Encrypted replicas: the real host on a disk in memory.
+
+mod files;
+mod laws;
+#[path = "../../../folders/replica/tests/memory.rs"]
+mod memory;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::{Arc, LazyLock};
+
+use kith_core::folders::replica::code::RecoveryCode;
+use kith_core::folders::replica::host::{Host, HostState};
+use kith_core::folders::replica::packs::Storage;
+use kith_core::folders::replica::protocol::{
+    Conversation, Denial, ReplicaError, ReplicaRequest, ReplicaResponse, ReplicaSummary, Right,
+};
+use kith_core::mesh::seeded_rng::SeededRng;
+use kith_core::wire::bounded::Text;
+
+use self::memory::Memory;
+use crate::world::KEY;
+
+pub static CODE: LazyLock<RecoveryCode> = LazyLock::new(|| RecoveryCode::new(&KEY, [9; 32]));
+
+pub struct Replica {
+    pub host: Host,
+    pub disk: Arc<Memory>,
+    pub is_down: bool,
+    /// The linked machines, each with the epoch of its link.
+    pub links: BTreeMap<usize, u64>,
+    /// Those that have used it on that link.
+    pub users: BTreeSet<usize>,
+    /// Number of `Put` requests after which each conversation breaks.
+    pub puts_max: Option<usize>,
+    /// Number of objects that it was sent.
+    pub objects: usize,
+    /// Whether a scenario has damaged its storage, which members cannot know at once.
+    pub is_tampered: bool,
+    /// The length of the log at the last trial recovery.
+    recovered_at: u64,
+}
+
+impl Replica {
+    pub fn new(state: HostState) -> Replica {
+        let disk = Arc::new(Memory::default());
+        Replica {
+            host: Host::open(disk.clone(), state).unwrap(),
+            disk,
+            is_down: false,
+            links: BTreeMap::new(),
+            users: BTreeSet::new(),
+            puts_max: None,
+            objects: 0,
+            is_tampered: false,
+            recovered_at: 0,
+        }
+    }
+
+    pub fn summary(&self) -> ReplicaSummary {
+        self.host.summary(0).unwrap()
+    }
+
+    pub fn reopen(&mut self) {
+        self.host = Host::open(self.disk.clone(), self.host.state).unwrap();
+        self.host.sync().unwrap();
+    }
+
+    /// Alters, cuts or removes a file, or removes all.
+    pub fn damage(&mut self, rng: &mut SeededRng) {
+        self.is_tampered = true;
+        let files = &mut self.disk.lock().files;
+        let Some(name) = files.keys().nth(rng.index(files.len())).cloned() else { return };
+        let bytes = &mut files.get_mut(&name).unwrap().bytes;
+        let at = rng.index(bytes.len());
+        match rng.below(6) {
+            0 => files.clear(),
+            1 => _ = files.remove(&name),
+            2 => bytes.truncate(at),
+            _ => bytes.iter_mut().skip(at).take(4).for_each(|byte| *byte ^= 1),
+        }
+    }
+
+    pub fn tidy(&mut self, unix_ms: u64) {
+        for _ in 0..100 {
+            match self.host.tidy(unix_ms) {
+                Ok(true) => {}
+                Ok(false) => return,
+                Err(error) => return assert_eq!(self.disk.lock().changes_left, Some(0), "{error}"),
+            }
+        }
+        panic!("the housekeeping never ends");
+    }
+
+    pub fn session(&mut self, right: Result<Right, Denial>, unix_ms: u64) -> Session<'_> {
+        Session {
+            replica: self,
+            right,
+            unix_ms,
+            answers: VecDeque::new(),
+            puts: 0,
+            messages_left: usize::MAX,
+        }
+    }
+}
+
+pub struct Session<'a> {
+    replica: &'a mut Replica,
+    right: Result<Right, Denial>,
+    unix_ms: u64,
+    answers: VecDeque<ReplicaResponse>,
+    puts: usize,
+    /// Number of requests and answers that pass before the stream breaks.
+    pub messages_left: usize,
+}
+
+impl Session<'_> {
+    fn pass(&mut self) -> Result<(), ReplicaError> {
+        if self.messages_left == 0 || self.replica.puts_max.is_some_and(|max| self.puts > max) {
+            return Err(ReplicaError::Connection("reset".into()));
+        }
+        self.messages_left -= 1;
+        Ok(())
+    }
+}
+
+impl Conversation for Session<'_> {
+    fn send(&mut self, request: ReplicaRequest) -> Result<(), ReplicaError> {
+        self.puts += usize::from(matches!(request, ReplicaRequest::Put(_)));
+        self.pass()?;
+        if let ReplicaRequest::Put(objects) = &request {
+            self.replica.objects += objects.len();
+        }
+        self.answers.push_back(match self.right.clone() {
+            Ok(right) => self.replica.host.answer(request, right, self.unix_ms),
+            Err(denial) => ReplicaResponse::Denied(denial),
+        });
+        Ok(())
+    }
+
+    fn receive(&mut self) -> Result<ReplicaResponse, ReplicaError> {
+        self.pass()?;
+        Ok(self.answers.pop_front().expect("a job waits only for what it has requested"))
+    }
+}

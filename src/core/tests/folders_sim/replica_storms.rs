@@ -1,0 +1,70 @@
+//! Storms with encrypted replicas.
+
+use crate::storm::Storm;
+use crate::world::Setup;
+use crate::{for_seeds, some_members};
+
+/// The default number of seeds. These runs use real cryptography.
+const SEEDS: u64 = 12;
+
+const FAULTS: Storm = Storm {
+    changes: 60,
+    mass_changes: 0,
+    filter_changes: 0,
+    faults: 12,
+    disasters: 0,
+    commands: 0,
+};
+const EVERYTHING: Storm =
+    Storm { mass_changes: 2, filter_changes: 4, disasters: 3, commands: 6, ..FAULTS };
+
+/// Members that only ever meet one replica. In half of the runs, its history expires during the storm.
+fn apart(seed: u64) -> Setup {
+    Setup { replicas: 1, apart: true, keep_s: (seed & 1 == 0).then_some(20), ..some_members(seed) }
+}
+
+#[test]
+fn members_that_never_meet_converge_after_any_faults() {
+    for_seeds(SEEDS, |seed| FAULTS.run(seed, Setup { submounts: true, ..apart(seed) }));
+}
+
+#[test]
+fn members_that_never_meet_keep_the_laws_when_everything_happens_at_once() {
+    for_seeds(SEEDS, |seed| {
+        EVERYTHING.run(seed, Setup { confirm_deletes: seed & 2 == 0, ..apart(seed) })
+    });
+}
+
+#[test]
+fn members_that_never_meet_take_nothing_from_one_that_only_receives() {
+    let storm = Storm { changes: 40, disasters: 2, commands: 3, ..FAULTS };
+    for_seeds(SEEDS, move |seed| {
+        storm.run(seed, Setup { receive_only: true, reads_only: seed & 2 == 0, ..apart(seed) })
+    });
+}
+
+#[test]
+fn members_that_never_meet_converge_over_relayed_links() {
+    let storm = Storm { changes: 40, disasters: 2, commands: 3, ..FAULTS };
+    for_seeds(SEEDS, move |seed| storm.run(seed, Setup { relay: Some(16), ..apart(seed) }));
+}
+
+#[test]
+fn the_laws_hold_with_two_replicas_and_links_between_the_members() {
+    for_seeds(SEEDS / 2, |seed| {
+        EVERYTHING.run(
+            seed,
+            Setup {
+                replicas: 2,
+                apart: false,
+                relay: (seed & 6 == 0).then_some(16),
+                ..apart(seed)
+            },
+        )
+    });
+}
+
+#[test]
+fn members_that_never_meet_lose_nothing_while_the_replica_loses_data() {
+    for_seeds(SEEDS, |seed| FAULTS.run(seed, Setup { replica_damages: 4, ..apart(seed) }));
+}
