@@ -94,6 +94,9 @@ fn folders(all: &Folders) -> String {
     }
     let mut parts: Vec<String> =
         counts.iter().map(|(state, count)| format!("{count} {state}")).collect();
+    if !all.replicas.is_empty() {
+        parts.push(quantity(all.replicas.len() as u64, "encrypted replica"));
+    }
     let conflicts = all.folders.iter().map(|folder| folder.conflicts).sum();
     if conflicts > 0 {
         parts.push(format!("{} ({KITH} folder conflicts)", quantity(conflicts, "conflict")));

@@ -278,7 +278,10 @@ fn replica_remedies(folder: &Folder, trouble: &ReplicaTrouble) -> Vec<FolderFix>
     let root = root(folder);
     let name = in_shell(directory_name(&folder.name));
     match trouble {
-        ReplicaTrouble::Incident(_) => vec![clear(folder)],
+        ReplicaTrouble::Lost(..) => {
+            vec![FolderFix { effect: "give them up".into(), ..dismiss(folder) }]
+        }
+        ReplicaTrouble::Incident(_) | ReplicaTrouble::Removed => vec![clear(folder)],
         ReplicaTrouble::Unvouched(..) => vec![
             fix(
                 FixAction::DiscardRemoved,

@@ -96,6 +96,8 @@ pub(super) fn pending(folder: &Folder, chosen: &[HexId]) -> Result<Vec<String>, 
             let obstacle = member.replica.as_ref().and_then(|replica| replica.obstacle.as_ref());
             let reason = obstacle.map_or(String::new(), |why| format!(": {why}"));
             pending.extend(lag(folder, member).map(|lag| lag + &reason));
+        } else if !chosen.is_empty() {
+            pending.extend(unreached(member));
         }
     }
     Ok(pending)
@@ -127,8 +129,15 @@ pub(super) fn warnings(folder: &Folder, chosen: &[HexId]) -> Vec<String> {
         warnings.push(format!("not synced: {files}"));
     }
     let confirmed = members(folder, chosen).into_iter().filter(|member| member.backlog == Some(0));
-    warnings.extend(confirmed.filter_map(|member| lag(folder, member)));
     warnings
+        .extend(confirmed.filter_map(|member| lag(folder, member).or_else(|| unreached(member))));
+    warnings
+}
+
+/// Other members write to a replica while this node is away, so what it has confirmed earlier is not enough.
+fn unreached(member: &MemberProgress) -> Option<String> {
+    (member.replica.is_some() && member.presence != MemberPresence::Online)
+        .then(|| format!("{} is not connected, and may have newer changes", member.label))
 }
 
 fn members<'a>(folder: &'a Folder, chosen: &[HexId]) -> Vec<&'a MemberProgress> {

@@ -192,7 +192,12 @@ impl From<&ReplicaStatus> for ReplicaDetails {
         ReplicaStatus { summary, verified_ms, troubles, .. }: &ReplicaStatus,
     ) -> ReplicaDetails {
         let mut obstacles = troubles.iter().filter(|trouble| {
-            matches!(trouble, ReplicaTrouble::Failing(_) | ReplicaTrouble::OlderVersion)
+            matches!(
+                trouble,
+                ReplicaTrouble::Failing(_)
+                    | ReplicaTrouble::Lost(..)
+                    | ReplicaTrouble::OlderVersion
+            )
         });
         ReplicaDetails {
             bytes: summary.map(|summary| summary.bytes),

@@ -51,6 +51,9 @@ pub struct AskShareFolder {
     /// Whether they become encrypted replicas, which cannot read the folder. This needs an admin.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub encrypted: bool,
+    /// Whether nodes that are encrypted replicas of other folders may read this one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub plain: bool,
 }
 
 /// Body of `POST folders/unshare`.
@@ -124,7 +127,11 @@ async fn share_folder(
         (false, true) => Grant::Read,
         (false, false) => Grant::Write,
     };
-    answer(Request { context: &context, folder: &body.folder, grant }.run(&body.with).await?)
+    answer(
+        Request { context: &context, folder: &body.folder, grant, plain: body.plain }
+            .run(&body.with)
+            .await?,
+    )
 }
 
 async fn unshare_folder(
@@ -132,7 +139,7 @@ async fn unshare_folder(
     body: web::Json<AskUnshareFolder>,
 ) -> Answer<FolderShared> {
     answer(
-        Request { context: &context, folder: &body.folder, grant: Grant::Nothing }
+        Request { context: &context, folder: &body.folder, grant: Grant::Nothing, plain: false }
             .run(&body.with)
             .await?,
     )
@@ -143,6 +150,7 @@ struct Request<'a> {
     context: &'a ApiContext,
     folder: &'a str,
     grant: Grant,
+    plain: bool,
 }
 
 impl Request<'_> {
@@ -160,6 +168,12 @@ impl Request<'_> {
         for (id, plan) in nodes.iter().zip(plans) {
             let node = labelled(*id, &context.view());
             let plan = plan.map_err(|error| self.objection(&node.label, &error))?;
+            if plan.is_distrusted && !self.plain {
+                let why = "that device is an encrypted replica of another folder, and could read this one".into();
+                return Err(self
+                    .refusal(Some(&node.label), Refused { why })
+                    .trying("add --encrypted, or --plain if it may read this folder".to_owned()));
+            }
             let outcome = self.outcome(&plan);
             steps.push((
                 plan,
@@ -263,7 +277,7 @@ impl Request<'_> {
             ),
             ShareError::NeedsMemberList | ShareError::ReplicaNeedsMemberList => failure
                 .trying(format!("{KITH} members enable creates one; then repeat this on an admin")),
-            ShareError::OlderVersion if self.grant == Grant::Encrypted => {
+            ShareError::OlderVersion | ShareError::NoReplicas if self.grant == Grant::Encrypted => {
                 failure.trying("upgrade it".to_owned())
             }
             ShareError::OlderVersion => failure.trying(format!(

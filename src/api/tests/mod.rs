@@ -337,7 +337,10 @@ answers!(ResolveConflict, |fake, m| format!("resolve {:?}", m.resolution), fake.
 answers!(FoldersWanted, |fake, _m| "folders".into(), fake.folders.lock().unwrap().clone());
 answers!(PlanSharing, |fake, m| format!("plan {} {:?}", m.folder, m.grant), {
     let plans =
-        vec![Ok(SharePlan { change: None, joined: false, is_replica: false }); m.nodes.len()];
+        vec![
+            Ok(SharePlan { change: None, joined: false, is_replica: false, is_distrusted: false });
+            m.nodes.len()
+        ];
     fake.result(SharingPlan { key: samples::folder_ticket().key, name: "notes".into(), plans })
 });
 answers!(ChangeSharing, |fake, m| format!("{:?}", m.0), fake.result(()));

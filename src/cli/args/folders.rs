@@ -58,6 +58,9 @@ pub enum FolderVerb {
         /// Make the device an encrypted replica: a backup that syncs, and cannot read the folder (unaudited)
         #[arg(long, conflicts_with = "read_only")]
         encrypted: bool,
+        /// Let a device read this folder although it is an encrypted replica of another
+        #[arg(long, conflicts_with = "encrypted")]
+        plain: bool,
     },
     /// Withdraw an offer, or exclude a device from a folder; its copy of the files stays
     Unshare(ShareArgs),

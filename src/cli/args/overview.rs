@@ -25,11 +25,12 @@ const ALL: [Group; 10] = [
     ("Diagnosis", "doctor logs ping path why version man"),
 ];
 
-const FOLDER: [Group; 5] = [
+const FOLDER: [Group; 6] = [
     ("Sync", "add share accept list wait leave"),
     ("Conflicts and history", "conflicts resolve log versions restore purge"),
     ("Access", "members unshare decline ticket join"),
     ("Held changes and alerts", "confirm revert dismiss"),
+    ("Encrypted replicas", "verify rekey recover"),
     ("Control", "pause resume rescan move exclude include set"),
 ];
 

@@ -39,10 +39,10 @@ pub fn folder(flags: &Flags, verb: &FolderVerb, style: TerminalStyle) -> Result<
             membership::ticket(&client()?, folder, *read_only)
         }
         FolderVerb::Share { args, encrypted: true, .. } => {
-            sharing::share(&client()?, args, FolderAccess::Encrypted)
+            sharing::share(&client()?, args, FolderAccess::Encrypted, false)
         }
-        FolderVerb::Share { args, read_only, .. } => {
-            sharing::share(&client()?, args, FolderAccess::of(!read_only))
+        FolderVerb::Share { args, read_only, plain, .. } => {
+            sharing::share(&client()?, args, FolderAccess::of(!read_only), *plain)
         }
         FolderVerb::Unshare(args) => sharing::unshare(&client()?, args),
         FolderVerb::Members(one) => sharing::members(&client()?, one, style),

@@ -22,6 +22,21 @@ pub fn list(client: &Client) -> Result<Vec<Folder>, CliError> {
     Ok(client.call(&op::folders())?.folders)
 }
 
+/// The same, unless the text names an encrypted replica on this device.
+fn list_for(client: &Client, text: &str) -> Result<Vec<Folder>, CliError> {
+    let all = client.call(&op::folders())?;
+    if super::hosted_named(&all, text)?.is_some() {
+        let why =
+            "this device is only its encrypted replica, and can set, leave or accept it again";
+        return Err(CliError::usage(
+            &format!("cannot do this with {text} here"),
+            why,
+            "run this on a member",
+        ));
+    }
+    Ok(all.folders)
+}
+
 /// Finds the folder with this name, or at or around this path. A name takes precedence over a relative path.
 pub fn lookup<'a>(folders: &'a [Folder], text: &str) -> Result<&'a Folder, CliError> {
     locate(folders, text).map(|(folder, _)| folder)
@@ -29,12 +44,12 @@ pub fn lookup<'a>(folders: &'a [Folder], text: &str) -> Result<&'a Folder, CliEr
 
 /// Asks the daemon for the folder that [`lookup`] finds.
 pub fn around(client: &Client, text: &str) -> Result<Folder, CliError> {
-    lookup(&list(client)?, text).cloned()
+    lookup(&list_for(client, text)?, text).cloned()
 }
 
 /// Like [`around`], but refuses a path inside a folder: the user may think that only this path is affected.
 pub fn whole(client: &Client, text: &str) -> Result<Folder, CliError> {
-    let folders = list(client)?;
+    let folders = list_for(client, text)?;
     let (folder, is_root) = locate(&folders, text)?;
     if is_root {
         return Ok(folder.clone());

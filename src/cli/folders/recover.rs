@@ -1,9 +1,7 @@
 //! `folder recover`. It needs no daemon and no membership, because every other device may be lost.
 
-use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::path::Path;
-use std::sync::Arc;
 
 use indicatif::{ProgressBar, ProgressStyle};
 
@@ -12,56 +10,28 @@ use crate::api::op;
 use crate::cli::args::{Flags, RecoverArgs};
 use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
+use crate::cli::members::prompt::say;
 use crate::cli::table::{local_time, sentence};
 use crate::cli::terminal_style::print;
 use crate::cli::time_zone::local_zone;
 use crate::cli::{daemon, paste};
-use crate::folders::entry::Entry;
-use crate::folders::problem::with_reason;
-use crate::folders::replica::code::RecoveryCode;
-use crate::folders::replica::host::{Host, HostState};
-use crate::folders::replica::protocol::{
-    Conversation, ReplicaError, ReplicaRequest, ReplicaResponse, Right,
-};
-use crate::folders::replica::recovery::{Recovery, RecoveryError, RecoveryTarget};
 use crate::net::replica::Call;
 use crate::net::tls::Tls;
 use crate::store::identity::Identity;
-use crate::store::replicas::{RecoveredTree, RecoveryTally, ReplicaDirectory};
+use crate::store::replicas::{
+    Conversation, RecoveredTree, Recovery, RecoveryCode, RecoveryError, RecoveryTally,
+    ReplicaDirectory,
+};
 use crate::text::address::{dialable, look_up};
 use crate::text::pasted::find;
 use crate::text::program::KITH;
-use crate::text::{in_shell, quantity, size};
+use crate::text::{first_few, in_shell, quantity, size};
 
 const SOURCES: &str = "give the replica's directory, a copy of it, or its address as HOST:PORT";
 
 enum Source {
     Directory(ReplicaDirectory),
     Addresses(Vec<SocketAddr>),
-}
-
-/// A conversation with a directory, and its open requests.
-struct Offline(Host, VecDeque<ReplicaRequest>);
-
-impl Conversation for Offline {
-    fn send(&mut self, request: ReplicaRequest) -> Result<(), ReplicaError> {
-        self.1.push_back(request);
-        Ok(())
-    }
-
-    fn receive(&mut self) -> Result<ReplicaResponse, ReplicaError> {
-        Ok(self.0.answer(self.1.pop_front().ok_or(ReplicaError::Protocol)?, Right::Read, 0))
-    }
-}
-
-/// A tree with a progress bar, which shows only on a terminal.
-struct Watched(RecoveredTree, ProgressBar);
-
-impl RecoveryTarget for Watched {
-    fn put(&mut self, path: &str, entry: &Entry, piece: u32, bytes: Option<&[u8]>) -> bool {
-        self.1.inc(bytes.map_or(0, <[u8]>::len) as u64);
-        self.0.put(path, entry, piece, bytes)
-    }
 }
 
 pub fn recover(flags: &Flags, args: &RecoverArgs) -> Result<(), CliError> {
@@ -84,7 +54,8 @@ pub fn recover(flags: &Flags, args: &RecoverArgs) -> Result<(), CliError> {
             )
         },
     )?;
-    let mut replica = connect(source, &code).map_err(|error| unreadable(args, error, SOURCES))?;
+    let remedy = format!("{SOURCES}; behind NAT, it needs a forwarded port");
+    let mut replica = connect(source, &code).map_err(|error| unreadable(args, error, &remedy))?;
     let mut recovery =
         Recovery::open(&mut *replica, &code, at_ms).map_err(|error| match error {
             RecoveryError::TooEarly(oldest_ms) => unreadable(
@@ -105,11 +76,13 @@ pub fn recover(flags: &Flags, args: &RecoverArgs) -> Result<(), CliError> {
     if !args.dry_run {
         let style = ProgressStyle::with_template("{bar:24} {binary_bytes} of {binary_total_bytes}")
             .expect("a valid template");
-        let tree = RecoveredTree::create(&args.dir).map_err(|error| unwritable(args, &error))?;
-        let mut target = Watched(tree, ProgressBar::new(tally.bytes).with_style(style));
-        let written = recovery.write(&mut *replica, &mut target);
-        target.1.finish_and_clear();
-        tally = target.0.finish().map_err(|error| unwritable(args, &error))?;
+        let mut tree =
+            RecoveredTree::create(&args.dir).map_err(|error| unwritable(args, &error))?;
+        // It shows only on a terminal, and is cleared when it is dropped.
+        let bar = ProgressBar::new(tally.bytes).with_style(style);
+        tree.on_progress = Box::new(move |bytes| bar.inc(bytes));
+        let written = recovery.write(&mut *replica, &mut tree);
+        tally = tree.finish().map_err(|error| unwritable(args, &error))?;
         written.map_err(|error| {
             unreadable(
                 args,
@@ -175,10 +148,7 @@ fn connect(
     code: &RecoveryCode,
 ) -> Result<Box<dyn Conversation>, Box<dyn std::error::Error>> {
     Ok(match source {
-        Source::Directory(directory) => Box::new(Offline(
-            Host::open(Arc::new(directory), HostState::default())?,
-            VecDeque::new(),
-        )),
+        Source::Directory(directory) => Box::new(directory.converse()?),
         Source::Addresses(addrs) => {
             Box::new(Call::dial(&addrs, &Tls::new(&Identity::generate()?)?, &code.key())?)
         }
@@ -186,6 +156,13 @@ fn connect(
 }
 
 fn report(args: &RecoverArgs, recovery: &Recovery, tally: &RecoveryTally) -> Result<(), CliError> {
+    let unvouched = Vec::from_iter(recovery.unvouched().map(|path| path.to_string()));
+    if !unvouched.is_empty() {
+        let paths = sentence(&first_few(&unvouched));
+        say(&format!(
+            "warning: a device that was removed has last written or deleted {paths}; if it was stolen, use --at with an earlier time\n"
+        ));
+    }
     let is_complete = recovery.is_whole && tally.failed == 0;
     let dir = sentence(&in_shell(args.dir.display()));
     let found = format!(
@@ -197,6 +174,7 @@ fn report(args: &RecoverArgs, recovery: &Recovery, tally: &RecoveryTally) -> Res
     print(&if args.json {
         let mut json = serde_json::json!(tally);
         json["changed_ms"] = recovery.changed_ms.into();
+        json["by_removed_devices"] = unvouched.len().into();
         json["complete"] = is_complete.into();
         format!("{json:#}\n")
     } else if args.dry_run {
@@ -213,13 +191,13 @@ fn report(args: &RecoverArgs, recovery: &Recovery, tally: &RecoveryTally) -> Res
     let reasons = (!recovery.is_whole)
         .then(|| gap.to_owned())
         .into_iter()
-        .chain(tally.failures.iter().map(with_reason));
+        .chain(tally.failures.iter().map(|(path, why)| format!("{path}: {why}")));
     let reasons = reasons.chain((unlisted > 0).then(|| format!("and {unlisted} more")));
     let error = CliError::new(
         Exit::Failed,
         "the recovery is incomplete",
         String::new(),
-        "--at with an earlier time may find older versions",
+        "use the latest recovery code; --at with an earlier time may find older versions",
     );
     Err(error.because(reasons.collect()))
 }

@@ -3,12 +3,13 @@
 use super::call_and_print;
 use super::naming::{absolute, lookup, whole};
 use crate::api::folders::{
-    AskHostedPolicy, AskLeaveHosted, AskReplicas, Folders, HostedReplica, ReplicaAction,
+    AskHostedPolicy, AskLeaveHosted, AskReplicas, Folders, HostedReplica, NoticeKind, ReplicaAction,
 };
 use crate::api::op;
 use crate::cli::args::{FolderOptions, OneFolder, RemovedChanges, ReplicaArgs, VerifyArgs};
 use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
+use crate::cli::letters::print_note;
 use crate::cli::table::{hosted_policy, replica_results, sentence};
 use crate::cli::terminal_style::print;
 use crate::text::program::KITH;
@@ -25,14 +26,18 @@ pub fn verify(client: &Client, args: &VerifyArgs) -> Result<(), CliError> {
 }
 
 pub fn control(client: &Client, args: &ReplicaArgs, action: ReplicaAction) -> Result<(), CliError> {
-    let ask = AskReplicas {
-        folder: whole(client, &args.one.folder)?.key().to_owned(),
-        on: args.on.clone(),
-        action,
-    };
+    let folder = whole(client, &args.one.folder)?;
+    let ask = AskReplicas { folder: folder.key().to_owned(), on: args.on.clone(), action };
     let done = call_and_print(client, &op::control_replicas(&ask), args.one.json, |done| {
         replica_results(done, action)
     })?;
+    // Sound storage is not yet a complete backup.
+    let notices = whole(client, folder.key())?.notices;
+    for notice in
+        notices.iter().filter(|notice| notice.kind == NoticeKind::Replica && !args.one.json)
+    {
+        print_note(&notice.text);
+    }
     CliError::gravest(done.replicas.iter().map(|replica| {
         let place = format!("{} on {}", done.name, replica.label);
         let lost = replica.verified.as_ref().map_or(0, |verified| verified.lost);

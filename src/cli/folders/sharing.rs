@@ -25,11 +25,14 @@ use crate::text::{escape, in_shell};
 const CODE_ADVICE: &str = "Keep it away from your devices and from the replica. It is not shown again, and nothing else can\n\
                            recover the folder once your devices are lost. Encrypted replicas have had no independent audit.";
 
-pub fn share(client: &Client, args: &ShareArgs, access: FolderAccess) -> Result<(), CliError> {
+pub fn share(
+    client: &Client,
+    args: &ShareArgs,
+    access: FolderAccess,
+    plain: bool,
+) -> Result<(), CliError> {
     let names = rejoined(client, &args.with);
-    if args.all && access != FolderAccess::Encrypted {
-        check_no_replica(client, &names)?;
-    }
+
     for_each_folder(client, args, |folder| {
         let with =
             if args.all { unrestricted(client, &folder, &names, access)? } else { names.clone() };
@@ -41,28 +44,11 @@ pub fn share(client: &Client, args: &ShareArgs, access: FolderAccess) -> Result<
             with,
             read_only: access == FolderAccess::ReadOnly,
             encrypted: access == FolderAccess::Encrypted,
+            plain,
         };
         call_and_print(client, &op::share_folder(&ask), args.json, |done| outcomes(done, access))
             .map(drop)
     })
-}
-
-/// A device that may not read one folder must not get all others because `--encrypted` was forgotten.
-fn check_no_replica(client: &Client, nodes: &[String]) -> Result<(), CliError> {
-    let folders = client.call(&op::folders())?.folders;
-    for replica in folders.iter().flat_map(|folder| folder.replicas()) {
-        for who in nodes {
-            if client.call(&op::why(who))?.id == replica.id {
-                let what = format!("cannot share all folders with {who}");
-                return Err(CliError::usage(
-                    &what,
-                    "it is an encrypted replica",
-                    "add --encrypted, or name each folder that it may read",
-                ));
-            }
-        }
-    }
-    Ok(())
 }
 
 /// The nodes that have not been given less than `access` to a folder. Sharing all folders must not undo a restriction
@@ -79,7 +65,9 @@ fn unrestricted(
         let id = client.call(&op::why(who))?.id;
         let current =
             known.members.iter().find(|member| member.id == id).map(|member| member.access);
-        match current.filter(|current| ![access, FolderAccess::ReadWrite].contains(current)) {
+        match current.filter(|current| {
+            ![access, FolderAccess::ReadWrite, FolderAccess::Encrypted].contains(current)
+        }) {
             Some(current) => print_note(&format!(
                 "{who} stays {} in {name}; to change that: {KITH} folder share {name} --with {who}",
                 current.as_str(),
@@ -124,6 +112,7 @@ fn for_each_folder(
 
 fn outcomes(done: &FolderShared, access: FolderAccess) -> String {
     let name = escape(&done.name);
+    let is_replica = access == FolderAccess::Encrypted;
     let access = access.as_str();
     let mut text = String::new();
     for node in &done.nodes {
@@ -136,6 +125,9 @@ fn outcomes(done: &FolderShared, access: FolderAccess) -> String {
                 );
                 format!("offered {name} to {who}, {access}; {next}\n")
             }
+            ShareOutcome::Member if is_replica => format!(
+                "{who} is already an encrypted replica of {name}; for a new recovery code, unshare it first\n"
+            ),
             ShareOutcome::Member => format!("{who} has {access} access to {name}\n"),
             ShareOutcome::Withdrawn => format!("{name} is no longer offered to {who}\n"),
             ShareOutcome::Excluded => {

@@ -17,7 +17,7 @@ const HOSTED: [Column; 7] = [
 
 /// A duration in the largest unit that divides it, as `--keep` takes it.
 fn keep(seconds: u64) -> String {
-    let unit = [(86_400, "d"), (3_600, "h"), (60, "m")]
+    let unit = [(86_400, "d"), (3_600, "h"), (60, "min")]
         .into_iter()
         .find(|(unit, _)| seconds.is_multiple_of(*unit));
     unit.map_or(format!("{seconds}s"), |(unit, name)| format!("{}{name}", seconds / unit))

@@ -62,6 +62,8 @@ impl FolderRow {
         all.extend(self.limit_reached.then_some(FolderProblem::LimitReached));
         let first = self.troubles.first().map(with_reason);
         all.extend(first.map(|first| FolderProblem::Failing(self.failing, first)));
+        let removed = self.removed_replicas.iter().cloned();
+        all.extend(removed.map(|name| FolderProblem::Replica(name, ReplicaTrouble::Removed)));
         for replica in self.members.iter().filter_map(|member| member.replica.as_ref()) {
             all.extend(
                 replica

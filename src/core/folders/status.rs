@@ -53,6 +53,8 @@ pub struct FolderRow {
     pub repaired: Vec<String>,
     /// What removed nodes have changed after their removal.
     pub after_removal: Vec<AfterRemoval>,
+    /// The names of its encrypted replicas that were removed, while it has no other.
+    pub removed_replicas: Vec<String>,
     /// Why the folder is polled, if change notifications do not cover it.
     pub polling: Option<Polling>,
     /// Whether paths were left out because the index is full.
@@ -84,6 +86,7 @@ impl FolderRow {
             alerts: Vec::new(),
             repaired: Vec::new(),
             after_removal: Vec::new(),
+            removed_replicas: Vec::new(),
             polling: None,
             limit_reached: false,
             history: HistoryUsage::default(),

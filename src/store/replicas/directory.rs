@@ -1,15 +1,20 @@
 //! The directory of a replica. Files are opened for each call, so a directory that was replaced or unmounted is noticed.
 
+use std::collections::VecDeque;
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use data_encoding::HEXLOWER;
 
 use crate::folders::FolderId;
 use crate::folders::replica::FORMAT;
+use crate::folders::replica::host::{Host, HostState};
 use crate::folders::replica::packs::Storage;
-use crate::folders::replica::protocol::Denial;
+use crate::folders::replica::protocol::{
+    Conversation, Denial, ReplicaError, ReplicaRequest, ReplicaResponse, Right,
+};
 use crate::os::space::Space;
 use crate::os::sync::sync_dir_of;
 use crate::os::{File, Open, private};
@@ -28,6 +33,9 @@ pub enum DirectoryError {
     /// It has other files.
     #[error("the directory is not empty, and is no replica of this folder")]
     Occupied,
+    /// Deleting another replica would delete it.
+    #[error("the directory is inside that of another replica")]
+    Nested,
     /// It has no packs.
     #[error("the directory is not that of a replica")]
     NoReplica,
@@ -107,8 +115,16 @@ impl ReplicaDirectory {
         }
     }
 
+    /// Reads the directory without a daemon. Nothing is written to it.
+    pub fn converse(self) -> Result<impl Conversation, Denial> {
+        Ok(Offline(Host::open(Arc::new(self), HostState::default())?, VecDeque::new()))
+    }
+
     /// Marks a new or empty directory. One that stores this folder already is used as it is.
     pub(super) fn claim(&self, folder: &FolderId) -> Result<(), DirectoryError> {
+        if self.0.ancestors().skip(1).any(|above| above.join(MARKER).is_file()) {
+            return Err(DirectoryError::Nested);
+        }
         private::create_dir_all(&self.0)?;
         match self.check(folder) {
             Err(DirectoryError::Missing)
@@ -167,5 +183,19 @@ impl Storage for ReplicaDirectory {
 
     fn room(&self) -> Result<u64, Denial> {
         Space::at(&self.0).map(|space| space.usable()).map_err(denial)
+    }
+}
+
+/// A conversation with a directory, and its open requests.
+struct Offline(Host, VecDeque<ReplicaRequest>);
+
+impl Conversation for Offline {
+    fn send(&mut self, request: ReplicaRequest) -> Result<(), ReplicaError> {
+        self.1.push_back(request);
+        Ok(())
+    }
+
+    fn receive(&mut self) -> Result<ReplicaResponse, ReplicaError> {
+        Ok(self.0.answer(self.1.pop_front().ok_or(ReplicaError::Protocol)?, Right::Read, 0))
     }
 }

@@ -21,11 +21,14 @@ pub use self::directory::{DirectoryError, ReplicaDirectory};
 pub use self::recovered::{RecoveredTree, RecoveryTally};
 use super::state_dir::{Durability, StateDir, StateError};
 use super::{checked, unix_ms};
+pub use crate::folders::replica::code::RecoveryCode;
 use crate::folders::replica::host::{Host, HostState};
 use crate::folders::replica::keys::PublicKey;
+pub use crate::folders::replica::protocol::Conversation;
 use crate::folders::replica::protocol::{
     Denial, ReplicaRequest, ReplicaResponse, ReplicaSummary, Right,
 };
+pub use crate::folders::replica::recovery::{Recovery, RecoveryError};
 use crate::folders::{FOLDERS_MAX, FolderId};
 use crate::mesh::NodeId;
 use crate::os::{path_bytes, path_from};

@@ -31,6 +31,8 @@ pub struct RecoveryTally {
 pub struct RecoveredTree {
     /// What was written so far.
     pub tally: RecoveryTally,
+    /// Learns the length of each piece.
+    pub on_progress: Box<dyn Fn(u64)>,
     root: Dir,
     /// Whether the file system cannot be synced as a whole.
     syncs_each: bool,
@@ -64,6 +66,7 @@ impl RecoveredTree {
         let root = Dir::open(path, &Faults::from_environment())?;
         Ok(RecoveredTree {
             tally: RecoveryTally::default(),
+            on_progress: Box::new(drop),
             syncs_each: !root.sync_file_system()?,
             root,
             entered: None,
@@ -152,6 +155,7 @@ impl RecoveredTree {
 
 impl RecoveryTarget for RecoveredTree {
     fn put(&mut self, path: &str, entry: &Entry, piece: u32, bytes: Option<&[u8]>) -> bool {
+        (self.on_progress)(bytes.map_or(0, <[u8]>::len) as u64);
         let has_failed = piece > 0 && self.partial.is_none();
         if has_failed || is_within(&path.to_ascii_lowercase(), OWN_DIRECTORY) {
             return true;

@@ -63,6 +63,7 @@ impl Folder {
             alerts: self.alerts(unix_ms).take(ALERTS_SHOWN).cloned().collect(),
             repaired: self.repaired(unix_ms).cloned().collect(),
             after_removal: self.after_removal(),
+            removed_replicas: self.removed_replicas(),
             polling: self.schedule.polling,
             limit_reached: self.limit_reached,
             history: self.upkeep.usage,

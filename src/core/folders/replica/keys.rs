@@ -80,6 +80,11 @@ pub(super) fn shared_secret(key: &FolderKey) -> [u8; 32] {
     derive(&secret, "replica-grant")
 }
 
+/// Whether a grant can be sealed to a key.
+pub fn can_be_granted(recipient: &PublicKey) -> bool {
+    CompressedEdwardsY(*recipient).decompress().is_some_and(|point| !point.is_small_order())
+}
+
 /// A storage key, sealed to one recipient with HPKE (RFC 9180).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeyGrant {

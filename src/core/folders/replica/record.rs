@@ -87,7 +87,7 @@ pub enum Condition {
     Sound,
     /// It comes from a device that may not write any more, so they take it only if a user says so.
     Unvouched,
-    /// Its content is damaged. Any member that has the path replaces it.
+    /// Its content is damaged. A member replaces it, unless its own version is older.
     Lost,
     /// The path has no state any more.
     Dropped,

@@ -100,11 +100,16 @@ impl Recovery {
         until_ms: u64,
     ) -> Result<Position, ReplicaError> {
         self.ledger = Ledger::default();
+        let removed =
+            self.log.ciphers.keyring.latest.clone().map(|latest| latest.barred).unwrap_or_default();
         let position = self.log.visit(replica, numbers, until_ms, |record| {
             if !record.content.changes.is_empty() || self.changed_ms == 0 {
                 self.changed_ms = record.at_ms;
             }
-            for (path, stored) in record.content.changes.into_vec() {
+            for (path, mut stored) in record.content.changes.into_vec() {
+                if stored.condition == Condition::Sound && removed.contains(&record.signer) {
+                    stored.condition = Condition::Unvouched;
+                }
                 self.ledger.set(&path, &Slot { number: record.number, stored }, record.at_ms);
             }
         })?;
@@ -129,6 +134,14 @@ impl Recovery {
     /// What exists in this state, by path.
     pub fn paths(&self) -> impl Iterator<Item = (FolderPath, StoredEntry)> {
         paths(&self.ledger)
+    }
+
+    /// The paths that are as a removed device has left them, as far as the log knows of removals.
+    pub fn unvouched(&self) -> impl Iterator<Item = FolderPath> {
+        self.ledger
+            .after("")
+            .filter(|(_, slot)| slot.stored.condition == Condition::Unvouched)
+            .map(|(path, _)| path)
     }
 
     /// Fetches everything.

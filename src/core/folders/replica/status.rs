@@ -66,6 +66,10 @@ pub enum ReplicaTrouble {
     Unreadable(usize, Vec<String>),
     /// This many changes wait for the user; the first ones are named.
     Unvouched(usize, Vec<String>),
+    /// This many files are damaged, and are not on this node; the first ones are named.
+    Lost(usize, Vec<String>),
+    /// It was removed from the network, and the folder has no other replica.
+    Removed,
     /// Its storage has failed.
     Incident(Incident),
 }
@@ -80,7 +84,8 @@ impl ReplicaTrouble {
 impl fmt::Display for ReplicaTrouble {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            ReplicaTrouble::Failing(error) => error.fmt(f),
+            ReplicaTrouble::Failing(error) => error.fmt(f), ReplicaTrouble::Lost(count, paths) => write!(f, "it has lost the latest version of {}, which other members may have: {}", quantity(*count as u64, "file"), first_few(paths)),
+ReplicaTrouble::Removed => f.write_str("it was removed or replaced, so the folder has no replica until it is shared with --encrypted again"),
             ReplicaTrouble::OlderVersion => f.write_str("it runs an older version, and gets nothing until it is upgraded"),
             ReplicaTrouble::Unreadable(count, paths) => write!(f, "it lacks {} that cannot be read here: {}", quantity(*count as u64, "file"), first_few(paths)),
             ReplicaTrouble::Unvouched(count, paths) => write!(

@@ -97,7 +97,10 @@ pub enum ShareError {
         "that device is or was an encrypted replica of this folder, or has replaced one, so it never gets the plain folder"
     )]
     Replica,
-    /// The node cannot be a replica.
+    /// The node does not know replicas.
+    #[error("that device runs an older version that cannot be a replica")]
+    NoReplicas,
+    /// The node could read the folder anyway.
     #[error(
         "that device has had this folder's key, or was offered it, so encryption would not keep it out"
     )]

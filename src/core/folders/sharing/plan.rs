@@ -8,7 +8,7 @@ use crate::folders::folder::restriction;
 use crate::folders::{FolderId, Folders};
 use crate::mesh::NodeId;
 use crate::mesh::access::FolderRole;
-use crate::mesh::record::SHARING;
+use crate::mesh::record::{REPLICAS, SHARING};
 use crate::mesh::view::View;
 
 /// The access that the user wants a node to have.
@@ -42,6 +42,8 @@ pub struct SharePlan {
     pub joined: bool,
     /// Whether the node is an encrypted replica of the folder.
     pub is_replica: bool,
+    /// Whether a replica of another folder would get this one in plain text.
+    pub is_distrusted: bool,
 }
 
 /// Whether a node understands offers. One whose version is unknown is assumed to.
@@ -94,6 +96,11 @@ impl Folders {
             Grant::Encrypted if !is_replica && (share.is_some() || folder.knows(node)) => {
                 return Err(ShareError::HadKey);
             }
+            Grant::Encrypted
+                if self.graph.node(node).is_some_and(|node| !node.card.speaks(REPLICAS)) =>
+            {
+                return Err(ShareError::NoReplicas);
+            }
             Grant::Encrypted => None,
             Grant::Read | Grant::Write if replica.is_some() => return Err(ShareError::Replica),
             Grant::Write => required(FolderRole::Write),
@@ -122,6 +129,8 @@ impl Folders {
         if change.is_some() && !listed {
             return Err(ShareError::NeedsMemberList);
         }
-        Ok(SharePlan { change, joined, is_replica })
+        let is_distrusted =
+            matches!(grant, Grant::Read | Grant::Write) && !member && self.access.is_replica(node);
+        Ok(SharePlan { change, joined, is_replica, is_distrusted })
     }
 }

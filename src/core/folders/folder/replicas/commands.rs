@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
+use super::paths::Comparison;
 use super::verifying::{Audit, Depth};
 use super::{Purpose, Replica};
 use crate::folders::event::Answer;
 use crate::folders::folder::{Folder, Turn};
+use crate::folders::packed::PackedMap;
 use crate::folders::replica::protocol::{Denial, ReplicaError};
 use crate::folders::replica::record::Condition;
 use crate::folders::replica::status::ReplicaCommand;
@@ -42,6 +44,14 @@ impl Replica {
             matches!(error, ReplicaError::Connection(_) | ReplicaError::Denied(Denial::Busy));
         if !may_pass || self.reading.failures.max(self.writing.failures) >= INTERRUPTIONS_MAX {
             self.refuse_commands(&error.to_string(), turn);
+        }
+    }
+
+    fn amend_all(&mut self, paths: fn(&Comparison) -> &PackedMap, condition: Condition) {
+        for path in paths(&self.comparison).iter_from("").map(|item| item.path()) {
+            if let Some(slot) = self.log.ledger.get(&path) {
+                self.outgoing.amend(path.into(), slot, condition);
+            }
         }
     }
 
@@ -113,18 +123,23 @@ impl Folder {
             ReplicaCommand::Vouch { .. } if !replica.outgoing.ready.is_empty() => {}
             ReplicaCommand::Vouch { accept } => {
                 let condition = if accept { Condition::Sound } else { Condition::Dropped };
-                for path in replica.comparison.disputed.iter_from("").map(|item| item.path()) {
-                    if let Some(slot) = replica.log.ledger.get(&path) {
-                        replica.outgoing.amend(path.into(), slot, condition);
-                    }
-                }
+                replica.amend_all(|comparison| &comparison.disputed, condition);
             }
         }
     }
 
-    /// Ends the reports about the storage of replicas. Returns their number.
+    /// Ends the reports about removed replicas and failed storage, and gives up the lost files. Returns their number.
     pub(in crate::folders::folder) fn dismiss_incidents(&mut self) -> u64 {
-        self.replicas.all.values_mut().filter_map(|replica| replica.memo.incident.take()).count()
-            as u64
+        let mut count = self.removed_replicas().len() as u64;
+        self.state.replicas.retain(|id, _| !self.access.is_removed(id));
+        let writes = self.writes_replicas();
+        for replica in self.replicas.all.values_mut() {
+            count += u64::from(replica.memo.incident.take().is_some());
+            if writes && !replica.comparison.lost.is_empty() && replica.comparison.is_done() {
+                replica.amend_all(|comparison| &comparison.lost, Condition::Dropped);
+                count += 1;
+            }
+        }
+        count
     }
 }

@@ -9,6 +9,7 @@ use std::time::Duration;
 use super::{Purpose, Replica};
 use crate::folders::folder::{Folder, Turn, own_role};
 use crate::folders::replica::job::{Draft, GrantPlan};
+use crate::folders::replica::keys::can_be_granted;
 use crate::mesh::NodeId;
 use crate::mesh::access::FolderRole;
 
@@ -92,8 +93,11 @@ impl Folder {
         let members = roster
             .flat_map(|roster| roster.members.keys())
             .filter(|id| has_access(id) && !barred.contains(id));
-        let mut devices =
-            BTreeSet::from_iter(members.filter_map(|id| Some(turn.graph.device(id)?.card.key)));
+        // A member that was never seen has a blank card.
+        let keys = members.filter_map(|id| {
+            Some(turn.graph.device(id)?.card.key).filter(|key| NodeId::of_key(key) == *id)
+        });
+        let mut devices = BTreeSet::from_iter(keys.filter(can_be_granted));
         devices.extend(kept.iter().flat_map(|latest| &latest.devices));
         GrantPlan { new_key: kept.is_none(), devices, barred }
     }

@@ -269,6 +269,12 @@ impl Folder {
         self.on_replicas(|folder, replica| {
             if listed.get(&replica.id) != Some(&replica.listed) {
                 folder.stop_replica(replica, turn);
+                // What it has confirmed says nothing about a new recovery code.
+                folder
+                    .state
+                    .replicas
+                    .insert(replica.id, ReplicaMemo { backlog: None, ..replica.memo.clone() });
+                folder.state_changed(turn.now);
             }
         });
         self.replicas.all.retain(|id, replica| listed.get(id) == Some(&replica.listed));

@@ -37,6 +37,8 @@ pub(super) enum Step {
     Upload(Row),
     /// The replica has a later change that nobody vouches for.
     Ask,
+    /// The replica has lost the content of a later change. An older version must not pass for it.
+    Lost,
 }
 
 /// Paths in the order of their ranks. A path may be queued twice, so its step is worked out again when it is taken.
@@ -76,6 +78,8 @@ pub(super) struct Comparison {
     pub behind: PackedMap,
     /// The paths that wait for the user.
     pub disputed: PackedMap,
+    /// The paths that wait for a member that has them.
+    pub lost: PackedMap,
     /// The conflict copies that are being fetched, each with the path that waits for it.
     copies: BTreeMap<FolderPath, FolderPath>,
 }
@@ -122,8 +126,11 @@ impl Folder {
             let is_news = row.as_ref().map_or(theirs.kind.is_live(), |row| {
                 theirs.version > row.entry.version && theirs.kind != row.entry.kind
             });
-            let asks = is_news && slot.stored.condition == Condition::Unvouched && !is_ignored();
-            return if asks { Step::Ask } else { row.map_or(Step::Nothing, Step::Upload) };
+            return match slot.stored.condition {
+                _ if !is_news || is_ignored() => row.map_or(Step::Nothing, Step::Upload),
+                Condition::Lost => Step::Lost,
+                _ => Step::Ask,
+            };
         }
         match (self.judge(path, theirs), row) {
             (Verdict::Keep, Some(row)) => {
@@ -243,10 +250,12 @@ impl Folder {
                         .is_none_or(|order| order.is_le())
             }),
             Step::Absorb(_) | Step::Upload(_) => true,
+            Step::Lost => self.index.get(path).is_some_and(|row| row.entry.kind.has_content()),
             Step::Nothing | Step::Ask => false,
         };
         mark(&mut comparison.behind, path, is_behind);
         mark(&mut comparison.disputed, path, step == Step::Ask);
+        mark(&mut comparison.lost, path, step == Step::Lost);
         if !is_behind {
             replica.outgoing.forget_skipped(path);
         }
@@ -277,7 +286,7 @@ impl Folder {
                 let queue = if is_large { &mut comparison.large } else { &mut comparison.small };
                 queue.push(rank(order), path);
             }
-            Step::Upload(_) | Step::Nothing | Step::Ask => {}
+            Step::Upload(_) | Step::Nothing | Step::Ask | Step::Lost => {}
         }
     }
 
@@ -314,7 +323,7 @@ impl Folder {
                     self.absorb(replica, &path, loser, turn)
                 }
                 Step::Upload(_) => replica.comparison.touch(&path),
-                Step::Absorb(_) | Step::Nothing | Step::Ask => {}
+                Step::Absorb(_) | Step::Nothing | Step::Ask | Step::Lost => {}
             }
         }
     }

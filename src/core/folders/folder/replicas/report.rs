@@ -5,14 +5,13 @@ use crate::folders::folder::{Folder, Phase};
 use crate::folders::packed::PackedMap;
 use crate::folders::replica::protocol::{Denial, ReplicaError};
 use crate::folders::replica::status::{ReplicaMemo, ReplicaStatus, ReplicaTrouble};
-use crate::folders::status::{MemberStatus, Presence};
-use crate::text::ITEMS_NAMED;
+use crate::folders::status::{MemberStatus, PATHS_SHOWN, Presence};
 
 /// A failure that usually passes is reported once it has happened this often.
 const REPORTED_AFTER: u32 = 3;
 
 fn first_paths(paths: &PackedMap) -> Vec<String> {
-    paths.iter_from("").take(ITEMS_NAMED).map(|item| item.path()).collect()
+    paths.iter_from("").take(PATHS_SHOWN).map(|item| item.path()).collect()
 }
 
 impl Replica {
@@ -35,6 +34,12 @@ impl Folder {
         let is_unsure = self.replicas.is_touched()
             || !replica.comparison.is_done()
             || !replica.log.is_whole()
+            || self.writes_replicas()
+                && replica
+                    .keyring
+                    .latest
+                    .as_ref()
+                    .is_none_or(|latest| latest.recovery != replica.listed.recovery)
             || !replica.outgoing.ready.is_empty();
         Some(replica.comparison.behind.len().max(is_unsure.into()) as u64)
     }
@@ -78,7 +83,12 @@ impl Folder {
             self.replicas.all.values().map(|replica| (replica.id, self.memo_of(replica))),
         );
         self.state.replicas.extend(memos);
-        self.state.replicas.retain(|id, _| !self.access.is_removed(id));
+    }
+
+    /// The names of the replicas that were removed from the network, unless the folder has another one.
+    pub(in crate::folders::folder) fn removed_replicas(&self) -> Vec<String> {
+        let known = self.state.replicas.keys().filter(|_| self.replicas.all.is_empty());
+        known.filter_map(|id| self.access.roster.as_ref()?.former_names.get(id).cloned()).collect()
     }
 
     pub(in crate::folders::folder) fn replica_statuses(
@@ -148,6 +158,9 @@ impl Folder {
                 comparison.disputed.len(),
                 first_paths(&comparison.disputed),
             ));
+        }
+        if !comparison.lost.is_empty() {
+            all.push(ReplicaTrouble::Lost(comparison.lost.len(), first_paths(&comparison.lost)));
         }
         all.extend(replica.memo.incident.map(ReplicaTrouble::Incident));
         all
