@@ -345,19 +345,14 @@ impl Host {
     /// Forgets the records that have been history for longer than the policy says. Returns whether there were any.
     fn expire(&mut self) -> bool {
         let limit_s = self.state.age_s.saturating_sub(self.state.keep_s);
-        let young = self
-            .log
-            .items
-            .iter()
-            .find(|(_, at)| at.age_s >= limit_s)
-            .map(|(name, _)| number_of(name));
+        // After a crash, a key record may have only its second copy.
+        let young = [&self.log, &self.keys]
+            .into_iter()
+            .filter_map(|packs| packs.items.iter().find(|(_, at)| at.age_s >= limit_s));
+        let young = young.map(|(name, _)| number_of(name)).min();
         let Some(record) = self.record_before(young.unwrap_or(self.head.next)) else {
             return false;
         };
-        let name = name_of(record.number());
-        if self.log.items.get(&name).is_none_or(|at| at.age_s >= limit_s) {
-            return false;
-        }
         let count = self.log.items.len();
         for packs in [&mut self.log, &mut self.keys] {
             packs.items = packs.items.split_off(&name_of(record.header.base));

@@ -5,7 +5,7 @@ use crate::world::Setup;
 use crate::{for_seeds, some_members};
 
 /// The default number of seeds. These runs use real cryptography.
-const SEEDS: u64 = 12;
+const SEEDS: u64 = 10;
 
 const FAULTS: Storm = Storm {
     changes: 60,

@@ -345,6 +345,7 @@ impl Folder {
     /// Ends all jobs, and the wants that only this replica could deliver.
     fn disconnect(&mut self, replica: &mut Replica, turn: &mut Turn) {
         replica.cancel(|_| true, turn);
+        replica.plan_uploads_again();
         replica.is_linked = false;
         let source = stand_in(&replica.id);
         if self.replicas.sources.remove(&source) {

@@ -102,6 +102,14 @@ impl Replica {
         }
     }
 
+    /// By the next link, the rows may be outdated, and the replica may have lost content that no record names.
+    pub(super) fn plan_uploads_again(&mut self) {
+        self.outgoing.ready.retain(|path, pending| {
+            self.comparison.touch(path);
+            !pending.is_own
+        });
+    }
+
     /// Whether something is still to be written that can be.
     pub(super) fn is_writing(&self) -> bool {
         let Outgoing { uploading, ready, checkpoint, .. } = &self.outgoing;

@@ -131,3 +131,16 @@ fn an_unfinished_upload_stays_for_a_week() {
     bench.pass(DAY_S).unwrap();
     assert_eq!(bench.summary().bytes, empty);
 }
+
+#[test]
+fn a_key_record_with_only_its_second_copy_does_not_stop_expiry() {
+    let mut bench = Bench::new();
+    bench.checkpoint().unwrap();
+    bench.disk.lock().changes_left = Some(2);
+    bench.rekey().unwrap_err();
+    bench.disk.crash(|_| 0);
+    bench.reopen();
+    bench.pass(KEEP_S + 1).unwrap();
+    let summary = bench.summary();
+    assert_eq!((summary.first, summary.head.next, summary.damaged_ms), (1, 4, 0));
+}

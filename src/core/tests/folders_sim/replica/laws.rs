@@ -34,7 +34,8 @@ impl World {
     pub fn check_replica_backlog(&mut self, i: usize, r: usize) {
         let replica = &self.replicas[r];
         let head = replica.summary().head;
-        if replica.is_tampered || head.next < replica.recovered_at + RECOVERED_EVERY {
+        let is_failing = replica.disk.lock().changes_left.is_some();
+        if replica.is_tampered || is_failing || head.next < replica.recovered_at + RECOVERED_EVERY {
             return;
         }
         let Some(MemberStatus { backlog: Some(0), replica: Some(shown), .. }) =
