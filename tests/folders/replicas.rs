@@ -45,7 +45,7 @@ fn share_encrypted(admin: &Machine, replica: &Machine) {
     fs::write(admin.at(CODE), text(&shared["nodes"][0]["recovery_code"])).expect("written");
 }
 
-/// Syncs in both directions. `folder wait` alone does not wait for an offline replica that lacks nothing.
+/// Waits until the replica answers, and syncs in both directions.
 fn visit(member: &Machine, replica: &Machine) {
     member.until("the replica is online", |status| row_of(status, replica)["presence"] == "online");
     member.wait_for(&[replica]);
