@@ -311,7 +311,7 @@ fn read(path: &Path) -> String {
 }
 
 /// The pages whose `console` blocks the tests below run.
-const FOLLOWED: [&str; 17] = [
+const FOLLOWED: [&str; 18] = [
     "README.md",
     "backup.md",
     "cluster.md",
@@ -322,6 +322,7 @@ const FOLLOWED: [&str; 17] = [
     "nas.md",
     "predecessors.md",
     "reach.md",
+    "replicas.md",
     "settings.md",
     "setup.md",
     "ssh.md",
@@ -426,6 +427,11 @@ fn the_tutorial_works() {
 #[test]
 fn the_page_on_the_predecessors_works() {
     Reader::with_cluster().follow("docs/predecessors.md");
+}
+
+#[test]
+fn the_page_on_replicas_works() {
+    Reader::after_readme().follow("docs/replicas.md");
 }
 
 #[test]

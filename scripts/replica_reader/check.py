@@ -79,6 +79,7 @@ def fill(folder: Path) -> None:
         "equal pieces": bytes(400_000),
         "old/deep/grüße": b"compressible\n" * 1000,
         os.fsdecode(b"latin-\xe9/\xff\xfe"): b"not UTF-8",
+        "lit\uf061/sl\uf02f/lit\uf0ff/aux.txt/dot.": b"names that are escaped, or only look so",
         "aux.a:b?": b"not portable",
         "deleted": b"only in the history",
     }

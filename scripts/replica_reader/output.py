@@ -5,17 +5,9 @@ from pathlib import Path
 
 from encoding import Invalid
 from history import noting
+from names import local_name
 from objects import Objects
 from records import Change, Kind
-
-ESCAPES = range(0xF000, 0xF100)
-
-
-def local_name(name: str) -> str:
-    raw = b"".join(bytes([ord(char) - ESCAPES.start]) if ord(char) in ESCAPES else char.encode() for char in name)
-    if raw in (b"", b".", b"..") or b"/" in raw or b"\0" in raw:
-        raise Invalid("the path is not valid")
-    return os.fsdecode(raw)
 
 
 def write_file(path: Path, file: Change, objects: Objects) -> None:

@@ -133,8 +133,11 @@ fn locate(flags: &Flags, args: &RecoverArgs) -> Result<Source, CliError> {
     })
 }
 
-/// None unless a daemon runs here and knows the device.
+/// None unless this is a name, and a daemon runs here that knows it.
 fn addresses_of_device(flags: &Flags, name: &str) -> Option<Vec<SocketAddr>> {
+    if name.contains(':') {
+        return None;
+    }
     let client = Client::to(daemon::find(flags).ok()?);
     let id = client.call(&op::why(name)).ok()?.id;
     let peer =

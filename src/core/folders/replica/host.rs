@@ -116,8 +116,8 @@ impl Host {
         loop {
             let earlier = [&self.log, &self.keys]
                 .into_iter()
-                .filter_map(|packs| packs.items.range(..name).next_back());
-            name = earlier.map(|(name, _)| *name).max()?;
+                .filter_map(|packs| packs.items.last_before(&name));
+            name = earlier.max()?;
             if let Some((dated, _)) = self.record(&name) {
                 return Some(dated.record);
             }
@@ -217,9 +217,8 @@ impl Host {
             && let Some(start) = from
         {
             let series = [&self.keys, &self.log].into_iter().take(if only_keys { 1 } else { 2 });
-            let next = series
-                .filter_map(|packs| Some(*packs.items.range(start.to_be_bytes()..).next()?.0))
-                .min();
+            let next =
+                series.filter_map(|packs| packs.items.first_from(&start.to_be_bytes())).min();
             from = next.and_then(|name| u128::from_be_bytes(name).checked_add(1));
             if let Some((record, length)) = next.and_then(|name| self.record(&name)) {
                 records.push(record);
@@ -355,7 +354,10 @@ impl Host {
         };
         let count = self.log.items.len();
         for packs in [&mut self.log, &mut self.keys] {
-            packs.items = packs.items.split_off(&name_of(record.header.base));
+            let first = name_of(record.header.base);
+            if packs.items.last_before(&first).is_some() {
+                packs.items.retain(|name, _| *name >= first);
+            }
         }
         self.log.items.len() < count
     }
@@ -413,10 +415,9 @@ impl Host {
         let children = self.children(root);
         for name in children.iter().flatten().chain([root]) {
             // A list that a writer names as a child must not pass for one whose children are marked.
-            self.data
-                .items
-                .entry(*name)
-                .and_modify(|at| at.needed |= name == root || !at.has_children);
+            if let Some(at) = self.data.items.get_mut(name) {
+                at.needed |= name == root || !at.has_children;
+            }
             missing.extend((!self.data.has(name)).then_some(*name));
         }
         children.map(drop)

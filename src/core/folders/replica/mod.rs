@@ -19,6 +19,7 @@ pub mod job;
 pub mod keys;
 pub(super) mod ledger;
 pub(super) mod log;
+mod name_map;
 pub mod packs;
 pub mod protocol;
 pub mod record;

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::cipher::ObjectName;
+use super::name_map::NameMap;
 use super::protocol::{Denial, MESSAGE_BYTES_MAX};
 use super::{decode, encode};
 
@@ -139,7 +140,7 @@ struct OpenPack {
 pub(super) struct Packs {
     storage: Arc<dyn Storage>,
     series: &'static str,
-    pub items: BTreeMap<ObjectName, Location>,
+    pub items: NameMap<Location>,
     lengths: BTreeMap<u32, u64>,
     open: Option<OpenPack>,
     /// Whether an item has turned out to be damaged since this was last reset.
@@ -153,7 +154,7 @@ impl Packs {
         let mut packs = Packs {
             storage,
             series,
-            items: BTreeMap::new(),
+            items: NameMap::new(),
             lengths: BTreeMap::new(),
             open: None,
             found_damage: false,
@@ -365,7 +366,7 @@ impl Packs {
         let Ok(items) = read else { return Ok(()) };
         self.sync()?;
         self.open.take_if(|open| open.number == number);
-        names.iter().for_each(|name| _ = self.items.remove(name));
+        names.iter().for_each(|name| self.items.remove(name));
         self.add(&items)?;
         self.sync()?;
         self.storage.remove(&self.file(number, "pack"))?;
