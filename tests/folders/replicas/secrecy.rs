@@ -151,3 +151,13 @@ fn a_replica_gets_only_the_ports_that_are_offered_to_it_by_name() {
     desk.node().tell(&["offer", &port, "--to", "vps"]);
     assert_eq!(vps.node().tell(&connect), "hello");
 }
+
+#[test]
+fn a_replica_gets_another_folder_in_plain_text_only_on_purpose() {
+    let [desk, _vps] = replicated(["desk", "vps"], &[]);
+    desk.sh("mkdir photos");
+    desk.folder(&["add", "photos"]);
+    assert_refused(desk.try_folder(&["share", "photos", "--with", "vps"]), "--plain");
+    assert!(desk.folder(&["members", "photos"]).contains("no other members"));
+    assert!(desk.folder(&["share", "photos", "--with", "vps", "--plain"]).contains("offered"));
+}

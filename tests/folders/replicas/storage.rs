@@ -6,8 +6,8 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use super::{
-    KIB, STORE, address, directory, hosted, recover, replicate, replicated, take_recovered,
-    try_recover, until_notice, visit,
+    KIB, STORE, address, directory, hosted, recover, replicate, replicated, share_encrypted,
+    take_recovered, try_recover, until_notice, visit,
 };
 use crate::common::{LONG, wait_until};
 use crate::machine::{Machine, disk_use, mentions, names, noise, running, walk};
@@ -169,4 +169,47 @@ fn every_confirmed_file_survives_crashes_during_uploads_and_compactions() {
     assert_eq!(recover(&desk, &address(&vps), &[]), desk.files());
     assert!(desk.folder(&["verify", "notes", "--all"]).contains("no damage"));
     assert!(!mentions(&desk.status()["notices"], "check its disk"), "a crash is no damage");
+}
+
+#[test]
+fn an_older_version_replaces_a_lost_one_only_when_the_user_says_so() {
+    let [mut desk, vps, mut lap] = replicated(["desk", "vps", "lap"], &[]);
+    desk.write("report", "old");
+    lap.folder(&["join", desk.folder(&["ticket", "notes"]).trim(), "notes"]);
+    desk.wait_for(&[&vps]);
+    visit(&lap, &vps);
+    lap.stop();
+    desk.write_atomically("report", noise(1, 10 * KIB));
+    desk.wait_for(&[&vps]);
+    desk.stop();
+    damage(&vps, "data", |bytes| *bytes.last_mut().expect("not empty") ^= 1);
+
+    lap.start();
+    until_notice(&lap, "lost the latest version of 1 file");
+    assert_refused(lap.try_folder(&["verify", "notes"]), "1 damaged file");
+    assert_refused(try_recover(&desk, &address(&vps), &[]), "report: it is damaged");
+    assert!(take_recovered(&desk).is_empty());
+    lap.folder(&["dismiss", "notes"]);
+    lap.wait_for(&[&vps]);
+    assert_eq!(recover(&desk, &address(&vps), &[]), lap.files());
+}
+
+#[test]
+fn a_replica_that_is_offline_or_removed_does_not_pass_for_a_backup() {
+    let [desk, mut vps] = replicated(["desk", "vps"], &[]);
+    vps.stop();
+    wait_until("the replica is offline", || {
+        desk.status()["with"].as_array().is_some_and(Vec::is_empty)
+    });
+    let wait = |options: &[&str]| {
+        desk.try_folder(&[&["wait", "notes", "--timeout", "1"], options].concat())
+    };
+    assert_refused(wait(&["--for", "vps"]), "vps is not connected");
+    desk.folder(&["unshare", "notes", "--with", "vps"]);
+    share_encrypted(&desk, &vps);
+    assert_refused(wait(&[]), "has not reported its backlog");
+    desk.node().tell(&["remove", "vps", "--yes"]);
+    until_notice(&desk, "the folder has no replica");
+    desk.folder(&["dismiss", "notes"]);
+    assert!(!mentions(&desk.status()["notices"], "replica"));
 }

@@ -50,8 +50,11 @@ impl World {
         let nodes = self.all().map(|other| {
             let machine = &self.machines[other];
             let modern = !machine.legacy && !self.machines[i].legacy;
-            let mut tags =
-                if modern { format!("{FOLDERS} {HISTORY} {SHARING}") } else { FOLDERS.into() };
+            let mut tags = if modern {
+                format!("{FOLDERS} {HISTORY} {SHARING} {REPLICAS}")
+            } else {
+                FOLDERS.into()
+            };
             if self.setup.low_power {
                 tags += &format!(" {SLOW_HEARTBEATS} {LOW_POWER}");
             }
