@@ -114,6 +114,19 @@ fn leaving_and_rejoining_keeps_the_changes_of_both_sides_without_conflicts() {
 }
 
 #[test]
+fn a_file_that_is_moved_back_while_the_folder_is_left_is_not_deleted() {
+    let [desk, lap] = running(["desk", "lap"]);
+    desk.write("here", "the only copy");
+    share(&[&desk, &lap]);
+    lap.sh("mv notes/here notes/there");
+    converge(&[&desk, &lap]);
+    desk.folder(&["leave", "notes"]);
+    desk.sh("mv notes/there notes/here");
+    desk.join(&lap, &[]);
+    assert!(converge(&[&desk, &lap]).contains_key("here"));
+}
+
+#[test]
 fn a_stick_that_is_plugged_in_again_does_not_resurrect_files_deleted_meanwhile() {
     let [desk, mut lap] = running(["desk", "lap"]);
     let Some(stick) = Disk::stick(&lap.at("notes")) else { return };

@@ -99,8 +99,14 @@ pub struct Health {
     pub damaged: BTreeMap<String, Damage>,
     /// When files were repaired, newest first.
     pub repaired: Vec<(u64, String)>,
-    /// When the directory was last synced, if it was joined again after the loss of its index; otherwise 0.
+    /// When the directory was last synced, if it was joined again after the loss of its index; [`Health::UNTIL_LEFT`] if it is
+    /// the very one that was left; otherwise 0.
     pub indexed_until_ms: u64,
+}
+
+impl Health {
+    /// The directory has had every entry that was parked when the folder was left.
+    pub const UNTIL_LEFT: u64 = u64::MAX;
 }
 
 /// A member as it was last seen.

@@ -170,13 +170,17 @@ impl FolderStore {
         let earlier: FolderState = tables.item(&id, Item::State)?.unwrap_or_default();
         let state = FolderState { mass_changes: earlier.mass_changes, ..FolderState::joining() };
         let mut guard: super::guard::Saved = tables.item(&id, Item::Guard)?.unwrap_or_default();
-        guard.anchors = Default::default();
+        let was_trusted = std::mem::take(&mut guard.anchors).doubts().is_empty();
         let is_new = tables.item::<Options>(&id, Item::Options)?.is_none();
         let mut privacy =
             if is_new { Privacy::of_new_folder() } else { Privacy::load(tables, &id)? };
         privacy.ignoring.gitignore |= new.gitignore;
-        let indexed_until_ms =
-            if is_new { super::guard::last_synced_ms(&root).map_err(unusable(&path))? } else { 0 };
+        let synced_ms = super::guard::last_synced_ms(&root).map_err(unusable(&path))?;
+        let indexed_until_ms = match tables.item::<u64>(&id, Item::Generation)? {
+            _ if is_new => synced_ms,
+            Some(left_ms @ 1..) if left_ms == synced_ms && was_trusted => Health::UNTIL_LEFT,
+            _ => 0,
+        };
         let items = [
             (Item::Options, encode(&options)),
             (Item::Health, encode(&Health { indexed_until_ms, ..Health::default() })),

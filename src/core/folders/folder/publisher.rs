@@ -15,6 +15,7 @@ use crate::folders::event::RowUpdate;
 use crate::folders::index::{FolderPath, Row, Seen, Stamp, above, fnv1a};
 use crate::folders::problem::FolderProblem;
 use crate::folders::scan::Found;
+use crate::folders::state::Health;
 use crate::folders::status::{Hold, HoldReason, PATHS_SHOWN};
 use crate::mesh::Time;
 
@@ -236,6 +237,14 @@ impl Folder {
             // The file came after this node had applied the deletion, so it is no leftover.
             Some(entry) if !entry.kind.is_live() && !self.state.adopting => {
                 Decision::Publish(turn.entry(&entry.version, seen.clone()))
+            }
+            // Deleted content has come back while the folder was left. It is no leftover, but may be from a backup.
+            Some(entry)
+                if self.state.adopting
+                    && self.state.health.indexed_until_ms == Health::UNTIL_LEFT
+                    && entry.version.supersedes(&seen.kind) =>
+            {
+                Decision::Publish(turn.successor(None, seen.clone()))
             }
             _ if returning || self.state.adopting => {
                 Decision::Publish(turn.entry_of_unknown_origin(seen.clone()))

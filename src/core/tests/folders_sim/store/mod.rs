@@ -14,6 +14,7 @@ use kith_core::folders::filter::Filter;
 use kith_core::folders::index::{FolderPath, Index, Seen, Stamp};
 use kith_core::folders::layout::Part;
 use kith_core::folders::scan::Conditions;
+use kith_core::folders::state::Health;
 
 pub use self::db::{Db, Write};
 pub use self::scan::Reading;
@@ -127,7 +128,12 @@ impl Store {
         for path in self.db.rows.keys().cloned().collect::<Vec<_>>() {
             self.db.park(path);
         }
+        let is_current =
+            self.tree.generation == self.db.generation && self.db.anchors.doubts().is_empty();
         let Db { parked, history, members, .. } = std::mem::take(&mut self.db);
         self.db = Db { parked, history, members, ..Db::joining(None) };
+        if is_current {
+            self.db.state.health.indexed_until_ms = Health::UNTIL_LEFT;
+        }
     }
 }
