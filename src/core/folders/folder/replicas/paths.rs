@@ -249,8 +249,7 @@ impl Folder {
                         .partial_cmp(&row.entry.version)
                         .is_none_or(|order| order.is_le())
             }),
-            Step::Absorb(_) | Step::Upload(_) => true,
-            Step::Lost => self.index.get(path).is_some_and(|row| row.entry.kind.has_content()),
+            Step::Absorb(_) | Step::Upload(_) | Step::Lost => true,
             Step::Nothing | Step::Ask => false,
         };
         mark(&mut comparison.behind, path, is_behind);

@@ -162,7 +162,14 @@ impl Folder {
         if !comparison.lost.is_empty() {
             all.push(ReplicaTrouble::Lost(comparison.lost.len(), first_paths(&comparison.lost)));
         }
-        all.extend(replica.memo.incident.map(ReplicaTrouble::Incident));
+        // Dismissing it would also give up the lost files, which their own report says.
+        all.extend(
+            replica
+                .memo
+                .incident
+                .filter(|_| comparison.lost.is_empty())
+                .map(ReplicaTrouble::Incident),
+        );
         all
     }
 }
