@@ -276,7 +276,8 @@ impl Members {
         let remove = replaces.map(|id| Statement::Remove { id, revokes: false });
         let admit = Statement::Admit(Admit { id, name, serial: 0, invited_by: self.me, replaces });
         let time = replaces.map(|id| super::removal_time::removed_at(id, self.now_ms()));
-        let statements: Vec<Statement> = remove.into_iter().chain(time).chain([admit]).collect();
+        let exclusions = replaces.into_iter().flat_map(|old| self.inherited_exclusions(old, id));
+        let statements = Vec::from_iter(exclusions.chain(remove).chain(time).chain([admit]));
         self.sign(&statements, out).map(drop).map_err(|_| Rejection::NotAdmin)
     }
 

@@ -30,6 +30,10 @@ fn tags(folder: &[u8; 16], replica: &NodeId) -> [[u8; 16]; 3] {
     })
 }
 
+fn permanent_exclusion(folder: [u8; 16], id: NodeId) -> Statement {
+    Statement::Folder { folder, id, serial: PERMANENT, role: FolderRole::Excluded }
+}
+
 impl Statement {
     /// The tag, the serial and the key, if this states a key of a replica.
     pub(super) fn as_replica_key(&self) -> Option<([u8; 16], StatedKey)> {
@@ -78,6 +82,18 @@ impl MemberList {
 }
 
 impl Members {
+    /// Excludes a replacement by its own id, because an admin of version 0.3 can lift what it only inherits.
+    pub(super) fn inherited_exclusions(
+        &self,
+        old: NodeId,
+        new: NodeId,
+    ) -> impl Iterator<Item = Statement> {
+        let replicas = self.roster.iter().flat_map(|roster| roster.replicas.keys());
+        replicas
+            .filter(move |(_, id)| *id == old)
+            .map(move |(folder, _)| permanent_exclusion(*folder, new))
+    }
+
     pub(super) fn set_replica(
         &mut self,
         folder: [u8; 16],
@@ -94,8 +110,7 @@ impl Members {
             }
         }
         let keys = keys.map_or([NO_KEY; 3], |keys| [keys.writers, keys.readers, keys.recovery]);
-        let mut statements =
-            vec![Statement::Folder { folder, id, serial: PERMANENT, role: FolderRole::Excluded }];
+        let mut statements = vec![permanent_exclusion(folder, id)];
         for (tag, key) in tags(&folder, &id).into_iter().zip(keys) {
             let serial = stated
                 .get(&tag)

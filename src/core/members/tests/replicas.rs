@@ -61,6 +61,26 @@ fn the_successor_of_a_replica_is_excluded_and_must_be_shared_with_again() {
 }
 
 #[test]
+fn rival_replacements_of_a_replica_are_both_excluded_beyond_any_later_statement() {
+    let mut w = World::new(4, 1);
+    w.command(0, set_admin(3, true)).unwrap();
+    w.command(0, share(2, Some(KEYS))).unwrap();
+    w.isolate(3);
+    for (admin, newcomer) in [(0, 8), (3, 9)] {
+        let mut terms = ONCE;
+        terms.replaces = Some(id(2));
+        let line = invite(&mut w, admin, terms);
+        assert_eq!(join(&mut w, admin, &line, newcomer), Ok(true));
+    }
+    w.link_among(&[0, 1, 3]);
+    let roles = w.hosts[1].core.list().unwrap().folder_roles();
+    for newcomer in [8, 9] {
+        check(&w, newcomer, None);
+        assert_eq!(roles[&(FOLDER, id(newcomer))].0, u32::MAX);
+    }
+}
+
+#[test]
 fn a_replica_and_an_admin_are_never_the_same_device() {
     let mut w = shared();
     assert_eq!(w.command(0, set_admin(2, true)), Err(Refusal::ReplicaAsAdmin));
