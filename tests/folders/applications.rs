@@ -5,7 +5,7 @@ use std::process::{Child, Command, Stdio};
 
 use crate::common::wait_until;
 use crate::machine::{
-    Machine, converge, mentions, names, noise, running, share, sharing, sync, texts,
+    Machine, converge, mentions, names, noise, running, share, sharing, stopped, sync, texts,
 };
 use crate::mounts::Disk;
 
@@ -139,8 +139,11 @@ fn a_file_is_neither_replaced_nor_deleted_under_a_writer_but_a_reader_does_not_m
 
 #[test]
 fn a_file_that_changes_faster_than_it_can_be_sent_arrives() {
-    let [desk, nas] = sharing(["desk", "nas"]);
-    desk.node().tell(&["config", "set", "pieces.upload_bytes_per_second", "1000000"]);
+    let [mut desk, mut nas] = stopped(["desk", "nas"]);
+    desk.limit_uploads(1_000_000);
+    desk.start();
+    nas.start();
+    share(&[&desk, &nas]);
     let mut version = 0;
     wait_until("a version has arrived", || {
         version += 1;

@@ -109,6 +109,9 @@ impl Machine {
             Some(exe) => setup.under_wine(exe).env("KITH_TEST_FAULTS", &wine::path(&faults)),
             None => setup.env("KITH_TEST_FAULTS", &faults.to_string_lossy()),
         };
+        if self.at("config/network").is_dir() {
+            setup = setup.arg("-c").arg("config");
+        }
         for setting in &self.settings {
             setup = setup.set(setting);
         }
@@ -120,6 +123,18 @@ impl Machine {
         addresses.insert(self.label.clone(), node.addr);
         self.id = node.id.clone();
         self.node = Some(node);
+    }
+
+    /// Limits uploads to this many bytes a second; 0 for no limit. The first call must precede the start.
+    pub fn limit_uploads(&self, rate: u64) {
+        let key = "pieces.upload_bytes_per_second";
+        fs::create_dir_all(self.at("config/network")).expect("created");
+        fs::write(self.at("config/network/default.toml"), format!("{key} = {rate}"))
+            .expect("written");
+        if let Some(node) = &self.node {
+            let said = node.tell(&["reload"]);
+            assert!(said.contains(key), "{said}");
+        }
     }
 
     pub fn stop(&mut self) {

@@ -9,7 +9,10 @@ use crate::common::{Node, node, noise, text, wait_or_say, wait_until};
 
 /// A sender and a recipient that can write to each other.
 fn pair() -> (Node, Node) {
-    let laptop = node("laptop").start();
+    paired(node("laptop").start())
+}
+
+fn paired(laptop: Node) -> (Node, Node) {
     let desk = node("desk").joins(laptop.addr).start();
     wait_until("the recipient's key", || laptop.json("relays")["nodes"][0]["state"] == "ready");
     (laptop, desk)
@@ -218,8 +221,8 @@ fn send_waits_until_the_file_is_received_fails_or_times_out() {
 
 #[test]
 fn receive_returns_when_the_sender_goes_away_and_the_download_continues_when_it_is_back() {
-    let (laptop, desk) = pair();
-    laptop.tell(&["config", "set", "pieces.upload_bytes_per_second", "100000"]);
+    let (laptop, desk) =
+        paired(node("laptop").set("pieces.upload_bytes_per_second=100000").start());
     let film = noise(1, 20 << 20);
     send(&laptop, "film.mkv", &film);
     let home = std::thread::scope(|scope| {

@@ -103,18 +103,20 @@ fn changes_of_a_removed_device_wait_until_they_are_kept_or_discarded() {
 
 #[test]
 fn an_upload_and_a_download_go_on_after_a_pause() {
-    let [desk, vps, lap] = replicated(["desk", "vps", "lap"], &[]);
-    let limit = |sender: &Machine, rate| {
-        sender.node().tell(&["config", "set", "pieces.upload_bytes_per_second", rate]);
-    };
+    let [desk, vps, lap] = stopped(["desk", "vps", "lap"]).map(|mut machine| {
+        machine.limit_uploads(0);
+        machine.start();
+        machine
+    });
+    replicate(&[&desk, &vps, &lap], &[]);
     let interrupt = |member: &Machine, sender: &Machine, begin: &dyn Fn()| {
         let sent = || sender.node().metric("kith_link_bytes_total{direction=\"out\"}");
-        limit(sender, "65536");
+        sender.limit_uploads(65_536);
         let before = sent();
         begin();
         wait_until("content is on its way", || sent() > before + 40_000.0);
         member.folder(&["pause", "notes"]);
-        limit(sender, "0");
+        sender.limit_uploads(0);
     };
     interrupt(&desk, &desk, &|| desk.write_atomically("film", noise(1, 2_048 * KIB)));
     assert_eq!(recover(&desk, &directory(&vps), &[]).len(), 0);
