@@ -12,7 +12,7 @@ pub const PRIVATE: &str = "private";
 pub const CHECK: &str = "replica";
 
 impl Model {
-    /// Lets connected devices exchange notes. The NAS takes part if one of them has its key, or is the first to use it.
+    /// Syncs the folder of notes among connected devices. The NAS is included if one of them has its key, or is the first to use it.
     pub fn spread_notes(&mut self) {
         for who in self.running() {
             let (nas, mut group): (Vec<Who>, Vec<Who>) =
