@@ -11,13 +11,14 @@ source "$ROOT/scripts/toolchain.sh"
 usage() {
     cat <<'END'
 usage: scripts/bench.sh targets                     the mesh beside serf, and messages, a source tree and keystrokes beside their peers
-       scripts/bench.sh mesh [N...] [--rounds R] [--trials T] [--idle SECONDS]
+       scripts/bench.sh mesh [N...] [--rounds R] [--trials T] [--settle SECONDS] [--idle SECONDS]
+       scripts/bench.sh idle [N...] [--rounds R] [--settle SECONDS] [--idle SECONDS]   traffic with LAN discovery
        scripts/bench.sh cold [N...] [--rounds R]    only the cold starts of mesh (default 50 and 200)
        scripts/bench.sh query [N...] [--trials T]   a query to all (default 50), until its last answer is printed
        scripts/bench.sh split [N...] [--rounds R] [--for SECONDS]
        scripts/bench.sh false [N...] [--rounds R] [--for SECONDS] [--phases quiet,busy]
        scripts/bench.sh limit [N...] [--rounds R] [--for SECONDS] [--limit LINKS]
-           [--only SYSTEM,SYSTEM...] [--set KEY=VALUE]   of kith's daemons (repeatable)
+           [--only SYSTEM,SYSTEM...] [--baseline PATH] [--set KEY=VALUE]...   for each of mesh to limit
        scripts/bench.sh pieces [--help for more]   files; members behind routers, forwarded ports
        scripts/bench.sh path [--rounds R]          a file over a path with delay and loss
        scripts/bench.sh start [--stock N]          a daemon with N letters and N files (100,000)
@@ -29,10 +30,16 @@ usage: scripts/bench.sh targets                     the mesh beside serf, and me
        scripts/bench.sh hash [--help for more]
        scripts/bench.sh mail [--help for more]
 
-mesh, for each N (default 5 and 50), R rounds (default 3) of kith, serf, foca, chitchat, kith...; in each round:
+Three systems are builds of kith, and --set applies to all three:
+  kith          as a service (network.quiet=true)
+  pinging       as started by hand (network.quiet=false); runs in mesh and idle, elsewhere only with --only
+  baseline      the program at --baseline PATH, such as the last release; runs whenever that flag is given
+The table is followed by the ratios of kith and pinging to serf and to the baseline; below 1 is better.
+
+mesh, for each N (default 5 and 50), R rounds (default 3) of kith, pinging, serf, foca, chitchat, kith...; in each round:
   cold start    N daemons launched at once, until everyone knows everyone (kith: and every link)
   before rest   the same as idle, from then on for 2.5 s for each daemon, 130 s at least: kith's tell one another twice
-                anew what round trips took while all began
+                anew what round trips took while all began; --settle sets another time
   idle          bytes on the wire and processor time per daemon, nothing else going on (default 60 s)
   memory        proportional set size (PSS) of each daemon
 then T times (default 3):
@@ -45,6 +52,12 @@ come. "Every link" means that all daemons show the same links, each confirmed by
 that of the last change before this was seen. serf runs with its defaults for a LAN, only -retry-interval is 1 s
 instead of 30 s, so that a daemon started before its seed does not look slow. foca and chitchat are libraries: all
 members are in one process (benches/peers), with foca's defaults for a LAN of N, and chitchat's with gossip each second.
+
+idle, for each N (default 5 and 50), one round of kith, pinging and serf: every daemon in a network namespace of its own,
+each mesh on its own bridge, kith with mDNS over IPv4 and IPv6 (serf without). The meshes start one after another and
+then wait at the same time: first as long as in mesh (--settle), then for the window (--idle, default 120 s).
+  idle bytes    IP packets that a host sends, with their headers; a multicast packet counts once
+  mDNS          those from UDP port 5353; the run fails if one of kith's daemons sent none before the window
 
 split, for each N (default 10), R rounds of kith and serf: every daemon in a network namespace of its own, all on one
 bridge; for 20 s each half drops all packets of the other, then no more.
@@ -195,7 +208,7 @@ build_peers() {
 wanted() { [[ $only == "" || $only == *"$1"* ]]; }
 
 case $1 in
-mesh | cold | query | split | false | limit) ;;
+mesh | idle | cold | query | split | false | limit) ;;
 -h | --help) usage && exit ;;
 *) usage >&2 && exit 2 ;;
 esac
@@ -207,7 +220,8 @@ for word in "$@"; do
     last=$word
 done
 prebuilt=${KITH_NODE:-}
-wanted kith && build
+[[ $1 != idle ]] || command -v nft >/dev/null || die 'nft is missing: apt-get install nftables'
+{ wanted kith || wanted pinging; } && build
 export KITH_NODE=$NODE SERF='' PEERS=''
 [[ $1 != limit ]] && wanted serf && find_serf
 [[ $1 == mesh || -n $only ]] && { wanted foca || wanted chitchat; } && build_peers

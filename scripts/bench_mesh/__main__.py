@@ -1,6 +1,7 @@
 """Measures meshes: of kith, serf, foca and chitchat in turns. Run it as scripts/bench.sh mesh; see its --help."""
 
 import argparse
+import contextlib
 import json
 import os
 import resource
@@ -10,23 +11,27 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
+from itertools import product
 from pathlib import Path
 
 from falsely import STUTTERING, falsely
 from figures import Figures
 from limit import limit
 from rounds import Round
-from systems import PEERS, versions
+from systems import KITHS, PEERS, versions
 
-SYSTEMS = ("kith", "serf", *PEERS)
+DAEMONS = (*KITHS, "serf")
+SYSTEMS = (*DAEMONS, *PEERS)
 # Possible runs: systems, default systems, sizes, rounds.
 WHAT = {
-    "mesh": (SYSTEMS, SYSTEMS, [5, 50], 3),
-    "cold": (("kith", "serf"), ("kith", "serf"), [50, 200], 3),
-    "query": (("kith", "serf"), ("kith", "serf"), [50], 1),
-    "split": (("kith", "serf"), ("kith", "serf"), [10], 3),
+    "mesh": (SYSTEMS, ("kith", "pinging", "serf", *PEERS), [5, 50], 3),
+    "idle": (DAEMONS, ("kith", "pinging", "serf"), [5, 50], 1),
+    "cold": (DAEMONS, ("kith", "serf"), [50, 200], 3),
+    "query": (DAEMONS, ("kith", "serf"), [50], 1),
+    "split": (DAEMONS, ("kith", "serf"), [10], 3),
     "false": (SYSTEMS, ("kith", "serf"), [50], 1),
-    "limit": (("kith",), ("kith",), [200], 1),
+    "limit": (tuple(KITHS), ("kith",), [200], 1),
 }
 
 
@@ -40,6 +45,12 @@ def number(text):
     return int(text)
 
 
+def executable(text: str) -> str:
+    if not os.path.isfile(text) or not os.access(text, os.X_OK):
+        raise argparse.ArgumentTypeError(f"'{text}' is not an executable file")
+    return os.path.abspath(text)
+
+
 def arguments():
     parser = argparse.ArgumentParser(prog="scripts/bench.sh", description=__doc__)
     add = parser.add_argument
@@ -47,7 +58,9 @@ def arguments():
     add("sizes", nargs="*", type=number, metavar="N")
     add("--rounds", type=number)
     add("--trials", type=number, default=3)
-    add("--idle", type=number, default=60)
+    add("--idle", type=number)
+    add("--settle", type=number)
+    add("--baseline", type=executable)
     add("--for", dest="seconds", type=number)
     add("--only")
     add("--set", action="append", default=[])
@@ -56,6 +69,13 @@ def arguments():
     args = parser.parse_intermixed_args()
     able, usual, sizes, rounds = WHAT[args.what]
     args.systems = args.only.split(",") if args.only else list(usual)
+    if args.baseline and "baseline" not in args.systems:
+        args.systems.append("baseline")
+    if "baseline" in args.systems and not args.baseline:
+        parser.error("the system baseline needs --baseline PATH")
+    if any(setting.partition("=")[0].strip() == "network.quiet" for setting in args.set):
+        parser.error("the system decides network.quiet: use --only kith or --only pinging")
+    args.idle = args.idle or (120 if args.what == "idle" else 60)
     args.sizes = args.sizes or sizes
     args.rounds = args.rounds or rounds
     args.seconds = args.seconds or {"false": 600, "limit": 60}.get(args.what, 20)
@@ -67,8 +87,9 @@ def arguments():
     if strange := set(args.phases) - {"quiet", "busy"}:
         parser.error(f"there is no phase {', '.join(strange)}; there are quiet and busy")
     least = STUTTERING + 1 if args.what == "false" else 3
-    if min(args.sizes) < least or max(args.sizes) > 1000:
-        parser.error(f"N must be from {least} to 1000")
+    most = 254 if args.what in ("split", "idle") else 1000  # on a bridge, the number is a byte of the address
+    if min(args.sizes) < least or max(args.sizes) > most:
+        parser.error(f"N must be from {least} to {most}")
     return args
 
 
@@ -84,6 +105,7 @@ def inside(told):
         one = Round(args, told["system"], told["size"], told["home"], out)
         one.record("load", load())
         {"mesh": one.mesh, "cold": one.start_all, "query": one.query, "split": one.split,
+         "idle": lambda: one.idle_on_lan(Path(told["started"])),
          "false": lambda: falsely(one), "limit": lambda: limit(one)}[args.what]()
         one.record("load", load())
     # Ending this process also ends all its children.
@@ -93,31 +115,61 @@ def inside(told):
 # ---- outside: the rounds in turn, and the table ----
 
 
-def outside(args, temp, figures):
-    for size in args.sizes:
-        for turn in range(1, args.rounds + 1):
-            for system in args.systems:
-                home = temp / f"{size}-{turn}-{system}"
-                home.mkdir()
-                begin = time.monotonic()
-                results = home / "results"
-                results.touch()
-                told = {"args": vars(args), "system": system, "size": size, "home": str(home / "home"),
-                        "results": str(results)}
-                (home / "home").mkdir()
-                code = namespaced(json.dumps(told))
-                for line in results.read_text().splitlines():
-                    figures.add(*line.split())
-                if code:
-                    keep = Path(tempfile.mkdtemp(prefix="bench-mesh-"))
-                    shutil.copytree(home, keep, dirs_exist_ok=True)
-                    sys.exit(f"bench: this round of {system} failed; what it left is in {keep}")
-                took = time.monotonic() - begin
-                print(f"bench: N={size} round {turn} {system} took {took:.0f} s, load {load():.1f}", file=sys.stderr)
-                shutil.rmtree(home)
+class Running:
+    """A round in another process, which ends with `stack` at the latest."""
+
+    def __init__(self, args: argparse.Namespace, temp: Path, size: int, turn: int, system: str,
+                 stack: contextlib.ExitStack) -> None:
+        self.title, self.begin = f"N={size} round {turn} {system}", time.monotonic()
+        self.home = Path(tempfile.mkdtemp(dir=temp))
+        self.results, self.started = self.home / "results", self.home / "started"
+        self.results.touch()
+        (self.home / "home").mkdir()
+        told = {"args": vars(args), "system": system, "size": size, "home": str(self.home / "home"),
+                "results": str(self.results), "started": str(self.started)}
+        self.child = stack.enter_context(namespaced(json.dumps(told)))
+
+    def comes_to_rest(self) -> bool:
+        """Waits until the round no longer needs the processors (true) or has ended (false)."""
+        while self.child.poll() is None and not self.started.exists():
+            time.sleep(0.1)
+        return self.started.exists()
+
+    def finish(self, figures: Figures) -> None:
+        code = self.child.wait()
+        for line in self.results.read_text().splitlines():
+            figures.add(*line.split())
+        if code:
+            keep = Path(tempfile.mkdtemp(prefix="bench-mesh-"))
+            shutil.copytree(self.home, keep, dirs_exist_ok=True)
+            sys.exit(f"bench: {self.title} failed; what it left is in {keep}")
+        print(f"bench: {self.title} took {time.monotonic() - self.begin:.0f} s, load {load():.1f}", file=sys.stderr)
+        shutil.rmtree(self.home)
 
 
-def namespaced(told):
+def in_turn(args: argparse.Namespace, temp: Path, figures: Figures) -> None:
+    for size, turn, system in product(args.sizes, range(1, args.rounds + 1), args.systems):
+        with contextlib.ExitStack() as stack:
+            Running(args, temp, size, turn, system, stack).finish(figures)
+
+
+def together(args: argparse.Namespace, temp: Path, figures: Figures) -> None:
+    """Starts all sizes and systems one after another and lets them wait at the same time."""
+    for turn in range(1, args.rounds + 1):
+        with contextlib.ExitStack() as stack:
+            resting = []
+            for size, system in product(args.sizes, args.systems):
+                one = Running(args, temp, size, turn, system, stack)
+                if one.comes_to_rest():
+                    resting.append(one)
+                else:
+                    one.finish(figures)
+            for one in resting:
+                one.finish(figures)
+
+
+@contextlib.contextmanager
+def namespaced(told: str) -> Iterator[subprocess.Popen[bytes]]:
     """Runs a round in new network and process namespaces, so that ports cannot collide and no process
     remains."""
     words = ["unshare", *([] if os.geteuid() == 0 else ["--map-root-user"]), "--net", "--pid", "--fork",
@@ -126,7 +178,7 @@ def namespaced(told):
         words = ["setpriv", "--pdeathsig", "TERM", *words]  # not even kill -9 leaves anything behind
     child = subprocess.Popen(words)
     try:
-        return child.wait()
+        yield child
     finally:
         child.kill()
         child.wait()
@@ -136,12 +188,12 @@ def main():
     args = arguments()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     signal.signal(signal.SIGHUP, lambda *_: sys.exit(143))
-    print(f"{versions(args.systems)}; {args.cores} processors, load {' '.join(f'{l:.2f}' for l in os.getloadavg())},",
-          f"rounds: {args.rounds}", flush=True)
+    print(f"{versions(args.systems, args.baseline)}; {args.cores} processors,",
+          f"load {' '.join(f'{l:.2f}' for l in os.getloadavg())}, rounds: {args.rounds}", flush=True)
     figures = Figures()
     with tempfile.TemporaryDirectory(prefix="bench-mesh-") as temp:
         try:
-            outside(args, Path(temp), figures)
+            (together if args.what == "idle" else in_turn)(args, Path(temp), figures)
         finally:
             print()
             figures.table(args.sizes, args.systems)

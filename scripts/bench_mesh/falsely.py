@@ -9,7 +9,7 @@ import threading
 import time
 
 from look import ALIVE
-from systems import BROKEN, PEERS, peers
+from systems import BROKEN, KITHS, PEERS, peers
 
 STUTTERING = 5
 STUTTER_S = 4
@@ -82,7 +82,7 @@ def falsely(round_):
     time.sleep(SETTLE_S)
     events, lock = [], threading.Lock()
     witnesses = []
-    if round_.called == "kith":
+    if round_.called in KITHS:
         witnesses = [Witness(round_.system, number, events, lock) for number in round_.children]
         time.sleep(SETTLE_S)
     else:
@@ -113,7 +113,7 @@ def count(round_, phase, events, shaky, shaky_numbers):
     record(f"{phase}_healthy", len(healthy))
     record(f"{phase}_healthy_by_shaky", sum(1 for event in healthy if event[1] in shaky_numbers))
     record(f"{phase}_shaky", len(verdicts) - len(healthy))
-    if round_.called == "kith":
+    if round_.called in KITHS:
         record(f"{phase}_doubts", sum(1 for event in events if event[2] == "suspect" and event[3] not in shaky))
     record(f"{phase}_not_alive", round_.accused())
     for at, number, state, name in healthy[:20]:

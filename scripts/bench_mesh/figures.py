@@ -22,6 +22,8 @@ ROWS = [
     ("settle_bytes", "before it rests, bytes/s each", 1, 0),
     ("settle_cpu_us", "  CPU us/s per node", 1, 0),
     ("idle_bytes", "idle bytes/s per node", 1, 0),
+    ("idle_mdns_bytes", "  of which mDNS", 1, 0),
+    ("idle_not_alive", "  not alive at the end", 1, 0),
     ("idle_cpu_us", "idle CPU us/s per node", 1, 0),
     ("memory_kib", "memory (PSS) MiB", 1024, 2),
     ("degree", "links of one node, most", 1, 0),
@@ -45,6 +47,9 @@ ROWS = [
     ("half", "half killed: all agree, s", 1000, 3),
     ("load", "machine load", 1, 1),
 ]
+# The rows for which ratios follow the table.
+MAIN = {"join", "cold_start", "cold_cpu_ms", "query", "crash", "silent_death", "parted", "healed", "back",
+        "idle_bytes", "idle_cpu_us", "memory_kib"}
 
 
 class Figures:
@@ -66,6 +71,24 @@ class Figures:
                 if any(cells):
                     print(f"{title:30}{size:>5}" + "".join(self.cell(values, by, digits) for values in cells))
         self.growth(sizes, systems)
+        self.ratios(sizes, systems)
+
+    def ratios(self, sizes: list[int], systems: list[str]) -> None:
+        pairs = [(ours, other) for ours in ("kith", "pinging") for other in ("serf", "baseline")
+                 if ours in systems and other in systems]
+        lines = []
+        for measure, title, _, _ in ROWS:
+            for size in sizes:
+                cells = [self.ratio(measure, size, *pair) for pair in pairs]
+                if measure in MAIN and any(cells):
+                    lines.append(f"{title:30}{size:>5}" + "".join(f"{cell or '-':>18}" for cell in cells))
+        if lines:
+            print(f"\n{'RATIO OF MEDIANS':30}{'N':>5}" + "".join(f"{'/'.join(pair):>18}" for pair in pairs))
+            print(*lines, sep="\n")
+
+    def ratio(self, measure: str, size: int, ours: str, other: str) -> str | None:
+        above, below = self.median(measure, size, ours), self.median(measure, size, other)
+        return f"{above / below:.3f}" if above is not None and below else None
 
     def cell(self, values, by, digits):
         if not values:

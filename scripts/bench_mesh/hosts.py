@@ -1,4 +1,4 @@
-"""Hosts for the daemons: one network namespace, or for a split one for each daemon."""
+"""Hosts for the daemons: one network namespace, or for split and idle one for each daemon."""
 
 import contextlib
 import ctypes

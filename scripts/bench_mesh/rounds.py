@@ -8,8 +8,9 @@ from pathlib import Path
 
 import hosts
 import look
+from lan import Lan
 from query import time_queries
-from systems import PEERS, Kith, Serf, peers
+from systems import KITHS, PEERS, Kith, Serf, peers, program_of
 
 LIMIT_S = 120  # until a measure is given up
 SETTLE_S = 3  # lets the last event die down, so that it is not measured with the next
@@ -26,12 +27,23 @@ def say(*words):
 class Round:
     def __init__(self, args, system, size, home, out):
         self.args, self.size, self.out, self.called = args, size, out, system
-        self.hosts = hosts.Bridge() if args.what == "split" else hosts.Loopback()
+        self.hosts = hosts.Bridge() if args.what in ("split", "idle") else hosts.Loopback()
         self.hosts.make(size)
         self.askers = ThreadPoolExecutor(4)
         self.children = {}  # those that run, by number
-        kinds = {"kith": Kith, "serf": Serf}
-        self.system = kinds[system](Path(home), self.hosts, args.set, args.what == "query") if system in kinds else None
+        self.system = self.make_system(Path(home))
+
+    def make_system(self, home: Path) -> Kith | Serf | None:
+        answers = self.args.what == "query"
+        if self.called in PEERS:
+            return None
+        if self.called == "serf":
+            return Serf(home, self.hosts, self.args.set, answers)
+        settings, listen = [*KITHS[self.called], *self.args.set], None
+        if self.args.what == "idle":
+            # A daemon announces itself only at the addresses where it listens.
+            settings, listen = [*settings, "network.discovery.mdns=true"], "::"
+        return Kith(program_of(self.called, self.args.baseline), home, self.hosts, settings, answers, listen)
 
     def record(self, measure, value):
         print(measure, self.size, self.called, value, file=self.out, flush=True)
@@ -65,6 +77,7 @@ class Round:
             times, lack = self.sweep(order, holds, agree)
             if times:
                 return times
+            self.require_running()
             if now_ms() - begin > LIMIT_S * 1000:
                 say(f"{self.called}, N={self.size}: {what} did not come in {LIMIT_S} s; at n{order[0]}: {lack}")
                 return begin + LIMIT_S * 1000, begin + LIMIT_S * 1000
@@ -141,15 +154,38 @@ class Round:
         if isinstance(self.system, Kith) and (seen := self.system.look(1)):
             self.record("degree", max(seen.degrees.values(), default=0))
 
+    def settle_s(self) -> float:
+        # Waits until kith has sent corrected round-trip times twice (RTT_AGAIN). The first ones are
+        # measured and sent while all nodes are busy starting.
+        return self.args.settle or max(130, self.size * 2.5)
+
+    def idle_on_lan(self, started: Path) -> None:
+        """Creates `started` when the mesh has formed. Other rounds run meanwhile, so no times are recorded."""
+        numbers = range(1, self.size + 1)
+        lan = Lan({self.hosts.address(number): self.hosts.prefix(number) for number in numbers})
+        for number in numbers:
+            self.start(number)
+        self.wait("the full mesh", now_ms(), look.full(self.names()), agree=True)
+        started.touch()
+        time.sleep(self.settle_s())
+        if self.called in KITHS:
+            lan.require_mdns()
+        lan.measure(self.args.idle, self.record)
+        self.require_running()
+        self.record("idle_not_alive", self.accused())
+
+    def require_running(self) -> None:
+        for number, child in self.children.items():
+            if child.poll() is not None:
+                raise SystemExit(f"bench: {self.called}, N={self.size}: n{number} ended with {child.returncode}")
+
     def mesh(self):
         if self.called in PEERS:
             for name, value in peers(self.called, self.size, "--trials", self.args.trials, "--idle", self.args.idle):
                 self.record(name, value)
             return
         self.start_all()
-        # Waits until kith has sent corrected round-trip times twice (RTT_AGAIN). The first ones are
-        # measured and sent while all nodes are busy starting.
-        self.spend("settle", max(130, self.size * 2.5))
+        self.spend("settle", self.settle_s())
         self.idle()
         for trial in range(1, self.args.trials + 1):
             self.trial(trial)

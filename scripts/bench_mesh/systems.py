@@ -12,12 +12,19 @@ import time
 import look
 
 BROKEN = (OSError, http.client.HTTPException, ValueError)
+# The systems that are a build of kith, with their settings. The baseline may be older than network.quiet.
+KITHS = {"kith": ["network.quiet=true"], "pinging": ["network.quiet=false"], "baseline": []}
+
+
+def program_of(system: str, baseline: str) -> str:
+    return baseline if system == "baseline" else os.environ["SERF" if system == "serf" else "KITH_NODE"]
 
 
 class Kith:
     name = "kith"
 
-    def __init__(self, home, hosts, settings, answers=False):
+    def __init__(self, program: str, home, hosts, settings, answers=False, listen: str | None = None):
+        self.program, self.listen = program, listen
         self.home, self.hosts, self.settings, self.answers = home, hosts, settings, answers
         (home / "config" / "network").mkdir(parents=True)
         (home / "profiles").mkdir()
@@ -25,21 +32,21 @@ class Kith:
     def start(self, number):
         seed = f"{self.hosts.address(1)}:20001"
         profile = f'label = "n{number}"\n[network.controller]\n' \
-                  f'listen = {{ addr = "{self.hosts.address(number)}", port = {20000 + number} }}\n' \
+                  f'listen = {{ addr = "{self.listen or self.hosts.address(number)}", port = {20000 + number} }}\n' \
                   f'target = {{ connect = ["{seed}"] }}\n'
         if self.answers:
             profile += '[[hooks]]\nevent = "query"\nname = "load"\nallow = "*"\ncommand = "echo ok"\n'
         (self.home / "config" / "network" / f"n{number}.toml").write_text(profile)
         (self.profile(number) / "control.addr").unlink(missing_ok=True)  # of the one before
         sets = [word for setting in self.settings for word in ("-s", setting)]
-        words = [*self.hosts.prefix(number), os.environ["KITH_NODE"], "-c", "config", "-p", f"n{number}", *sets]
+        words = [*self.hosts.prefix(number), self.program, "-c", "config", "-p", f"n{number}", *sets]
         with open(self.home / f"n{number}.log", "ab") as log:
             return subprocess.Popen(words, cwd=self.home, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
     def query(self, number: int) -> tuple[list[str], str]:
         """The command that asks all daemons, and what each line with an answer contains."""
         node = ["-c", str(self.home / "config"), "-p", f"n{number}"]
-        return [os.environ["KITH_NODE"], *node, "query", "load"], "exit status 0"
+        return [self.program, *node, "query", "load"], "exit status 0"
 
     def profile(self, number):
         return self.home / "profiles" / f"n{number}"
@@ -140,12 +147,12 @@ def number_in(text):
     return re.search(r"\d[\w.~-]*", text)[0]
 
 
-def versions(systems):
+def versions(systems: list[str], baseline: str) -> str:
     said = []
-    for name, variable in [("kith", "KITH_NODE"), ("serf", "SERF")]:
+    for name in (*KITHS, "serf"):
         if name in systems:
-            flag = "--version" if name == "kith" else "version"
-            done = subprocess.run([os.environ[variable], flag], capture_output=True, text=True, check=True)
+            flag = "--version" if name in KITHS else "version"
+            done = subprocess.run([program_of(name, baseline), flag], capture_output=True, text=True, check=True)
             said.append(f"{name} {number_in(done.stdout)}")
     for name, series in [("foca", "2"), ("chitchat", "0.13")]:
         if name in systems:
