@@ -259,9 +259,10 @@ impl Talk<'_> {
             let sent = ExchangeEvent::Sent { peer: *peer, request, bytes };
             send_unbounded(&self.ports.cores.exchange, self.of_link(sent));
         };
+        let used = || self.tell_heartbeat(HeartbeatEvent::DataSent { peer: *peer });
         // This future is kept until the link ends. A new future would begin in the middle of a half-read frame.
         let mut read = pin!(self.read(reader));
-        let mut write = pin!(writer.run(&self.ports.shared, lanes, self.ports.stalled, sent));
+        let mut write = pin!(writer.run(&self.ports.shared, lanes, self.ports.stalled, sent, used));
         let mut close_if_idle = pin!(self.close_if_idle());
         let how = tokio::select! {
             never = &mut close_if_idle => match never {},
@@ -379,8 +380,8 @@ impl Talk<'_> {
                 pace(budget, ports.shared.clock).await;
             }
             match next {
-                Incoming::Heartbeat { at, rtt_us, differs } => {
-                    self.tell_heartbeat(HeartbeatEvent::HeartbeatReceived { peer, at, rtt_us });
+                Incoming::Heartbeat { at, beat, differs } => {
+                    self.tell_heartbeat(HeartbeatEvent::HeartbeatReceived { peer, at, beat });
                     if differs && !self.carried {
                         let event = TopologyEvent::RootDiffers { peer };
                         ports.cores.tell([Signal::Topology(event)]);

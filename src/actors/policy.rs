@@ -31,6 +31,7 @@ pub fn peers(settings: &Settings) -> peers::Policy {
         plan: network.topology,
         proxy: network.proxy.get().cloned(),
         low_power: network.low_power,
+        forget_after: network.graph.forget_after,
     }
 }
 
@@ -46,6 +47,7 @@ pub fn topology(settings: &Settings) -> topology::Policy {
     let degree = network.controller.incoming.links_max;
     topology::Policy {
         period: network.period.fixed(),
+        quiet: false,
         limits: network.graph,
         degree_max: u16::try_from(degree).unwrap_or(u16::MAX),
         plan: network.topology,

@@ -4,6 +4,7 @@ mod publishing;
 mod queries;
 mod reporting;
 mod saving;
+mod shouting;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,16 +16,17 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use self::publishing::Publishing;
 use self::saving::Saving;
+use self::shouting::PendingShouts;
 use super::core_actor::{CoreActor, Driver};
 use super::cores::Cores;
-use super::messages::{CardChanged, Goodbye, Refused, SaveDirectory, Shout, Trace, TraceReport};
+use super::messages::{CardChanged, Goodbye, Refused, SaveDirectory, Trace, TraceReport};
 use super::notices::Notices;
 use super::policy;
 use super::send::try_send;
 use super::stdout_printer::StdoutPrinter;
+use crate::hooks::Dispatcher;
 use crate::hooks::broadcasts::HeldBroadcasts;
 use crate::hooks::devices::DeviceSnapshot;
-use crate::hooks::{self, Dispatcher};
 use crate::mail::event::Event as CourierEvent;
 use crate::mesh::Ver;
 use crate::mesh::query::QueryProgress;
@@ -36,7 +38,6 @@ use crate::net::session::LinkContext;
 use crate::pieces::event::Event as ExchangeEvent;
 use crate::settings::Settings;
 use crate::wire::Frame;
-use crate::wire::bounded::Text;
 use crate::wiring::{self, Signal};
 
 /// Where the Topology sends what it learns.
@@ -72,6 +73,7 @@ pub struct TopologyDriver {
     /// What the hooks know about the devices.
     devices: DeviceSnapshot,
     broadcasts: HeldBroadcasts,
+    shouts: PendingShouts,
     /// The version of our card that the PeerRegistry has.
     card_sent: Ver,
     publishing: Publishing,
@@ -93,6 +95,7 @@ impl TopologyDriver {
             last_query: 0,
             devices: DeviceSnapshot { view, access: core.access().clone() },
             broadcasts: HeldBroadcasts::default(),
+            shouts: PendingShouts::default(),
             card_sent: core.card().ver(),
             publishing: Publishing::begun(Instant::now()),
             saving: Saving::Idle,
@@ -197,6 +200,12 @@ impl Driver for TopologyDriver {
             Effect::Root(root) => actor.ports.shared.root.store(root, Ordering::Relaxed),
             Effect::SaveDirectory { entries } => actor.save_soon(entries, ctx),
             Effect::BroadcastReceived(broadcast) => actor.report_broadcast(broadcast),
+            Effect::Shouted { ticket, links } => {
+                if let Some(event) = actor.shouts.finish(ticket, links) {
+                    actor.ports.hooks.emit(event);
+                }
+            }
+            Effect::ShoutsMissed { from, count } => actor.report_missed(from, count),
             Effect::Query(effect) => actor.perform_query(effect, ctx),
             Effect::Traced { ticket, outcome } => {
                 if let Some(waiting) = actor.traces.remove(&ticket) {
@@ -229,19 +238,6 @@ impl Driver for TopologyDriver {
         actor.send_card();
         actor.handle_event(Event::UserTags(settings.tags.clone()), ctx);
         actor.load_handlers(ctx);
-    }
-}
-
-impl Handler<Shout> for Topology {
-    type Result = Result<usize, Refused>;
-
-    fn handle(&mut self, Shout { text }: Shout, ctx: &mut Context<Self>) -> Self::Result {
-        let text = Text::new(text)
-            .map_err(|e| Refused { why: format!("the text is too long: {e} (bytes)") })?;
-        let me = self.ports.hooks.node(self.core.graph().me());
-        self.ports.hooks.emit(hooks::Event::broadcast(&me, &text));
-        self.handle_event(Event::Shout { text }, ctx);
-        Ok(self.links.keys().filter(|peer| self.core.is_neighbor(peer)).count())
     }
 }
 

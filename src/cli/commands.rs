@@ -32,7 +32,10 @@ pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
             let ask = AskShout { text: text.join(" "), topic: topic.clone() };
             let told = client.call(&op::shout(&ask))?;
             let plural = if told.links == 1 { "connection" } else { "connections" };
-            format!("sent on {} {plural}, to be relayed to all devices", told.links)
+            match told.links {
+0 => "sent on 0 connections: only running devices that connect within 5 minutes get it".into(),
+links => format!("sent on {links} {plural}, to be relayed to all devices"),
+}
         }
         Verb::Transfers { stop: Some(transfer), .. } => {
             let done = client.call(&op::stop_transfer(transfer))?;

@@ -41,7 +41,9 @@ impl Signal {
     pub fn must_arrive(&self) -> bool {
         match self {
             Signal::Peers(event) => {
-                use peers::Event::{Absent, Graph, LinkAdvice, LinkUse, Members, Silent};
+                use peers::Event::{
+                    Absent, Graph, LinkAdvice, LinkUse, Members, Silent, SpareLinks,
+                };
                 matches!(
                     event,
                     Absent(_)
@@ -50,12 +52,15 @@ impl Signal {
                         | LinkUse { .. }
                         | Members { .. }
                         | Silent { .. }
+                        | SpareLinks(_)
                 )
             }
             Signal::FailureDetector(event) => {
-                use failure_detector::Event::{Cards, LinkDown, LinkUp, LinkUse, SpareLinks};
+                use failure_detector::Event::{
+                    Cards, DataSent, LinkDown, LinkUp, LinkUse, SpareLinks,
+                };
                 let link = matches!(event, LinkUp { .. } | LinkDown { .. });
-                link || matches!(event, Cards(_) | SpareLinks(_) | LinkUse { .. })
+                link || matches!(event, Cards(_) | SpareLinks(_) | LinkUse { .. } | DataSent { .. })
             }
             Signal::Topology(event) => {
                 use topology::Event::{
@@ -267,7 +272,10 @@ pub fn topology(effect: topology::Effect) -> Vec<Signal> {
             vec![Signal::FailureDetector(failure_detector::Event::CompareGraphs)]
         }
         Effect::SpareLinks(peers) => {
-            vec![Signal::FailureDetector(failure_detector::Event::SpareLinks(peers))]
+            vec![
+                Signal::Peers(peers::Event::SpareLinks(peers.clone())),
+                Signal::FailureDetector(failure_detector::Event::SpareLinks(peers)),
+            ]
         }
         // If lost: the rare heartbeats of the link find a failure or a difference later.
         Effect::Watch { peer } => {
@@ -299,6 +307,8 @@ pub fn topology(effect: topology::Effect) -> Vec<Signal> {
         | Effect::Root(_)
         | Effect::SaveDirectory { .. }
         | Effect::BroadcastReceived(_)
+        | Effect::Shouted { .. }
+        | Effect::ShoutsMissed { .. }
         | Effect::Traced { .. }
         | Effect::Query(_)
         | Effect::Notice(_) => Vec::new(),

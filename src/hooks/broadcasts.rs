@@ -3,8 +3,8 @@
 use super::{Event, NodeRef};
 use crate::mesh::access::Access;
 
-/// Maximum number of broadcasts that wait. A hold lasts a few seconds.
-const WAITING_MAX: usize = 256;
+/// Maximum number of broadcasts that wait. A hook could not queue more.
+const WAITING_MAX: usize = super::worker::QUEUE_MAX;
 
 /// The broadcasts that are not reported yet.
 #[derive(Debug, Default)]

@@ -89,6 +89,9 @@ pub struct Event {
     /// The text of the broadcast or query.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub payload: Option<String>,
+    /// Number of broadcasts that were missed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub missed: Option<u32>,
 }
 
 /// A node in an event.
@@ -153,6 +156,7 @@ impl Event {
             topic: None,
             query: None,
             payload: None,
+            missed: None,
         }
     }
 
@@ -309,6 +313,14 @@ impl Event {
             payload: Some(payload.to_owned()),
             ..Event::new(EventKind::Broadcast, &summary).with_node(from)
         }
+    }
+
+    /// Broadcasts of a node have not arrived, and no other node can supply them.
+    pub fn broadcast_missed(from: &NodeRef, count: u32) -> Event {
+        let plural = if count == 1 { "" } else { "s" };
+        let summary = format!("missed {count} broadcast{plural} from {}", from.name);
+        let event = Event::new(EventKind::BroadcastMissed, &summary).with_node(from);
+        Event { missed: Some(count), ..event }
     }
 
     /// A node runs a query here.

@@ -43,6 +43,7 @@ pub(super) fn sample(kind: EventKind, hook: &Hook) -> Event {
         EventKind::MemberAdded => Event::member_added(&node),
         EventKind::MemberRemoved => Event::member_removed(&node),
         EventKind::MemberRenamed => Event::member_renamed(&node, "old-example"),
+        EventKind::BroadcastMissed => Event::broadcast_missed(&node, 1),
         EventKind::Broadcast => {
             let topic = hook.topics.first().map_or(NAME.into(), ToString::to_string);
             Event { topic: Some(topic), ..Event::broadcast(&node, NAME) }

@@ -82,6 +82,8 @@ pub(super) enum Item {
     Bytes(Bytes),
     /// A ping. Its timestamp is taken when the ping is written.
     Ping { rtt_us: u32 },
+    /// The encoded answer to a ping.
+    Pong(Bytes),
     /// Bytes of a file, written one block at a time.
     Chunk(Chunk),
     /// Bytes of a stream.
@@ -104,7 +106,7 @@ pub(super) struct Chunk {
 impl Item {
     fn len(&self) -> usize {
         match self {
-            Item::Bytes(bytes) => bytes.len(),
+            Item::Bytes(bytes) | Item::Pong(bytes) => bytes.len(),
             Item::Ping { .. } => PING_BYTES,
             Item::Chunk(chunk) => chunk.bytes.len(),
             Item::Stream(_, bytes) => bytes.len(),
@@ -229,6 +231,9 @@ impl Lanes {
         match frame {
             Frame::Beat(HeartbeatMessage::Ping { rtt_us, .. }) => {
                 self.push(Lane::Urgent, Item::Ping { rtt_us: *rtt_us })
+            }
+            Frame::Beat(HeartbeatMessage::Pong { .. }) => {
+                self.push(Lane::Urgent, Item::Pong(encode(frame).map_err(|_| SendError::TooLarge)?))
             }
             frame => {
                 let mut bytes = encode(frame).map_err(|_| SendError::TooLarge)?;

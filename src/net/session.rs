@@ -38,6 +38,7 @@ use super::streams::LinkStream;
 use super::tls::{Tls, identity_mismatch};
 use super::transport::Transport;
 use crate::members::frame::MemberFrame;
+use crate::mesh::failure_detector::Beat;
 use crate::mesh::peers::{CloseReason, ConnectionEnd};
 use crate::mesh::proxy::Proxy;
 use crate::mesh::record::{Crypto, Record};
@@ -151,8 +152,8 @@ pub enum Incoming {
     Heartbeat {
         /// When the heartbeat was read.
         at: Time,
-        /// The round trip in microseconds, if the heartbeat gives a new one.
-        rtt_us: Option<u32>,
+        /// Its kind, and what it says about the round trip.
+        beat: Beat,
         /// Whether the peer's root digest differs from ours.
         differs: bool,
     },

@@ -75,6 +75,8 @@ pub enum EventKind {
     MemberRenamed,
     /// A node has sent a text to all.
     Broadcast,
+    /// Broadcasts of a node have not arrived, and cannot be repaired.
+    BroadcastMissed,
     /// A node runs a query here.
     Query,
     /// This node has started, and accepts commands.
@@ -83,7 +85,7 @@ pub enum EventKind {
 
 impl EventKind {
     /// All types.
-    pub const ALL: [EventKind; 18] = [
+    pub const ALL: [EventKind; 19] = [
         EventKind::NodeDown,
         EventKind::NodeUp,
         EventKind::Offline,
@@ -100,6 +102,7 @@ impl EventKind {
         EventKind::MemberRemoved,
         EventKind::MemberRenamed,
         EventKind::Broadcast,
+        EventKind::BroadcastMissed,
         EventKind::Query,
         EventKind::Started,
     ];
@@ -132,6 +135,7 @@ impl EventKind {
             EventKind::MemberRemoved => "member-removed",
             EventKind::MemberRenamed => "member-renamed",
             EventKind::Broadcast => "broadcast",
+            EventKind::BroadcastMissed => "broadcast-missed",
             EventKind::Query => "query",
             EventKind::Started => "started",
         }
@@ -157,6 +161,7 @@ impl EventKind {
                 | Self::MessageReceived
                 | Self::FileReceived
                 | Self::Broadcast
+                | Self::BroadcastMissed
                 | Self::Query
         ) || Self::OF_DEVICES.contains(&self)
     }

@@ -1,8 +1,9 @@
 //! Reports broadcasts and changes of devices to the hooks.
 
 use super::Topology;
-use crate::hooks::EventKind;
 use crate::hooks::devices::DeviceSnapshot;
+use crate::hooks::{Event, EventKind};
+use crate::mesh::NodeId;
 use crate::mesh::topology::ReceivedBroadcast;
 
 impl Topology {
@@ -29,6 +30,13 @@ impl Topology {
                 .tell(now, "too many broadcasts wait for the member list; hooks will miss some");
         }
         self.release_broadcasts();
+    }
+
+    pub(super) fn report_missed(&mut self, from: NodeId, count: u32) {
+        let event = Event::broadcast_missed(&self.ports.hooks.node(from), count);
+        let now = self.now();
+        self.notices.tell(now, &event.summary);
+        self.ports.hooks.emit(event);
     }
 
     pub(super) fn release_broadcasts(&mut self) {

@@ -67,7 +67,12 @@ impl Calendar {
 
     /// The time of day at `at`, Unix milliseconds.
     pub fn unix_ms(&self, at: Time) -> u64 {
-        (at.as_ms() + self.slept_ms(at)).saturating_add_signed(self.start_ms)
+        self.running_ms(at).saturating_add_signed(self.start_ms)
+    }
+
+    /// The milliseconds from [`Time`] 0 to `at`, sleep included.
+    pub fn running_ms(&self, at: Time) -> u64 {
+        at.as_ms() + self.slept_ms(at)
     }
 
     /// When the clock will show `unix_ms`, unless it is set or the machine sleeps. Not later than now if it has already.

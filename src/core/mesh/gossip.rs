@@ -8,6 +8,7 @@ use super::directory::DirectoryMessage;
 use super::query::QueryFrame;
 use super::record::{Record, RecordKind, SignedRecord};
 use super::route::message::RoutedMessage;
+use super::shouts::ShoutMessage;
 use super::{NodeId, Ver};
 use crate::wire::bounded::List;
 
@@ -135,6 +136,8 @@ pub enum Gossip {
     Directory(DirectoryMessage),
     /// A message of a query. Only for nodes with the capability `queries`, and also allowed on relayed links.
     Query(Box<QueryFrame>),
+    /// Finds or repairs a gap in shouts. Only for nodes with the capability `shouts`.
+    Shouts(ShoutMessage),
 }
 
 impl Gossip {
@@ -150,6 +153,7 @@ impl Gossip {
             // Routed messages have budgets of their own, so that they do not use up the budget for records.
             Gossip::Route(_) | Gossip::Query(_) => 0,
             Gossip::Directory(message) => message.cost(),
+            Gossip::Shouts(message) => message.cost(),
             Gossip::Records(records) => records.iter().map(|r| record(r)).sum::<usize>().max(1),
             Gossip::Push(pushed) => pushed.iter().map(|p| record(&p.signed)).sum::<usize>().max(1),
             Gossip::Cast(_) | Gossip::Prune | Gossip::Evened(_) => 1,

@@ -7,8 +7,7 @@ use std::time::Duration;
 
 use super::graph::{GraphLimits, SUSPECT};
 use super::record::{Direction, LINKS_MAX, LOST_MAX, LinkEntry, LinkState};
-use super::round_trip::{RoundTrip, announced_for};
-use super::seeded_rng::SeededRng;
+use super::round_trip::{NOISE_US, RoundTrip};
 use super::token_bucket::TokenBucket;
 use super::{NodeId, Time};
 use crate::wire::bounded::List;
@@ -43,9 +42,14 @@ pub(super) struct NeighborLink {
 }
 
 impl NeighborLink {
-    /// The round trip as announced, microseconds; 0 if there is none yet.
+    /// The round trip, microseconds; 0 if there is none yet.
     pub(super) fn rtt_us(&self) -> u32 {
-        self.rtt.announced_us()
+        self.rtt.us
+    }
+
+    /// Whether the graph shows an outdated round trip. It shows that of the dialling end.
+    pub(super) fn has_moved(&self, noise_us: u32) -> bool {
+        self.dir == Direction::Out && self.rtt.has_moved(noise_us)
     }
 }
 
@@ -120,7 +124,7 @@ impl Links {
         let (received, unreached, given) = budgets.unwrap_or_else(|| {
             (self.budget(), TokenBucket::new(self.burst, self.base_rate), self.budget())
         });
-        let rtt = RoundTrip::new(rtt_us);
+        let rtt = RoundTrip { us: rtt_us, announced_us: 0 };
         let link = NeighborLink {
             dir,
             addr,
@@ -170,9 +174,10 @@ impl Links {
         List::first_of(lost)
     }
 
-    /// Adds a measured round trip. Returns whether to announce our links again with this round trip.
-    pub(super) fn measured(&mut self, now: Time, peer: &NodeId, us: u32, live: usize) -> bool {
-        self.neighbors.get_mut(peer).is_some_and(|link| link.rtt.measured(now, us, live))
+    pub(super) fn measured(&mut self, peer: &NodeId, us: u32) {
+        if let Some(link) = self.neighbors.get_mut(peer) {
+            link.rtt.us = us.max(1);
+        }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -211,7 +216,7 @@ impl Links {
         links.into_iter().map(|(_, id)| id).collect()
     }
 
-    /// Our neighbors by announced round trip, the shortest first. Neighbors without a round trip are left out.
+    /// Our neighbors by round trip, the shortest first. Neighbors without a round trip are left out.
     pub(super) fn by_rtt(&self) -> Vec<(u32, NodeId)> {
         let mut links: Vec<(u32, NodeId)> =
             self.iter().map(|(id, l)| (l.rtt_us(), *id)).filter(|(us, _)| *us > 0).collect();
@@ -221,7 +226,7 @@ impl Links {
 
     /// The last measured round trip of a link, microseconds.
     pub(super) fn rtt_to(&self, peer: &NodeId) -> Option<u32> {
-        self.get(peer)?.rtt.newest_us()
+        Some(self.get(peer)?.rtt.us).filter(|us| *us != 0)
     }
 
     /// The peers whose link was lost lately.
@@ -242,20 +247,12 @@ impl Links {
         let links = self.confirmed().map(|(peer, l)| (*peer, l.dir));
         !links.eq(announced.links.iter().map(|l| (l.peer, l.dir)))
             || !self.lost_lately(now).iter().all(|id| announced.lost.contains(id))
-            || self.confirmed().any(|(_, l)| l.overdue || l.rtt.is_news())
+            || self.confirmed().any(|(_, l)| l.overdue || l.has_moved(NOISE_US))
     }
 
     /// The links for a new announcement, with their present round trips.
-    pub(super) fn announce(
-        &mut self,
-        now: Time,
-        live: usize,
-        rng: &mut SeededRng,
-    ) -> List<LinkEntry, LINKS_MAX> {
-        // `at` is random. Otherwise nodes that started together would always announce their round trips together, and
-        // that load would change the round trips.
-        let at = now + rng.between(Duration::ZERO, announced_for(live));
-        self.neighbors.values_mut().for_each(|link| link.rtt.announce(at));
+    pub(super) fn announce(&mut self) -> List<LinkEntry, LINKS_MAX> {
+        self.neighbors.values_mut().for_each(|link| link.rtt.announced_us = link.rtt.us);
         List::first_of(self.confirmed().map(|(peer, l)| LinkEntry {
             peer: *peer,
             dir: l.dir,
@@ -347,10 +344,9 @@ mod tests {
     fn a_link_that_we_dialled_is_announced_once_something_has_come_over_it() {
         let (mut links, peer) = (Links::new(limits(4096, 50)), id(2));
         assert!(!links.insert(NOW, peer, Direction::Out, 1, addr(1)));
-        let mut rng = SeededRng::new(1);
-        assert!(links.announce(NOW, 2, &mut rng).is_empty());
+        assert!(links.announce().is_empty());
         assert!(links.confirm(&peer) && !links.confirm(&peer));
-        assert_eq!(links.announce(NOW, 2, &mut rng).len(), 1);
+        assert_eq!(links.announce().len(), 1);
         assert_eq!(links.remove(NOW, &peer, true), Some(true));
         assert_eq!(links.lost_lately(NOW)[..], [peer]);
         assert!(links.lost_lately(NOW + SUSPECT).is_empty());

@@ -31,6 +31,7 @@ mod round_trip;
 pub mod route;
 pub mod seeded_rng;
 pub mod shortest_path;
+pub mod shouts;
 pub mod tags;
 #[cfg(test)]
 pub(crate) mod tests;

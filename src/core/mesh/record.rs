@@ -39,7 +39,7 @@ pub const EPOCH_MAX: u64 = 1 << 53;
 
 /// What this version of the program can do beyond version 0.1.0, as words on a node's card. A node closes a link on
 /// which an unknown frame arrives. So newer frames are only sent to nodes whose card has the word for them.
-pub const CAPABILITIES: [&str; 18] = [
+pub const CAPABILITIES: [&str; 19] = [
     STREAMS,
     FOLDERS,
     WITHDRAWALS,
@@ -58,6 +58,7 @@ pub const CAPABILITIES: [&str; 18] = [
     REMOVALS,
     QUERIES,
     REPLICAS,
+    SHOUTS,
 ];
 /// The key of the tag that names a node's member list and its digest.
 pub const LIST_TAG: &str = "list";
@@ -71,6 +72,8 @@ pub const SIGNED_TAG: &str = "at";
 pub const DIRECTORY: &str = "directory";
 /// The node answers queries and passes them on.
 pub const QUERIES: &str = "queries";
+/// The node repairs gaps in shouts with its neighbors.
+pub const SHOUTS: &str = "shouts";
 /// The node can be an encrypted replica, and use one.
 pub const REPLICAS: &str = "replicas";
 /// The node supports member lists.
@@ -263,7 +266,7 @@ pub enum RecordKind {
     Card,
     /// A [`LinkState`].
     Links,
-    /// A [`Broadcast`]. Nodes pass broadcasts on but do not store them.
+    /// A [`Broadcast`]. Broadcasts are not part of the graph.
     Cast,
 }
 
@@ -516,6 +519,14 @@ impl Record {
     pub fn links(&self) -> Option<&LinkState> {
         match &self.0.body {
             RecordBody::Links(links) => Some(links),
+            _ => None,
+        }
+    }
+
+    /// The ping or shout, if this record is one.
+    pub fn broadcast(&self) -> Option<&Broadcast> {
+        match &self.0.body {
+            RecordBody::Cast(broadcast) => Some(broadcast),
             _ => None,
         }
     }

@@ -18,6 +18,7 @@ use crate::members::frame::MemberFrame;
 use crate::mesh::gossip::{Gossip, HeartbeatMessage};
 use crate::mesh::peers::{AddressFrame, CloseReason};
 use crate::mesh::record::SignedRecord;
+use crate::mesh::shouts::ShoutMessage;
 use crate::pieces::BLOCK_BYTES;
 use crate::pieces::frame::PieceFrame;
 use crate::streams::{StreamFrame, StreamId};
@@ -258,7 +259,8 @@ impl Frame {
                 Gossip::Versions { .. }
                 | Gossip::Want(_)
                 | Gossip::Evened(_)
-                | Gossip::Directory(_),
+                | Gossip::Directory(_)
+                | Gossip::Shouts(ShoutMessage::Repair { .. }),
             ) => Lane::Bulk,
             Frame::Gossip(_)
             | Frame::Pieces(_)
@@ -473,6 +475,14 @@ mod tests {
             Gossip::Versions { buckets: BucketSet::default(), have: List::first_of([versions]) },
             Gossip::Want(List::first_of([(id, RecordKind::Card)])),
             Gossip::Cast(Arc::new(signed(RecordKind::Cast))),
+            Gossip::Shouts(ShoutMessage::Repair {
+                series: crate::mesh::shouts::SeriesId {
+                    author: crate::mesh::NodeId([1; 32]),
+                    epoch: 2,
+                },
+                omitted: None,
+                shouts: List::first_of([(3, Arc::new(signed(RecordKind::Cast)))]),
+            }),
             Gossip::Push(List::first_of([EagerPush {
                 hops: 3,
                 signed: signed(RecordKind::Cast).into(),

@@ -11,6 +11,7 @@ use super::shared_stream::SharedStream;
 use super::{Incoming, LinkContext};
 use crate::folders::frame::FolderFrame;
 use crate::mesh::Time;
+use crate::mesh::failure_detector::Beat;
 use crate::mesh::gossip::HeartbeatMessage;
 use crate::mesh::peers::ConnectionEnd;
 use crate::mesh::record::Crypto;
@@ -32,7 +33,6 @@ pub struct LinkReader {
     reader: FrameReader<SharedStream>,
     /// A second handle to the stream of `reader`, to count received bytes while a read is pending.
     stream: SharedStream,
-    rtt_us: u32,
     /// The block that is being read.
     block: Option<IncomingBlock>,
     /// The data frame of a stream that is being read.
@@ -61,7 +61,6 @@ impl LinkReader {
         LinkReader {
             stream: reader.stream().clone(),
             reader,
-            rtt_us: 0,
             block: None,
             data: None,
             accepted: false,
@@ -206,17 +205,15 @@ impl LinkReader {
             Frame::Beat(HeartbeatMessage::Ping { sent_us, rtt_us, root }) => {
                 // A full urgent lane means that the peer does not read, so the pong would not reach it.
                 let _ = link.try_send(&Frame::Beat(HeartbeatMessage::Pong { sent_us, root: ours }));
-                let news = rtt_us != 0 && rtt_us != self.rtt_us;
-                self.rtt_us = rtt_us;
                 Ok(Incoming::Heartbeat {
                     at,
-                    rtt_us: news.then_some(rtt_us),
+                    beat: Beat::Ping((rtt_us != 0).then_some(rtt_us)),
                     differs: root != ours,
                 })
             }
             Frame::Beat(HeartbeatMessage::Pong { sent_us, root }) => {
                 let rtt = at.0.checked_sub(sent_us).and_then(|us| u32::try_from(us).ok());
-                Ok(Incoming::Heartbeat { at, rtt_us: rtt, differs: root != ours })
+                Ok(Incoming::Heartbeat { at, beat: Beat::Pong(rtt), differs: root != ours })
             }
             Frame::Bye(bye) => Err(read_bye(bye, crypto, at.0)),
             Frame::Hello(_) | Frame::Ready => {

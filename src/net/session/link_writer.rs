@@ -36,21 +36,29 @@ impl LinkWriter {
 
     /// Writes the queued items until the lanes are closed and empty, or the stream fails. If a write hangs, this
     /// function gives up once a lane has been full for `stalled`, or once the link has been closing for `FLUSH`. Calls
-    /// `sent` with the request and size of each chunk that is written completely.
+    /// `sent` with the request and size of each chunk that is written completely, and `used`
+    /// before the first data that follows a heartbeat.
     pub async fn run(
         mut self,
         shared: &LinkContext,
         lanes: &Lanes,
         stalled: Duration,
         sent: impl Fn(u64, u32),
+        used: impl Fn(),
     ) -> ConnectionEnd {
         self.adapt(lanes);
         let mut probe = None;
+        let mut was_data = false;
         while let Some(item) = lanes.next_or(probe.take()).await {
+            let is_data = !matches!(item, Item::Ping { .. } | Item::Pong(_));
+            if is_data && !was_data {
+                used();
+            }
+            was_data = is_data;
             let mut chunk_ends = None;
             let is_block = matches!(item, Item::Chunk(_));
             let (head, bytes) = match item {
-                Item::Bytes(bytes) => (None, bytes),
+                Item::Bytes(bytes) | Item::Pong(bytes) => (None, bytes),
                 Item::Chunk(chunk) => {
                     chunk_ends = chunk.total.map(|bytes| (chunk.header.request, bytes));
                     match head_of(&chunk) {

@@ -9,6 +9,15 @@ use crate::mesh::gossip::HeartbeatMessage;
 use crate::mesh::record::{Direction, Record};
 use crate::mesh::{NodeId, Time};
 
+/// A heartbeat that has arrived, with a round trip in microseconds if it gives one.
+#[derive(Clone, Copy, Debug)]
+pub enum Beat {
+    /// A ping, with the peer's estimate.
+    Ping(Option<u32>),
+    /// The answer to a ping, with the time that it took.
+    Pong(Option<u32>),
+}
+
 /// What the failure detector handles.
 #[derive(Clone, Debug)]
 pub enum Event {
@@ -32,8 +41,13 @@ pub enum Event {
         peer: NodeId,
         /// When the connection read the heartbeat. The event may have waited since then.
         at: Time,
-        /// The round trip that the heartbeat reports, microseconds.
-        rtt_us: Option<u32>,
+        /// Its kind, and what it says about the round trip.
+        beat: Beat,
+    },
+    /// Data was written to a link, for the first time since a heartbeat was.
+    DataSent {
+        /// The peer.
+        peer: NodeId,
     },
     /// Data other than a heartbeat arrived, which also proves the peer alive. The peer's heartbeats may wait behind
     /// this data for a long time.
@@ -107,7 +121,7 @@ pub enum Effect {
         /// The suspect peer.
         of: NodeId,
     },
-    /// The smoothed round trip, microseconds. Reported after a change of an eighth, and every few seconds.
+    /// The estimated round trip, microseconds. Reported after a change, and every few seconds.
     Measured {
         /// The peer.
         peer: NodeId,

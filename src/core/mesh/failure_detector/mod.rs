@@ -6,7 +6,9 @@
 //! Dadgar et al. 2018), because then this node is probably the slow one.
 //!
 //! An idle link is pinged rarely if it is spare, or if one end is in low-power mode; see `pace` and `schedule`.
+//! Whatever is sent on such a link is followed by a ping, which verifies it.
 
+mod estimate;
 mod events;
 mod pace;
 mod schedule;
@@ -14,13 +16,15 @@ mod schedule;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use self::estimate::{Estimate, SAMPLE_EVERY};
 use self::pace::Pace;
 use crate::mesh::gossip::HeartbeatMessage;
 use crate::mesh::record::Direction;
+use crate::mesh::round_trip::LOW_POWER_NOISE_US;
 use crate::mesh::seeded_rng::SeededRng;
 use crate::mesh::{Core, NodeId, Time};
 
-pub use events::{Effect, Event, Policy};
+pub use events::{Beat, Effect, Event, Policy};
 
 /// A peer becomes suspect when a ping is unanswered for this long.
 const SUSPECT_AFTER: Duration = Duration::from_secs(1);
@@ -40,9 +44,6 @@ const SECOND_LOOK: Duration = Duration::from_millis(750);
 const WITNESSES: usize = 3;
 /// The worst health; 0 is well.
 const HEALTH_MAX: u32 = 8;
-/// A measured round trip is cut to this many times the smoothed one. So a single outlier raises the smoothed round trip
-/// by less than two fifths.
-const OUTLIER: u32 = 4;
 /// Time between reports of a round trip that has hardly changed. Reports are rare, because several cores handle each
 /// one.
 const REPORT_EVERY: Duration = Duration::from_secs(5);
@@ -50,18 +51,18 @@ const REPORT_EVERY: Duration = Duration::from_secs(5);
 const ASKERS_MAX: usize = 16;
 /// Answers on a low-power link may take this many times as long, because a radio or a machine has to wake up first.
 const LOW_POWER_PATIENCE: u32 = 3;
-/// On a resting low-power link, smaller changes of the round trip are not reported. They come from the time that the two machines
-/// need to wake up, and announcing them would wake all nodes.
-const RESTING_NOISE_US: u32 = 20_000;
+/// How long the ping that verifies data waits, so that it does not delay the work on that data.
+/// The wait counts towards the timeout.
+const VERIFY_AFTER: Duration = Duration::from_millis(250);
+/// If the accepting end pings, the link is in use. The dialling end then takes a sample, unless it
+/// has taken one within this time.
+const SAMPLE_IN_USE: Duration = Duration::from_secs(4);
 
 /// A link, and when its peer was heard.
 #[derive(Debug)]
 struct MonitoredLink {
     dir: Direction,
-    /// Smoothed round trip. Until a ping is measured, it is the round trip of the handshake.
-    srtt_us: u32,
-    /// A round trip has been measured since the handshake.
-    measured: bool,
+    rtt: Estimate,
     /// The round trip that was reported last, and when.
     reported: Option<(u32, Time)>,
     heard: Time,
@@ -70,6 +71,8 @@ struct MonitoredLink {
     /// When the last ping of the dialling end arrived.
     beat_at: Option<Time>,
     next_ping: Time,
+    /// When to ping because data was sent that no heartbeat has followed.
+    verify_at: Option<Time>,
     /// When the oldest unanswered ping was sent.
     unanswered: Option<Time>,
     /// When the last ping was sent.
@@ -89,15 +92,19 @@ impl MonitoredLink {
         self.suspicion.as_ref().is_some_and(|suspicion| suspicion.vouched.is_some())
     }
 
-    /// Whether the round trip has changed by an eighth, or was not reported for some time. If the link `saves_power`,
-    /// only large changes count.
+    fn ping_due(&self) -> Time {
+        self.verify_at.map_or(self.next_ping, |at| at.min(self.next_ping))
+    }
+
+    /// Whether the round trip has changed, or was not reported for some time. If the link
+    /// `saves_power`, only large changes count.
     fn has_news(&self, now: Time, saves_power: bool) -> bool {
         self.reported.is_none_or(|(rtt_us, at)| {
-            let change = self.srtt_us.abs_diff(rtt_us);
+            let change = self.rtt.us().abs_diff(rtt_us);
             if saves_power {
-                return change >= (rtt_us / 2).max(RESTING_NOISE_US);
+                return change >= (rtt_us / 2).max(LOW_POWER_NOISE_US);
             }
-            change >= rtt_us / 8 || now.since(at) >= REPORT_EVERY
+            change > rtt_us / 16 || now.since(at) >= REPORT_EVERY
         })
     }
 }
@@ -174,51 +181,51 @@ impl FailureDetector {
     fn ping(&mut self, now: Time, peer: NodeId, out: &mut Vec<Effect>) {
         self.plan_ping(now, &peer);
         let Some(link) = self.links.get_mut(&peer) else { return };
-        link.unanswered.get_or_insert(now);
+        let verifies = link.verify_at.take().is_some_and(|at| at <= now);
+        let waited_us = if verifies { VERIFY_AFTER.as_micros() as u64 } else { 0 };
+        link.unanswered.get_or_insert(Time(now.0.saturating_sub(waited_us)));
         link.pinged = Some(now);
         out.push(Effect::Send {
             peer,
-            beat: HeartbeatMessage::Ping { sent_us: 0, rtt_us: link.srtt_us, root: 0 },
+            beat: HeartbeatMessage::Ping { sent_us: 0, rtt_us: link.rtt.us(), root: 0 },
         });
     }
 
     /// Handles a heartbeat from a peer.
-    fn heartbeat(
-        &mut self,
-        now: Time,
-        peer: NodeId,
-        at: Time,
-        rtt_us: Option<u32>,
-        out: &mut Vec<Effect>,
-    ) {
+    fn heartbeat(&mut self, now: Time, peer: NodeId, at: Time, beat: Beat, out: &mut Vec<Effect>) {
         self.heard(peer, at, out);
         self.expect_ping(now, &peer);
         let Some(link) = self.links.get_mut(&peer) else { return };
         let rests = link.pace.rests(now, &self.policy);
-        if let Some(rtt_us) = rtt_us {
-            let first = !std::mem::replace(&mut link.measured, true);
-            link.srtt_us = match link.dir {
-                // Jacobson's smoothing, RFC 6298: a new value counts for an eighth. So a single long value, such as
-                // after a lost segment, does not look like a slower link. A value below the smoothed one counts for a
-                // quarter, because delays only make values too long. So the long values from the busy start of a
-                // network are soon forgotten. On a resting link, values are so rare that a lower one counts in full.
-                Direction::Out if rests && rtt_us < link.srtt_us => rtt_us,
-                Direction::Out if !first => {
-                    let rtt_us = rtt_us.min(link.srtt_us.saturating_mul(OUTLIER));
-                    let weight = if rtt_us < link.srtt_us { 4 } else { 8 };
-                    link.srtt_us - link.srtt_us / weight + rtt_us / weight
+        let saves_power = rests && link.pace.is_low_power(&self.policy);
+        match (link.dir, beat) {
+            (Direction::Out, Beat::Pong(Some(sample))) => {
+                link.rtt.add(sample);
+                if link.rtt.is_in_doubt() && !saves_power {
+                    link.next_ping = link.next_ping.min(link.pinged.unwrap_or(now) + SAMPLE_EVERY);
                 }
-                // The dialling end reports a smoothed value.
-                _ => rtt_us,
-            };
-            link.srtt_us = link.srtt_us.max(1);
-            if link.has_news(now, rests && link.pace.is_low_power(&self.policy)) {
-                link.reported = Some((link.srtt_us, now));
-                out.push(Effect::Measured { peer, rtt_us: link.srtt_us });
             }
-            if link.probe.take().is_some() {
-                out.push(Effect::Probed { peer, rtt_us: Some(rtt_us) });
+            (Direction::Out, Beat::Ping(_)) => {
+                if !saves_power && link.pinged.is_some_and(|at| now.since(at) >= SAMPLE_IN_USE) {
+                    link.next_ping = now;
+                }
             }
+            (Direction::In, Beat::Ping(estimate)) => {
+                // The dialling end waits for the answer, which follows our data.
+                link.verify_at = None;
+                link.rtt = Estimate::new(estimate.unwrap_or(link.rtt.us()));
+            }
+            (Direction::In, Beat::Pong(Some(sample))) if link.rtt.us() == 0 => link.rtt.add(sample),
+            (_, Beat::Pong(_)) => {}
+        }
+        if link.rtt.us() != 0 && link.has_news(now, saves_power) {
+            link.reported = Some((link.rtt.us(), now));
+            out.push(Effect::Measured { peer, rtt_us: link.rtt.us() });
+        }
+        if let Beat::Pong(rtt_us @ Some(_)) = beat
+            && link.probe.take().is_some()
+        {
+            out.push(Effect::Probed { peer, rtt_us });
         }
     }
 
@@ -342,7 +349,7 @@ impl FailureDetector {
     fn next_due(&self) -> Option<Time> {
         let all_silent = self.all_silent();
         let due = self.links.values().map(|link| match (link.unanswered, &link.suspicion) {
-            (None, _) => link.next_ping,
+            (None, _) => link.ping_due(),
             (Some(sent), None) => sent + self.suspect_after(self.now, link),
             (Some(sent), Some(_)) => {
                 let verdict = sent + self.silence_max(self.now, link, all_silent);
@@ -425,14 +432,15 @@ impl Core for FailureDetector {
                 let (askers, probe) = before.map_or_else(Default::default, |l| (l.askers, l.probe));
                 let link = MonitoredLink {
                     dir,
-                    srtt_us: rtt_us,
-                    measured: false,
+                    rtt: Estimate::new(rtt_us),
+                    verify_at: None,
                     reported: None,
                     heard: now,
                     accepted: dir == Direction::In,
                     beat_at: None,
                     next_ping: match dir {
                         Direction::Out => now,
+                        Direction::In if probe.is_some() => now,
                         Direction::In => now + self.period(false) * 3 / 2,
                     },
                     unanswered: None,
@@ -456,9 +464,8 @@ impl Core for FailureDetector {
                     out.push(Effect::Probed { peer, rtt_us: None });
                 }
             }
-            Event::HeartbeatReceived { peer, at, rtt_us } => {
-                self.heartbeat(now, peer, at, rtt_us, out)
-            }
+            Event::HeartbeatReceived { peer, at, beat } => self.heartbeat(now, peer, at, beat, out),
+            Event::DataSent { peer } => self.verify(now, &peer),
             Event::Alive { peer, at } => {
                 self.heard(peer, at, out);
                 self.change_pace(now, &peer, |pace, policy| pace.data_arrived(at, policy));
@@ -529,7 +536,7 @@ impl Core for FailureDetector {
                     }
                     self.ping(now, peer, out);
                 }
-                None if now >= link.next_ping => self.ping(now, peer, out),
+                None if now >= link.ping_due() => self.ping(now, peer, out),
                 _ => {}
             }
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::pace::{LINKS_WITHOUT_STRETCH, Pace, resting_period, spare_period};
-use super::{Effect, FailureDetector, MonitoredLink, Policy};
+use super::{Effect, FailureDetector, MonitoredLink, Policy, VERIFY_AFTER};
 use crate::mesh::low_power::PowerMode;
 use crate::mesh::record::{Direction, Record};
 use crate::mesh::{NodeId, Time};
@@ -71,6 +71,14 @@ impl FailureDetector {
             false => gap.min(interval * 3) * 9 / 8,
         };
         link.next_ping = now + wait;
+    }
+
+    /// Plans a ping after data, no sooner than a link in constant use would have one.
+    pub(super) fn verify(&mut self, now: Time, peer: &NodeId) {
+        let period = self.period(false);
+        if let Some(link) = self.links.get_mut(peer) {
+            link.verify_at.get_or_insert(now.max(link.heard + period) + VERIFY_AFTER);
+        }
     }
 
     /// Moves the next ping on a link forward, unless the link rests.

@@ -120,7 +120,7 @@ impl Graph {
             let until = match n.state {
                 _ if !n.met && n.state != NodeState::Left => Some(heard + UNREACHED_FOR),
                 NodeState::Alive | NodeState::Suspect => None,
-                NodeState::Left => Some(lost + TOMBSTONE),
+                NodeState::Left => Some(lost + TOMBSTONE.min(self.limits.forget_after)),
                 NodeState::Failed | NodeState::Unreachable => Some(lost + self.limits.forget_after),
             };
             if let Some(until) = until.filter(|until| now < *until) {

@@ -30,7 +30,7 @@ use crate::mesh::{Calendar, ClockReading, NodeId, Time};
 pub const GRACE: Duration = Duration::from_millis(100);
 /// How long a lost link makes a reachable node suspect.
 pub const SUSPECT: Duration = Duration::from_secs(10);
-/// How long a goodbye is remembered.
+/// How long a goodbye is remembered at most.
 pub const TOMBSTONE: Duration = Duration::from_secs(3600);
 
 /// The settings in `[network.graph]`.
@@ -455,6 +455,11 @@ impl Graph {
     /// The time of day at `at`, Unix milliseconds.
     pub(in crate::mesh) fn unix_ms(&self, at: Time) -> u64 {
         self.calendar.unix_ms(at)
+    }
+
+    /// The milliseconds from the start of this node to `at`, sleep included.
+    pub(in crate::mesh) fn running_ms(&self, at: Time) -> u64 {
+        self.calendar.running_ms(at)
     }
 
     /// Takes a reading of the clock. Returns whether the view may have changed by it.

@@ -127,6 +127,11 @@ impl NeighborSelection {
         (self.partial || self.must_switch(graph)).then_some(self.next_review)
     }
 
+    /// Whether a newcomer has just made all the links that it dials at once, and no other.
+    pub(super) fn has_first_links(&self, links: &Links) -> bool {
+        [links.outgoing(), links.confirmed().count()] == [self.policy.at_once(); 2]
+    }
+
     /// Plans a review soon, because our links have changed. A full mesh needs no review.
     pub(super) fn links_changed(&mut self, now: Time) {
         if self.partial {
@@ -233,7 +238,10 @@ fn lost_node(graph: &Graph, rng: &mut SeededRng) -> Option<Record> {
         return None;
     }
     // A node that was lost together with others is more likely to be running than a node that was lost alone.
-    let states = [NodeState::Unreachable, NodeState::Failed].map(|state| graph.ids_in(state));
+    let mut states = [NodeState::Unreachable, NodeState::Failed].map(|state| graph.ids_in(state));
+    if rng.below(4) == 0 {
+        states.reverse();
+    }
     let ids = states.into_iter().find(|ids| !ids.is_empty())?;
     let card = graph.card(ids.get(rng.index(ids.len()))?)?;
     card.card().is_some_and(|c| !c.addrs.is_empty()).then(|| card.clone())

@@ -1,7 +1,8 @@
 //! The members that are offline: which of them are dialled, and what people are told when none can be reached.
 //!
 //! A member that comes back dials the others. It needs a dial from this node only if it cannot reach this one. So only
-//! a few are dialled, and the traffic does not grow with the number of offline members.
+//! a few are dialled, and the traffic does not grow with the number of offline members. The others take
+//! turns, because any of them may be on the other side of a split.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,19 +17,23 @@ use crate::mesh::view::{NodeState, NodeView};
 use crate::mesh::{NodeId, Time};
 use crate::text::program::KITH;
 
-/// Maximum number of offline members that are dialled because they were online last.
+/// Maximum number of offline members that are dialled because they were online last. As many
+/// more may be dialled because they vanished last, without a goodbye.
 const RECENT_MAX: usize = 8;
 /// Maximum number of offline members that are dialled because they have a public address or a host name.
 const PUBLIC_MAX: usize = 8;
+/// Time between the turns of dormant nodes while this node has a link.
+const TURN_EVERY: Duration = Duration::from_secs(30);
 /// How long this node has no link before that counts as a problem.
 const ALONE_FOR: Duration = Duration::from_secs(10);
 
 /// The offline members.
 #[derive(Debug, Default)]
 pub(super) struct AbsentMembers {
-    /// Those that are not dialled regularly. They take turns while this node has no link.
+    /// Those that are not dialled regularly.
     dormant: Vec<NodeView>,
-    turn: usize,
+    /// The node that had the last turn, and when the next turn is due.
+    turn: Option<(NodeId, Time)>,
 }
 
 impl AbsentMembers {
@@ -54,7 +59,9 @@ impl Peers {
             let known = self.known.get(&node.id);
             is_reachable_from_afar(&node.card) || known.is_some_and(|peer| peer.addrs.is_public())
         });
-        let sought = absent.iter().take(RECENT_MAX).chain(public.take(PUBLIC_MAX));
+        let vanished = absent.iter().filter(|node| node.state != NodeState::Left);
+        let recent = absent.iter().take(RECENT_MAX).chain(vanished.take(RECENT_MAX));
+        let sought = recent.chain(public.take(PUBLIC_MAX));
         let sought: BTreeSet<NodeId> = sought.map(|node| node.id).collect();
         self.absent.dormant.clear();
         for node in absent {
@@ -124,25 +131,37 @@ impl Peers {
         }
         // If a member has vanished without a goodbye, the network may have split.
         let has_vanished = peer.was_online && !peer.left;
-        !peer.dormant && (alone || has_vanished || peer.addrs.is_public())
+        has_vanished || !peer.dormant && (alone || peer.addrs.is_public())
     }
 
-    /// Dials the next dormant member once.
-    pub(super) fn dial_dormant(&mut self, now: Time, out: &mut Vec<Effect>) {
-        let AbsentMembers { dormant, turn } = &self.absent;
-        let Some(at) = turn.checked_rem(dormant.len()) else { return };
-        let node = &dormant[at];
-        let round = turn / dormant.len();
-        let addr = round.checked_rem(node.card.addrs.len()).map(|at| node.card.addrs[at]);
-        let held = self.known.get(&node.id).is_some_and(|peer| peer.held);
-        if let Some(addr) = addr.filter(is_dialable)
-            && !held
-            && self.access.permits(&node.id)
+    /// Dials the next of the offline nodes that have no planned dial. Each node begins after its
+    /// own id, so together they cover the list sooner.
+    pub(super) fn dial_dormant(&mut self, now: Time, alone: bool, out: &mut Vec<Effect>) {
+        let (last, due) = self.absent.turn.unwrap_or((self.home.me, Time(0) + TURN_EVERY));
+        if !alone && now < due {
+            return;
+        }
+        let members = self.absent.dormant.iter().map(|node| node.id);
+        let candidates = members.chain(self.known.iter().map(|(id, _)| *id));
+        let next = candidates.filter(|id| self.needs_turn(id)).min_by_key(|id| (*id <= last, *id));
+        self.absent.turn = Some((next.unwrap_or(last), now + TURN_EVERY));
+        let Some(id) = next else { return };
+        let mut addrs = self.known.get(&id).map(|peer| peer.addrs.to_dial()).unwrap_or_default();
+        addrs.extend(self.absent.card(&id).iter().flat_map(|card| card.addrs.iter()));
+        addrs.retain(is_dialable);
+        if let Some(addr) = addrs.get(self.rng.index(addrs.len()))
             && self.conns.may_dial(now, self.dial_limits().for_retries())
         {
-            self.conns.dial(now, addr, Some(node.id), None, out);
+            self.conns.dial(now, *addr, Some(id), None, out);
         }
-        self.absent.turn = self.absent.turn.wrapping_add(1);
+    }
+
+    fn needs_turn(&self, id: &NodeId) -> bool {
+        self.access.permits(id)
+            && self.known.get(id).is_none_or(|peer| {
+                let is_unwanted = peer.held || peer.dials.rebuffed || self.has_gone(peer);
+                !peer.alive && peer.is_idle() && peer.dials.next.is_none() && !is_unwanted
+            })
     }
 
     /// Whether the member list has led this node to other devices. Their addresses then replace the seeds, which are

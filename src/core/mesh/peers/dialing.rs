@@ -65,6 +65,9 @@ impl Peers {
         let (young, partial) = (self.status.is_young(now), self.status.partial);
         let is_alive = |node: &NodeChange| node.state.is_online();
         for node in nodes.iter().filter(|node| is_alive(node)) {
+            if let Some(peer) = self.known.get_mut(&node.id) {
+                peer.dormant = false;
+            }
             if self.known.take_sought(&node.id)
                 && self.known.get_or_add(now, node.id, &self.policy, partial).is_some()
             {
@@ -125,6 +128,8 @@ impl Peers {
             peer.was_online |= alive;
             if peer.alive != alive {
                 peer.alive = alive;
+                peer.alive_changed = now;
+                peer.referred = false;
                 peer.dials.forget_full();
                 let text = if alive { "now online" } else { "now offline" };
                 self.known.note(now, node.id, text);
@@ -162,7 +167,7 @@ impl Peers {
         let partial = self.status.partial;
         let Some(peer) = self.known.get_or_add(now, id, &self.policy, partial) else { return };
         if let Some(card) = dormant {
-            peer.dormant = true;
+            peer.dormant = !peer.alive;
             peer.learn(&card);
         }
         peer.addrs.suggest(&addrs);
@@ -579,9 +584,8 @@ impl Peers {
             return;
         }
         let alone = self.known.links() == 0;
-        if alone {
-            self.dial_dormant(now, out);
-        }
+        self.forget_expired(now, out);
+        self.dial_dormant(now, alone, out);
         // In a partial mesh, the core `Topology` advises which lost node to dial.
         if self.status.partial {
             return;

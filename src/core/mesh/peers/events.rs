@@ -237,6 +237,8 @@ pub enum Event {
     Sighted(LanEvent),
     /// Topology's advice on which links to make or to give up.
     LinkAdvice(Box<LinkAdvice>),
+    /// The peers of spare links. Both ends of such a link have other links.
+    SpareLinks(BTreeSet<NodeId>),
     /// New settings.
     Configure(Policy),
     /// The member list has changed, or the members that have to wait.

@@ -18,7 +18,7 @@ const DIAL_BACK_AFTER: Duration = Duration::from_millis(200);
 impl Peers {
     /// The peers that have dialled their links, if no more may do so.
     fn incoming_at_limit(&self) -> Option<Vec<NodeId>> {
-        let incoming = self.known.ids(|peer| peer.up().is_some_and(|up| up.dir == Direction::In));
+        let incoming = self.incoming();
         (incoming.len() >= self.policy.incoming.links_max).then_some(incoming)
     }
 

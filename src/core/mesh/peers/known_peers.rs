@@ -61,13 +61,17 @@ pub(super) struct KnownPeer {
     pub(super) demand: LinkDemand,
     /// The graph shows the peer as alive.
     pub(super) alive: bool,
+    /// When `alive` last changed.
+    pub(super) alive_changed: Time,
+    /// This node had no room for the peer while it was offline.
+    pub(super) referred: bool,
     /// The peer has been linked or alive since this node started.
     pub(super) was_online: bool,
     /// The peer said goodbye.
     pub(super) left: bool,
     /// The peer is dialled although it said goodbye, because it may be unable to dial this node when it comes back.
     pub(super) awaited: bool,
-    /// The peer is one of many offline members, and is not dialled regularly.
+    /// The peer is forgotten or one of many offline members, and is not dialled regularly.
     pub(super) dormant: bool,
     /// A person closed the link, so the link stays closed.
     pub(super) held: bool,
@@ -280,6 +284,8 @@ impl KnownPeer {
             },
             demand: LinkDemand::default(),
             alive: false,
+            alive_changed: now,
+            referred: false,
             was_online: false,
             left: false,
             awaited: false,
@@ -308,6 +314,12 @@ impl KnownPeer {
 
     pub(super) fn up(&self) -> Option<&EstablishedLink> {
         if let LinkState::Up(link) = &self.link { Some(link) } else { None }
+    }
+
+    /// Since when the peer is neither linked nor alive in the graph.
+    pub(super) fn offline_since(&self) -> Option<Time> {
+        let is_offline = !self.alive && matches!(self.link, LinkState::Down);
+        is_offline.then(|| self.since.max(self.alive_changed))
     }
 
     /// When a broken link will be reported as down, if it is not up again by then.

@@ -92,6 +92,12 @@ impl Peers {
             self.conns.abandon(peer.dials.race.stop(), out);
         }
         let verdict = self.judge(now, id, &card, (dir, addr), ticket.is_some());
+        let verdict = match verdict {
+            Err(CloseReason::Full) if dir == Direction::In && self.make_room(now, &id, out) => {
+                Ok(())
+            }
+            verdict => verdict,
+        };
         if let Some(ticket) = ticket {
             let (dial, conns) = ((ticket, conn), &mut self.conns);
             match verdict {
@@ -175,6 +181,7 @@ impl Peers {
         if self.status.leaving {
             return Err(CloseReason::Leaving);
         }
+        self.claim_name(now, &id, &card.label);
         trust::admit(&self.access, &self.book, &id, &card.label).map_err(CloseReason::from)?;
         let partial = self.status.partial;
         let peer = self.known.get_or_add(now, id, &self.policy, partial);
@@ -246,6 +253,8 @@ impl Peers {
         peer.label = card.label.to_string();
         peer.left = false;
         peer.was_online = true;
+        peer.dormant = false;
+        peer.referred = false;
         peer.awaited = false;
         peer.problem = None;
         peer.demand.end_request();
@@ -541,6 +550,9 @@ impl Peers {
         let Some(peer) = self.known.get_mut(&id) else { return };
         let Some(link) = peer.take_link() else { return };
         peer.since = now;
+        if now.since(link.since) >= STABLE || reason == LinkDownReason::Lost {
+            peer.dials.backoff.shorten(self.policy.peers.delay);
+        }
         self.conns.close(link.conn, CloseReason::Silent, out);
         self.retry_later(now, id, self.policy.peers.delay);
         self.down(id, reason, out);

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use super::connections::HANGING;
-use super::known_peers::KnownPeer;
+use super::known_peers::{KnownPeer, LinkState};
 use super::{CloseReason, Effect, Peers};
 use crate::mesh::neighbor_selection::{LinkAdvice, SAME_PREFIX, prefix};
 use crate::mesh::record::{Direction, Record};
@@ -49,11 +49,36 @@ impl Peers {
         incoming < self.policy.incoming.links_max && links + reserved < self.links_max() && !crowded
     }
 
+    /// Admits a node that [`Peers::has_room`] refuses, if it is not in the network and a referral
+    /// does not help. It gets a reserved place, or else that of a spare incoming link.
+    pub(super) fn make_room(&mut self, now: Time, id: &NodeId, out: &mut Vec<Effect>) -> bool {
+        let Some(peer) = self.known.get_mut(id).filter(|peer| !peer.alive) else { return false };
+        let has_returned = std::mem::replace(&mut peer.referred, true);
+        let links = self.known.links();
+        let mut incoming = self.incoming();
+        // One place stays reserved, so that strangers cannot surround this node.
+        let reserved = usize::from(links - incoming.len() < self.policy.plan.outgoing_min());
+        let taken = self.known.ids(|peer| !matches!(peer.link, LinkState::Down)).len();
+        if incoming.len() < self.policy.incoming.links_max && taken + reserved < self.links_max() {
+            return has_returned
+                || self.status.roomy.is_empty() && links <= self.policy.plan.most();
+        }
+        incoming.retain(|peer| has_returned && self.status.spare.contains(peer));
+        self.rng.shuffle(&mut incoming);
+        self.give_up_links(now, &incoming, 1, out);
+        self.known.links() < links
+    }
+
+    /// The peers that have dialled their links.
+    pub(super) fn incoming(&self) -> Vec<NodeId> {
+        self.known.ids(|peer| peer.up().is_some_and(|up| up.dir == Direction::In))
+    }
+
     /// Whether dials to a peer are repeated until a link is up: always in a full mesh, but in a partial mesh or for a
     /// dormant member only if the peer is pinned or a service needs it. Seeds are dialled by their addresses in any case.
     pub(super) fn persists(&self, now: Time, id: &NodeId) -> bool {
         let needed = || self.known.get(id).is_some_and(|peer| peer.demand.is_needed(now));
-        let dormant = self.known.get(id).is_some_and(|peer| peer.dormant && !peer.alive);
+        let dormant = self.known.get(id).is_some_and(|peer| peer.dormant);
         !self.status.partial && !dormant || needed() || self.book.trusted.contains(id)
     }
 

@@ -1,10 +1,11 @@
 //! What this node must know about itself to decide how to dial its peers.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::policy::LOW_POWER_DELAY;
-use crate::mesh::Time;
 use crate::mesh::record::Record;
+use crate::mesh::{NodeId, Time};
 
 /// How long a node counts as young after its first link. A young node dials other nodes at once. Older nodes wait a
 /// little before they dial a new node, so that the new node can dial them.
@@ -34,6 +35,8 @@ pub(super) struct LocalStatus {
     pub(super) contact_checked: bool,
     /// Cards of nodes that have room for more links.
     pub(super) roomy: Vec<Record>,
+    /// The peers of spare links.
+    pub(super) spare: BTreeSet<NodeId>,
     turned_partial: Option<Time>,
     woken: Option<Time>,
     /// When this machine last got a new address or woke up.
@@ -51,6 +54,7 @@ impl LocalStatus {
             first_link: None,
             contact_checked: false,
             roomy: Vec::new(),
+            spare: BTreeSet::new(),
             turned_partial: None,
             woken: None,
             moved: None,

@@ -16,6 +16,7 @@ mod dialing;
 mod duplicate_identity;
 mod events;
 mod first_contact;
+mod forgetting;
 mod host_names;
 mod incoming_limit;
 mod known_peers;
@@ -219,6 +220,7 @@ impl Core for Peers {
         self.status.now = now;
         match event {
             Event::Start => {
+                self.recall_forgotten();
                 self.update_local_addrs(None, out);
                 self.local_addrs.started(&self.home, &self.book, out);
             }
@@ -290,6 +292,7 @@ impl Core for Peers {
                 self.follow_advice(now, &advice, out);
                 self.status.roomy = advice.room;
             }
+            Event::SpareLinks(spare) => self.status.spare = spare,
             Event::Configure(policy) => {
                 self.conns.set_dials_per_second(policy.outgoing.dials_per_second);
                 self.conns.set_proxy(policy.proxy.clone());

@@ -29,6 +29,8 @@ pub struct Policy {
     pub proxy: Option<Arc<Proxy>>,
     /// Whether this node is in low-power mode. It then dials absent nodes less often.
     pub low_power: bool,
+    /// How long an offline node keeps its name in a network with a secret and no member list.
+    pub forget_after: Duration,
 }
 
 impl Policy {

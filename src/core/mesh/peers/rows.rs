@@ -127,11 +127,14 @@ impl Peers {
         rows
     }
 
-    /// With a member list, a node that is not on it is shown only while it is online or is being refused.
+    /// A node that is forgotten or not on the member list is shown only while it is online or is
+    /// being refused.
     fn is_shown(&self, id: &NodeId) -> bool {
         let is_here = self.known.get(id).is_some_and(|peer| peer.alive || peer.up().is_some());
         let is_news = is_here || self.refusals.reason(id).is_some();
-        !self.access.is_removed(id) && (!self.access.is_outsider(id) || is_news)
+        let is_forgotten =
+            self.access.roster.is_none() && self.known.get(id).is_some_and(|peer| peer.dormant);
+        !self.access.is_removed(id) && (!self.access.is_outsider(id) && !is_forgotten || is_news)
     }
 
     fn row(&self, id: NodeId, peer: &KnownPeer) -> PeerRow {

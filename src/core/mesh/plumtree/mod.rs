@@ -337,7 +337,7 @@ impl Plumtree {
     }
 
     /// Whether the budget of the record's author allows us to pass the record on. Records beyond the budget are spread
-    /// by anti-entropy.
+    /// by anti-entropy, and shouts by [`super::shouts`].
     pub(super) fn may_relay(&mut self, now: Time, record: &Record) -> bool {
         let allowed = self.authors.may_relay(now, record);
         self.counts.crowded += u64::from(!allowed);
@@ -424,6 +424,15 @@ impl Plumtree {
         for (peer, neighbor) in &mut self.neighbors {
             if neighbor.next_flush().is_some_and(|at| at <= now) {
                 self.counts.names += neighbor.flush(now, *peer, pause, out);
+            }
+        }
+    }
+
+    /// Sends the queued records without a pause, because this node is about to stop.
+    pub(super) fn drain(&mut self, now: Time, out: &mut Vec<Effect>) {
+        for (peer, neighbor) in &mut self.neighbors {
+            while neighbor.queue.has_records() {
+                self.counts.names += neighbor.flush(now, *peer, Duration::ZERO, out);
             }
         }
     }

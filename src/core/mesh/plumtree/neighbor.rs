@@ -11,8 +11,11 @@ use crate::mesh::topology::events::Effect;
 use crate::mesh::{NodeId, Time, Ver};
 use crate::wire::bounded::List;
 
-/// Minimum time between two flushes to one neighbor. Under load, frames become larger instead of more frequent.
+/// Time between flushes to one neighbor after a burst. Under load, frames become larger instead of
+/// more frequent.
 const FLUSH_PAUSE: Duration = Duration::from_millis(30);
+/// So many flushes need no pause. That is enough for the news of one join or crash.
+const FLUSH_BURST: u32 = 6;
 /// Maximum number of frames with records in one flush. So a link carries at most 2 MB of records a second, and its
 /// outgoing queue does not overflow.
 const FRAMES_MAX: usize = 4;
@@ -32,6 +35,7 @@ pub(super) struct Neighbor {
     pub(super) rtt: Duration,
     pub(super) queue: Queue,
     paused_until: Time,
+    flushes: TokenBucket,
     /// When either end last made the link lazy.
     pruned_at: Option<Time>,
     /// Budget for names of records that we lack and the neighbor has.
@@ -67,6 +71,7 @@ impl Neighbor {
             rtt: Duration::ZERO,
             queue: Queue::default(),
             paused_until: Time(0),
+            flushes: TokenBucket::new(FLUSH_BURST, 1000 / FLUSH_PAUSE.subsec_millis()),
             pruned_at: None,
             names_budget: TokenBucket::new(512, 1024),
             requests_budget: TokenBucket::new(512, 256),
@@ -137,8 +142,10 @@ impl Neighbor {
         pause: Duration,
         out: &mut Vec<Effect>,
     ) -> u64 {
-        self.paused_until = now + pause.max(FLUSH_PAUSE);
-        self.queue.flush(now, |gossip| out.push(Effect::Send { peer, gossip }))
+        let names = self.queue.flush(now, |gossip| out.push(Effect::Send { peer, gossip }));
+        self.flushes.charge(now, if self.queue.has_records() { FLUSH_BURST } else { 1 });
+        self.paused_until = self.flushes.next_at(1).max(now + pause);
+        names
     }
 }
 
@@ -183,6 +190,10 @@ impl Queue {
             self.names.entry(slot).or_insert(ver);
         }
         self.names_due = Some(now);
+    }
+
+    pub(super) fn has_records(&self) -> bool {
+        !self.news.is_empty()
     }
 
     fn names_due(&self) -> Option<Time> {

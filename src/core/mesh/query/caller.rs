@@ -80,8 +80,11 @@ impl Caller {
         let mut due = Vec::new();
         let mut ended = Vec::new();
         for (id, target) in &self.targets {
-            let is_gone =
-                !context.permits(id) || !graph.state_of(id).is_some_and(NodeState::is_online);
+            // A target that has vanished without a goodbye may be back before the deadline.
+            let state = graph.state_of(id);
+            let is_gone = !context.permits(id)
+                || state == Some(NodeState::Left)
+                || now >= self.deadline && !state.is_some_and(NodeState::is_online);
             match target.permit {
                 None if is_gone => ended.push((*id, QueryOutcome::Offline)),
                 Some(_) if is_gone => ended.push((*id, QueryOutcome::Interrupted)),
@@ -114,7 +117,7 @@ impl Caller {
             context.now + backoff::doubled(RETRY, target.attempts.min(RETRY_DOUBLINGS_MAX));
         target.attempts += 1;
         let Some(path) = transport.path_to(id, context) else {
-            // Older nodes cannot pass the query on, but they can relay a link.
+            // The target is cut off, or behind older nodes, which can only relay a link.
             return out.push(Effect::NeedLink(id));
         };
         let name = self.query.name.clone();

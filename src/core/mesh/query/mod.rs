@@ -6,6 +6,7 @@
 mod caller;
 mod events;
 mod handler;
+mod late_answers;
 mod message;
 mod responder;
 mod transport;

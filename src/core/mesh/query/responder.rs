@@ -1,12 +1,14 @@
-//! Decides whether and when this node runs a handler. A call is remembered for longer than its permit is valid, and a
-//! restart invalidates all permits, so no call runs twice.
+//! Decides whether and when this node runs a handler. A call is remembered for as long as its
+//! permit is valid, and a restart invalidates all permits, so no call runs twice.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 use std::time::Duration;
 
 use super::QueryContext;
 use super::events::{CallId, QueryEffect};
 use super::handler::QueryHandler;
+use super::late_answers::LateAnswers;
 use super::message::{
     Permit, QueryAnswer, QueryMessage, QueryPath, QueryRefusal, QueryRequest, QueryResponse,
     TEXT_BYTES_MAX,
@@ -17,7 +19,8 @@ use crate::mesh::topology::Effect;
 use crate::mesh::{NodeId, Time};
 use crate::wire::bounded::Text;
 
-/// How long a permit is valid at most, and how long a call is remembered after its end.
+/// How long a call may wait for its handler, and how long it counts towards the rate limits after
+/// its end.
 const REMEMBER: Duration = Duration::from_secs(60);
 /// Maximum number of remembered calls of one caller, which is its rate limit.
 pub const CALLS_PER_CALLER_MAX: usize = 600;
@@ -27,6 +30,8 @@ const CALLS_MAX: usize = 4 * CALLS_PER_CALLER_MAX;
 struct Call {
     /// The path of the latest request, reversed.
     path_back: QueryPath,
+    /// From the issue of its permit until the caller stops waiting.
+    valid: Range<Time>,
     answer: Option<QueryAnswer>,
 }
 
@@ -46,6 +51,7 @@ pub(super) struct Responder {
     waiting: BTreeMap<Keyword, VecDeque<WaitingCall>>,
     /// The ended calls, each with the time to forget it.
     ended: VecDeque<(Time, CallId)>,
+    late: LateAnswers,
 }
 
 impl Responder {
@@ -60,8 +66,11 @@ impl Responder {
     pub fn wake(&mut self, now: Time) {
         let due = self.ended.partition_point(|(at, _)| *at <= now);
         for (_, id) in self.ended.drain(..due) {
-            self.calls.remove(&id);
+            if let Some(Call { valid, answer: Some(answer), .. }) = self.calls.remove(&id) {
+                self.late.insert(id, valid, answer);
+            }
         }
+        self.late.trim(now);
     }
 
     /// The handler of this name, if the caller may run it.
@@ -116,16 +125,21 @@ impl Responder {
                     call.path_back.clone_from(path_back);
                     return call.answer.clone().map(QueryResponse::Answer);
                 }
+                if let Some(answer) = self.late.get(&id).filter(|_| context.permits(&id.caller)) {
+                    return Some(QueryResponse::Answer(answer.clone()));
+                }
                 let issued = Time(permit.issued_us);
-                let within = Duration::from_millis(within_ms.into()).min(REMEMBER);
-                let is_valid =
-                    permit.session == self.session && issued <= now && now < issued + within;
+                let valid = issued..issued + Duration::from_millis(within_ms.into());
+                let is_valid = permit.session == self.session
+                    && valid.contains(&now)
+                    && self.late.is_complete_since(issued);
                 if !is_valid || self.handler(&name, id.caller, context).is_err() {
                     return Some(QueryResponse::Expired);
                 }
                 if !self.is_full(id.caller) {
-                    self.calls.insert(id, Call { path_back: path_back.clone(), answer: None });
-                    let call = WaitingCall { id, payload, start_by: issued + within };
+                    let call = WaitingCall { id, payload, start_by: valid.end.min(now + REMEMBER) };
+                    self.calls
+                        .insert(id, Call { path_back: path_back.clone(), valid, answer: None });
                     self.waiting.entry(name).or_default().push_back(call);
                 }
                 None

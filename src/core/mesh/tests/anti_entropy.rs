@@ -20,6 +20,7 @@ pub(super) fn policy() -> Policy {
         plan: FULL,
         carries: true,
         low_power: false,
+        quiet: true,
     }
 }
 
@@ -202,10 +203,10 @@ fn the_interval_of_pings_follows_the_size_of_the_network() {
             |e: &Effect| matches!(e, Effect::SendWithHeartbeat { gossip: Gossip::Cast(_), .. });
         out.iter().filter(|e| is_ping(e)).count()
     };
-    let many = pings(&mut topology, 0, 6000);
-    assert!((3..=6).contains(&many), "{many} pings in 100 minutes among 255 nodes");
-    topology.learn(now + Duration::from_secs(6000), links(2, 2, &[1]), &mut Vec::new());
-    let few = pings(&mut topology, 6000, 60);
+    let many = pings(&mut topology, 0, 36_000);
+    assert!((3..=6).contains(&many), "{many} pings in 10 hours among 255 nodes");
+    topology.learn(now + Duration::from_secs(36_000), links(2, 2, &[1]), &mut Vec::new());
+    let few = pings(&mut topology, 36_000, 60);
     assert!(few >= 9, "{few} pings in a minute between two");
 }
 
@@ -342,6 +343,7 @@ fn records_of_unknown_nodes_are_bounded_however_many_links_bring_them() {
         plan: FULL,
         carries: true,
         low_power: false,
+        quiet: true,
     };
     topology.handle(now, Event::Configure(policy), &mut Vec::new());
     let mut dropped = Vec::new();

@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use super::*;
-use crate::mesh::failure_detector::{Effect, Event, FailureDetector, Policy};
+use crate::mesh::failure_detector::{Beat, Effect, Event, FailureDetector, Policy};
 use crate::mesh::gossip::HeartbeatMessage;
 use crate::mesh::record::{Card, Record, SLOW_HEARTBEATS};
 use crate::mesh::{Core, Time};
@@ -74,7 +74,11 @@ impl Bench {
                 Effect::Send { peer, beat: HeartbeatMessage::Ping { .. } }
                     if self.answering.contains(&self.number(&peer)) =>
                 {
-                    let heard = Event::HeartbeatReceived { peer, at: self.now, rtt_us: Some(1000) };
+                    let heard = Event::HeartbeatReceived {
+                        peer,
+                        at: self.now,
+                        beat: Beat::Pong(Some(1000)),
+                    };
                     self.tell(heard);
                 }
                 Effect::Send { peer, beat: HeartbeatMessage::Ask { target } } => {
@@ -131,7 +135,11 @@ fn who_is_pinged_waits_for_a_dialler_with_a_dozen_links() {
     for turn in 1..=40 {
         // A dialler with 12 links pings each peer every 1.8 to 2 s.
         bench.run_to(turn * 1900 + if turn % 2 == 0 { 100 } else { 0 });
-        bench.tell(Event::HeartbeatReceived { peer: id(2), at: bench.now, rtt_us: Some(1000) });
+        bench.tell(Event::HeartbeatReceived {
+            peer: id(2),
+            at: bench.now,
+            beat: Beat::Ping(Some(1000)),
+        });
     }
     assert!(bench.pings(2) <= 2, "only before it knows the pace: {}", bench.pings(2));
     bench.run_to(40 * 1900 + 100 + 2400);
@@ -250,7 +258,7 @@ fn when_all_are_silent_at_once_verdicts_are_frozen_and_the_first_answer_begins_t
     b.run_to(18_000);
     assert_eq!(b.silent, [], "the sick one is most likely this node");
     b.answering = vec![3];
-    b.tell(Event::HeartbeatReceived { peer: id(3), at: b.now, rtt_us: None });
+    b.tell(Event::HeartbeatReceived { peer: id(3), at: b.now, beat: Beat::Pong(None) });
     b.run_to(18_900);
     assert_eq!(b.silent, [], "the others' answers may be on their way");
     b.run_to(23_500);
@@ -269,7 +277,7 @@ fn after_a_suspend_nothing_counts_that_was_not_heard_in_it() {
         b.run_to(12_500);
         b.now = Time(20_000 * MS);
         if message_first {
-            b.tell(Event::HeartbeatReceived { peer: id(1), at: b.now, rtt_us: None });
+            b.tell(Event::HeartbeatReceived { peer: id(1), at: b.now, beat: Beat::Pong(None) });
         }
         let mut out = Vec::new();
         b.pulse.wake(b.now, &mut out);
@@ -305,11 +313,12 @@ fn the_first_ping_replaces_what_the_handshake_took_and_an_acceptor_believes_the_
         let mut pulse = FailureDetector::new(policy, 7);
         let (mut out, peer) = (Vec::new(), id(1));
         pulse.handle(Time(0), Event::LinkUp { peer, dir, rtt_us: 5000 }, &mut out);
+        let beat = if dir == Direction::Out { Beat::Pong } else { Beat::Ping };
         for (n, rtt_us) in heard.iter().enumerate() {
             let now = Time(n as u64 * 5000 * MS);
             pulse.handle(
                 now,
-                Event::HeartbeatReceived { peer, at: now, rtt_us: Some(*rtt_us) },
+                Event::HeartbeatReceived { peer, at: now, beat: beat(Some(*rtt_us)) },
                 &mut out,
             );
         }
@@ -319,10 +328,10 @@ fn the_first_ping_replaces_what_the_handshake_took_and_an_acceptor_believes_the_
         };
         out.into_iter().filter_map(measured).collect::<Vec<_>>()
     };
-    assert_eq!(rtt(Direction::Out, &[80, 160]), [80, 90]);
+    assert_eq!(rtt(Direction::Out, &[80, 160]), [80, 80]);
     assert_eq!(rtt(Direction::In, &[80, 90]), [80, 90]);
-    // A lost segment causes one long round trip, which hardly counts. A link that stays slow is noticed soon.
-    assert_eq!(rtt(Direction::Out, &[800, 200_000, 800]), [800, 1100, 1025]);
+    // A lost segment causes one long round trip, which does not count. A link that stays slow is noticed soon.
+    assert_eq!(rtt(Direction::Out, &[800, 200_000, 800]), [800; 3]);
     assert!(
         rtt(Direction::Out, &[[800].as_slice(), &[200_000; 40]].concat()).last() > Some(&180_000)
     );
@@ -338,7 +347,11 @@ fn a_round_trip_that_hardly_changes_is_reported_now_and_then() {
     pulse.handle(Time(0), Event::LinkUp { peer, dir: Direction::In, rtt_us: 0 }, &mut Vec::new());
     let mut reported = |second: u64, rtt_us: u32| {
         let (mut out, at) = (Vec::new(), Time(second * 1000 * MS));
-        pulse.handle(at, Event::HeartbeatReceived { peer, at, rtt_us: Some(rtt_us) }, &mut out);
+        pulse.handle(
+            at,
+            Event::HeartbeatReceived { peer, at, beat: Beat::Pong(Some(rtt_us)) },
+            &mut out,
+        );
         out.contains(&Effect::Measured { peer, rtt_us })
     };
     assert!(reported(0, 800));

@@ -21,6 +21,7 @@ mod refusals;
 mod route;
 mod shape;
 mod shortest_path;
+mod shouts;
 mod stream_links;
 mod tags;
 

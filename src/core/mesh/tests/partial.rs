@@ -45,6 +45,7 @@ pub(super) fn core(n: usize, nodes_max: usize) -> Topology {
         plan: PARTIAL,
         carries: true,
         low_power: false,
+        quiet: true,
     };
     Topology::new(identity, policy, Arc::new(Hashed(key(n))))
 }
@@ -240,7 +241,7 @@ impl Net {
     }
 
     pub fn shout(&mut self, from: usize, text: &str) {
-        self.tell(from, Event::Shout { text: Text::new(text).expect("short") });
+        self.tell(from, Event::Shout { ticket: 0, text: Text::new(text).expect("short") });
     }
 
     /// Whether all nodes but the author have received this text. Panics if a node has received any text twice.

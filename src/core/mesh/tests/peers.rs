@@ -28,6 +28,7 @@ pub(super) fn policy() -> Policy {
         plan: FULL,
         proxy: None,
         low_power: false,
+        forget_after: Duration::from_secs(86_400),
     }
 }
 

@@ -158,15 +158,34 @@ impl Bench {
 #[test]
 fn a_replay_runs_nothing_during_or_after_the_run_or_after_a_restart_with_the_same_clock() {
     let mut bench = Bench::new(7, "*");
-    let run = bench.permitted_run("load", u32::MAX);
+    let run = bench.permitted_run("load", 600_000);
     assert_eq!([bench.ask(1, &run), bench.ask(1, &run)], [None, None]);
     bench.finish(1);
-    bench.pass(59);
-    assert_eq!(bench.ask(1, &run), Some(Answer(answer())));
+    for seconds in [59, 540] {
+        bench.pass(seconds);
+        assert_eq!(bench.ask(1, &run), Some(Answer(answer())));
+    }
     bench.pass(1);
     assert_eq!((bench.ask(1, &run), bench.runs()), (Some(Expired), vec![1]));
     let mut restarted = Bench::new(8, "*");
     assert_eq!((restarted.ask(1, &run), restarted.runs()), (Some(Expired), vec![]));
+}
+
+#[test]
+fn long_timeouts_do_not_use_up_the_rate_and_a_forgotten_call_does_not_run_again() {
+    let mut bench = Bench::new(7, "*");
+    let first = bench.permitted_run("load", u32::MAX);
+    bench.ask(0, &first);
+    bench.finish(0);
+    for number in 1..1200 {
+        bench.pass(1);
+        bench.sent();
+        let run = bench.permitted_run("load", u32::MAX);
+        bench.ask(number, &run);
+        bench.finish(number);
+    }
+    bench.sent();
+    assert_eq!((bench.ask(0, &first), bench.runs().len()), (Some(Expired), 1200));
 }
 
 #[test]

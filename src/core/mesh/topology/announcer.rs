@@ -10,7 +10,6 @@ use crate::mesh::graph::Graph;
 use crate::mesh::links::Links;
 use crate::mesh::neighbor_selection::{FULL_UP_TO, LinkCapacity};
 use crate::mesh::record::{CARD_KEYS_BYTES_MAX, CAST_BYTES_MAX, LinkState, Record};
-use crate::mesh::seeded_rng::SeededRng;
 use crate::mesh::tags::Tags;
 use crate::wire::bounded::{Blob, Text};
 
@@ -68,6 +67,7 @@ pub(super) struct Announcer {
     awaited: Option<(usize, Time)>,
     links_pending: Option<PendingAnnouncement>,
     card_due: Option<Time>,
+    round_trip_due: Option<Time>,
     announced_at: Time,
     /// Minimum time between the last announcement and the next one.
     pause: Duration,
@@ -92,20 +92,20 @@ impl Announcer {
         graph: &mut Graph,
         links: &mut Links,
         capacity: LinkCapacity,
-        rng: &mut SeededRng,
     ) -> Announcer {
         let mut announcer = Announcer {
             own,
             awaited: None,
             links_pending: None,
             card_due: None,
+            round_trip_due: None,
             announced_at: Time(0),
             pause: COALESCE,
             refreshed_at: Time(0),
             refresh_at: Time(0) + REFRESH,
         };
         announcer.sign_card(Time(0), graph);
-        announcer.sign_links(Time(0), graph, links, capacity, rng);
+        announcer.sign_links(Time(0), graph, links, capacity);
         announcer
     }
 
@@ -207,6 +207,11 @@ impl Announcer {
         (pending.due, pending.pauses) = (pending.due.min(due), pending.pauses.min(pauses));
     }
 
+    /// Plans to announce a changed round trip, unless that is planned already.
+    pub(super) fn round_trip_changed(&mut self, due: Time) {
+        self.round_trip_due.get_or_insert(due);
+    }
+
     /// Announces nothing until there are this many links, and then both of our records. Returns the earliest time.
     pub(super) fn await_links(&mut self, now: Time, crowd: u8, links: usize) -> Time {
         self.announced_at = now + LINKING_PER_NODE * crowd.into();
@@ -256,7 +261,7 @@ impl Announcer {
     pub(super) fn next_wake(&self) -> Option<Time> {
         // A refresh waits until a pending announcement is sent.
         let refresh = self.links_pending.is_none().then_some(self.refresh_at);
-        self.due().into_iter().chain(refresh).chain(self.own.claim_at()).min()
+        [self.due(), refresh, self.round_trip_due, self.own.claim_at()].into_iter().flatten().min()
     }
 
     /// Whether to call [`Announcer::announce`] now.
@@ -266,7 +271,7 @@ impl Announcer {
         }
         let live = u32::try_from(graph.live_count()).unwrap_or(u32::MAX);
         self.refresh_at = self.refreshed_at + REFRESH.max(REFRESH_PER_NODE.saturating_mul(live));
-        if now >= self.refresh_at {
+        if self.round_trip_due.take_if(|due| now >= *due).is_some() || now >= self.refresh_at {
             self.links_changed(now, graph);
         }
         self.due().is_some_and(|at| now >= at)
@@ -279,7 +284,6 @@ impl Announcer {
         graph: &mut Graph,
         links: &mut Links,
         capacity: LinkCapacity,
-        rng: &mut SeededRng,
     ) -> Vec<Record> {
         let refresh = now >= self.refresh_at;
         let pending = self.links_pending.take();
@@ -288,7 +292,7 @@ impl Announcer {
             news.push(self.sign_card(now, graph));
         }
         if refresh || pending.is_some() && self.has_link_news(now, graph, links, capacity) {
-            news.push(self.sign_links(now, graph, links, capacity, rng));
+            news.push(self.sign_links(now, graph, links, capacity));
         }
         if refresh {
             (self.refreshed_at, self.refresh_at) = (now, now + REFRESH);
@@ -315,9 +319,9 @@ impl Announcer {
         graph: &mut Graph,
         links: &mut Links,
         capacity: LinkCapacity,
-        rng: &mut SeededRng,
     ) -> Record {
-        let entries = links.announce(now, graph.live_count(), rng);
+        self.round_trip_due = None;
+        let entries = links.announce();
         let state = self.own.sign_links(entries, links.announce_lost(now), capacity);
         graph.insert(now, state.clone());
         state

@@ -13,6 +13,7 @@ use crate::mesh::neighbor_selection::{LinkAdvice, NeighborPolicy};
 use crate::mesh::query::{QueryEffect, QueryEvent};
 use crate::mesh::record::{CARD_KEYS_BYTES_MAX, CAST_BYTES_MAX, Card, Direction, Record};
 use crate::mesh::route::message::{TraceError, TraceReport};
+use crate::mesh::shouts::TooManyShouts;
 use crate::mesh::tags::Tags;
 use crate::mesh::view::NodeView;
 use crate::wire::bounded::{Blob, Text};
@@ -112,6 +113,8 @@ pub enum Event {
     },
     /// A person sends a text to everyone.
     Shout {
+        /// A number that [`Effect::Shouted`] repeats.
+        ticket: u64,
         /// The text.
         text: Text<CAST_BYTES_MAX>,
     },
@@ -174,6 +177,20 @@ pub enum Effect {
     CompareGraphs,
     /// A ping or shout came in.
     BroadcastReceived(ReceivedBroadcast),
+    /// A shout of this node was sent or refused.
+    Shouted {
+        /// The ticket of the [`Event::Shout`].
+        ticket: u64,
+        /// The number of links that this node had then.
+        links: Result<usize, TooManyShouts>,
+    },
+    /// Shouts have not arrived, and cannot be repaired.
+    ShoutsMissed {
+        /// Their author.
+        from: NodeId,
+        /// How many.
+        count: u32,
+    },
     /// A node that cannot dial us asks us to dial it.
     DialBackRequested {
         /// The newest card of the node.
@@ -225,8 +242,10 @@ pub struct ReceivedBroadcast {
 /// The settings of the topology core. They may change while it runs.
 #[derive(Clone, Copy, Debug)]
 pub struct Policy {
-    /// Time between pings. None means 5 s, and more in large networks.
+    /// Time between pings. None means 5 s, and more in a partial mesh or for a quiet node.
     pub period: Option<Duration>,
+    /// Whether this node runs as a service, so that nobody watches its pings.
+    pub quiet: bool,
     /// Bounds of the graph.
     pub limits: GraphLimits,
     /// Maximum number of links of this node in a full mesh.

@@ -6,6 +6,7 @@
 //! that need it.
 
 mod announcer;
+mod broadcasts;
 mod cut_off;
 mod derivations;
 mod devices;
@@ -36,13 +37,15 @@ use crate::mesh::low_power::PowerMode;
 use crate::mesh::neighbor_selection::NeighborSelection;
 use crate::mesh::plumtree::{Flood, Plumtree, PlumtreeCounters};
 use crate::mesh::query::Queries;
-use crate::mesh::record::{CAST_BYTES_MAX, Crypto, Direction, Record, SignedCard, SignedRecord};
+use crate::mesh::record::{Crypto, Direction, Record, SignedCard, SignedRecord};
 use crate::mesh::replay_window::ReplayWindow;
+use crate::mesh::round_trip::{self, LOW_POWER_NOISE_US, NOISE_US, PARTIAL_NOISE_US};
 use crate::mesh::route::{RouteMap, Router};
 use crate::mesh::seeded_rng::SeededRng;
+use crate::mesh::shouts::{Moment, Pacer, Shouts};
 use crate::mesh::view::{NodeState, View};
 use crate::mesh::{ClockReading, Core, NodeId, Time};
-use crate::wire::bounded::{List, Text};
+use crate::wire::bounded::List;
 
 /// The topology core.
 pub struct Topology {
@@ -59,6 +62,8 @@ pub struct Topology {
     anti_entropy: AntiEntropy,
     plumtree: Plumtree,
     broadcasts: ReplayWindow,
+    shouts: Shouts,
+    pacer: Pacer,
     queries: Queries,
     pub(in crate::mesh) router: Router,
     pub(in crate::mesh) selection: NeighborSelection,
@@ -78,7 +83,7 @@ impl Topology {
     ) -> Topology {
         let me = NodeId::of_key(&crypto.key());
         let epoch = identity.epoch;
-        let mut rng = SeededRng::new(me.head() ^ epoch.rotate_left(32));
+        let rng = SeededRng::new(me.head() ^ epoch.rotate_left(32));
         let mut graph = Graph::new(me, identity.start_ms, policy.limits);
         let mut links = Links::new(policy.limits);
         let selection = NeighborSelection::new(policy.plan, policy.degree_max);
@@ -88,7 +93,7 @@ impl Topology {
         own.card.carries = policy.carries;
         own.card.low_power = policy.low_power;
         let capacity = selection.capacity(0);
-        let announcer = Announcer::new(own, &mut graph, &mut links, capacity, &mut rng);
+        let announcer = Announcer::new(own, &mut graph, &mut links, capacity);
         let mut topology = Topology {
             queries: Queries::new(epoch, crypto.clone()),
             crypto,
@@ -98,11 +103,13 @@ impl Topology {
             directory,
             directory_sync: DirectorySync::default(),
             announcer,
-            pinger: Pinger::new(Time(0), policy.period),
+            pinger: Pinger::new(Time(0), policy.period, policy.quiet),
             derivations: Derivations::default(),
             anti_entropy: AntiEntropy::default(),
             plumtree: Plumtree::default(),
             broadcasts: ReplayWindow::default(),
+            shouts: Shouts::default(),
+            pacer: Pacer::default(),
             router: Router::new(epoch, dial_backs),
             selection,
             rng,
@@ -157,6 +164,7 @@ impl Topology {
     }
 
     fn derive(&mut self, now: Time, out: &mut Vec<Effect>) {
+        let was_alone = self.graph.live_count() == 1;
         let derived = self.graph.derive(now);
         self.nodes_changed(now, &derived.nodes);
         self.derivations.derived(now, derived.next, self.graph.listed());
@@ -165,7 +173,8 @@ impl Topology {
         }
         self.pinger.resized(now, self.graph.live_count(), self.is_partial(), &mut self.rng);
         out.extend(self.anti_entropy.derived(now, &self.graph).map(Effect::Root));
-        if self.selection.must_switch(&self.graph) {
+        let has_joined = was_alone && self.graph.live_count() > 1 && self.is_partial();
+        if has_joined || self.selection.must_switch(&self.graph) {
             // The advice must go out before `Effect::Changed`. Without the advice, the registry takes the mesh for a
             // full one and dials every node in `Effect::Changed`, which may be hundreds.
             self.review_links(now, out);
@@ -204,9 +213,9 @@ impl Topology {
 
     /// Announces those of our own records that have changed.
     fn announce(&mut self, now: Time, out: &mut Vec<Effect>) {
-        let Topology { graph, links, rng, .. } = self;
+        let Topology { graph, links, .. } = self;
         let capacity = self.selection.capacity(links.len());
-        let news = self.announcer.announce(now, graph, links, capacity, rng);
+        let news = self.announcer.announce(now, graph, links, capacity);
         if news.is_empty() {
             return;
         }
@@ -217,32 +226,6 @@ impl Topology {
         }
         let signed: Vec<Arc<SignedRecord>> = news.iter().map(|r| r.signed().clone()).collect();
         self.send_all(|| Gossip::Records(List::first_of(signed.iter().cloned())), out);
-    }
-
-    /// Sends a text to all nodes. It is a message from a person if `shout` is true, and a ping otherwise.
-    fn broadcast(
-        &mut self,
-        now: Time,
-        text: Text<CAST_BYTES_MAX>,
-        shout: bool,
-        out: &mut Vec<Effect>,
-    ) {
-        let record = self.announcer.sign_broadcast(text, shout);
-        if self.is_partial() {
-            self.plumtree.publish(now, &record);
-            return self.plumtree.keep(record);
-        }
-        if shout {
-            return self.send_all(|| Gossip::Cast(record.signed().clone()), out);
-        }
-        for peer in self.links.peers().copied().filter(|peer| !self.saves_power_with(peer)) {
-            let gossip = Gossip::Cast(record.signed().clone());
-            out.push(if self.pinger.can_wait(self.spare.contains(&peer)) {
-                Effect::SendWithHeartbeat { peer, gossip }
-            } else {
-                Effect::Send { peer, gossip }
-            });
-        }
     }
 
     /// Whether the link with this neighbor is a low-power link, which carries no periodic pings.
@@ -259,22 +242,6 @@ impl Topology {
 
     fn send_all(&self, gossip: impl Fn() -> Gossip, out: &mut Vec<Effect>) {
         out.extend(self.links.peers().map(|peer| Effect::Send { peer: *peer, gossip: gossip() }));
-    }
-
-    fn ping(&mut self, now: Time, out: &mut Vec<Effect>) {
-        let live = self.graph.live_count();
-        let due = self.pinger.ping(now, live, self.is_partial(), &mut self.rng);
-        // A node that knows no other live node has just begun to join. If all nodes of a large network sent a ping at
-        // that moment, the pings would cost more than the joining.
-        if !due || self.links.is_empty() || live < 2 {
-            return;
-        }
-        let others = live.saturating_sub(1);
-        let text =
-            format!("hello, I see {others} other node{}", if others == 1 { "" } else { "s" });
-        if let Ok(text) = Text::new(text) {
-            self.broadcast(now, text, false, out);
-        }
     }
 
     fn link_up(
@@ -308,6 +275,7 @@ impl Topology {
         self.plumtree.link_down(peer, self.is_partial());
         self.router.link_down(peer);
         self.queries.link_down(peer);
+        self.shouts.link_down(peer);
         self.anti_entropy.link_down(peer);
         self.directory_sync.link_down(peer);
         if confirmed {
@@ -319,20 +287,30 @@ impl Topology {
     /// Marks a link as confirmed, because something has come over it. This shows that the neighbor wants the link, too.
     fn confirm_link(&mut self, now: Time, peer: &NodeId) {
         if self.links.confirm(peer) {
-            self.announcer.link_changed(now, !self.graph.is_alive(peer), &self.graph);
+            let is_urgent =
+                !self.graph.is_alive(peer) || self.selection.has_first_links(&self.links);
+            self.announcer.link_changed(now, is_urgent, &self.graph);
         }
     }
 
     fn measured(&mut self, now: Time, peer: &NodeId, rtt_us: u32) {
         self.confirm_link(now, peer);
         self.plumtree.measured(peer, rtt_us);
-        if !self.links.measured(now, peer, rtt_us, self.graph.live_count()) {
+        self.links.measured(peer, rtt_us);
+        let Some(link) = self.links.get(peer).filter(|link| link.has_moved(NOISE_US)) else {
             return;
-        }
-        // A changed round trip is no reason to wake a low-power link. It is announced with the next link state.
-        let is_first = self.links.get(peer).is_some_and(|link| link.rtt_us() == 0);
-        if is_first || !self.links.peers().any(|peer| self.saves_power_with(peer)) {
+        };
+        let noise_us = match self.is_partial() {
+            _ if self.links.peers().any(|peer| self.saves_power_with(peer)) => LOW_POWER_NOISE_US,
+            true => PARTIAL_NOISE_US,
+            false => NOISE_US,
+        };
+        if link.has_moved(u32::MAX) {
+            // The graph has no round trip for this link yet.
             self.announcer.links_changed(now, &self.graph);
+        } else if link.has_moved(noise_us) {
+            let pause = round_trip::pause(self.graph.size());
+            self.announcer.round_trip_changed(now + self.rng.between(pause / 2, pause));
         }
     }
 
@@ -374,7 +352,7 @@ impl Topology {
 
     fn configure(&mut self, now: Time, policy: &Policy) {
         self.graph.set_limits(policy.limits);
-        self.pinger.configure(now, policy.period);
+        self.pinger.configure(now, policy.period, policy.quiet);
         self.announcer.set_carries(now, policy.carries, &self.links);
         self.announcer.set_low_power(now, policy.low_power, &self.links);
         self.links.configure(policy.limits);
@@ -401,6 +379,7 @@ impl Core for Topology {
                 self.link_up(now, peer, dir, confirmed, out);
                 self.neighbor_met(now, &card, out);
                 self.queries.link_up(&card);
+                self.shouts.link_up(&card);
                 if new && self.is_partial() && self.plumtree.flood.is_none() {
                     // A node gives its card to its neighbors in the handshake and does not announce it. So each
                     // neighbor must spread the card. Only introduced nodes announce theirs.
@@ -454,7 +433,11 @@ impl Core for Topology {
                 let map = RouteMap { graph: &self.graph, links: &self.links };
                 self.router.trace(now, ticket, to, map, out);
             }
-            Event::Shout { text } => self.broadcast(now, text, true, out),
+            Event::Shout { ticket, text } => {
+                if let Err(refusal) = self.pacer.add(now, ticket, text) {
+                    out.push(Effect::Shouted { ticket, links: Err(refusal) });
+                }
+            }
             Event::RequestNodes { ids } => {
                 let known = ids.iter().filter_map(|id| self.graph.change_of(id)).collect();
                 out.push(Effect::NodeStates(known));
@@ -462,10 +445,12 @@ impl Core for Topology {
             Event::Leave => {
                 self.announcer.leave(now);
                 self.announce(now, out);
+                self.plumtree.drain(now, out);
             }
             Event::Configure(policy) => self.configure(now, &policy),
         }
         self.announcer.count_links(&self.links);
+        self.flush_shouts(now, out);
         self.plumtree.flush(now, out);
         self.flush_directory(now, out);
     }
@@ -479,6 +464,8 @@ impl Core for Topology {
             self.plumtree.next_wake(),
             self.router.next_wake(),
             self.queries.next_wake(),
+            self.shouts.next_wake(),
+            self.pacer.next_due(),
             self.directory_sync.next_wake(),
         ];
         timers.into_iter().flatten().min()
@@ -504,11 +491,13 @@ impl Core for Topology {
         let map = RouteMap { graph: &self.graph, links: &self.links };
         self.router.wake(now, map, out);
         self.wake_queries(now, out);
+        self.shouts.wake(Moment::new(now, &self.graph), &self.graph);
         if self.next_review().is_some_and(|at| now >= at) {
             self.review_links(now, out);
         }
         self.plumtree.follow_graph(now, &self.graph);
         self.plumtree.wake(now);
+        self.flush_shouts(now, out);
         self.plumtree.flush(now, out);
         self.flush_directory(now, out);
     }

@@ -12,6 +12,7 @@ use crate::mesh::record::{
     EPOCH_MAX, HOST_TAG, HOSTS_MAX, LINKS_MAX, LIST_TAG, LOST_MAX, LOW_POWER, LinkEntry, LinkState,
     PORT_TAG, Record, RecordBody, SIGNED_TAG,
 };
+use crate::mesh::shouts::BroadcastCounter;
 use crate::mesh::tags::Tags;
 use crate::mesh::{NodeId, Time, Ver};
 use crate::wire::bounded::{Blob, List, Text};
@@ -39,12 +40,13 @@ pub(super) struct CardContent {
     pub(super) leaving: bool,
 }
 
-/// Signs our records. Each record has a higher version than the one before.
+/// Signs our records. Each record has a higher version than the one of its kind before.
 pub(super) struct OwnRecords {
     me: NodeId,
     crypto: Arc<dyn Crypto + Send + Sync>,
     identity: Identity,
     ver: Ver,
+    broadcasts: BroadcastCounter,
     pub(super) card: CardContent,
     /// How often we have claimed our id again, because of a newer record with our id.
     copies: u32,
@@ -62,6 +64,7 @@ impl OwnRecords {
             ver: Ver { epoch: identity.epoch, seq: 0 },
             card: CardContent { member_tags: identity.card.tags.clone(), ..CardContent::default() },
             identity,
+            broadcasts: BroadcastCounter::default(),
             copies: 0,
             yield_until: Time(0),
             rival_epoch: None,
@@ -127,7 +130,8 @@ impl OwnRecords {
 
     /// Signs a ping, or a `shout` of a person.
     pub(super) fn sign_broadcast(&mut self, text: Text<CAST_BYTES_MAX>, shout: bool) -> Record {
-        let broadcast = Broadcast { id: self.me, ver: self.next_ver(), shout, text };
+        let ver = Ver { seq: self.broadcasts.next(shout), ..self.ver };
+        let broadcast = Broadcast { id: self.me, ver, shout, text };
         Record::sign(RecordBody::Cast(broadcast), &*self.crypto)
     }
 
@@ -146,7 +150,8 @@ impl OwnRecords {
         if settled && record.card().is_some() && record.ver().epoch < self.ver.epoch {
             out.push(Effect::DuplicateKey);
         }
-        if record.ver() <= self.ver {
+        // Broadcasts are numbered separately.
+        if record.ver() <= self.ver || record.broadcast().is_some() {
             return false;
         }
         if record.card().is_some_and(|card| card.leaving_ms.is_some()) {
@@ -160,6 +165,7 @@ impl OwnRecords {
 
     fn supersede(&mut self, epoch: u64, out: &mut Vec<Effect>) {
         self.ver = Ver { epoch: (epoch + 1).min(EPOCH_MAX), seq: 0 };
+        self.broadcasts = BroadcastCounter::default();
         self.rival_epoch.take_if(|rival| *rival <= epoch);
         out.push(Effect::Epoch(self.ver.epoch));
     }

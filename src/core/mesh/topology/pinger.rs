@@ -7,33 +7,31 @@ use crate::mesh::seeded_rng::SeededRng;
 
 /// Minimum interval between pings if the settings name none.
 const INTERVAL: Duration = Duration::from_secs(5);
-/// The interval is this long for each node beyond two. So a node receives about one ping in this time from all others
-/// together.
-const RECEIVED_EVERY: Duration = Duration::from_secs(5);
-/// Replaces [`RECEIVED_EVERY`] in a partial mesh. There each ping also costs `IHave` messages, and a large network
-/// should be quiet at rest.
-const RECEIVED_EVERY_OVER_TREE: Duration = Duration::from_secs(30);
+/// In a partial mesh, and for a quiet node, the interval is this long for each node beyond two. So
+/// a node receives about one ping in this time from all others together.
+const RECEIVED_EVERY: Duration = Duration::from_secs(30);
 
 /// Plans the pings of this node.
 #[derive(Debug)]
 pub(super) struct Pinger {
-    /// The interval from the settings. If there is none, the interval follows the size of the network.
+    /// The interval from the settings.
     fixed: Option<Duration>,
+    quiet: bool,
     next_at: Time,
     /// The interval that [`Pinger::next_at`] was planned with.
     interval: Duration,
 }
 
 impl Pinger {
-    pub(super) fn new(now: Time, fixed: Option<Duration>) -> Pinger {
+    pub(super) fn new(now: Time, fixed: Option<Duration>, quiet: bool) -> Pinger {
         let interval = fixed.unwrap_or(INTERVAL);
-        Pinger { fixed, next_at: now + interval, interval }
+        Pinger { fixed, quiet, next_at: now + interval, interval }
     }
 
     /// Applies the interval from changed settings.
-    pub(super) fn configure(&mut self, now: Time, fixed: Option<Duration>) {
-        if fixed != self.fixed {
-            *self = Pinger::new(now, fixed);
+    pub(super) fn configure(&mut self, now: Time, fixed: Option<Duration>, quiet: bool) {
+        if fixed != self.fixed || quiet != self.quiet {
+            *self = Pinger::new(now, fixed, quiet);
         }
     }
 
@@ -41,14 +39,13 @@ impl Pinger {
         self.next_at
     }
 
-    /// Whether pings are so rare that nobody notices if they wait for the next heartbeat, which is rare on a `spare`
-    /// link.
-    pub(super) fn can_wait(&self, spare: bool) -> bool {
-        self.fixed.is_none_or(|fixed| fixed >= INTERVAL && !spare)
+    /// Whether pings may wait for the next heartbeat, because nobody expects them on time.
+    pub(super) fn can_wait(&self) -> bool {
+        self.quiet && self.fixed.is_none()
     }
 
     fn interval_for(&self, live: usize, partial: bool) -> Duration {
-        let each = if partial { RECEIVED_EVERY_OVER_TREE } else { RECEIVED_EVERY };
+        let each = if partial || self.quiet { RECEIVED_EVERY } else { Duration::ZERO };
         let live = u32::try_from(live).unwrap_or(u32::MAX);
         self.fixed.unwrap_or(INTERVAL.max(each.saturating_mul(live.saturating_sub(2))))
     }
@@ -91,16 +88,16 @@ mod tests {
     #[test]
     fn the_interval_follows_the_size_of_the_network_unless_it_is_set() {
         let mut rng = SeededRng::new(1);
-        let mut pinger = Pinger::new(Time(0), None);
+        let mut pinger = Pinger::new(Time(0), None, true);
         assert_eq!(pinger.next_at(), Time(0) + INTERVAL);
-        assert!(pinger.ping(Time(0), 3, false, &mut rng), "three nodes are few");
+        assert!(pinger.ping(Time(0), 2, false, &mut rng), "two nodes are few");
         assert_eq!(pinger.next_at(), Time(0) + INTERVAL);
         assert!(!pinger.ping(Time(0), 1000, false, &mut rng), "the network has grown: spread out");
         assert!(pinger.ping(Time(0), 1000, false, &mut rng));
         assert_eq!(pinger.next_at(), Time(0) + 998 * RECEIVED_EVERY);
-        pinger.resized(Time(0), 3, false, &mut rng);
+        pinger.resized(Time(0), 2, false, &mut rng);
         assert!(pinger.next_at() <= Time(0) + INTERVAL, "it has shrunk again");
-        pinger.configure(Time(0), Some(Duration::from_secs(1)));
+        pinger.configure(Time(0), Some(Duration::from_secs(1)), true);
         assert!(pinger.ping(Time(0), 1000, true, &mut rng));
         assert_eq!(pinger.next_at(), Time(0) + Duration::from_secs(1));
     }

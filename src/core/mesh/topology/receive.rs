@@ -1,15 +1,15 @@
-//! Handles messages from neighbors. Records go into the graph, and broadcasts are shown to people. Both are passed on
-//! to nodes that lack them.
+//! Handles messages from neighbors. Records go into the graph, and are passed on to nodes that
+//! lack them.
 
 use std::sync::Arc;
 
+use super::broadcasts::may_broadcast;
 use super::cut_off::cut_off_from;
-use super::{Effect, ReceivedBroadcast, Topology};
+use super::{Effect, Topology};
 use crate::mesh::anti_entropy::requested;
 use crate::mesh::gossip::{BroadcastId, EagerPush, Gossip};
-use crate::mesh::graph::{Graph, InsertOutcome};
-use crate::mesh::links::Links;
-use crate::mesh::record::{LIST_TAG, LinkState, Record, RecordBody, RecordKind, SignedRecord};
+use crate::mesh::graph::InsertOutcome;
+use crate::mesh::record::{LIST_TAG, LinkState, Record, RecordKind, SignedRecord};
 use crate::mesh::route::{RouteMap, RouteOutcome, RoutedMessage};
 use crate::mesh::{NodeId, Time, Ver};
 use crate::wire::bounded::List;
@@ -56,6 +56,7 @@ impl Topology {
             Gossip::Route(message) => return self.route_received(now, peer, message, out),
             Gossip::Query(frame) => return self.query_received(now, peer, *frame, out),
             Gossip::Directory(message) => return self.directory_received(now, peer, message, out),
+            Gossip::Shouts(message) => return self.repair_received(now, peer, message),
             Gossip::IHave(names) => return self.names_received(now, &peer, &names),
             Gossip::Graft(names) => return plumtree.graft_received(now, &peer, &names, graph),
             Gossip::Prune => return plumtree.pruned(now, &peer),
@@ -197,6 +198,8 @@ impl Topology {
             InsertOutcome::New { lost } => {
                 let overdue = record.links().into_iter().flat_map(LinkState::overdue);
                 out.extend(overdue.filter_map(|peer| self.watch(peer)));
+                // If the author has given up its link with us, its goodbye may not have arrived.
+                out.extend(self.watch(id).filter(|_| lost.contains(&self.graph.me())));
                 out.extend(lost.into_iter().map(|peer| Effect::LostByOther { peer }));
                 self.derivations.record_changed(now, self.graph.listed());
                 return true;
@@ -235,63 +238,6 @@ impl Topology {
         }
     }
 
-    /// Handles a ping or a shout. `pushed` is the number of links that it came over; none if it did not come over the
-    /// broadcast tree.
-    fn broadcast_received(
-        &mut self,
-        now: Time,
-        peer: NodeId,
-        signed: Arc<SignedRecord>,
-        pushed: Option<u8>,
-        out: &mut Vec<Effect>,
-    ) {
-        let Ok(record) = self.crypto.open(&signed) else {
-            return self.forged_received(now, &peer);
-        };
-        let RecordBody::Cast(broadcast) = record.body() else {
-            self.dropped_records += 1;
-            return;
-        };
-        let from = record.id();
-        if from == self.graph.me() || !may_broadcast(&from, &self.graph, &self.links) {
-            return;
-        }
-        self.broadcasts.forget_dead(&self.graph);
-        if !self.broadcasts.insert(from, record.ver()) {
-            if pushed.is_some() {
-                self.plumtree.duplicate_received(now, &record, &peer);
-            }
-            return;
-        }
-        // Without the tree, a broadcast comes from its author or over one node that passes it on.
-        let hops = pushed.unwrap_or(if from == peer { 1 } else { 2 });
-        let label = self.graph.card(&from).and_then(|r| r.card()).map(|c| c.label.to_string());
-        // A ban is local, so the broadcast is still passed on to nodes that may want it.
-        if self.access.permits(&from) {
-            out.push(Effect::BroadcastReceived(ReceivedBroadcast {
-                from,
-                label: self.access.name(&from).map(str::to_owned).or(label).unwrap_or_default(),
-                text: broadcast.text.to_string(),
-                shout: broadcast.shout,
-                rtt_us: self.links.rtt_to(&from),
-                hops,
-            }));
-        }
-        match pushed {
-            Some(_) => self.plumtree.first_received(now, &record, hops, &peer),
-            None => self.plumtree.arrived(now, &record),
-        }
-        if pushed.is_some() || self.is_partial() {
-            self.plumtree.relay(now, &record, hops, &peer);
-            return self.plumtree.keep(record);
-        }
-        for peer in cut_off_from(&from, &self.graph, &self.links) {
-            if broadcast.shout || !self.saves_power_with(&peer) {
-                out.push(Effect::Send { peer, gossip: Gossip::Cast(signed.clone()) });
-            }
-        }
-    }
-
     fn names_received(&mut self, now: Time, peer: &NodeId, names: &[BroadcastId]) {
         let Topology { graph, links, broadcasts, plumtree, .. } = self;
         plumtree.names_received(now, peer, names, |name| match name.kind {
@@ -327,9 +273,4 @@ impl Topology {
             }
         }
     }
-}
-
-/// Whether broadcasts of a node are accepted. The node must be alive in the graph or linked with us.
-fn may_broadcast(id: &NodeId, graph: &Graph, links: &Links) -> bool {
-    graph.is_alive(id) || links.contains(id)
 }

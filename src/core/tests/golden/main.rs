@@ -15,6 +15,7 @@ mod notation;
 mod queries;
 mod records;
 mod replicas;
+mod shouts;
 mod tickets;
 
 use std::fmt::Debug;

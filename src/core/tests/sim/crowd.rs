@@ -8,9 +8,10 @@ use kith_core::mesh::peers::{AddressFrame, Event};
 use kith_core::wire::bounded::List;
 use kith_core::wiring::Signal;
 
+use crate::STEP;
 use crate::engine::world::World;
 use crate::partial::{AUTO, LOOK, all_know_all, at_rest, network};
-use crate::run::seeds;
+use crate::run::{Times, seeds};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -101,4 +102,29 @@ fn only_the_first_introduction_by_a_dialled_node_causes_dials() {
         w.counts.dials - before
     };
     assert_eq!([dials(0, 2), dials(1, 2), dials(1, 3)], [0, 1, 0]);
+}
+
+#[test]
+fn on_a_lan_a_crowd_and_a_single_newcomer_wait_for_few_timers() {
+    let [mut starts, mut joins] = [Times::default(), Times::default()];
+    for seed in seeds(20) {
+        let mut w = network("on_a_lan_a_crowd", seed, 51, AUTO);
+        w.net.weather.delay = (SECOND / 5000, SECOND / 1000);
+        rush(&mut w, 0..50);
+        starts.add(w.run_until(5 * SECOND, STEP, all_know_all));
+        println!(
+            "SEED {seed} ann {} gossip {} beats {} dials {}",
+            w.counts.announcements, w.counts.gossip, w.counts.beats, w.counts.dials
+        );
+        w.run_for(30 * SECOND);
+        w.crash(9);
+        w.run_for(3 * SECOND);
+        rush(&mut w, 50..51);
+        joins.add(w.run_until(5 * SECOND, STEP / 2, |w| {
+            let links = w.truth().links[50].len();
+            if links < AUTO.at_once() { Err(format!("{links} links")) } else { all_know_all(w) }
+        }));
+    }
+    starts.check("a cold start of 50", 2 * SECOND, 2 * SECOND);
+    joins.check("a join among 50", SECOND / 5, SECOND / 5);
 }

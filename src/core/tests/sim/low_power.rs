@@ -47,22 +47,27 @@ fn an_idle_link_carries_a_heartbeat_every_45_seconds_and_no_pings() {
         w.laws.healthy = (0..2).collect();
         let casts = w.counts.casts;
         let beats = beats_in(&mut w, 15 * MINUTE);
-        if !(19..=21).contains(&beats) || w.counts.casts > casts || w.counts.evidence > 0 {
+        // Each end signs its records again once, and verifies that they have arrived.
+        if !(19..=23).contains(&beats) || w.counts.casts > casts || w.counts.evidence > 0 {
             w.broken(format!("{beats} heartbeats and {} pings", w.counts.casts - casts));
         }
     }
 }
 
 #[test]
-fn changed_round_trips_are_not_announced_over_resting_links() {
+fn only_much_changed_round_trips_are_announced_over_resting_links() {
     for seed in seeds(50) {
         let mut w = resting("changed_round_trips", seed, 3);
         let before = w.counts.announcements;
-        w.net.slow_down(1, Duration::from_millis(200));
+        w.net.slow_down(1, Duration::from_millis(6));
         w.run_for(5 * MINUTE);
         if w.counts.announcements > before {
             w.broken(format!("{} announcements", w.counts.announcements - before));
         }
+        w.net.slow_down(1, Duration::from_millis(200));
+        w.run_for(MINUTE);
+        let graph = w.hosts[0].process.as_ref().unwrap().topology.graph();
+        assert!(graph.rtt_us(&w.hosts[1].id, &w.hosts[2].id) > Some(400_000), "seed {seed}");
     }
 }
 

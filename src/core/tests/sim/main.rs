@@ -4,6 +4,7 @@
 
 mod callback;
 mod carried;
+mod churn;
 mod crowd;
 #[allow(dead_code, reason = "the program examples/swarm uses more of it")]
 mod engine;
@@ -15,8 +16,11 @@ mod low_power;
 mod meeting;
 mod partial;
 mod queries;
+mod resting;
 mod routing;
 mod run;
+mod services;
+mod shouting;
 
 use std::time::Duration;
 

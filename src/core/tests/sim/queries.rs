@@ -37,6 +37,7 @@ struct Cluster {
     w: World,
     /// By ticket, which is also the payload.
     reports: Vec<Report>,
+    timeout: Duration,
 }
 
 fn is_web(host: usize) -> bool {
@@ -51,7 +52,7 @@ fn answer(host: usize, ticket: usize) -> QueryAnswer {
 impl Cluster {
     fn new(test: &str, seed: u64, hosts: usize, plan: NeighborPolicy) -> Cluster {
         let w = World::new(test, seed, hosts, Weather::default());
-        let mut cluster = Cluster { w, reports: Vec::new() };
+        let mut cluster = Cluster { w, reports: Vec::new(), timeout: TIMEOUT };
         for host in 0..hosts {
             let w = &mut cluster.w;
             w.net.hide(host, host % 4 == CALLER);
@@ -94,7 +95,7 @@ impl Cluster {
             filter: TagFilter::parse(["role=web"]).unwrap(),
             online_only: false,
             to: None,
-            timeout: TIMEOUT,
+            timeout: self.timeout,
         };
         self.tell(CALLER, QueryEvent::Start(ticket, Box::new(query)));
     }
@@ -151,6 +152,10 @@ impl Cluster {
     fn expect_all_answers_within(&mut self, span: Duration) {
         self.ask();
         self.run_for(span);
+        self.expect_all_answers();
+    }
+
+    fn expect_all_answers(&self) {
         self.check_reports();
         for (host, outcome) in &self.reports.last().unwrap().outcomes {
             if !matches!(outcome, QueryOutcome::Answered(_)) {
@@ -200,5 +205,28 @@ fn two_hundred_nodes_answer_before_any_retry() {
         let plan = NeighborPolicy { degree: 8, ..PARTIAL };
         let mut cluster = Cluster::new("two_hundred_nodes_answer", seed, 200, plan);
         cluster.expect_all_answers_within(Duration::from_millis(400));
+    }
+}
+
+#[test]
+fn a_query_survives_dead_connections_and_an_outage_shorter_than_its_timeout() {
+    for seed in seeds(8) {
+        let plan = if seed % 2 == 0 { FULL } else { PARTIAL };
+        let mut cluster = Cluster::new("a_query_survives", seed, 7, plan);
+        let target = 4 + cluster.w.rng.index(3);
+        cluster.w.forget_connection(CALLER, target);
+        cluster.expect_all_answers_within(TIMEOUT);
+        // The outage begins at any step of the exchange.
+        let outage = Duration::from_secs(*cluster.w.dice_pick(&[2, 8, 20, 90]));
+        cluster.timeout = outage + TIMEOUT;
+        cluster.ask();
+        let pause = cluster.w.rng.between(Duration::ZERO, 2 * STEP);
+        cluster.w.run_for(pause);
+        let cut_off = *cluster.w.dice_pick(&[CALLER, target]);
+        cluster.w.net.move_to([cut_off], 1);
+        cluster.run_for(outage);
+        cluster.w.net.move_to([cut_off], 0);
+        cluster.run_for(TIMEOUT + STEP);
+        cluster.expect_all_answers();
     }
 }

@@ -23,7 +23,7 @@ impl Times {
 
     fn at(&self, permille: usize) -> Duration {
         self.0
-            .get((self.0.len() * permille / 1000).min(self.0.len() - 1))
+            .get((self.0.len() * permille / 1000).min(self.0.len().saturating_sub(1)))
             .copied()
             .unwrap_or_default()
     }

@@ -94,6 +94,9 @@ impl World {
     ) {
         use topology::Effect;
         for effect in effects {
+            if let Effect::Send { peer, .. } = &effect {
+                todo.extend(self.data_sent(host, *peer));
+            }
             match effect {
                 Effect::Send { peer, gossip } | Effect::SendWithHeartbeat { peer, gossip } => {
                     self.note_told(host, &gossip);
@@ -119,9 +122,16 @@ impl World {
                 Effect::BroadcastReceived(said) => {
                     self.counts.casts += 1;
                     if said.shout {
-                        self.shouts.heard(self.now, &said);
+                        self.shouts.heard(self.now, host, &said);
                         *self.casts.entry((host, said.text)).or_default() += 1;
                     }
+                }
+                Effect::Shouted { links: Ok(_), .. } => self.shouts.sent += 1,
+                Effect::Shouted { links: Err(_), .. } => self.shouts.refused += 1,
+                Effect::ShoutsMissed { from, count } => {
+                    let name = self.name(&from);
+                    self.log(|| format!("n{host} missed {count} from {name}"));
+                    self.shouts.inboxes.entry((host, from)).or_default().missed += count as usize;
                 }
                 Effect::Query(effect) => self.query_effects.push((host, effect)),
                 Effect::Traced { ticket, outcome } => {
@@ -139,6 +149,14 @@ impl World {
                 }
             }
         }
+    }
+
+    /// Tells the failure detector of data, as the writer of a link does.
+    fn data_sent(&mut self, host: usize, peer: NodeId) -> Option<Signal> {
+        let (pipe, side) = self.link(host, &peer).or_else(|| self.carried_link(host, &peer))?;
+        let end = &mut self.pipes.get_mut(&pipe)?.ends[side];
+        let is_first = !std::mem::replace(&mut end.unverified, true);
+        is_first.then_some(Signal::FailureDetector(failure_detector::Event::DataSent { peer }))
     }
 
     /// Counts the announcements of a process. Each announcement counts once, however many links it is sent over.

@@ -44,6 +44,7 @@ impl World {
         self.counts.ended.add(&process.topology.tree_counts());
         let epoch = self.hosts[host].book.epoch;
         self.hosts[host].book = process.peers.book().clone();
+        self.hosts[host].directory = process.topology.saved_directory(process.clock(self.now));
         self.hosts[host].book.epoch = epoch.max(process.peers.book().epoch);
         for (pipe, side) in process.conns.values() {
             self.abandon(*pipe, *side, last.clone());
@@ -98,6 +99,15 @@ impl World {
         }
     }
 
+    /// A firewall forgets the connection between two hosts, if there is one. New ones work.
+    pub fn forget_connection(&mut self, a: usize, b: usize) {
+        self.log(|| format!("the connection of n{a} and n{b} is forgotten"));
+        let link = self.link(a, &self.hosts[b].id);
+        if let Some(pipe) = link.and_then(|(pipe, _)| self.pipes.get_mut(&pipe)) {
+            pipe.forgotten = true;
+        }
+    }
+
     /// Starts all hosts within `span`. Each dials the first `seeds` hosts.
     pub fn start_all(&mut self, span: Duration, seeds: usize) {
         let hosts = self.hosts.len();
@@ -124,6 +134,7 @@ impl World {
     /// Deletes the state directory of a host. The host keeps its key, which is stored elsewhere.
     pub fn lose_disk(&mut self, host: usize) {
         self.hosts[host].book = AddressBook::default();
+        self.hosts[host].directory.clear();
     }
 
     /// Gives the second host the key of the first one.
@@ -136,7 +147,7 @@ impl World {
     pub fn shout(&mut self, host: usize, text: &str) {
         self.shouts.said(self.now, text);
         let text = Text::new(text).expect("short");
-        self.act(host, Signal::Topology(topology::Event::Shout { text }));
+        self.act(host, Signal::Topology(topology::Event::Shout { ticket: 0, text }));
     }
 
     pub fn dice_pick<'a, T>(&mut self, items: &'a [T]) -> &'a T {

@@ -5,7 +5,9 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use kith_core::mesh::access::{Access, Hold, Roster};
 use kith_core::mesh::address_book::AddressBook;
+use kith_core::mesh::directory::SavedDevice;
 use kith_core::mesh::failure_detector::{self, FailureDetector};
 use kith_core::mesh::graph::GraphLimits;
 use kith_core::mesh::neighbor_selection::{MeshMode, NeighborPolicy};
@@ -34,6 +36,9 @@ pub struct Host {
     /// Whether the host listens on `0.0.0.0`. It then does not know its own address until its links show it.
     pub everywhere: bool,
     pub book: AddressBook,
+    pub directory: Vec<SavedDevice>,
+    /// Replaces the label that is made from the host's number.
+    pub label: Option<String>,
     pub process: Option<Box<Process>>,
     pub boots: u32,
     pub stopped: bool,
@@ -84,6 +89,7 @@ pub struct Policies {
     pub topology: topology::Policy,
     pub pulse: failure_detector::Policy,
     pub forwarder: forwarder::Policy,
+    pub roster: Option<Arc<Roster>>,
 }
 
 impl Default for Policies {
@@ -98,6 +104,7 @@ impl Default for Policies {
                 low_power: false,
             },
             forwarder: forwarder::Policy { carried_max: 64, ..Default::default() },
+            roster: None,
         }
     }
 }
@@ -135,6 +142,7 @@ pub fn peers_policy(plan: NeighborPolicy) -> peers::Policy {
         incoming: IncomingPolicy { links_max: 128, pending_max: 64, per_address_max: 16 },
         outgoing: OutgoingPolicy { dials_max: 16, dials_per_second: 64 },
         proxy: None,
+        forget_after: Duration::from_secs(86_400),
         low_power: false,
         peers: PeerPolicy {
             attempts_max: 4,
@@ -158,6 +166,7 @@ fn topology_policy(plan: NeighborPolicy) -> topology::Policy {
         degree_max: 128,
         plan,
         carries: true,
+        quiet: true,
         low_power: false,
     }
 }
@@ -172,6 +181,8 @@ impl Host {
             names: Vec::new(),
             everywhere: false,
             book: AddressBook::default(),
+            directory: Vec::new(),
+            label: None,
             process: None,
             boots: 0,
             stopped: false,
@@ -217,7 +228,7 @@ impl Host {
             port: self.addr.port(),
             card: Card {
                 network: Text::new("sim").expect("short"),
-                label: Text::new(label).expect("short"),
+                label: Text::new(self.label.as_deref().unwrap_or(label)).expect("short"),
                 ..Card::default()
             },
             epoch,
@@ -228,12 +239,18 @@ impl Host {
         peers.low_power = self.low_power;
         topology.low_power = self.low_power;
         let pulse = failure_detector::Policy { low_power: self.low_power, ..policies.pulse };
+        let mut topology = Topology::new(identity, topology, crypto);
+        if policies.roster.is_some() {
+            let access = Access { roster: policies.roster.clone(), ..Access::default() };
+            topology = topology.with_directory(self.directory.clone(), &self.book, access);
+        }
         self.process.insert(Box::new(Process {
             boot: self.boots,
             started: now,
             skew: self.skew,
-            peers: Peers::new(home, peers, self.book.clone(), seed),
-            topology: Topology::new(identity, topology, crypto),
+            peers: Peers::new(home, peers, self.book.clone(), seed)
+                .with_members(policies.roster.clone(), Hold::Nobody),
+            topology,
             pulse: FailureDetector::new(pulse, seed ^ 1),
             forwarder: Forwarder::new(self.id, policies.forwarder.clone()),
             root: 0,

@@ -118,7 +118,7 @@ impl Net {
     }
 
     /// The delay of an ordered pair without jitter.
-    fn base(&self, from: usize, to: usize) -> Duration {
+    pub fn base(&self, from: usize, to: usize) -> Duration {
         let (low, high) = self.weather.delay;
         let span = u64::try_from(high.saturating_sub(low).as_micros()).unwrap_or(u64::MAX);
         let pair = ((from as u64) << 32) | to as u64;

@@ -67,11 +67,22 @@ pub struct End {
     pub hello_at: Time,
     /// What has arrived while the connection waits for its verdict.
     pub unread: Vec<Item>,
+    /// Whether data was written since the last heartbeat.
+    pub unverified: bool,
 }
 
 impl End {
     pub fn new(host: usize, boot: u32, conn: ConnId, stage: Stage) -> End {
-        End { host, boot, conn, stage, card: None, hello_at: Time(0), unread: Vec::new() }
+        End {
+            host,
+            boot,
+            conn,
+            stage,
+            card: None,
+            hello_at: Time(0),
+            unread: Vec::new(),
+            unverified: false,
+        }
     }
 }
 
@@ -94,17 +105,19 @@ pub struct Pipe {
     pub young: bool,
     /// The hosts that carry the pipe; `None` for a direct connection.
     pub way: Option<Box<Way>>,
+    /// Whether a firewall drops all its packets.
+    pub forgotten: bool,
 }
 
 impl Pipe {
     pub fn new(expect: Option<NodeId>, ends: [End; 2]) -> Pipe {
-        Pipe { expect, ends, lanes: Default::default(), young: true, way: None }
+        Pipe { expect, ends, lanes: Default::default(), young: true, way: None, forgotten: false }
     }
 
     /// Whether items from this side are lost on the way.
     pub fn is_cut(&self, net: &Net, side: usize) -> bool {
         match &self.way {
-            None => net.is_cut(self.ends[side].host, self.ends[1 - side].host),
+            None => self.forgotten || net.is_cut(self.ends[side].host, self.ends[1 - side].host),
             Some(way) => way.legs(side).any(|(from, to)| net.is_cut(from, to)),
         }
     }

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use kith_core::mesh::failure_detector::Beat;
 use kith_core::mesh::gossip::HeartbeatMessage;
 use kith_core::mesh::peers::{AddressFrame, CloseReason, ConnectionEnd, Event};
 use kith_core::mesh::record::Record;
@@ -44,6 +45,11 @@ impl World {
         let now = self.now;
         let Some(p) = self.pipes.get_mut(&pipe) else { return };
         let (from, to) = (p.ends[side].host, p.ends[1 - side].host);
+        if let Item::Beat(beat) = &item
+            && matches!(**beat, HeartbeatMessage::Ping { .. } | HeartbeatMessage::Pong { .. })
+        {
+            p.ends[side].unverified = false;
+        }
         let connect = matches!(item, Item::Syn) || (side == 0 && p.ends[0].stage == Stage::Syn);
         let closed = p.is_cut(&self.net, side) || connect && !self.net.may_connect(from, to);
         let lane = &mut p.lanes[side];
@@ -226,15 +232,15 @@ impl World {
         let (host, peer) = (p.ends[side].host, self.hosts[p.ends[1 - side].host].id);
         let direct = p.way.is_none();
         let mine = self.hosts[host].process.as_ref().map_or(0, |p| p.root);
-        let (root, rtt_us) = match beat {
+        let (root, beat) = match beat {
             HeartbeatMessage::Ping { sent_us, rtt_us, root } => {
                 let pong = HeartbeatMessage::Pong { sent_us, root: mine };
                 self.transmit(pipe, side, Item::Beat(Box::new(pong)));
-                (root, (rtt_us != 0).then_some(rtt_us))
+                (root, Beat::Ping((rtt_us != 0).then_some(rtt_us)))
             }
             HeartbeatMessage::Pong { sent_us, root } => {
                 let rtt = at.0.saturating_sub(sent_us);
-                (root, Some(u32::try_from(rtt).unwrap_or(u32::MAX)))
+                (root, Beat::Pong(u32::try_from(rtt).ok()))
             }
             HeartbeatMessage::Ask { .. } | HeartbeatMessage::Answer { .. } => {
                 return self.act(
@@ -247,7 +253,7 @@ impl World {
             VecDeque::from([Signal::FailureDetector(failure_detector::Event::HeartbeatReceived {
                 peer,
                 at,
-                rtt_us,
+                beat,
             })]);
         if root != mine && direct {
             todo.push_back(Signal::Topology(topology::Event::RootDiffers { peer }));

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use kith_core::mesh::Time;
 use kith_core::mesh::topology::ReceivedBroadcast;
+use kith_core::mesh::{NodeId, Time};
 
 /// A shout.
 pub struct Shout {
@@ -15,19 +15,36 @@ pub struct Shout {
     pub hops_max: u8,
 }
 
-/// All shouts, by their texts.
+/// What one host has of the shouts of another.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Inbox {
+    /// The texts, in the order of delivery.
+    pub texts: Vec<String>,
+    /// How many were reported as missed.
+    pub missed: usize,
+}
+
+/// All shouts.
 #[derive(Default)]
-pub struct Shouts(BTreeMap<String, Shout>);
+pub struct Shouts {
+    by_text: BTreeMap<String, Shout>,
+    /// By receiver and author.
+    pub inboxes: BTreeMap<(usize, NodeId), Inbox>,
+    /// How many shouts their authors have sent, and refused to send.
+    pub sent: usize,
+    pub refused: usize,
+}
 
 impl Shouts {
     /// Adds a shout.
     pub fn said(&mut self, now: Time, text: &str) {
-        self.0.insert(text.into(), Shout { said_at: now, heard: Vec::new(), hops_max: 0 });
+        self.by_text.insert(text.into(), Shout { said_at: now, heard: Vec::new(), hops_max: 0 });
     }
 
     /// Records that a node has received a shout.
-    pub fn heard(&mut self, now: Time, said: &ReceivedBroadcast) {
-        if let Some(shout) = self.0.get_mut(&said.text) {
+    pub fn heard(&mut self, now: Time, host: usize, said: &ReceivedBroadcast) {
+        self.inboxes.entry((host, said.from)).or_default().texts.push(said.text.clone());
+        if let Some(shout) = self.by_text.get_mut(&said.text) {
             shout.heard.push(now.since(shout.said_at));
             shout.hops_max = shout.hops_max.max(said.hops);
         }
@@ -35,11 +52,11 @@ impl Shouts {
 
     /// Removes all shouts.
     pub fn clear(&mut self) {
-        self.0.clear();
+        *self = Shouts::default();
     }
 
     /// All shouts.
     pub fn all(&self) -> impl Iterator<Item = (&str, &Shout)> {
-        self.0.iter().map(|(text, shout)| (text.as_str(), shout))
+        self.by_text.iter().map(|(text, shout)| (text.as_str(), shout))
     }
 }

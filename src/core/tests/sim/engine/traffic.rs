@@ -143,7 +143,9 @@ fn gossip_bytes(gossip: &Gossip) -> (Kind, u64) {
             (Kind::Names, 1 + number(names.len() as u64) + names.iter().map(name).sum::<u64>())
         }
         Gossip::Prune => (Kind::Names, 1),
-        Gossip::Evened(_) | Gossip::Directory(_) => (Kind::Comparing, encoded(gossip)),
+        Gossip::Evened(_) | Gossip::Directory(_) | Gossip::Shouts(_) => {
+            (Kind::Comparing, encoded(gossip))
+        }
         Gossip::Route(_) | Gossip::Query(_) => (Kind::Routed, encoded(gossip)),
     }
 }

@@ -1,0 +1,69 @@
+//! The messages with which neighbors find and repair gaps in a series of shouts.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::mesh::NodeId;
+use crate::mesh::record::SignedRecord;
+use crate::wire::bounded::List;
+
+/// Maximum number of entries in one message.
+pub const ENTRIES_MAX: usize = 128;
+
+/// Identifies the shouts of one run of a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct SeriesId {
+    /// The node.
+    pub author: NodeId,
+    /// The epoch of its run.
+    pub epoch: u64,
+}
+
+/// A place in a series. It has an age instead of a time, so wrong clocks do not matter.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Position {
+    /// The number of a shout.
+    pub number: u32,
+    /// That shout and all before it are at least this old.
+    pub age_ms: u64,
+}
+
+/// A message between neighbors with the capability `shouts`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ShoutMessage {
+    /// How far the sender is in these series. It is repeated until it is confirmed.
+    Have(List<(SeriesId, Position), ENTRIES_MAX>),
+    /// The sender needs nothing up to these numbers.
+    Confirm(List<(SeriesId, u32), ENTRIES_MAX>),
+    /// Requests the next shouts of a series.
+    Want {
+        /// The series.
+        series: SeriesId,
+        /// The last number that the sender does not need.
+        after: u32,
+        /// Older shouts were not meant for the sender.
+        within_ms: u64,
+    },
+    /// Answers [`ShoutMessage::Want`].
+    Repair {
+        /// The series.
+        series: SeriesId,
+        /// The last shout that is left out, because it is too old or not in the buffer.
+        omitted: Option<Position>,
+        /// The next shouts, each with its age in milliseconds.
+        shouts: List<(u64, Arc<SignedRecord>), ENTRIES_MAX>,
+    },
+}
+
+impl ShoutMessage {
+    /// What the message costs in the sender's budget, in records.
+    pub(in crate::mesh) fn cost(&self) -> usize {
+        match self {
+            ShoutMessage::Have(entries) => 1 + entries.len() / 16,
+            ShoutMessage::Confirm(entries) => 1 + entries.len() / 64,
+            ShoutMessage::Want { .. } => 1,
+            ShoutMessage::Repair { shouts, .. } => 1 + shouts.len() / 4,
+        }
+    }
+}

@@ -1,0 +1,30 @@
+//! Numbers the shouts of one run without gaps, inside the version that every broadcast has.
+//!
+//! The upper half of `Ver::seq` counts pings from 1, and the lower half counts shouts. Versions
+//! thus rise as older nodes expect, and the author's signature covers the number.
+
+use crate::mesh::record::Broadcast;
+
+const PING: u64 = 1 << 32;
+
+/// The `Ver::seq` of this node's last broadcast. At the highest rates, each half lasts six years.
+#[derive(Debug)]
+pub(in crate::mesh) struct BroadcastCounter(u64);
+
+impl Default for BroadcastCounter {
+    fn default() -> BroadcastCounter {
+        BroadcastCounter(PING)
+    }
+}
+
+impl BroadcastCounter {
+    pub fn next(&mut self, shout: bool) -> u64 {
+        self.0 = self.0.saturating_add(if shout { 1 } else { PING });
+        self.0
+    }
+}
+
+/// The number of a shout, from 1. None for a ping, and for a shout of version 0.4 or older.
+pub(in crate::mesh) fn number_of(broadcast: &Broadcast) -> Option<u32> {
+    (broadcast.shout && broadcast.ver.seq > PING).then_some((broadcast.ver.seq % PING) as u32)
+}
