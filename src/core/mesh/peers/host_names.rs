@@ -1,7 +1,9 @@
 //! The host names of peers: those on their cards, and those at which a person has connected to them. A name is resolved
 //! at each dial, because dynamic DNS gives it a new address whenever the peer's home gets one.
+//!
+//! Many systems have no DNS cache, so lookups back off while nothing changes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -11,6 +13,13 @@ use crate::mesh::{NodeId, Time};
 
 /// Minimum time between two lookups of a name. Dials in between use the last answer.
 const AGAIN: Duration = Duration::from_secs(5);
+/// Maximum time for which an answer is used: the usual TTL of dynamic DNS.
+const AGAIN_MAX: Duration = Duration::from_secs(60);
+/// An answer is used for the time since the last change, divided by this number. A move usually
+/// follows soon after a disconnect, so the wait grows slowly.
+const BACKOFF_DIVISOR: u32 = 8;
+/// A name that has not been looked up for this long is forgotten.
+const FORGET_AFTER: Duration = Duration::from_secs(600);
 /// Maximum number of lookups under way. Each may take half a minute if no name server answers.
 const AT_ONCE_MAX: usize = 16;
 /// Maximum number of addresses of one name that are dialled.
@@ -18,9 +27,41 @@ const ADDRS_MAX: usize = 4;
 /// Maximum number of names that are remembered from `connect`.
 const TYPED_MAX: usize = 256;
 
-/// The recent lookups: when each was answered, or none while it is under way.
+/// The recent lookups, by name.
 #[derive(Debug, Default)]
-pub(super) struct Lookups(BTreeMap<String, Option<Time>>);
+pub(super) struct Lookups(BTreeMap<String, Lookup>);
+
+#[derive(Debug)]
+struct Lookup {
+    /// When it was answered; none while it is under way.
+    answered: Option<Time>,
+    /// The last successful answer.
+    addrs: BTreeSet<SocketAddr>,
+    /// When the backoff began.
+    since: Time,
+}
+
+impl Lookup {
+    fn new(now: Time) -> Lookup {
+        Lookup { answered: None, addrs: BTreeSet::new(), since: now }
+    }
+
+    fn is_due(&self, now: Time) -> bool {
+        let wait = (now.since(self.since) / BACKOFF_DIVISOR).clamp(AGAIN, AGAIN_MAX);
+        self.answered.is_some_and(|at| now.since(at) >= wait)
+    }
+
+    fn finish(&mut self, now: Time, found: Option<&[SocketAddr]>) {
+        self.answered = Some(now);
+        let Some(found) = found else { return };
+        // Name servers rotate their answers, so the order is no change.
+        let addrs = found.iter().copied().collect();
+        if self.addrs != addrs {
+            self.addrs = addrs;
+            self.since = now;
+        }
+    }
+}
 
 impl Peers {
     pub(super) fn hosts_of(&self, id: &NodeId) -> impl Iterator<Item = &String> {
@@ -46,15 +87,24 @@ impl Peers {
         self.hosts_of(id).next().is_some()
     }
 
-    /// Resolves the names of a peer that is being dialled.
+    /// Resolves the names of a peer that is being dialled. The backoff starts again when the peer
+    /// disconnects, and when this device wakes up or changes its network.
     pub(super) fn look_up_hosts(&mut self, now: Time, id: NodeId, out: &mut Vec<Effect>) {
         let names: Vec<String> = self.hosts_of(&id).cloned().collect();
+        let disconnected = self.known.get(&id).map_or(now, |peer| peer.since);
         let lookups = &mut self.lookups.0;
-        lookups.retain(|_, answered| answered.is_none_or(|at| now.since(at) < AGAIN));
+        lookups.retain(|_, lookup| lookup.answered.is_none_or(|at| now.since(at) < FORGET_AFTER));
         for name in names {
-            let under_way = lookups.values().filter(|answered| answered.is_none()).count();
-            if under_way < AT_ONCE_MAX && !lookups.contains_key(&name) {
-                lookups.insert(name.clone(), None);
+            if let Some(lookup) = lookups.get_mut(&name) {
+                let has_moved = self.status.has_moved_since(lookup.since);
+                lookup.since = if has_moved { now } else { lookup.since.max(disconnected) };
+                if !lookup.is_due(now) {
+                    continue;
+                }
+            }
+            let under_way = lookups.values().filter(|lookup| lookup.answered.is_none()).count();
+            if under_way < AT_ONCE_MAX {
+                lookups.entry(name.clone()).or_insert_with(|| Lookup::new(now)).answered = None;
                 out.push(Effect::LookUp { name });
             }
         }
@@ -68,8 +118,8 @@ impl Peers {
         name: &str,
         found: &Result<Vec<SocketAddr>, String>,
     ) {
-        let Some(answered) = self.lookups.0.get_mut(name) else { return };
-        *answered = Some(now);
+        let Some(lookup) = self.lookups.0.get_mut(name) else { return };
+        lookup.finish(now, found.as_deref().ok());
         let mut ids = self.known.ids(|_| true);
         ids.retain(|id| self.hosts_of(id).any(|host| host == name));
         for id in ids {

@@ -23,6 +23,7 @@ struct Lonely {
     now: Time,
     /// What host names resolve to.
     dns: Option<SocketAddr>,
+    lookups: usize,
 }
 
 fn off(card: Card) -> NodeView {
@@ -45,7 +46,7 @@ impl Lonely {
         let members = ids.map(|id: NodeId| (id, id.short())).collect();
         let roster = Some(Arc::new(Roster { members, ..Roster::default() }));
         let peers = registry(0, seeds, book).with_members(roster, Hold::Nobody);
-        Lonely { peers, now: Time(0), dns: None }
+        Lonely { peers, now: Time(0), dns: None, lookups: 0 }
     }
 
     fn tell(&mut self, event: Event) -> Vec<SocketAddr> {
@@ -61,6 +62,7 @@ impl Lonely {
         }
         for effect in effects {
             if let Effect::LookUp { name } = effect {
+                self.lookups += 1;
                 let found = self.dns.map(|addr| vec![addr]).ok_or("no such name".into());
                 addrs.extend(self.tell(Event::LookedUp { name, found }));
             }
@@ -163,6 +165,49 @@ fn a_host_name_is_resolved_again_for_each_dial_whether_advertised_or_typed() {
             node.dns = Some(address);
             assert!(node.run(60).contains(&address), "typed: {typed}");
         }
+    }
+}
+
+/// A node whose only peer has a host name, and has been offline for an hour.
+fn after_an_hour_of_lookups(dns: Option<SocketAddr>) -> Lonely {
+    let tags = Text::new("host=home.example:8100").unwrap();
+    let absent = vec![off(Card { tags, ..plain(1) })];
+    let mut node = Lonely::new(&absent, &[], book_with(1));
+    node.dns = dns;
+    node.tell(Event::AnsweredAt { peer: id(1), host: "home.example:8100".into() });
+    node.tell(Event::Absent(absent));
+    node.run(3600);
+    node
+}
+
+#[test]
+fn lookups_for_an_offline_device_back_off_and_still_find_a_move_in_a_minute() {
+    for dns in [None, Some(addr(9))] {
+        let mut node = after_an_hour_of_lookups(dns);
+        assert!(node.lookups < 90, "{} lookups", node.lookups);
+        node.dns = Some(PUBLIC);
+        assert!(node.run(65).contains(&PUBLIC));
+    }
+}
+
+#[test]
+fn lookups_are_frequent_again_after_a_sleep_or_a_disconnect() {
+    for sleeps in [true, false] {
+        let mut node = after_an_hour_of_lookups(Some(addr(9)));
+        if sleeps {
+            for running_ms in [node.now.as_ms(), node.now.as_ms() + 60_000] {
+                node.peers.read_clock(node.now, ClockReading { unix_ms: running_ms, running_ms });
+            }
+        } else {
+            for effect in comes_in(&mut node.peers, node.now, card(1, 2)) {
+                if let Effect::Keep(conn) = effect {
+                    node.tell(Event::Closed { conn, how: ConnectionEnd::TimedOut });
+                }
+            }
+        }
+        node.lookups = 0;
+        node.run(30);
+        assert!(node.lookups >= 3, "{} lookups, sleeps: {sleeps}", node.lookups);
     }
 }
 
