@@ -6,6 +6,7 @@
 
 mod instance;
 mod private;
+mod sightings;
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4, SocketAddrV6};
@@ -20,6 +21,7 @@ use mdns_sd::{
 use socket2::{Domain, Socket, Type};
 
 pub use self::private::DiscoveryKey;
+use self::sightings::Sightings;
 use crate::mesh::NodeId;
 use crate::mesh::peers::LanEvent;
 use crate::net::cadence::{self, Cadence};
@@ -35,9 +37,8 @@ const CHECK_EVERY: Duration = Duration::from_secs(1);
 const LOW_POWER_ADDRESS_CHECK_S: u32 = 60;
 /// Wait before discovery reports that no interface has accepted the announcement. Probing alone takes 0.75 s.
 const ANNOUNCED_IN: Duration = Duration::from_secs(5);
-/// Interval at which browsing starts over. The library reports each service only once per browse, and the PeerRegistry
-/// may have dropped some services since then.
-const BROWSE_EVERY: Duration = Duration::from_secs(120);
+/// Interval at which the current announcements are reported again. This sends no packet.
+const REPEAT_EVERY: Duration = Duration::from_secs(120);
 /// How long one private announcement is used.
 const RENEW_EVERY: Duration = Duration::from_secs(3600);
 /// Maximum time for asking the library to shut down.
@@ -134,7 +135,11 @@ pub struct Discovery {
     told: Announcement,
     /// The addresses of this machine when a private announcement was made; none for a public one.
     addresses: Option<BTreeSet<IpAddr>>,
+    sightings: Sightings,
+    repeat_every: Duration,
     cadence: Cadence,
+    /// How long the daemon had slept when discovery began.
+    paused: Duration,
     /// Whether shutdown was requested while the library's queue was full.
     ending: Arc<AtomicBool>,
 }
@@ -175,7 +180,8 @@ pub enum WatchEnd {
     Stopped,
     /// The library holds too many records. The caller should forget all LAN peers and start over.
     Overrun,
-    /// The private announcement is old, or this machine has moved. The caller should start over with a new one.
+    /// The private announcement is old, or this machine has moved or slept. The caller should
+    /// start over.
     Outdated,
     /// The library does not react to the shutdown and goes on announcing.
     Stuck,
@@ -243,6 +249,9 @@ impl Discovery {
                 library_events: news,
                 told: told.clone(),
                 addresses,
+                sightings: Sightings::default(),
+                repeat_every: REPEAT_EVERY,
+                paused: cadence.paused(),
                 cadence,
                 ending,
             },
@@ -261,7 +270,9 @@ impl Discovery {
     }
 
     fn watch_on(&mut self, mut tell: impl FnMut(DiscoveryEvent)) -> WatchEnd {
-        let (begun, mut looked, mut asked) = (Instant::now(), Instant::now(), Instant::now());
+        let begun = Instant::now();
+        let mut looked = begun;
+        let mut repeated = begun;
         let (mut announced, mut unheard) = (false, false);
         let mut low_power = false;
         loop {
@@ -278,6 +289,7 @@ impl Discovery {
                 Ok(event) => {
                     let Announcement { id, network, key, .. } = &self.told;
                     if let Some(sighting) = instance::lan_event(event, *id, network, key.as_ref()) {
+                        self.sightings.record(&sighting);
                         tell(DiscoveryEvent::Lan(sighting));
                     }
                 }
@@ -315,14 +327,21 @@ impl Discovery {
             if self.addresses.is_some() && (moved || begun.elapsed() >= RENEW_EVERY) {
                 return WatchEnd::Outdated;
             }
+            // Announcements were missed during a sleep, and ours has expired (RFC 6762, 8).
+            if self.cadence.paused() != self.paused {
+                return WatchEnd::Outdated;
+            }
+            if moved && self.next_browse.is_none() {
+                self.browse_again();
+            }
             if looked.elapsed() >= CHECK_EVERY {
                 looked = Instant::now();
                 if self.is_overrun() {
                     return WatchEnd::Overrun;
                 }
-                if asked.elapsed() >= BROWSE_EVERY && self.next_browse.is_none() {
-                    asked = Instant::now();
-                    self.browse_again();
+                if repeated.elapsed() >= self.repeat_every {
+                    repeated = Instant::now();
+                    self.sightings.current().map(DiscoveryEvent::Lan).for_each(&mut tell);
                 }
             }
         }
@@ -335,9 +354,12 @@ impl Discovery {
         self.library.set_ip_check_interval(seconds)
     }
 
-    /// Makes the library report all known services again. If its queue is full, the next round tries again.
+    /// Restarts the backoff of queries. By itself, the library asks only once in a new network.
     fn browse_again(&mut self) {
-        self.next_browse = self.library.browse(SERVICE).ok();
+        match self.library.browse(SERVICE) {
+            Ok(events) => self.next_browse = Some(events),
+            Err(error) => log::debug!("mDNS: cannot query the new network again: {error}"),
+        }
     }
 
     /// Whether the library holds too many records or timers.

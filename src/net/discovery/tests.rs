@@ -151,6 +151,34 @@ fn looking_anew_goes_on_where_the_library_tells_all_once_more_and_is_no_overrun(
     wait_until("the library has ended", || anew.is_disconnected());
 }
 
+#[test]
+fn current_announcements_are_repeated_without_restarting_the_backoff_of_queries() {
+    let (mut watch, _running) = watch_of_nothing();
+    let here = |name: &str| LanEvent::Here { name: name.into(), peer: id(2), addrs: Vec::new() };
+    for event in [here("gone"), here("stays"), LanEvent::Away { name: "gone".into() }] {
+        watch.sightings.record(&event);
+    }
+    watch.repeat_every = Duration::ZERO;
+    let first_browse = watch.seen.clone();
+    let ending = watch.ending.clone();
+    let mut repeated = Vec::new();
+    watch.watch_on(|event| {
+        if let DiscoveryEvent::Lan(event) = event {
+            repeated.push(event);
+        }
+        ending.store(repeated.len() >= 2, Ordering::Relaxed);
+    });
+    assert_eq!(repeated, [here("stays"), here("stays")]);
+    assert!(watch.next_browse.is_none() && !first_browse.is_disconnected());
+}
+
+#[test]
+fn discovery_starts_over_after_a_sleep() {
+    let (mut watch, _running) = watch_of_nothing();
+    watch.paused += Duration::from_secs(60);
+    assert_eq!(watch.watch(|_| {}), WatchEnd::Outdated);
+}
+
 /// The library's queue is full when the library is told to end.
 #[test]
 fn a_library_that_did_not_take_the_end_is_told_again_by_the_watch() {
