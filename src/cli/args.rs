@@ -400,7 +400,7 @@ pub enum Verb {
     /// Show or change the member list: admins and the recovery code
     #[command(after_help = members::MEMBERS)]
     Members(MembersArgs),
-    /// Remove a device from the whole network, permanently
+    /// Remove devices from the whole network, permanently
     #[command(after_help = members::REMOVE)]
     Remove(RemoveArgs),
     /// Rename a device

@@ -105,6 +105,41 @@ fn a_bad_invitation_is_refused_with_its_reason_and_writes_nothing() {
 }
 
 #[test]
+fn several_devices_are_removed_only_if_every_name_is_known() {
+    let desk = founder();
+    for (digit, name) in [("1", "web1"), ("2", "web2"), ("3", "web3")] {
+        desk.tell(&["members", "add", &digit.repeat(64), name]);
+    }
+    let mistyped = desk.ask(&["remove", "web1", "mail", "proxy", "--yes"]);
+    assert_eq!((mistyped.code, mistyped.errors().len()), (Some(1), 2), "{mistyped:?}");
+    let unconfirmed = desk.ask(&["remove", "web1", "web2"]);
+    assert_eq!(unconfirmed.code, Some(2));
+    assert_eq!(unconfirmed.stderr.matches("This removes").count(), 2, "{unconfirmed:?}");
+    assert_eq!(names(&desk).len(), 4);
+
+    let several = desk.tell(&["remove", "web1", "web2", "11111111", "--yes", "--json"]);
+    let several: Vec<serde_json::Value> = serde_json::from_str(&several).unwrap();
+    assert_eq!(Vec::from_iter(several.iter().map(|one| text(&one["name"]))), ["web1", "web2"]);
+    let one = desk.tell(&["remove", "web3", "--yes", "--json"]);
+    assert_eq!(serde_json::from_str::<serde_json::Value>(&one).unwrap()["name"], "web3");
+    assert_eq!(names(&desk), ["desk"]);
+}
+
+#[test]
+fn a_removal_of_several_devices_that_partly_fails_says_which_are_left() {
+    let desk = founder();
+    let _nas = joined(&desk, "nas", &[]);
+    desk.tell(&["members", "promote", "nas"]);
+    let done = desk.ask(&["remove", "desk", "nas", "--yes"]);
+    assert_eq!(done.code, Some(1), "{done:?}");
+    assert!(done.stdout.starts_with("removed nas"), "{done:?}");
+    for part in ["removed only 1 of 2 devices", "because: desk: ", "last admin"] {
+        assert!(done.stderr.contains(part), "{done:?}");
+    }
+    assert_eq!(names(&desk), ["desk"]);
+}
+
+#[test]
 fn of_many_simultaneous_joins_one_succeeds_and_the_use_survives_a_crash() {
     let desk = founder();
     let line = invite(&desk, &[]);

@@ -19,6 +19,7 @@ Removing an admin needs the owner key: run this where the list was created, or a
 
 Examples:
   kith remove laptop
+  kith remove web1 web2 web3 --keep-invitations
   kith remove desk --recovery-code --since '2d ago'";
 
 pub const LEAVE: &str = "\
@@ -108,8 +109,9 @@ pub struct AdminArgs {
 /// The arguments of `kith remove`.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
 pub struct RemoveArgs {
-    /// The device's name or id
-    pub who: String,
+    /// The name or id of each device
+    #[arg(required = true)]
+    pub who: Vec<String>,
     /// Do not ask for confirmation
     #[arg(short, long)]
     pub yes: bool,

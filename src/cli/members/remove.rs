@@ -1,29 +1,43 @@
 //! `kith remove`
 
+use serde_json::json;
+
 use super::prompt;
-use crate::api::members::AskRemoveMember;
+use crate::api::members::{AskRemoveMember, RemovedMember};
 use crate::api::op;
 use crate::cli::args::{Flags, RemoveArgs};
 use crate::cli::client::Client;
-use crate::cli::error::CliError;
+use crate::cli::error::{CliError, Exit};
 use crate::cli::folders::parse_time;
+use crate::cli::queries::pretty;
 use crate::cli::terminal_style::print;
 use crate::cli::time_zone::local_zone;
 use crate::cli::{daemon, table};
 use crate::text::program::KITH;
 use crate::text::{escape, in_shell};
 
-/// Shows what a removal would do, removes the node once that is confirmed, and reports who enforces it.
+/// Shows what a removal would do, removes the devices once that is confirmed, and reports who enforces it.
 pub fn remove(flags: &Flags, args: &RemoveArgs) -> Result<(), CliError> {
     let since_ms = args.since.as_deref().map(since).transpose()?;
     let client = Client::to(daemon::find(flags)?);
-    let mut ask = AskRemoveMember {
-        who: args.who.clone(),
+    let terms = AskRemoveMember {
+        who: String::new(),
         recovery_code: args.recovery_code.then(prompt::recovery_code).transpose()?,
         since_ms,
         keep_invitations: args.keep_invitations,
         dry_run: false,
     };
+    match &args.who[..] {
+        [who] => remove_one(&client, args, AskRemoveMember { who: who.clone(), ..terms }),
+        _ => remove_several(&client, args, &terms),
+    }
+}
+
+fn remove_one(
+    client: &Client,
+    args: &RemoveArgs,
+    mut ask: AskRemoveMember,
+) -> Result<(), CliError> {
     if !args.yes {
         let dry_run = AskRemoveMember { dry_run: true, ..ask.clone() };
         let plan = client.call(&op::remove_member(&dry_run))?;
@@ -40,8 +54,83 @@ pub fn remove(flags: &Flags, args: &RemoveArgs) -> Result<(), CliError> {
         return print(&answer.pretty()?);
     }
     print(&table::removal(&answer.body()?))?;
+    print_rekey_advice(client)
+}
+
+fn remove_several(
+    client: &Client,
+    args: &RemoveArgs,
+    terms: &AskRemoveMember,
+) -> Result<(), CliError> {
+    let plans = plan_all(client, &args.who, terms)?;
+    let names: Vec<String> = plans.iter().map(|plan| escape(&plan.name)).collect();
+    let shown: String = plans.iter().map(table::removal_plan).collect();
+    prompt::confirm(args.yes, &shown, &format!("Remove {}?", names.join(", ")))?;
+    let mut removed = Vec::new();
+    let mut failures = Vec::new();
+    let mut exit = Exit::Failed;
+    for plan in &plans {
+        let ask = AskRemoveMember { who: plan.id.0.to_string(), ..terms.clone() };
+        match client.call(&op::remove_member(&ask)) {
+            Ok(member) => removed.push(member),
+            Err(error) => {
+                let (status, why, _) = error.words();
+                exit = status;
+                failures.push(format!("{}: {why}", plan.name));
+            }
+        }
+    }
+    let what = format!("removed only {} of {} devices", removed.len(), plans.len());
+    // Printing comes last, so that a closed pipe neither stops the removals nor hides a failure.
+    let printed = report(client, removed, args.json);
+    if failures.is_empty() {
+        return printed;
+    }
+    let remedy = format!("see who is left with: {KITH} members");
+    let failed = CliError::new(exit, what, String::new(), &remedy).because(failures);
+    CliError::gravest([printed, Err(failed)].into_iter())
+}
+
+/// One plan for each device, in the order of removal. Fails if any device cannot be removed.
+fn plan_all(
+    client: &Client,
+    names: &[String],
+    terms: &AskRemoveMember,
+) -> Result<Vec<RemovedMember>, CliError> {
+    let me = client.call(&op::list_members())?.me;
+    let mut plans: Vec<RemovedMember> = Vec::new();
+    let checked = CliError::gravest(names.iter().map(|who| {
+        let ask = AskRemoveMember { who: who.clone(), dry_run: true, ..terms.clone() };
+        let plan = client.call(&op::remove_member(&ask))?;
+        if plans.iter().all(|other| other.id != plan.id) {
+            plans.push(plan);
+        }
+        Ok(())
+    }));
+    checked.inspect_err(|_| prompt::say("no device was removed\n"))?;
+    // Removing an admin can undo admissions, and a device that has left can remove no other.
+    plans.sort_by_key(|plan| (plan.id == me, plan.was_admin));
+    Ok(plans)
+}
+
+fn report(client: &Client, mut removed: Vec<RemovedMember>, json: bool) -> Result<(), CliError> {
+    let gone: Vec<_> = removed.iter().map(|member| member.id).collect();
+    for removal in &mut removed {
+        removal.members.retain(|member| !gone.contains(&member.id));
+    }
+    if json {
+        return print(&pretty(&json!(removed)));
+    }
+    if removed.is_empty() {
+        return Ok(());
+    }
+    print(&removed.iter().map(table::removal).collect::<String>())?;
+    print_rekey_advice(client)
+}
+
+fn print_rekey_advice(client: &Client) -> Result<(), CliError> {
     // The removal has succeeded, whatever the folders say.
-    print(&rekey_advice(&client).unwrap_or_else(|error| {
+    print(&rekey_advice(client).unwrap_or_else(|error| {
         format!("cannot list the encrypted replicas: {}\n", error.in_short())
     }))
 }
