@@ -34,10 +34,12 @@ const FOLDER: [Group; 6] = [
     ("Control", "pause resume rescan move exclude include set"),
 ];
 
+const RUN_FLAGS: &str =
+    "  [--period SECONDS] [--port PORT] [--connect ADDR] [--key FILE] [--cert FILE]";
+
 const EXAMPLES: &str = "\
 Examples:
   kith folder add ~/notes
-  kith folder share notes --with desk,nas
   kith send report.pdf --to desk --wait";
 
 const PREDECESSORS: &str = "\
@@ -50,7 +52,9 @@ Other spellings:
 pub fn everyday(command: Command) -> Command {
     let name = command.get_name();
     let template = format!(
-        "{about}\nUsage: {name} [-c DIR] [-p PROFILE] [-s KEY=VALUE] COMMAND\n\n{commands}\n{EXAMPLES}\n\n\
+        "{about}\nUsage: {name} [-c DIR] [-p PROFILE] [-s KEY=VALUE] COMMAND\n\n{commands}\
+         Run a node in the foreground: {name} -c config -p alice\n{RUN_FLAGS}\n\
+         {EXAMPLES}\n\n\
          One command: {name} COMMAND --help. All commands and options: {name} help --all\n{exits}\n",
         about = command.get_about().unwrap_or_default(),
         commands = list(&command, &EVERYDAY, false),
