@@ -44,7 +44,7 @@ fn pushed_messages_are_pulled_once_and_outlive_a_client_that_goes_away() {
     let (alice, from) = with_socket(node("alice"));
     let (bob, to) = with_socket(node("bob").joins(alice.addr));
     wait_for_link(&alice, &bob);
-    assert_eq!(reads(to, "PULL"), ["FAIL"]);
+    assert_eq!(reads(to, "PULL"), ["SUCCESS 0\n"]);
     for (text, word) in [("first MSG: ü", "first"), ("second\nline", "second")] {
         assert_eq!(reads(from, &format!("PUSH IP:127.0.0.1 MSG:{text}")), ["SUCCESS"]);
         wait_for_message(&bob, word);
@@ -69,7 +69,7 @@ fn pushed_messages_are_pulled_once_and_outlive_a_client_that_goes_away() {
         ["SUCCESS 2\n", "IP: 127.0.0.1 MSG:first MSG: ü\n", "IP: 127.0.0.1 MSG:second\\nline\n"]
     );
     let (_bob, to) = with_socket(node("bob").at(bob.kill()));
-    assert_eq!(reads(to, "PULL"), ["FAIL"]);
+    assert_eq!(reads(to, "PULL"), ["SUCCESS 0\n"]);
 }
 
 #[test]

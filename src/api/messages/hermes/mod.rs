@@ -107,7 +107,7 @@ async fn handle(
             letters::push(context, web::Json(asked)).await?;
             Ok(Some("SUCCESS"))
         }
-        TextRequest::Pull => Ok((pull(connection, &context).await? == 0).then_some("FAIL")),
+        TextRequest::Pull => Ok((pull(connection, &context).await? == 0).then_some("SUCCESS 0\n")),
     }
 }
 

@@ -23,8 +23,7 @@ pub(super) enum BadTextRequest {
 /// Parses a whole request. HTTP is refused, because any web page can make a browser send it to a loopback port.
 pub(super) fn parse(bytes: &[u8]) -> Result<TextRequest<'_>, BadTextRequest> {
     let request = std::str::from_utf8(bytes).map_err(|_| BadTextRequest::Malformed)?;
-    let last_word = request.split_once('\n').and_then(|(line, _)| line.rsplit(' ').next());
-    if last_word.is_some_and(|word| word.starts_with("HTTP/")) {
+    if request.split_once('\n').is_some_and(|(line, _)| is_http(line)) {
         return Err(BadTextRequest::Http);
     }
     if request.trim_end() == "PULL" {
@@ -33,6 +32,16 @@ pub(super) fn parse(bytes: &[u8]) -> Result<TextRequest<'_>, BadTextRequest> {
     let fields = request.strip_prefix("PUSH IP:").and_then(|rest| rest.split_once(" MSG:"));
     let (to, text) = fields.ok_or(BadTextRequest::Malformed)?;
     Ok(TextRequest::Push { to, text })
+}
+
+/// Whether a first line is `METHOD TARGET HTTP/…`, or ends exactly as a browser's does.
+fn is_http(line: &str) -> bool {
+    let words: Vec<&str> = line.split(' ').collect();
+    match words[..] {
+        [_, _, version] => version.starts_with("HTTP/"),
+        [.., "HTTP/1.0\r" | "HTTP/1.1\r"] => true,
+        _ => false,
+    }
 }
 
 /// The line for a received message. Its text is escaped, so that it cannot pose as another message.
