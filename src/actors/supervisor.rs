@@ -5,6 +5,7 @@
 //! generation is built from disk. If three generations fail within a minute, the process ends with status 70, and
 //! systemd starts it again.
 
+mod alone;
 mod lan;
 mod pending;
 mod settings;
@@ -358,6 +359,7 @@ impl Actor for Supervisor {
 
     fn started(&mut self, ctx: &mut Context<Self>) {
         self.hooks.configure(self.boot.loaded.hooks.clone());
+        self.advise_if_alone(ctx);
         self.build(ctx);
         self.follow_member_list(ctx);
         self.tell_life(ctx);

@@ -19,6 +19,11 @@ pub fn bind(addr: SocketAddr) -> io::Result<TcpListener> {
     })
 }
 
+/// The address at which programs on this device reach a socket from [`bind`].
+pub fn local_address(listen: SocketAddr) -> SocketAddr {
+    if listen.ip().is_unspecified() { (Ipv4Addr::LOCALHOST, listen.port()).into() } else { listen }
+}
+
 fn is_dual_stack(addr: SocketAddr) -> bool {
     addr.is_ipv6() && addr.ip().is_unspecified()
 }

@@ -1,6 +1,7 @@
 //! Starts the daemon for the user, and again after a crash: with `systemd --user`, with launchd, or on Windows with
 //! the `Run` key of the registry and a supervisor process.
 
+mod detection;
 #[cfg(any(test, windows))]
 pub(crate) mod entry;
 #[cfg(any(test, target_os = "macos"))]
@@ -14,6 +15,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+pub use self::detection::{declare_service, is_service};
 use crate::sys::service as sys;
 use crate::unless_gone;
 

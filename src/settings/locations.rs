@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf, absolute};
 
 use toml::Value;
@@ -199,6 +200,18 @@ pub fn known_by(sources: &Sources) -> Option<PathBuf> {
     let profile = sources.profile.as_deref().unwrap_or("default");
     let config = sources.config_dir.as_deref()?;
     Some(canonical(config).join("network").join(format!("{profile}.toml")))
+}
+
+/// Another valid profile in the same configuration directory that has `addr` as a target.
+pub fn profile_that_joins(own: &Sources, addr: SocketAddr) -> Option<String> {
+    let all = profiles(&own.config_dir.as_ref()?.join("network"));
+    // In a directory with hundreds of profiles, reading them all would delay each start.
+    let mut others = all.into_iter().filter(|name| own.profile.as_ref() != Some(name)).take(4);
+    others.find(|name| {
+        let profile = Some(name.clone());
+        let sources = Sources { profile, flags: Vec::new(), sets: Vec::new(), ..own.clone() };
+        load(&sources).is_ok_and(|loaded| loaded.targets.contains(&addr.to_string()))
+    })
 }
 
 /// The listening ports of all profiles in a configuration directory. Skips unreadable profiles.

@@ -42,7 +42,7 @@ pub use hooks::{DEFAULT_HOLD, EventKind, HOOKS_MAX, Hook, HookCommand, is_id};
 pub use load::{Loaded, SettingLine, Sources, load};
 pub use locations::{
     DownloadDir, config_home, data_dir, default_download_dir, in_settings, known_by, ports,
-    state_dir,
+    profile_that_joins, state_dir,
 };
 pub use overrides::{OverriddenSetting, overridden};
 pub use problem::{ProblemParts, Problems, SettingProblem};
