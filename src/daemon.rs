@@ -17,7 +17,9 @@ use crate::alarms::Alarms;
 use crate::api::control::{ControlConfig, starter};
 use crate::api::join_info::JoinInfo;
 use crate::api::{DaemonInfo, Token};
-use crate::cli::{CliError, Exit, Flags, InPlaceRestart, ValidSettings, start_line, state_dir};
+use crate::cli::{
+    CliError, Exit, Flags, InPlaceRestart, ValidSettings, local_bootstrap, start_line, state_dir,
+};
 use crate::logs;
 use crate::mail::rows::Recalled;
 use crate::mesh::address_book::AddressBook;
@@ -81,6 +83,7 @@ pub fn run_throwaway(flags: &Flags) -> Exit {
 
 /// Runs the daemon for `up`: with a log file, and if `detach` is set, without a terminal.
 pub fn serve(flags: &Flags, detach: bool) -> Exit {
+    crate::os::service::declare_service();
     if detach && let Err(error) = crate::os::program::detach() {
         return failed("cannot leave the terminal", &error, "").report();
     }
@@ -234,7 +237,8 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
         open_folders(state.as_deref(), private_paths(&sources, &loaded, state.as_deref()))?;
     let replicas = ReplicaStore::open(state.clone());
     let downloads = state.as_ref().map(|state| default_download_dir(state.path(), &sources.env));
-    let voice = StdoutPrinter::new().map_err(|e| failed("cannot start a thread", &e, ""))?;
+    let voice = StdoutPrinter::new(settings.network.prints_pings())
+        .map_err(|e| failed("cannot start a thread", &e, ""))?;
     let tally = shared.counters.clone();
     // Without a configuration directory, verbs find this daemon by its state directory.
     let known_by = known_by(&sources).or_else(|| loaded.state_dir.clone());
@@ -256,7 +260,8 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
              (KITH__NETWORK__SECRET) on every node, or create a private network with {PROGRAM} up"
         );
     }
-    let (seeds, names) = seeds(&loaded.targets);
+    let (mut seeds, names) = seeds(&loaded.targets);
+    seeds.extend(implicit_seed(flags, &loaded, listen));
     let home = LocalNode { me: id, start_ms, listen, advertise: advertise.addrs(), seeds, names };
     let seed = u64::from_le_bytes(id.0[..8].try_into().unwrap_or_default()) ^ start_ms;
     Ok(Boot {
@@ -289,6 +294,18 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
         seed,
         loaded,
     })
+}
+
+/// The bootstrap node that the bare program joins, because that node has taken the default port.
+fn implicit_seed(flags: &Flags, loaded: &Loaded, listen: SocketAddr) -> Option<SocketAddr> {
+    let is_bare = flags.words().is_empty()
+        && loaded.state_dir.is_none()
+        && loaded.settings.network == Settings::default().network;
+    let port = loaded.settings.network.controller.listen.port;
+    if !is_bare || listen.port() == port {
+        return None;
+    }
+    local_bootstrap(port).inspect(|addr| log::info!("joining the bootstrap node at {addr}"))
 }
 
 /// Whether any machine can join through this node. This needs an address other than loopback, no secret, and settings

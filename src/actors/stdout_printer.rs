@@ -2,6 +2,8 @@
 //! lines, and lines are lost when too many wait.
 
 use std::io::Write;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{SyncSender, sync_channel};
 
 use crate::logs;
@@ -15,12 +17,15 @@ const COLUMNS_MAX: usize = 512;
 
 /// Prints lines in the background. Without a queue, it only logs shouts.
 #[derive(Clone, Debug)]
-pub struct StdoutPrinter(Option<SyncSender<String>>);
+pub struct StdoutPrinter {
+    queue: Option<SyncSender<String>>,
+    prints_pings: Arc<AtomicBool>,
+}
 
 impl StdoutPrinter {
     /// Starts the thread that prints. The thread ends when the last clone of this handle is dropped, or when standard
     /// output is closed.
-    pub fn new() -> std::io::Result<StdoutPrinter> {
+    pub fn new(prints_pings: bool) -> std::io::Result<StdoutPrinter> {
         let (tx, rx) = sync_channel::<String>(WAITING_MAX);
         std::thread::Builder::new().name("voice".into()).spawn(move || {
             let mut stdout = std::io::stdout();
@@ -31,25 +36,33 @@ impl StdoutPrinter {
                 }
             }
         })?;
-        Ok(StdoutPrinter(Some(tx)))
+        Ok(StdoutPrinter { queue: Some(tx), prints_pings: Arc::new(prints_pings.into()) })
     }
 
     /// Makes a printer for a daemon whose output nobody watches. Pings would fill its log.
     pub fn silent() -> StdoutPrinter {
-        StdoutPrinter(None)
+        StdoutPrinter { queue: None, prints_pings: Arc::default() }
+    }
+
+    /// Switches the printing of pings, for all clones.
+    pub fn set_prints_pings(&self, prints: bool) {
+        self.prints_pings.store(prints, Ordering::Relaxed);
     }
 
     /// Prints a line. The line is lost if too many lines wait already.
     pub fn line(&self, line: String) {
-        if self.0.as_ref().is_some_and(|queue| queue.try_send(line).is_err()) {
+        if self.queue.as_ref().is_some_and(|queue| queue.try_send(line).is_err()) {
             log::debug!("standard output is too slow: a line was dropped");
         }
     }
 
     /// Prints a ping or a shout. Shouts also go to the log lines that the API shows.
     pub fn say(&self, said: &ReceivedBroadcast) {
+        if !said.shout && !self.prints_pings.load(Ordering::Relaxed) {
+            return;
+        }
         let line = phrase(said);
-        if said.shout && self.0.is_some() {
+        if said.shout && self.queue.is_some() {
             logs::keep("kith::shout", &line);
         } else if said.shout {
             log::info!(target: "kith::shout", "{line}");

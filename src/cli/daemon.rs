@@ -283,6 +283,11 @@ fn running_elsewhere() -> Vec<(PathBuf, Daemon)> {
     found.filter(|(daemon, _)| daemon.listens()).map(|(daemon, dir)| (dir, daemon)).collect()
 }
 
+/// All running daemons that this user may control. Some may be listed twice.
+pub fn all_running() -> impl Iterator<Item = Daemon> {
+    running().into_iter().chain(running_elsewhere()).map(|(_, daemon)| daemon)
+}
+
 fn only_one(mut running: Vec<(PathBuf, Daemon)>) -> Result<Daemon, CliError> {
     match running.len() {
         0 if closed(Path::new(SERVICE.0)) => {

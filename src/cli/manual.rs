@@ -69,6 +69,10 @@ const SECTIONS: [Section; 4] = [
                 "Overrides a setting, here network.period. Write two underscores for each dot.",
             ),
             ("KITH_CONTROL, KITH_TOKEN", "The control API address and token of the daemon to use."),
+            (
+                "KITH_SERVICE",
+                "If 1, a daemon without a terminal counts as a service for network.quiet.",
+            ),
             ("KITH_STATE", "The state directory of the daemon to use."),
             ("RUST_LOG", "Log level on standard error: off, error, warn, info, debug or trace."),
             ("NO_COLOR", "Disables colored output."),

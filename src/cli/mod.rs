@@ -7,6 +7,7 @@
 //! `files` and `letters` (long-running verbs), [`offline`] (verbs without a daemon).
 
 pub mod args;
+mod bootstrap;
 mod client;
 mod cluster;
 mod commands;
@@ -48,6 +49,7 @@ mod watch;
 
 pub use args::{Cli, Flags, Verb};
 use args::{LettersArgs, OneLetter};
+pub use bootstrap::local_bootstrap;
 pub use daemon::{start_line, state_dir};
 pub use error::{CliError, Exit};
 pub use offline::{LoadSettings, ValidSettings};

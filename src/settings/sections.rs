@@ -62,6 +62,8 @@ pub struct NetworkSettings {
     pub member_list: crate::members::ListSetting,
     /// Time between two pings to each node.
     pub period: Period,
+    /// Whether to ping less often and print no pings; see [`NetworkSettings::is_quiet`].
+    pub quiet: Switch,
     /// Whether to save traffic and wake-ups while idle, at the cost of slower failure detection.
     pub low_power: bool,
     /// Which nodes may link.
@@ -88,6 +90,22 @@ pub struct NetworkSettings {
     pub graph: GraphLimits,
     /// Limits of a link.
     pub link: LinkSettings,
+}
+
+impl NetworkSettings {
+    /// `quiet`, with `"auto"` resolved for this process.
+    pub fn is_quiet(&self) -> bool {
+        match self.quiet {
+            Switch::Auto => crate::os::service::is_service(),
+            Switch::Set(quiet) => quiet,
+        }
+    }
+
+    /// Whether received pings go to standard output. Whoever sets a period wants to see them,
+    /// unless `quiet` is set too.
+    pub fn prints_pings(&self) -> bool {
+        !self.is_quiet() || (self.quiet == Switch::Auto && self.period != Period::Auto)
+    }
 }
 
 /// Which nodes may link (`network.trust`).

@@ -70,6 +70,7 @@ pub(super) const ROWS: &[SettingSpec] = &[
     row("network.secret", ValueType::Secret { most: 256 }, Restart),
     row("network.member_list", ValueType::MemberList, Restart),
     row("network.period", ValueType::Period { least: 0.05, most: 3600.0 }, Applied),
+    row("network.quiet", ValueType::Switch, Applied),
     row("network.low_power", Flag, Applied),
     row("network.trust", Choice(&["open", "pinned-only"]), Applied),
     row("network.allow", Ids { most: 4096 }, Applied),

@@ -27,6 +27,7 @@ impl Supervisor {
         let log = &self.boot.loaded.settings.log;
         logs::set(&log.levels, log.format);
         self.boot.shared.cadence.set_low_power(self.boot.loaded.settings.network.low_power);
+        self.boot.voice.set_prints_pings(self.boot.loaded.settings.network.prints_pings());
         // The hooks come first, because the Topology takes its query handlers from them.
         self.hooks.configure(self.boot.loaded.hooks.clone());
         if let Some(actors) = &mut self.actors {

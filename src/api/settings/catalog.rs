@@ -62,6 +62,8 @@ const ENTRIES: &[Entry] = &[
         "The signed member list that this device enforces."),
     advanced("network.period", NETWORK, "Ping interval", Some(Seconds),
         "How often each device is pinged."),
+    advanced("network.quiet", NETWORK, "Quiet mode", None,
+        "Pings less often and prints no pings, as a service does by default."),
     advanced("network.low_power", NETWORK, "Low-power mode", None,
         "Saves battery and data while idle, but detects failures more slowly."),
     advanced("network.trust", SECURITY, "Trust policy", None,
