@@ -2,7 +2,7 @@
 
 use crate::common::{Node, node, wait_for_full_mesh, wait_or_say, wait_until};
 
-fn three() -> [Node; 3] {
+pub fn three() -> [Node; 3] {
     let first = node("alice").start();
     let second = node("bob").joins(first.addr).start();
     let third = node("carol").joins(first.addr).start();
@@ -22,29 +22,6 @@ fn a_killed_node_is_failed_everywhere_and_comes_back_as_itself() {
     // The restarted node has no seeds and only uses its address book.
     let third = node("carol").at(home).start();
     assert_eq!(third.id, id);
-    wait_for_full_mesh(&[first, second, third]);
-}
-
-#[test]
-fn a_frozen_node_is_failed_and_nobody_else_is_accused() {
-    let [first, second, third] = three();
-    let since = |n: &Node, of: &Node| n.peer(&of.id)["since_ms"].clone();
-    let before = (since(&first, &second), since(&second, &first));
-    third.signal("STOP");
-    for node in [&first, &second] {
-        wait_or_say("failed", || node.sees(&third.id) == "failed", || node.tell(&["graph"]));
-    }
-    assert_eq!((since(&first, &second), since(&second, &first)), before, "their link never ended");
-    assert_eq!(
-        (first.sees(&second.id).as_str(), second.sees(&first.id).as_str()),
-        ("alive", "alive")
-    );
-    assert!(
-        first.tell(&["why", "carol"]).contains("no response for"),
-        "{}",
-        first.tell(&["why", "carol"])
-    );
-    third.signal("CONT");
     wait_for_full_mesh(&[first, second, third]);
 }
 

@@ -1,9 +1,6 @@
 //! How nodes find each other.
 
-use std::fs;
-use std::path::Path;
-
-use crate::common::{Node, agreed, node, wait_for_full_mesh, wait_or_say, wait_until};
+use crate::common::{node, wait_for_full_mesh, wait_or_say, wait_until};
 
 #[test]
 fn two_nodes_print_each_others_pings_also_when_nothing_is_logged() {
@@ -37,86 +34,6 @@ fn a_name_is_joined_and_one_that_leads_nowhere_is_a_problem() {
     let status = lost.json("status");
     assert_eq!((&status["joined"], &status["health"]), (&false.into(), &"degraded".into()));
     assert!(lost.tell(&["peers"]).contains("no.such.name"));
-}
-
-/// Uses the example profiles of the repository on free ports, so the addresses in their peer files do not fit. The
-/// seeds are set here instead: each node dials the same nodes as in `profiles/`.
-#[test]
-fn the_five_profiles_become_one_mesh_that_all_of_them_see_alike() {
-    let config = Path::new(env!("CARGO_MANIFEST_DIR")).join("config");
-    let profile = |name: &str| {
-        let set = node(name).arg("-c").arg(config.to_string_lossy()).arg("-p").arg(name);
-        set.set("network.controller.target.path=''")
-    };
-    let carol = profile("carol").start();
-    let alice = profile("alice").joins(carol.addr).start();
-    let bob = profile("bob").joins(alice.addr).joins(carol.addr).start();
-    let dave = profile("dave").joins(alice.addr).start();
-    let erin = profile("erin").joins(dave.addr).start();
-    let nodes = [carol, alice, bob, dave, erin];
-    wait_for_full_mesh(&nodes);
-    let graph = nodes[0].json("graph");
-    let labels = agreed(&graph).0;
-    for node in &nodes {
-        let row = format!("{} {} alive", node.id, node.label);
-        assert!(labels.contains(&row), "{row} in {labels:?}");
-    }
-    assert_eq!(graph["links"].as_array().map(Vec::len), Some(10));
-    for format in ["d2", "dot", "mermaid", "svg"] {
-        assert!(nodes[1].tell(&["graph", "--format", format]).contains("erin"), "{format}");
-    }
-}
-
-#[test]
-fn twelve_nodes_started_at_once_link_every_pair_once() {
-    let seed = node("n00").start();
-    let addr = seed.addr;
-    let mut nodes: Vec<Node> =
-        (1..12).map(|i| node(&format!("n{i:02}")).joins(addr).spawn()).collect();
-    nodes.iter_mut().for_each(Node::wait_ready);
-    nodes.push(seed);
-    wait_for_full_mesh(&nodes);
-    for node in &nodes {
-        assert_eq!(node.json("status")["links"], 11, "{}", node.label);
-        let graph = node.json("graph");
-        let mut pairs: Vec<[String; 2]> = Vec::new();
-        for link in graph["links"].as_array().expect("links") {
-            let mut pair = ["from", "to"].map(|end| link[end].as_str().unwrap_or("").to_owned());
-            pair.sort();
-            pairs.push(pair);
-        }
-        pairs.sort();
-        let all = pairs.len();
-        pairs.dedup();
-        assert_eq!((all, pairs.len()), (66, 66), "{}", node.label);
-    }
-}
-
-#[test]
-fn the_graph_files_follow_the_graph() {
-    let first = node("alice").start();
-    let second = node("bob").joins(first.addr).start();
-    let (short_a, short_b) = (first.label.clone(), second.label.clone());
-    let d2 = || fs::read_to_string(first.state.join("peers.d2")).unwrap_or_default();
-    let json = || -> serde_json::Value {
-        let text = fs::read_to_string(first.state.join("peers.json")).unwrap_or_default();
-        serde_json::from_str(&text).unwrap_or_default()
-    };
-    let linked = |d2: &str| d2.contains(&short_a) && d2.contains(&short_b) && d2.contains("->");
-    wait_or_say("the link in peers.d2", || linked(&d2()), d2);
-    wait_until("the link in peers.json", || {
-        json()["links"].as_array().is_some_and(|l| l.len() == 1)
-    });
-    let shown = first.json("graph");
-    wait_until("peers.json and `graph` agree", || agreed(&json()) == agreed(&shown));
-    drop(second);
-    wait_or_say("no link in peers.d2", || !d2().contains("->"), d2);
-    let leftovers: Vec<_> = fs::read_dir(&first.state)
-        .expect("the state directory")
-        .filter_map(|e| e.ok()?.file_name().into_string().ok())
-        .filter(|name| name.ends_with(".new"))
-        .collect();
-    assert!(leftovers.len() <= 1, "{leftovers:?}");
 }
 
 #[test]

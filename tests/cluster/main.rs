@@ -1,6 +1,6 @@
 //! Several real daemons on loopback: they find, lose and find each other again, and follow commands.
 
-mod area_net;
+mod alone;
 #[path = "../common/mod.rs"]
 mod common;
 mod directory;
@@ -8,7 +8,6 @@ mod doctor;
 mod elsewhere;
 mod failing;
 mod forwarding;
-mod hermes;
 mod hooks;
 mod inviting;
 mod joining;
@@ -16,8 +15,10 @@ mod lan;
 mod link;
 mod low_power;
 mod members;
+mod predecessors;
 mod programs;
 mod queries;
+mod quiet;
 mod remote_ui;
 mod restarting;
 mod routing;

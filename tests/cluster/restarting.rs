@@ -1,45 +1,8 @@
 //! What a node keeps after a restart, and how it handles changed settings.
 
 use std::fs;
-use std::process::Command;
 
-use crate::common::{Node, node, wait_for_full_mesh, wait_or_say, wait_until};
-
-#[test]
-fn a_node_restarts_as_itself_and_finds_its_peers_without_seeds() {
-    let first = node("alice").start();
-    let mut second = node("bob").joins(first.addr).start();
-    wait_until("a link", || first.linked(&second.id) && second.linked(&first.id));
-    second.signal("TERM");
-    assert_eq!(second.end().code(), Some(0));
-    let (id, home) = (second.id.clone(), second.home.clone());
-    drop(second);
-    let second = node("bob").at(home).start();
-    assert_eq!(second.id, id);
-    wait_for_full_mesh(&[first, second]);
-}
-
-#[test]
-fn key_and_certificate_files_fix_the_identity() {
-    let home = tempfile::tempdir().expect("a directory");
-    let file = |name: &str| home.path().join(name).to_string_lossy().into_owned();
-    let (key, cert) = (file("key.pem"), file("cert.pem"));
-    let openssl = |args: &[&str]| {
-        let done = Command::new("openssl").args(args).output().expect("openssl");
-        assert!(done.status.success(), "{done:?}");
-    };
-    openssl(&["genpkey", "-algorithm", "ed25519", "-out", &key]);
-    let req = ["req", "-x509", "-key", &key, "-out", &cert, "-days", "30", "-subj", "/CN=me"];
-    openssl(&req);
-    fs::set_permissions(&key, std::os::unix::fs::PermissionsExt::from_mode(0o600)).expect("ours");
-    let with = |args: &[&str]| {
-        args.iter().fold(node("").in_memory(), |setup, arg| setup.arg(*arg)).start().id.clone()
-    };
-    let both = with(&["--key", &key, "--cert", &cert]);
-    assert_eq!(with(&["--key", &key]), both);
-    assert_eq!(with(&["--key", &key, "--cert", &cert]), both);
-    assert_ne!(with(&[]), both);
-}
+use crate::common::{Node, node, wait_or_say, wait_until};
 
 fn configured(text: &str) -> (Node, std::path::PathBuf) {
     let home = std::sync::Arc::new(tempfile::tempdir().expect("a directory"));

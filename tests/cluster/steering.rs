@@ -4,28 +4,11 @@ use std::fs;
 
 use crate::common::{Node, node, wait_or_say, wait_until};
 
-fn pair() -> (Node, Node) {
+pub fn pair() -> (Node, Node) {
     let first = node("alice").start();
     let second = node("bob").joins(first.addr).start();
     wait_until("a link", || first.linked(&second.id) && second.linked(&first.id));
     (first, second)
-}
-
-#[test]
-fn a_banned_node_is_out_until_it_is_unbanned() {
-    let (first, second) = pair();
-    let said = first.tell(&["ban", "bob"]);
-    for part in ["only to this device", "Other members", "remove WHO", "members enable"] {
-        assert!(said.contains(part), "{said}");
-    }
-    wait_until("no link", || !first.linked(&second.id) && !second.linked(&first.id));
-    assert_eq!(first.peer(&second.id)["banned"], true);
-    let refused = second.ask(&["connect", &first.addr.to_string()]);
-    assert_eq!(refused.code, Some(1), "{refused:?}");
-    assert!(!first.linked(&second.id));
-    first.tell(&["unban", &second.id]);
-    wait_until("a link again", || first.linked(&second.id) && second.linked(&first.id));
-    assert_eq!(first.peer(&second.id)["banned"], false);
 }
 
 /// Whether the file stays the same between two reads.

@@ -2,38 +2,13 @@
 
 use crate::common::{Node, node, wait_or_say, wait_until};
 
-fn problems(node: &Node) -> String {
+pub fn problems(node: &Node) -> String {
     node.json("peers")["peers"]
         .as_array()
         .expect("peers")
         .iter()
         .filter_map(|p| p["problem"].as_str().map(|text| format!("{text}\n")))
         .collect()
-}
-
-/// A label belongs to the first key that it was seen with. A node with the same label and another key is refused, even
-/// if it is the same machine.
-#[test]
-fn a_label_belongs_to_whom_it_was_first_seen_with_until_it_is_unpinned() {
-    let alice = node("alice").start();
-    let bob = node("bob").joins(alice.addr).start();
-    wait_until("a link", || alice.linked(&bob.id));
-    let first = bob.id.clone();
-    bob.kill();
-    let eve = node("bob").joins(alice.addr).start();
-    let shown = || {
-        let text = problems(&alice);
-        text.contains("identity changed for the name") && text.contains(&eve.id[..8])
-    };
-    wait_or_say("the refusal in `peers`", shown, || alice.tell(&["peers"]));
-    assert!(problems(&alice).contains(&alice.suggested(&format!("unpin {}", &first[..8]))));
-    assert!(alice.stderr().contains("identity changed for the name"));
-    assert!(!alice.linked(&eve.id));
-    assert_ne!(alice.sees(&eve.id), "alive");
-    alice.tell(&["unpin", &first]);
-    let connected = || eve.ask(&["connect", &alice.addr.to_string()]).code == Some(0);
-    wait_until("a link after unpin", connected);
-    wait_until("it is up", || alice.linked(&eve.id));
 }
 
 /// The other nodes have alice as their seed, and accept that alice has unpinned the old key.

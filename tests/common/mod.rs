@@ -125,6 +125,7 @@ pub struct Setup {
     env: Vec<(String, String)>,
     home: Option<Arc<TempDir>>,
     memory: bool,
+    verbatim: bool,
     open_files: Option<u64>,
     within: Vec<String>,
     stdin: Option<String>,
@@ -139,11 +140,18 @@ pub fn node(label: &str) -> Setup {
         env: Vec::new(),
         home: None,
         memory: false,
+        verbatim: false,
         open_files: None,
         within: Vec::new(),
         stdin: None,
         windows: None,
     }
+}
+
+/// A node with exactly these arguments. It uses real ports, so it needs a network namespace.
+pub fn typed(line: &str) -> Setup {
+    let args = line.split_whitespace().map(Into::into).collect();
+    Setup { args, memory: true, verbatim: true, ..node(line) }
 }
 
 impl Setup {
@@ -220,9 +228,12 @@ impl Setup {
         if !self.memory {
             command.arg("-s").arg(format!("state.dir={state_dir}"));
         }
-        command.args(["-s", "network.controller.listen.addr=127.0.0.1"]);
-        command.args(["-s", "network.controller.listen.port=0"]);
-        command.arg("-s").arg(format!("label={}", self.label)).args(&self.args);
+        if !self.verbatim {
+            command.args(["-s", "network.controller.listen.addr=127.0.0.1"]);
+            command.args(["-s", "network.controller.listen.port=0"]);
+            command.arg("-s").arg(format!("label={}", self.label));
+        }
+        command.args(&self.args);
         command.envs(self.env).stdout(Stdio::piped()).stderr(Stdio::piped());
         if self.stdin.is_some() {
             command.stdin(Stdio::piped());
