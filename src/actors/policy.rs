@@ -47,7 +47,7 @@ pub fn topology(settings: &Settings) -> topology::Policy {
     let degree = network.controller.incoming.links_max;
     topology::Policy {
         period: network.period.fixed(),
-        quiet: false,
+        quiet: network.is_quiet(),
         limits: network.graph,
         degree_max: u16::try_from(degree).unwrap_or(u16::MAX),
         plan: network.topology,

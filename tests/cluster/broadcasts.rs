@@ -57,7 +57,9 @@ fn data_reveals_a_resting_connection_that_a_firewall_has_forgotten() {
         let listed = String::from_utf8(ss.unwrap().stdout).unwrap();
         let mut words = listed.split_whitespace();
         port = words.nth(2).and_then(|local| local.rsplit(':').next()).unwrap_or_default().into();
-        words.any(|word| word.strip_prefix("lastrcv:").is_some_and(|ms| ms.parse::<u32>().unwrap() > 3000))
+        words.any(|word| {
+            word.strip_prefix("lastrcv:").is_some_and(|ms| ms.parse::<u32>().unwrap() > 3000)
+        })
     });
     machine.script(&format!(
         "nft 'table inet wall {{ chain wall {{ type filter hook input priority 0; \

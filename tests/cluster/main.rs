@@ -1,6 +1,8 @@
 //! Several real daemons on loopback: they find, lose and find each other again, and follow commands.
 
 mod alone;
+mod autoscaling;
+mod broadcasts;
 #[path = "../common/mod.rs"]
 mod common;
 mod directory;

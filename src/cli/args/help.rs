@@ -128,7 +128,8 @@ Examples:
   kith doctor --bundle report.json";
 
 pub const SHOUT: &str = "\
-Each daemon prints the message on its standard output, or in its log if up started it. It is not stored, so offline devices never see it.
+Each daemon prints the message on its standard output, or in its log if up started it.
+A device that is cut off gets it if it reconnects within 5 minutes. One that starts later never does.
 
 Examples:
   kith shout 'the file server is out of disk space'

@@ -171,6 +171,7 @@ impl Net {
                         Gossip::Prune => ("prunes", 1),
                         Gossip::Cast(_) => ("casts", 1),
                         Gossip::Route(_) => ("routes", 1),
+                        Gossip::Shouts(_) => ("repairs", 1),
                     };
                     let bytes = postcard::to_stdvec(&gossip).expect("encodes").len();
                     self.bytes += bytes;
