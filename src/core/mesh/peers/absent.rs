@@ -142,7 +142,11 @@ impl Peers {
             return;
         }
         let members = self.absent.dormant.iter().map(|node| node.id);
-        let candidates = members.chain(self.known.iter().map(|(id, _)| *id));
+        let met = self
+            .known
+            .iter()
+            .filter(|(id, peer)| peer.was_online || self.book.entries.contains_key(id));
+        let candidates = members.chain(met.map(|(id, _)| *id));
         let next = candidates.filter(|id| self.needs_turn(id)).min_by_key(|id| (*id <= last, *id));
         self.absent.turn = Some((next.unwrap_or(last), now + TURN_EVERY));
         let Some(id) = next else { return };

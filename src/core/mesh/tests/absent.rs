@@ -117,8 +117,9 @@ fn the_dials_to_offline_members_do_not_grow_with_their_number() {
         node.run(10);
         node.run(3600).len()
     };
-    let (few, thousand) = (dials_in_an_hour(8), dials_in_an_hour(1000));
-    assert!(thousand < 300 && thousand < 2 * few, "{few} and {thousand}");
+    // The ninth is the first that has to wait for its turn.
+    let (few, thousand) = (dials_in_an_hour(9), dials_in_an_hour(1000));
+    assert!(thousand < 300 && thousand < few + few / 4, "{few} and {thousand}");
 }
 
 #[test]

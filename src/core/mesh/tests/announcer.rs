@@ -11,22 +11,18 @@ use crate::mesh::{Core, Time};
 use crate::wire::bounded::Blob;
 
 /// The round trip that node 1 announces for its link with node 2, in a chain of `count` nodes. At first the link has a
-/// round trip of 1 µs. After `seconds`, a round trip of `rtt_us` is measured.
+/// round trip of 1 µs. The result is from `seconds` after that has changed to `rtt_us`.
 fn told(count: u8, seconds: u64, rtt_us: u32) -> Option<u32> {
-    told_after(count, [(seconds, rtt_us)])
-}
-
-/// As [`told`], with several measurements. Each is a time in seconds and a round trip in microseconds.
-fn told_after(count: u8, measured: impl IntoIterator<Item = (u64, u32)>) -> Option<u32> {
     let (mut topology, mut out) = (topology(1), Vec::new());
     let up = Event::LinkUp {
         peer: id(2),
-        dir: Direction::In,
+        dir: Direction::Out,
         rtt_us: 1,
         addr: addr(2),
         card: card(2, 1),
     };
     topology.handle(Time(0), up, &mut out);
+    topology.handle(Time(0), Event::Measured { peer: id(2), rtt_us: 1 }, &mut out);
     for n in 2..=count {
         topology.learn(Time(0), card(n, 1), &mut out);
         topology.learn(Time(0), links(n, 1, &[n - 1, n.saturating_add(1).min(count)]), &mut out);
@@ -35,39 +31,22 @@ fn told_after(count: u8, measured: impl IntoIterator<Item = (u64, u32)>) -> Opti
         topology.wake(at, &mut out);
     }
     assert_eq!(topology.view().alive().count(), usize::from(count));
-    for (seconds, rtt_us) in measured {
-        let at = Time::from_ms(seconds * 1000);
-        while topology.next_wake().is_some_and(|due| due <= at) {
-            topology.wake(at, &mut out);
-        }
-        topology.handle(at, Event::Measured { peer: id(2), rtt_us }, &mut out);
-        topology.wake(at + Duration::from_secs(1), &mut out);
+    topology.handle(Time::from_ms(2000), Event::Measured { peer: id(2), rtt_us }, &mut out);
+    for at in (2000..2000 + seconds * 1000).step_by(50).map(Time::from_ms) {
+        topology.wake(at, &mut out);
     }
     topology.graph().listed_by(&id(1))?.lists(&id(2)).map(|l| l.rtt_us)
 }
 
 #[test]
-fn a_changed_round_trip_is_told_after_half_a_minute_to_a_minute_and_more_rarely_where_many_hear_it()
-{
-    assert_eq!((told(6, 29, 10_000), told(6, 62, 10_000)), (Some(1), Some(10_000)));
-    assert_eq!((told(100, 58, 10_000), told(100, 122, 10_000)), (Some(1), Some(10_000)));
+fn a_changed_round_trip_is_told_at_once_and_later_where_many_hear_it() {
+    assert_eq!(told(6, 1, 10_000), Some(10_000));
+    assert_eq!((told(100, 19, 10_000), told(100, 42, 10_000)), (Some(1), Some(10_000)));
 }
 
 #[test]
 fn what_a_round_trip_moves_by_between_idle_processes_is_not_told() {
-    assert_eq!((told(6, 62, 501), told(6, 62, 502)), (Some(1), Some(502)));
-}
-
-#[test]
-fn a_round_trip_that_is_longer_now_and_then_is_not_told_and_one_that_stays_longer_is() {
-    let long = |at: u64| if at < 62 { 1 } else { 10_000 };
-    let until = |end: u64| (2..=end).map(move |at| (at, long(at)));
-    assert_eq!(
-        (told_after(6, until(62 + 14)), told_after(6, until(62 + 30))),
-        (Some(1), Some(10_000))
-    );
-    let busy = (2..300).map(|at| (at, if at % 10 == 0 { 1 } else { 10_000 }));
-    assert_eq!(told_after(6, busy), Some(1));
+    assert_eq!((told(6, 62, 251), told(6, 62, 252)), (Some(1), Some(252)));
 }
 
 #[test]

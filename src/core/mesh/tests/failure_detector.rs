@@ -349,7 +349,7 @@ fn a_round_trip_that_hardly_changes_is_reported_now_and_then() {
         let (mut out, at) = (Vec::new(), Time(second * 1000 * MS));
         pulse.handle(
             at,
-            Event::HeartbeatReceived { peer, at, beat: Beat::Pong(Some(rtt_us)) },
+            Event::HeartbeatReceived { peer, at, beat: Beat::Ping(Some(rtt_us)) },
             &mut out,
         );
         out.contains(&Effect::Measured { peer, rtt_us })

@@ -506,11 +506,13 @@ fn what_waits_for_a_link_is_bounded_and_the_newest_takes_the_place_of_the_old() 
 
     let (mut tree, friend, _) = beset();
     let last = |seq| links(9, seq, &[1, 2, 3]);
-    tree.push(&last(1), Time(0), 1, None);
-    assert_eq!(sent(&mut tree, Time::from_ms(30)).len(), 2);
+    for _ in 0..6 {
+        tree.push(&last(1), Time(0), 1, None);
+        assert_eq!(sent(&mut tree, Time::from_ms(1030)).len(), 2, "a burst needs no pause");
+    }
     (2..9).for_each(|seq| tree.push(&last(seq), Time(0), 1, None));
-    assert!(sent(&mut tree, Time::from_ms(59)).is_empty(), "gathered");
-    let out = sent(&mut tree, Time::from_ms(60));
+    assert!(sent(&mut tree, Time::from_ms(1059)).is_empty(), "gathered");
+    let out = sent(&mut tree, Time::from_ms(1061));
     let (_, gossip) = out.iter().find(|(peer, _)| *peer == friend).expect("sent");
     let Gossip::Push(pushed) = gossip else { panic!("{gossip:?}") };
     assert_eq!(pushed.len(), 1);

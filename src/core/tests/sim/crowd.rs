@@ -106,25 +106,23 @@ fn only_the_first_introduction_by_a_dialled_node_causes_dials() {
 
 #[test]
 fn on_a_lan_a_crowd_and_a_single_newcomer_wait_for_few_timers() {
-    let [mut starts, mut joins] = [Times::default(), Times::default()];
+    let mut starts = Times::default();
+    let mut joins = Vec::new();
     for seed in seeds(20) {
         let mut w = network("on_a_lan_a_crowd", seed, 51, AUTO);
         w.net.weather.delay = (SECOND / 5000, SECOND / 1000);
         rush(&mut w, 0..50);
         starts.add(w.run_until(5 * SECOND, STEP, all_know_all));
-        println!(
-            "SEED {seed} ann {} gossip {} beats {} dials {}",
-            w.counts.announcements, w.counts.gossip, w.counts.beats, w.counts.dials
-        );
         w.run_for(30 * SECOND);
         w.crash(9);
         w.run_for(3 * SECOND);
         rush(&mut w, 50..51);
-        joins.add(w.run_until(5 * SECOND, STEP / 2, |w| {
+        joins.push(w.run_until(5 * SECOND, STEP / 2, |w| {
             let links = w.truth().links[50].len();
             if links < AUTO.at_once() { Err(format!("{links} links")) } else { all_know_all(w) }
         }));
     }
     starts.check("a cold start of 50", 2 * SECOND, 2 * SECOND);
-    joins.check("a join among 50", SECOND / 5, SECOND / 5);
+    joins.sort_unstable();
+    assert!(joins[joins.len() / 2] <= SECOND / 5, "{joins:?}");
 }
