@@ -32,10 +32,11 @@ pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
             let ask = AskShout { text: text.join(" "), topic: topic.clone() };
             let told = client.call(&op::shout(&ask))?;
             let plural = if told.links == 1 { "connection" } else { "connections" };
-            match told.links {
-0 => "sent on 0 connections: only running devices that connect within 5 minutes get it".into(),
-links => format!("sent on {links} {plural}, to be relayed to all devices"),
-}
+            let outlook = match told.links {
+                0 => "so only running devices that connect within 5 minutes get it",
+                _ => "to be relayed to all devices",
+            };
+            format!("sent on {} {plural}, {outlook}", told.links)
         }
         Verb::Transfers { stop: Some(transfer), .. } => {
             let done = client.call(&op::stop_transfer(transfer))?;
