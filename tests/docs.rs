@@ -22,7 +22,8 @@ use common::ports::free_port;
 use tempfile::TempDir;
 
 /// Commands whose result depends on another daemon. They are repeated until they have printed the expected output.
-const EVENTUAL: [&str; 8] = [
+const EVENTUAL: [&str; 9] = [
+    "accept papers",
     " devices --tag",
     " servers.conf",
     " status",

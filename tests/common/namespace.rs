@@ -29,7 +29,7 @@ impl Machine {
         let unshare = Command::new("unshare").args(["--net", "cat"]).stdin(Stdio::piped()).spawn();
         let holder = unshare.expect("it was allowed a moment ago");
         let net = |pid: &str| fs::read_link(format!("/proc/{pid}/ns/net")).expect("it runs");
-        let (mine, pid, begun) = (net("self"), holder.id().to_string(), Instant::now());
+        let (mine, pid, begun) = (net("thread-self"), holder.id().to_string(), Instant::now());
         while net(&pid) == mine {
             assert!(begun.elapsed().as_secs() < 5, "unshare makes no namespace");
             thread::sleep(Duration::from_millis(1));

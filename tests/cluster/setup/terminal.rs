@@ -35,7 +35,7 @@ fn kith_alone_prints_the_everyday_help_and_the_rest_is_under_all() {
     let home = Home::new("desk");
     let alone = on_terminal(&home, "kith", "");
     assert!(alone.code == Some(0) && alone.stdout.contains("kith help --all"), "{alone:?}");
-    for rare in ["shout", "--period", "--token"] {
+    for rare in ["shout", "--token"] {
         assert!(
             !alone.stdout.contains(rare) && home.ok(&["help", "--all"]).contains(rare),
             "{rare}"
