@@ -1,6 +1,6 @@
 //! Lets a file wait while another path is getting the same content. It is copied afterwards.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::folders::entry::Content;
 use crate::folders::index::FolderPath;
@@ -11,7 +11,7 @@ const BYTES_MIN: u64 = 64 << 10;
 #[derive(Debug, Default)]
 pub(super) struct Twins {
     /// For the contents that are being fetched: how many wants do so, and the paths that wait for them.
-    fetched: BTreeMap<Content, (usize, Vec<FolderPath>)>,
+    fetched: BTreeMap<Content, (usize, BTreeSet<FolderPath>)>,
     /// Contents whose last want may have ended its attempt.
     ended: Vec<Content>,
 }
@@ -29,7 +29,7 @@ impl Twins {
     /// Lets the path wait if its content is being fetched. Returns whether it does.
     pub fn wait_for(&mut self, content: Content, path: &FolderPath) -> bool {
         let Some((1.., waiting)) = self.fetched.get_mut(&content) else { return false };
-        waiting.push(path.clone());
+        waiting.insert(path.clone());
         true
     }
 
@@ -43,5 +43,36 @@ impl Twins {
         self.ended.retain(|content| matches!(self.fetched.get(content), Some((0, _))));
         let ended = self.ended.drain(..).filter_map(|content| self.fetched.remove(&content));
         ended.flat_map(|(_, waiting)| waiting).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::wants::{Origin, Stage, Wants};
+    use super::*;
+    use crate::folders::entry::{Entry, Kind};
+    use crate::mesh::Time;
+
+    #[test]
+    fn a_twin_that_is_woken_early_waits_again_but_only_for_the_first_attempt() {
+        let content = Content { bytes: BYTES_MIN, hash: [1; 32] };
+        let kind = Kind::File { content, executable: false };
+        let entry =
+            Entry { kind, modified_ns: 0, by: Default::default(), version: Default::default() };
+        let [first, second, third] = ["a", "b", "c"].map(FolderPath::from);
+        let mut wants = Wants::default();
+        for path in [&first, &second, &third] {
+            wants.insert(path.clone(), entry.clone(), Vec::new(), Origin::Remote);
+        }
+        wants.set_stage(&first, Stage::Preparing);
+        assert!(wants.wait_for_twin(&second, Time(1)));
+        // This happens when a member sends the entry again.
+        wants.set_stage(&second, Stage::Ready);
+        assert!(wants.wait_for_twin(&second, Time(2)));
+
+        wants.remove(&first);
+        wants.retry_due(Time(3));
+        wants.set_stage(&third, Stage::Preparing);
+        assert!(!wants.wait_for_twin(&second, Time(3)));
     }
 }

@@ -70,8 +70,8 @@ pub(super) struct Want {
     pub failures: u8,
     /// Whether this is a single edit and not part of a large change. It then goes ahead of other wants.
     pub fresh: bool,
-    /// Whether it has waited for another want with the same content. It does so only once.
-    waited_for_twin: bool,
+    /// Until when it may wait for another want with the same content, once it has begun to.
+    twin_deadline: Option<Time>,
 }
 
 /// The progress of a [`Want`].
@@ -275,7 +275,7 @@ impl Wants {
                 stage: Stage::Ready,
                 failures: 0,
                 fresh: false,
-                waited_for_twin: false,
+                twin_deadline: None,
             },
         );
         self.index(&path, true);
@@ -376,23 +376,25 @@ impl Wants {
 
     /// Lets a want wait if another one is getting the same content. Returns whether it does.
     pub fn wait_for_twin(&mut self, path: &FolderPath, now: Time) -> bool {
-        let Some(want) = self.all.get_mut(path).filter(|want| !want.waited_for_twin) else {
-            return false;
-        };
+        let Some(want) = self.all.get_mut(path) else { return false };
+        let until = want.twin_deadline.unwrap_or(now + TWIN_WAIT_MAX);
         let content = want.entry.kind.content().filter(|_| want.origin == Origin::Remote);
-        if !content.is_some_and(|content| self.twins.wait_for(content, path)) {
+        if now >= until || !content.is_some_and(|content| self.twins.wait_for(content, path)) {
             return false;
         }
-        want.waited_for_twin = true;
+        want.twin_deadline = Some(until);
         let why = "a file with the same content is being fetched".into();
-        self.set_stage(path, Stage::Waiting { until: now + TWIN_WAIT_MAX, why, passing: true });
+        self.set_stage(path, Stage::Waiting { until, why, passing: true });
         true
     }
 
     /// Lets the wants begin again whose wait is over.
     pub fn retry_due(&mut self, now: Time) {
         for path in self.twins.release() {
-            if matches!(self.get(&path), Some(Want { stage: Stage::Waiting { .. }, .. })) {
+            let Some(want) = self.all.get_mut(&path) else { continue };
+            // The copies do not wait for each other.
+            want.twin_deadline = Some(now);
+            if matches!(want.stage, Stage::Waiting { .. }) {
                 self.set_stage(&path, Stage::Ready);
             }
         }
