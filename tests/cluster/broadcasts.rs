@@ -42,17 +42,11 @@ fn broadcasts_beyond_the_rate_arrive_in_order_after_a_reconnection() {
     wait_for(nas, "0\n1\n2\n3\n4\n5\n6\n7\n8\n1\n");
 }
 
-#[test]
-fn data_reveals_a_resting_connection_that_a_firewall_has_forgotten() {
-    if !Machine::allowed() {
-        return;
-    }
-    let machine = Machine::new();
-    let desk = machine.node("desk").set("network.low_power=true").start();
-    let nas = machine.node("nas").configured(HOOKS).joins(desk.addr).start();
+/// Waits until the connection that a node has accepted rests, and then drops its packets.
+fn forget_resting_connection(machine: &Machine, node: &Node) {
     let mut port = String::new();
     wait_until("the connection rests", || {
-        let filter = format!("dport = :{}", desk.addr.port());
+        let filter = format!("dport = :{}", node.addr.port());
         let ss = machine.command("ss").args(["-Htni", "state", "established", &filter]).output();
         let listed = String::from_utf8(ss.unwrap().stdout).unwrap();
         let mut words = listed.split_whitespace();
@@ -65,8 +59,41 @@ fn data_reveals_a_resting_connection_that_a_firewall_has_forgotten() {
         "nft 'table inet wall {{ chain wall {{ type filter hook input priority 0; \
          tcp sport {port} drop; tcp dport {port} drop; }}; }}'"
     ));
+}
+
+#[test]
+fn data_reveals_a_resting_connection_that_a_firewall_has_forgotten() {
+    if !Machine::allowed() {
+        return;
+    }
+    let machine = Machine::new();
+    let desk = machine.node("desk").set("network.low_power=true").start();
+    let nas = machine.node("nas").configured(HOOKS).joins(desk.addr).start();
+    forget_resting_connection(&machine, &desk);
     desk.tell(&["shout", "through"]);
     // The next regular heartbeat would come too late.
     assert!(desk.tell(&["query", "load", "--to", "nas", "--timeout", "30s"]).contains("fine"));
     wait_for(&nas, "through\n");
+}
+
+#[test]
+fn a_saved_file_reveals_a_forgotten_connection_and_goes_by_a_new_one() {
+    if !Machine::allowed() {
+        return;
+    }
+    let machine = Machine::new();
+    let desk = machine.node("desk").set("network.low_power=true").start();
+    let nas = machine.node("nas").joins(desk.addr).start();
+    let notes = |node: &Node| node.home.path().join("notes");
+    fs::create_dir(notes(&desk)).unwrap();
+    desk.tell(&["folder", "add", "notes"]);
+    nas.tell(&["folder", "join", desk.tell(&["folder", "ticket", "notes"]).trim(), "notes"]);
+    let save = |name: &str| {
+        fs::write(notes(&desk).join(name), name).unwrap();
+        wait_until("the file has arrived", || notes(&nas).join(name).exists());
+    };
+    save("before");
+    forget_resting_connection(&machine, &desk);
+    // The next regular heartbeat would come too late.
+    save("after");
 }

@@ -6,6 +6,7 @@
 
 pub mod gateway;
 pub mod internet;
+pub mod letters;
 pub mod namespace;
 pub mod ports;
 pub mod wine;

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
+use crate::common::letters::{cluster, push, wait_state};
 use crate::common::{Node, node, text, wait_until};
-use crate::letters::{cluster, push, wait_state};
 
 fn texts(at: &Node, args: &[&str]) -> Vec<String> {
     let shown: Value = serde_json::from_str(&at.tell(args)).expect("JSON");

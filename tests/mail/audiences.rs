@@ -4,8 +4,8 @@ use std::fs;
 
 use serde_json::Value;
 
+use crate::common::letters::cluster;
 use crate::common::{Node, node, text, wait_until};
-use crate::letters::cluster;
 
 const CONTENT: &[u8] = b"for your eyes only";
 

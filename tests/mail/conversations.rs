@@ -4,8 +4,8 @@ use std::path::Path;
 
 use serde_json::Value;
 
+use crate::common::letters::{cluster, pull, push, wait_kept_and_known, wait_state};
 use crate::common::{Node, node, text, wait_until};
-use crate::letters::{cluster, pull, push, wait_kept_and_known, wait_state};
 
 /// Who wrote each letter of a conversation, and its text.
 fn conversation(node: &Node, with: &str) -> Vec<(bool, String)> {

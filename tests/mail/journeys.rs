@@ -1,7 +1,7 @@
 //! Letters between nodes.
 
+use crate::common::letters::{cluster, letter, pull, push, wait_pulled, wait_ready, wait_state};
 use crate::common::{node, text};
-use crate::letters::{cluster, letter, pull, push, wait_pulled, wait_ready, wait_state};
 
 const FIVE: [&str; 5] = ["alice", "bob", "carol", "dave", "erin"];
 

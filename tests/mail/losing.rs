@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use crate::common::letters::{cluster, letter, push, wait_kept, wait_pulled, wait_state};
 use crate::common::{Node, node, wait_until};
-use crate::letters::{cluster, letter, push, wait_kept, wait_pulled, wait_state};
 
 const SEVEN: [&str; 7] = ["alice", "bob", "carol", "dave", "erin", "frank", "grace"];
 

@@ -6,7 +6,6 @@ mod audiences;
 mod common;
 mod conversations;
 mod journeys;
-mod letters;
 mod losing;
 mod printing;
 mod private;

@@ -2,8 +2,8 @@
 
 use std::process::Command;
 
+use crate::common::letters::{cluster, pull, push, wait_state};
 use crate::common::{Done, Node};
-use crate::letters::{cluster, pull, push, wait_state};
 
 /// Runs `node pull` with this redirection of its output.
 fn pull_to(reader: &Node, redirection: &str) -> Done {

@@ -3,8 +3,8 @@
 use std::fs;
 use std::path::Path;
 
+use crate::common::letters::{cluster, pull, push, wait_kept_and_known, wait_state};
 use crate::common::{Node, node, wait_until};
-use crate::letters::{cluster, pull, push, wait_kept_and_known, wait_state};
 
 /// The content of all files below a directory.
 fn all_bytes(dir: &Path) -> Vec<u8> {

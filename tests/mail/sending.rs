@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
+use crate::common::letters::{cluster, pull, wait_state};
 use crate::common::{Node, node, text, wait_until};
-use crate::letters::{cluster, pull, wait_state};
 
 /// Writes a file at a node's home and returns its path.
 fn file(at: &Node, name: &str, content: &[u8]) -> String {

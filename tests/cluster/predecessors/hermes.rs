@@ -6,8 +6,8 @@ use std::net::TcpStream;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 
-use super::letters::{cluster, pull, push, wait_kept_and_known, wait_pulled, wait_state};
 use super::own_network;
+use crate::common::letters::{cluster, pull, push, wait_kept_and_known, wait_pulled, wait_state};
 use crate::common::ports::free_port;
 use crate::common::{LONG, Node, Setup, node, skipped, typed, wait_for_full_mesh, wait_until};
 

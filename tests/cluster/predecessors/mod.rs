@@ -7,9 +7,6 @@
 
 mod area_net;
 mod hermes;
-#[allow(dead_code)] // The tests of messages use the rest.
-#[path = "../../mail/letters.rs"]
-mod letters;
 mod manual;
 mod p2p_gossip;
 mod p2p_networking;

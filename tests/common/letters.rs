@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use crate::common::{Node, Setup, node, text, wait_or_say, wait_until};
+use super::{Node, Setup, node, text, wait_or_say, wait_until};
 
 /// Starts daemons with these names. The first one is the seed of the others. Waits until all cards contain mail keys.
 pub fn cluster(names: &[&str], set: impl Fn(&str, Setup) -> Setup) -> Vec<Node> {
