@@ -205,7 +205,7 @@ pub fn known_by(sources: &Sources) -> Option<PathBuf> {
 /// Another valid profile in the same configuration directory that has `addr` as a target.
 pub fn profile_that_joins(own: &Sources, addr: SocketAddr) -> Option<String> {
     let all = profiles(&own.config_dir.as_ref()?.join("network"));
-    // In a directory with hundreds of profiles, reading them all would delay each start.
+    // In a directory with hundreds of profiles, reading them all would take seconds.
     let mut others = all.into_iter().filter(|name| own.profile.as_ref() != Some(name)).take(4);
     others.find(|name| {
         let profile = Some(name.clone());

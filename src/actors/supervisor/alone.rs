@@ -1,5 +1,6 @@
 //! Tells whoever has started a node by hand what to do next, if it stays alone.
 
+use std::net::SocketAddr;
 use std::time::Duration;
 
 use actix::{AsyncContext, Context};
@@ -8,7 +9,7 @@ use super::Supervisor;
 use crate::actors::boot::Boot;
 use crate::net::listening::local_address;
 use crate::os::service::is_service;
-use crate::settings::{Settings, Trust, profile_that_joins};
+use crate::settings::{Settings, Sources, Trust, profile_that_joins};
 use crate::text::in_shell;
 use crate::text::program::{KITH, PROGRAM};
 
@@ -21,26 +22,31 @@ impl Supervisor {
         if is_service() {
             return;
         }
-        // This reads files, so it runs before the cores do.
-        let second = second_node(&self.boot);
-        ctx.run_later(ALONE_AFTER, move |supervisor, _| {
-            if !supervisor.stopping && supervisor.boot.view.borrow().alive().count() <= 1 {
+        ctx.run_later(ALONE_AFTER, |Supervisor { boot, stopping, .. }, _| {
+            if *stopping || boot.view.borrow().alive().count() > 1 {
+                return;
+            }
+            let sources = boot.sources.clone();
+            let addr = local_address(boot.home.listen);
+            let otherwise = without_profile(boot);
+            actix_rt::task::spawn_blocking(move || {
+                let second = with_profile(&sources, addr).unwrap_or(otherwise);
                 log::info!("waiting for other nodes; {second}");
                 log::info!("open the web UI with: {KITH} open");
-            }
+            });
         });
     }
 }
 
-fn second_node(boot: &Boot) -> String {
+/// How to start another profile that joins `addr`, if there is one. Reads the profiles.
+fn with_profile(sources: &Sources, addr: SocketAddr) -> Option<String> {
+    let config = in_shell(sources.config_dir.as_ref()?.display());
+    let profile = in_shell(profile_that_joins(sources, addr)?);
+    Some(format!("start a second one with: {PROGRAM} -c {config} -p {profile}"))
+}
+
+fn without_profile(boot: &Boot) -> String {
     let listen = boot.home.listen;
-    let addr = local_address(listen);
-    if let Some(config) = &boot.sources.config_dir
-        && let Some(profile) = profile_that_joins(&boot.sources, addr)
-    {
-        let config = in_shell(config.display());
-        return format!("start a second one with: {PROGRAM} -c {config} -p {}", in_shell(profile));
-    }
     let network = &boot.loaded.settings.network;
     let is_open = boot.members.list.is_none()
         && network.secret.is_empty()
@@ -50,7 +56,7 @@ fn second_node(boot: &Boot) -> String {
     if !is_open {
         return format!("add a second one with: {KITH} invite");
     }
-    let target = in_shell(addr);
+    let target = in_shell(local_address(listen));
     let mut advice = format!("start a second one with: {PROGRAM} --port 0 --connect {target}");
     // The second node must not open this network to other devices.
     if listen.ip().is_loopback() {
