@@ -156,11 +156,11 @@ fn links(sheet: &mut MetricSheet, rows: &[PeerRow]) {
         let labels: Labels = vec![("peer", peer), ("label", escape(&row.label))];
         (labels, rtt)
     };
-    let about = "Smoothed round-trip time of a connection";
+    let about = "Estimated round-trip time of a connection";
     sheet.gauges_of(seconds("link_rtt", about), measured().take(LINKS_MAX).map(one));
     let longest = measured().map(|(_, rtt)| rtt).fold(0.0, f64::max);
     sheet.gauge(
-        seconds("link_rtt_max", "Highest smoothed round-trip time of this node's connections"),
+        seconds("link_rtt_max", "Highest estimated round-trip time of this node's connections"),
         longest,
     );
 }

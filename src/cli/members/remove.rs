@@ -16,7 +16,7 @@ use crate::cli::{daemon, table};
 use crate::text::program::KITH;
 use crate::text::{escape, in_shell};
 
-/// Shows what a removal would do, removes the devices once that is confirmed, and reports who enforces it.
+/// Removes devices after a confirmation, and reports who enforces that.
 pub fn remove(flags: &Flags, args: &RemoveArgs) -> Result<(), CliError> {
     let since_ms = args.since.as_deref().map(since).transpose()?;
     let client = Client::to(daemon::find(flags)?);

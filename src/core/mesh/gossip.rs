@@ -173,7 +173,7 @@ pub enum HeartbeatMessage {
     Ping {
         /// The sender's clock, microseconds. The pong returns this number.
         sent_us: u64,
-        /// The sender's smoothed round trip of this link, microseconds; 0 if unknown.
+        /// The sender's estimated round trip of this link, microseconds; 0 if unknown.
         rtt_us: u32,
         /// The digest of the sender's whole graph.
         root: u64,

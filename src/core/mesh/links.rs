@@ -47,6 +47,10 @@ impl NeighborLink {
         self.rtt.us
     }
 
+    pub(super) fn has_announced_rtt(&self) -> bool {
+        self.rtt.announced_us != 0
+    }
+
     /// Whether the graph shows an outdated round trip. It shows that of the dialling end.
     pub(super) fn has_moved(&self, noise_us: u32) -> bool {
         self.dir == Direction::Out && self.rtt.has_moved(noise_us)
@@ -216,7 +220,7 @@ impl Links {
         links.into_iter().map(|(_, id)| id).collect()
     }
 
-    /// Our neighbors by round trip, the shortest first. Neighbors without a round trip are left out.
+    /// Our neighbors by round trip, the shortest first. Those without one are left out.
     pub(super) fn by_rtt(&self) -> Vec<(u32, NodeId)> {
         let mut links: Vec<(u32, NodeId)> =
             self.iter().map(|(id, l)| (l.rtt_us(), *id)).filter(|(us, _)| *us > 0).collect();

@@ -204,7 +204,7 @@ pub struct LinkEntry {
     pub peer: NodeId,
     /// Which end dialled, seen from the reporting end.
     pub dir: Direction,
-    /// Smoothed round-trip time, microseconds; 0 means not measured yet.
+    /// Estimated round-trip time, microseconds; 0 means not measured yet.
     pub rtt_us: u32,
     /// When the link came up, in seconds since the reporting node started.
     pub since_s: u32,

@@ -109,7 +109,7 @@ pub enum Event {
         /// The peer.
         peer: NodeId,
     },
-    /// A new value for the smoothed round trip of a link.
+    /// A new value for the estimated round trip of a link.
     Measured {
         /// The peer.
         peer: NodeId,

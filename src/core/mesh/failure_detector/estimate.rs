@@ -9,7 +9,7 @@ use std::time::Duration;
 pub(super) const SAMPLE_EVERY: Duration = Duration::from_millis(750);
 /// The length of a series.
 const SERIES: usize = 6;
-/// A sample agrees with the estimate if it is within a tenth of it, or within this many
+/// A sample agrees with the estimate if it is within an eighth of it, or within this many
 /// microseconds. Waking an idle processor can take that long.
 const NOISE_US: u32 = 500;
 
@@ -44,7 +44,7 @@ impl Estimate {
         if self.samples == 1 || self.samples <= SERIES && sample < self.us / 3 * 2 {
             self.us = sample;
         }
-        if sample.abs_diff(self.us) <= (self.us / 10).max(NOISE_US) {
+        if sample.abs_diff(self.us) <= (self.us / 8).max(NOISE_US) {
             return self.series.clear();
         }
         if self.series.first().is_some_and(|first| (*first > self.us) != (sample > self.us)) {

@@ -1,8 +1,8 @@
 //! The members that are offline: which of them are dialled, and what people are told when none can be reached.
 //!
 //! A member that comes back dials the others. It needs a dial from this node only if it cannot reach this one. So only
-//! a few are dialled, and the traffic does not grow with the number of offline members. The others take
-//! turns, because any of them may be on the other side of a split.
+//! a few are dialled, and the traffic does not grow with the number of offline members.
+//! The others take turns, because any of them may be on the other side of a split.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -188,7 +188,7 @@ pub enum Event {
         /// The observation.
         text: String,
     },
-    /// The smoothed round trip of a link.
+    /// The estimated round trip of a link.
     Measured {
         /// The peer.
         peer: NodeId,

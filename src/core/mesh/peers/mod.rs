@@ -292,7 +292,11 @@ impl Core for Peers {
                 self.follow_advice(now, &advice, out);
                 self.status.roomy = advice.room;
             }
-            Event::SpareLinks(spare) => self.status.spare = spare,
+            Event::SpareLinks(spare) => {
+                self.status.spare = spare;
+                // This event makes nothing due.
+                return;
+            }
             Event::Configure(policy) => {
                 self.conns.set_dials_per_second(policy.outgoing.dials_per_second);
                 self.conns.set_proxy(policy.proxy.clone());

@@ -39,7 +39,7 @@ pub struct PeerRow {
     pub link: LinkPhase,
     /// The direction of the link, if it is up.
     pub direction: Option<Direction>,
-    /// Smoothed round-trip time, microseconds.
+    /// Estimated round-trip time, microseconds.
     pub rtt_us: Option<u32>,
     /// The address of the link, or the one to dial.
     pub addr: Option<SocketAddr>,

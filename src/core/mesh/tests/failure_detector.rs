@@ -330,7 +330,8 @@ fn the_first_ping_replaces_what_the_handshake_took_and_an_acceptor_believes_the_
     };
     assert_eq!(rtt(Direction::Out, &[80, 160]), [80, 80]);
     assert_eq!(rtt(Direction::In, &[80, 90]), [80, 90]);
-    // A lost segment causes one long round trip, which does not count. A link that stays slow is noticed soon.
+    // A lost segment causes one long round trip, which does not count.
+    // A link that stays slow is noticed soon.
     assert_eq!(rtt(Direction::Out, &[800, 200_000, 800]), [800; 3]);
     assert!(
         rtt(Direction::Out, &[[800].as_slice(), &[200_000; 40]].concat()).last() > Some(&180_000)

@@ -56,7 +56,7 @@ pub enum Event {
     Measured {
         /// The peer.
         peer: NodeId,
-        /// The smoothed round trip, microseconds.
+        /// The estimated round trip, microseconds.
         rtt_us: u32,
     },
     /// A neighbor sent a message.

@@ -305,8 +305,7 @@ impl Topology {
             true => PARTIAL_NOISE_US,
             false => NOISE_US,
         };
-        if link.has_moved(u32::MAX) {
-            // The graph has no round trip for this link yet.
+        if !link.has_announced_rtt() {
             self.announcer.links_changed(now, &self.graph);
         } else if link.has_moved(noise_us) {
             let pause = round_trip::pause(self.graph.size());

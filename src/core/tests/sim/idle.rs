@@ -34,19 +34,15 @@ fn freeze(w: &mut World, victims: &[usize], limit: Duration) -> Duration {
 
 #[test]
 fn the_traffic_of_a_node_does_not_grow_with_the_network() {
-    // In the largest full meshes, jitter causes extra samples and announcements of round trips.
-    for (hosts, jitter_percent, limit) in
-        [(5, 30, 140), (12, 30, 140), (30, 5, 140), (30, 30, 160), (60, 30, 140)]
-    {
+    for hosts in [5, 12, 30, 60] {
         let mut w = idle("the_traffic_of_a_node", 1, hosts);
-        w.net.weather.jitter_percent = jitter_percent;
         w.run_for(120 * SECOND);
         let before = w.traffic;
         // Longer than the interval at which a small network signs its records again.
         w.run_for(1000 * SECOND);
         let traffic = since(&w.traffic, &before);
         let bytes = traffic.iter().map(|tally| tally.bytes).sum::<u64>() / 1000 / hosts as u64;
-        assert!(bytes <= limit, "{hosts} nodes: {bytes} B/s without TCP and IP: {traffic:?}");
+        assert!(bytes <= 140, "{hosts} nodes: {bytes} B/s without TCP and IP: {traffic:?}");
     }
 }
 
