@@ -62,8 +62,10 @@ fn remove_several(
     args: &RemoveArgs,
     terms: &AskRemoveMember,
 ) -> Result<(), CliError> {
-    let plans = plan_all(client, &args.who, terms)?;
+    let mut plans = plan_all(client, &args.who, terms)?;
     let names: Vec<String> = plans.iter().map(|plan| escape(&plan.name)).collect();
+    // The first removal revokes all invitations.
+    plans.iter_mut().skip(1).for_each(|plan| plan.revoked_invitations = 0);
     let shown: String = plans.iter().map(table::removal_plan).collect();
     prompt::confirm(args.yes, &shown, &format!("Remove {}?", names.join(", ")))?;
     let mut removed = Vec::new();
@@ -99,15 +101,21 @@ fn plan_all(
 ) -> Result<Vec<RemovedMember>, CliError> {
     let me = client.call(&op::list_members())?.me;
     let mut plans: Vec<RemovedMember> = Vec::new();
-    let checked = CliError::gravest(names.iter().map(|who| {
-        let ask = AskRemoveMember { who: who.clone(), dry_run: true, ..terms.clone() };
-        let plan = client.call(&op::remove_member(&ask))?;
-        if plans.iter().all(|other| other.id != plan.id) {
-            plans.push(plan);
-        }
-        Ok(())
-    }));
-    checked.inspect_err(|_| prompt::say("no device was removed\n"))?;
+    let checked: Vec<Result<(), CliError>> = names
+        .iter()
+        .map(|who| {
+            let ask = AskRemoveMember { who: who.clone(), dry_run: true, ..terms.clone() };
+            let plan = client.call(&op::remove_member(&ask))?;
+            if plans.iter().all(|other| other.id != plan.id) {
+                plans.push(plan);
+            }
+            Ok(())
+        })
+        .collect();
+    if checked.iter().any(Result::is_err) {
+        prompt::say("no device was removed\n");
+    }
+    CliError::gravest(checked.into_iter())?;
     // Removing an admin can undo admissions, and a device that has left can remove no other.
     plans.sort_by_key(|plan| (plan.id == me, plan.was_admin));
     Ok(plans)
