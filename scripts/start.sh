@@ -18,6 +18,8 @@ o the links to their web UIs, l toggles the logs, q (or Ctrl-C) stops all.
                  Without a terminal this is the default, with 10 seconds, and more for many nodes
   --nodes N      N nodes in a temporary directory: the five and more, or fewer
   --fresh        the five in a temporary directory too: new identities, nothing kept
+
+KITH_NODE=PATH runs that binary instead of building one.
 END
 }
 

@@ -201,10 +201,11 @@ impl Driver for TopologyDriver {
             Effect::SaveDirectory { entries } => actor.save_soon(entries, ctx),
             Effect::BroadcastReceived(broadcast) => actor.report_broadcast(broadcast),
             Effect::Shouted { ticket, links } => {
-                if let Some(event) = actor.shouts.finish(ticket, links) {
+                if let Some(event) = actor.shouts.sent(ticket, links) {
                     actor.ports.hooks.emit(event);
                 }
             }
+            Effect::ShoutAnswered { ticket, confirmed } => actor.shouts.answer(ticket, confirmed),
             Effect::ShoutsMissed { from, count } => actor.report_missed(from, count),
             Effect::Query(effect) => actor.perform_query(effect, ctx),
             Effect::Traced { ticket, outcome } => {

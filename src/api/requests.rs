@@ -160,6 +160,9 @@ pub struct Steered {
 pub struct Shouted {
     /// The number of links over which the text was sent.
     pub links: usize,
+    /// Whether another device confirmed it within a second. Versions before 0.5 never do.
+    #[serde(default)]
+    pub confirmed: bool,
 }
 
 /// Response to `stop` and `restart`: the daemon has begun to stop.

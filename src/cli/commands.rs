@@ -32,9 +32,10 @@ pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
             let ask = AskShout { text: text.join(" "), topic: topic.clone() };
             let told = client.call(&op::shout(&ask))?;
             let plural = if told.links == 1 { "connection" } else { "connections" };
-            let outlook = match told.links {
-                0 => "so only running devices that connect within 5 minutes get it",
-                _ => "to be relayed to all devices",
+            let outlook = if told.confirmed {
+                "to be relayed to all devices"
+            } else {
+                "but no device has confirmed it; kith tries for 5 minutes, unless it is stopped"
             };
             format!("sent on {} {plural}, {outlook}", told.links)
         }

@@ -287,6 +287,9 @@ pub fn topology(effect: topology::Effect) -> Vec<Signal> {
         Effect::LostByOther { peer } => {
             vec![Signal::FailureDetector(failure_detector::Event::LostByOther { peer })]
         }
+        Effect::LostByPeer { peer } => {
+            vec![Signal::FailureDetector(failure_detector::Event::LostByPeer { peer })]
+        }
         // If lost: the link comes when the other end asks again.
         Effect::DialBackRequested { card } => {
             vec![Signal::Peers(peers::Event::DialBackRequested { card })]
@@ -308,6 +311,7 @@ pub fn topology(effect: topology::Effect) -> Vec<Signal> {
         | Effect::SaveDirectory { .. }
         | Effect::BroadcastReceived(_)
         | Effect::Shouted { .. }
+        | Effect::ShoutAnswered { .. }
         | Effect::ShoutsMissed { .. }
         | Effect::Traced { .. }
         | Effect::Query(_)

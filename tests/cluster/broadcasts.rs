@@ -33,7 +33,7 @@ fn broadcasts_beyond_the_rate_arrive_in_order_after_a_reconnection() {
     wait_until("they are apart", || desk.sees(&nas.id) != "alive");
     for number in 0..8 {
         let said = desk.tell(&["shout", &format!("{number} {}", "x".repeat(16_000))]);
-        assert!(said.contains("within 5 minutes"), "{said}");
+        assert!(said.contains("no device has confirmed"), "{said}");
     }
     desk.tell(&["connect", &nas.addr.to_string()]);
     desk.tell(&["shout", "8"]);
@@ -70,10 +70,11 @@ fn data_reveals_a_resting_connection_that_a_firewall_has_forgotten() {
     let desk = machine.node("desk").set("network.low_power=true").start();
     let nas = machine.node("nas").configured(HOOKS).joins(desk.addr).start();
     forget_resting_connection(&machine, &desk);
-    desk.tell(&["shout", "through"]);
+    assert!(desk.tell(&["shout", "through"]).contains("1 connection, but no device has confirmed"));
     // The next regular heartbeat would come too late.
     assert!(desk.tell(&["query", "load", "--to", "nas", "--timeout", "30s"]).contains("fine"));
     wait_for(&nas, "through\n");
+    wait_until("a confirmation", || desk.tell(&["shout", "again"]).contains("to be relayed"));
 }
 
 #[test]

@@ -142,7 +142,7 @@ export async function answer(world, method, path, asked, query) {
     if (head === "ban") { world.banned.add(who.id); world.cut(who.id); world.setState(who.id, "failed"); return [200, { id: who.id }]; }
     if (head === "unban") { world.banned.delete(who.id); world.act("revive", { node: who.id }); return [200, { id: who.id }]; }
     if (head === "connect") return asked.addr.includes(":") ? [200, { id: world.act("join", {}).id, addr: asked.addr }] : [400, failure("usage", "cannot read the request", `"${asked.addr}" is not an address with a port`, "write IP:port, [IPv6]:port or host:port")];
-    if (head === "shout") { world.say("info", "kith::shout", `alice says: ${JSON.stringify(asked.text)}`); return [200, { links: world.status().links }]; }
+    if (head === "shout") { world.say("info", "kith::shout", `alice says: ${JSON.stringify(asked.text)}`); return [200, { links: world.status().links, confirmed: true }]; }
     if (head === "share" || head === "get") return asked.to && !named(asked.to) ? unknown(asked.to) : begin(world, head, asked, asked.to && named(asked.to));
     if (head === "transfers") {
       const row = world.transfers.get(Number(rest[0]));

@@ -76,7 +76,7 @@ export function shout(): void {
   const words = "Sends a short text to the log of every online device.";
   const fields = [{ name: "text", label: "Text", required: true, max: 4000 }];
   formDialog("Broadcast", words, fields, "Send", async (data) => {
-    const { links } = await post<Shouted>("shout", { text: String(data.get("text")) });
-    said(`Broadcast over ${count(links, "connection")}`);
+    const { links, confirmed } = await post<Shouted>("shout", { text: String(data.get("text")) });
+    said(`Broadcast over ${count(links, "connection")}${confirmed ? "" : ", but no device has confirmed it"}`);
   }, "shout");
 }

@@ -123,12 +123,21 @@ pub struct Trace {
     pub peer: NodeId,
 }
 
-/// To the Topology: send a text to all nodes. The answer is the number of links that the text was sent over.
+/// To the Topology: send a text to all nodes.
 #[derive(Message)]
-#[rtype(result = "Result<usize, Refused>")]
+#[rtype(result = "Result<ShoutReport, Refused>")]
 pub struct Shout {
     /// The text, at most 16 KiB.
     pub text: String,
+}
+
+/// The answer to [`Shout`].
+#[derive(Clone, Copy, Debug)]
+pub struct ShoutReport {
+    /// The number of links that this node had when it sent the text.
+    pub links: usize,
+    /// Whether a neighbor has confirmed it.
+    pub confirmed: bool,
 }
 
 /// To the Topology: start a query.

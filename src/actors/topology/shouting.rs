@@ -1,4 +1,4 @@
-//! Answers a request to shout when the core has sent or refused the shout.
+//! Answers a request to shout when the core knows the outcome.
 
 use std::collections::BTreeMap;
 
@@ -6,34 +6,57 @@ use actix::{Context, Handler, ResponseFuture};
 use tokio::sync::oneshot;
 
 use super::Topology;
-use crate::actors::messages::{Refused, Shout};
+use crate::actors::messages::{Refused, Shout, ShoutReport};
 use crate::hooks;
 use crate::mesh::shouts::TooManyShouts;
 use crate::mesh::topology::Event;
 use crate::wire::bounded::Text;
 
-type Outcome = Result<usize, TooManyShouts>;
+type Outcome = Result<ShoutReport, TooManyShouts>;
 
-/// The shouts that wait in the core, which limits their number.
+/// The shouts that wait in the core, by ticket. The core limits their number.
 #[derive(Default)]
 pub(super) struct PendingShouts {
-    by_ticket: BTreeMap<u64, (hooks::Event, oneshot::Sender<Outcome>)>,
+    unsent: BTreeMap<u64, (hooks::Event, oneshot::Sender<Outcome>)>,
+    unanswered: BTreeMap<u64, (usize, oneshot::Sender<Outcome>)>,
     last_ticket: u64,
 }
 
 impl PendingShouts {
-    /// Answers the caller. Returns the event for this node's own hooks if the shout was sent.
-    pub fn finish(&mut self, ticket: u64, outcome: Outcome) -> Option<hooks::Event> {
-        let (event, caller) = self.by_ticket.remove(&ticket)?;
-        if caller.send(outcome).is_err() {
-            log::debug!("the sender of a broadcast has stopped waiting");
+    /// Returns the event for this node's own hooks, unless the shout was refused.
+    pub fn sent(
+        &mut self,
+        ticket: u64,
+        links: Result<usize, TooManyShouts>,
+    ) -> Option<hooks::Event> {
+        let (event, caller) = self.unsent.remove(&ticket)?;
+        match links {
+            Ok(links) => {
+                self.unanswered.insert(ticket, (links, caller));
+                Some(event)
+            }
+            Err(refusal) => {
+                reply(caller, Err(refusal));
+                None
+            }
         }
-        outcome.is_ok().then_some(event)
+    }
+
+    pub fn answer(&mut self, ticket: u64, confirmed: bool) {
+        if let Some((links, caller)) = self.unanswered.remove(&ticket) {
+            reply(caller, Ok(ShoutReport { links, confirmed }));
+        }
+    }
+}
+
+fn reply(caller: oneshot::Sender<Outcome>, outcome: Outcome) {
+    if caller.send(outcome).is_err() {
+        log::debug!("the sender of a broadcast has stopped waiting");
     }
 }
 
 impl Handler<Shout> for Topology {
-    type Result = ResponseFuture<Result<usize, Refused>>;
+    type Result = ResponseFuture<Result<ShoutReport, Refused>>;
 
     fn handle(&mut self, Shout { text }: Shout, ctx: &mut Context<Self>) -> Self::Result {
         let text = match Text::new(text) {
@@ -47,7 +70,7 @@ impl Handler<Shout> for Topology {
         let (caller, outcome) = oneshot::channel();
         self.shouts.last_ticket += 1;
         let ticket = self.shouts.last_ticket;
-        self.shouts.by_ticket.insert(ticket, (hooks::Event::broadcast(&me, &text), caller));
+        self.shouts.unsent.insert(ticket, (hooks::Event::broadcast(&me, &text), caller));
         self.handle_event(Event::Shout { ticket, text }, ctx);
         Box::pin(async {
             let outcome = outcome.await.map_err(|_| Refused { why: "kith is stopping".into() })?;

@@ -286,7 +286,8 @@ async fn shout(context: web::Data<ApiContext>, body: web::Json<AskShout>) -> Ans
         return Err(Failure::usage(why, "use a non-empty message within the limit"));
     }
     let result = ask("topology", &context.services.shout, Shout { text }).await?;
-    answer(Shouted { links: done("cannot shout", result)? })
+    let messages::ShoutReport { links, confirmed } = done("cannot shout", result)?;
+    answer(Shouted { links, confirmed })
 }
 
 async fn reload(context: web::Data<ApiContext>) -> Answer<Reload> {

@@ -170,7 +170,11 @@ answers!(Probe, |fake, m| format!("probe {:?}", m.peer), fake.result(321));
 answers!(Trace, |fake, m| format!("trace {:?}", m.peer), fake.result(samples::walk()));
 answers!(ChangeTags, |fake, m| format!("tag {}", m.set), fake.result(m.set));
 answers!(StartQuery, |_fake, m| format!("query {}", m.query.name), ());
-answers!(Shout, |fake, m| format!("shout {}", m.text.len()), fake.result(2));
+answers!(
+    Shout,
+    |fake, m| format!("shout {}", m.text.len()),
+    fake.result(crate::actors::messages::ShoutReport { links: 2, confirmed: true })
+);
 answers!(
     ConfigWanted,
     |_fake, _m| "config".into(),

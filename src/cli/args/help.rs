@@ -130,6 +130,7 @@ Examples:
 pub const SHOUT: &str = "\
 Each daemon prints the message on its standard output, or in its log if up started it.
 A device that is cut off gets it if it reconnects within 5 minutes. One that starts later never does.
+The command waits up to a second until one device confirms it, and says so if none does.
 
 Examples:
   kith shout 'the file server is out of disk space'

@@ -76,6 +76,11 @@ pub enum Event {
         /// The peer that may be gone.
         peer: NodeId,
     },
+    /// A peer has given up a link with this node, which may be an earlier one.
+    LostByPeer {
+        /// The peer.
+        peer: NodeId,
+    },
     /// A person wants the round trip measured now.
     Probe {
         /// The peer.

@@ -80,6 +80,8 @@ struct MonitoredLink {
     suspicion: Option<Suspicion>,
     /// When another node last gave up its own link with this peer.
     given_up: Option<Time>,
+    /// The peer itself has reported the link as lost, and has not been heard on it since.
+    abandoned: bool,
     /// Neighbors that wait for our answer about this peer.
     askers: Vec<NodeId>,
     /// When a person asked for the round trip.
@@ -240,6 +242,7 @@ impl FailureDetector {
             }
         }
         let Some(link) = self.links.get_mut(&peer) else { return };
+        link.abandoned = false;
         link.heard = link.heard.max(at);
         link.accepted = true;
         // A frame that was read before the ping was sent does not answer it.
@@ -336,7 +339,7 @@ impl FailureDetector {
         let cap = (self.policy.period * 10).max(self.policy.timeout * 3);
         if all_silent {
             cap
-        } else if self.is_given_up(now, link) && !link.is_vouched_for() {
+        } else if self.is_given_up(now, link) && (link.abandoned || !link.is_vouched_for()) {
             // Another node has already waited for the whole timeout. But perhaps only the link of that node is bad, so
             // this node still waits for an answer to its own ping and for the answers of its neighbors.
             self.patience_with(link, SECOND_LOOK).min(cap)
@@ -447,6 +450,7 @@ impl Core for FailureDetector {
                     pinged: None,
                     suspicion: None,
                     given_up: None,
+                    abandoned: false,
                     askers,
                     probe,
                     pace: Pace::new(now, &self.policy),
@@ -482,6 +486,15 @@ impl Core for FailureDetector {
             } => {}
             Event::Witnesses { of, neighbors } => self.ask(of, neighbors, out),
             Event::LostByOther { peer } => self.dropped(now, peer, out),
+            Event::LostByPeer { peer } => {
+                // A link that was just heard is probably the replacement.
+                let is_old = |link: &&mut MonitoredLink| now.since(link.heard) >= SUSPECT_AFTER;
+                if let Some(link) = self.links.get_mut(&peer).filter(is_old) {
+                    link.abandoned = true;
+                    self.dropped(now, peer, out);
+                }
+                self.watch(now, &peer);
+            }
             Event::Probe { peer } => {
                 if let Some(link) = self.links.get_mut(&peer) {
                     link.probe = Some(now);

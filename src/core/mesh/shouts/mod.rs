@@ -9,6 +9,7 @@ mod message;
 mod neighbors;
 mod numbering;
 mod pacer;
+mod receipts;
 mod series;
 
 use std::collections::BTreeMap;
@@ -23,6 +24,7 @@ pub use self::pacer::TooManyShouts;
 use self::buffer::{Buffer, KEEP_MS};
 use self::message::ENTRIES_MAX;
 use self::neighbors::Neighbors;
+use self::receipts::{CONFIRM_WAIT, Receipts};
 use self::series::{Arrival, Mark, Series};
 use super::gossip::BATCH_BYTES;
 use super::graph::Graph;
@@ -86,8 +88,15 @@ pub(super) struct Shouts {
     early_bytes: usize,
     buffer: Buffer,
     neighbors: Neighbors,
+    receipts: Receipts,
     next_sweep: Time,
     effects: Vec<ShoutEffect>,
+}
+
+/// The series and the number of a shout.
+fn place_of(record: &Record) -> Option<(SeriesId, u32)> {
+    let number = number_of(record.broadcast()?)?;
+    Some((SeriesId { author: record.id(), epoch: record.ver().epoch }, number))
 }
 
 impl Shouts {
@@ -108,10 +117,28 @@ impl Shouts {
         self.neighbors.remove(peer);
     }
 
-    /// Handles a verified record, which may be this node's own. Only a numbered shout counts.
+    /// Handles a shout of this node, and asks the neighbors to confirm it at once.
+    pub fn insert_own(&mut self, now: Moment, ticket: u64, record: Record) {
+        let Some((id, number)) = place_of(&record) else { return };
+        let wait = if self.neighbors.is_empty() { Duration::ZERO } else { CONFIRM_WAIT };
+        self.receipts.sent(ticket, id, number, now.time + wait);
+        self.insert(now, record, 0, 0);
+        self.neighbors.hurry(now.time);
+    }
+
+    /// The ticket of an own shout whose caller need not wait any more, and whether it is confirmed.
+    pub fn pop_answer(&mut self, now: Time) -> Option<(u64, bool)> {
+        self.receipts.pop_answer(now)
+    }
+
+    /// How many of this node's shouts no neighbor has confirmed.
+    pub fn unconfirmed(&self) -> u32 {
+        self.receipts.unconfirmed()
+    }
+
+    /// Handles a verified record. Only a numbered shout counts.
     pub fn insert(&mut self, now: Moment, record: Record, hops: u8, age_ms: u64) {
-        let Some(number) = record.broadcast().and_then(number_of) else { return };
-        let id = SeriesId { author: record.id(), epoch: record.ver().epoch };
+        let Some((id, number)) = place_of(&record) else { return };
         if !self.has_room_for(&id) {
             let oldest = self.series.iter().min_by_key(|(_, s)| (s.delivered > 0, s.known.sent_ms));
             if let Some(oldest) = oldest.map(|(id, _)| *id) {
@@ -175,7 +202,8 @@ impl Shouts {
     }
 
     pub fn next_wake(&self) -> Option<Time> {
-        self.gaps.values().map(|gap| gap.deadline).chain(self.neighbors.next_due()).min()
+        let gaps = self.gaps.values().map(|gap| gap.deadline);
+        gaps.chain(self.neighbors.next_due()).chain(self.receipts.next_due()).min()
     }
 
     pub fn wake(&mut self, now: Moment, graph: &Graph) {
@@ -218,6 +246,7 @@ impl Shouts {
     }
 
     fn confirmed(&mut self, peer: &NodeId, id: &SeriesId, number: u32) {
+        self.receipts.confirm(*id, number);
         if number >= self.done(id) {
             self.neighbors.confirmed(peer, id);
         }

@@ -49,6 +49,10 @@ impl Neighbors {
         }
     }
 
+    pub fn hurry(&mut self, now: Time) {
+        self.0.values_mut().for_each(|neighbor| neighbor.due = now);
+    }
+
     pub fn confirmed(&mut self, peer: &NodeId, id: &SeriesId) {
         if let Some(neighbor) = self.0.get_mut(peer) {
             neighbor.unconfirmed.remove(id);

@@ -11,7 +11,7 @@ use crate::wire::bounded::Text;
 /// A shout costs 1, and 1 more for each KiB. Both limits are below an author's budget at a relay.
 const BURST: u32 = 100;
 const PER_SECOND: u32 = 20;
-/// A shout that would wait longer is refused. The API waits a little longer than this.
+/// A shout that would wait longer is refused. The API waits for this and a confirmation.
 const WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// This node is sending more shouts than the rate allows.

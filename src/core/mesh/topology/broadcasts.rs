@@ -49,8 +49,11 @@ impl Topology {
             } else {
                 self.send_all(|| Gossip::Cast(record.signed().clone()), out);
             }
-            self.shouts.insert(Moment::new(now, &self.graph), record, 0, 0);
+            self.shouts.insert_own(Moment::new(now, &self.graph), ticket, record);
             out.push(Effect::Shouted { ticket, links: Ok(self.links.len()) });
+        }
+        while let Some((ticket, confirmed)) = self.shouts.pop_answer(now) {
+            out.push(Effect::ShoutAnswered { ticket, confirmed });
         }
         for effect in self.shouts.take_effects() {
             out.extend(match effect {
@@ -63,6 +66,16 @@ impl Topology {
                 }
             });
         }
+    }
+
+    /// The warning of a node that stops before any other has confirmed its last shouts.
+    pub(super) fn unconfirmed_shouts(&self) -> Option<Effect> {
+        let what = match self.shouts.unconfirmed() {
+            0 => return None,
+            1 => "broadcast".to_owned(),
+            count => format!("{count} broadcasts"),
+        };
+        Some(Effect::Notice(format!("no device has confirmed the last {what}, which may be lost")))
     }
 
     /// A ban is local, so the broadcasts of a banned node are still passed on.

@@ -166,6 +166,11 @@ pub enum Effect {
         /// The peer. It may have failed.
         peer: NodeId,
     },
+    /// A peer has given up its link with this node. Its goodbye may not have arrived.
+    LostByPeer {
+        /// The peer.
+        peer: NodeId,
+    },
     /// The neighbors that this node neither watches nor is watched by have changed.
     SpareLinks(BTreeSet<NodeId>),
     /// A spare link needs the normal heartbeats for a moment: its peer may have failed, or has another graph.
@@ -183,6 +188,13 @@ pub enum Effect {
         ticket: u64,
         /// The number of links that this node had then.
         links: Result<usize, TooManyShouts>,
+    },
+    /// The caller of a sent shout need not wait any longer.
+    ShoutAnswered {
+        /// The ticket of the [`Event::Shout`].
+        ticket: u64,
+        /// Whether a neighbor has the shout.
+        confirmed: bool,
     },
     /// Shouts have not arrived, and cannot be repaired.
     ShoutsMissed {

@@ -442,6 +442,7 @@ impl Core for Topology {
                 out.push(Effect::NodeStates(known));
             }
             Event::Leave => {
+                out.extend(self.unconfirmed_shouts());
                 self.announcer.leave(now);
                 self.announce(now, out);
                 self.plumtree.drain(now, out);

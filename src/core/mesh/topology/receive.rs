@@ -198,9 +198,11 @@ impl Topology {
             InsertOutcome::New { lost } => {
                 let overdue = record.links().into_iter().flat_map(LinkState::overdue);
                 out.extend(overdue.filter_map(|peer| self.watch(peer)));
-                // If the author has given up its link with us, its goodbye may not have arrived.
-                out.extend(self.watch(id).filter(|_| lost.contains(&self.graph.me())));
-                out.extend(lost.into_iter().map(|peer| Effect::LostByOther { peer }));
+                let me = self.graph.me();
+                out.extend(lost.into_iter().map(|peer| match peer == me {
+                    true => Effect::LostByPeer { peer: id },
+                    false => Effect::LostByOther { peer },
+                }));
                 self.derivations.record_changed(now, self.graph.listed());
                 return true;
             }

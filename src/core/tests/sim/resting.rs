@@ -49,6 +49,27 @@ fn data_on_a_dead_connection_reveals_it_within_the_failure_timeout() {
 }
 
 #[test]
+fn the_end_that_cannot_be_dialled_does_not_wait_for_a_second_timeout() {
+    for seed in seeds(20) {
+        let mut w = network("the_end_that_cannot_be_dialled", seed, 6, AUTO);
+        w.net.hide(5, true);
+        grow(&mut w, 6);
+        let peer = w.hosts[5].id;
+        for host in 0..5 {
+            w.run_for(40 * SECOND);
+            let dead = w.link(host, &peer);
+            w.forget_connection(host, 5);
+            w.run_for(SECOND);
+            send(&mut w, host, peer);
+            w.run_until(11 * SECOND / 2, STEP, |w| {
+                let link = w.link(host, &peer);
+                (link.is_some() && link != dead).then_some(()).ok_or("no new link".into())
+            });
+        }
+    }
+}
+
+#[test]
 fn a_connection_that_dies_again_and_again_is_replaced_as_quickly_each_time() {
     let mut w = services("a_connection_that_dies_again", 1, 8, 8, AUTO);
     for _ in 0..12 {

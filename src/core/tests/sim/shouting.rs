@@ -186,3 +186,20 @@ fn a_shout_that_overtakes_the_admission_of_its_author_is_not_lost() {
     }
     assert_eq!(has(&w, 0, 2, &sent, 0), Ok(()));
 }
+
+#[test]
+fn a_shout_is_confirmed_only_if_it_survives_its_author() {
+    for seed in seeds(20) {
+        let mut w = services("a_shout_is_confirmed", seed, 9, 9, plan_for(seed));
+        w.net.move_to([1], 1);
+        w.shout(1, "lost");
+        w.run_for(SECOND + LOOK);
+        w.shout(2, "safe");
+        w.run_until(SECOND, SECOND / 1000, |w| {
+            (w.shouts.answers == [false, true]).then_some(()).ok_or("it waits".into())
+        });
+        w.crash(2);
+        let texts = ["safe".to_owned()];
+        w.run_until(20 * SECOND, LOOK, |w| (3..9).try_for_each(|host| has(w, host, 2, &texts, 0)));
+    }
+}

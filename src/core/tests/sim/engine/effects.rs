@@ -128,6 +128,7 @@ impl World {
                 }
                 Effect::Shouted { links: Ok(_), .. } => self.shouts.sent += 1,
                 Effect::Shouted { links: Err(_), .. } => self.shouts.refused += 1,
+                Effect::ShoutAnswered { confirmed, .. } => self.shouts.answers.push(confirmed),
                 Effect::ShoutsMissed { from, count } => {
                     let name = self.name(&from);
                     self.log(|| format!("n{host} missed {count} from {name}"));

@@ -33,6 +33,8 @@ pub struct Shouts {
     /// How many shouts their authors have sent, and refused to send.
     pub sent: usize,
     pub refused: usize,
+    /// For each answered caller, whether its shout was confirmed.
+    pub answers: Vec<bool>,
 }
 
 impl Shouts {
