@@ -32,6 +32,10 @@ impl Flood {
         self.me.0[31].wrapping_add(peer.0[31]) < EAGER_OF_256
     }
 
+    pub(in crate::mesh) fn crowd(&self) -> usize {
+        self.crowd.into()
+    }
+
     pub(super) fn pause(&self) -> Duration {
         PAUSE_PER_NODE * self.crowd.into()
     }

@@ -367,9 +367,10 @@ impl Plumtree {
         partners: &BTreeSet<NodeId>,
     ) {
         for (peer, neighbor) in &mut self.neighbors {
-            neighbor.in_tree = tree.contains(peer);
+            let was_in_tree = std::mem::replace(&mut neighbor.in_tree, tree.contains(peer));
             neighbor.gets_names = partners.contains(peer);
-            if neighbor.in_tree && !neighbor.eager && neighbor.may_regrow(now) {
+            // A prune from before the link joined the tree says nothing against it.
+            if neighbor.in_tree && !neighbor.eager && (!was_in_tree || neighbor.may_regrow(now)) {
                 neighbor.make_eager();
             }
         }

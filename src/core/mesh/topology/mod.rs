@@ -215,13 +215,20 @@ impl Topology {
     fn announce(&mut self, now: Time, out: &mut Vec<Effect>) {
         let Topology { graph, links, .. } = self;
         let capacity = self.selection.capacity(links.len());
+        let is_listed = |peer: &&NodeId| graph.lists(&graph.me(), peer);
+        let new_peers: Vec<NodeId> =
+            links.peers().filter(|peer| !is_listed(peer)).copied().collect();
         let news = self.announcer.announce(now, graph, links, capacity);
         if news.is_empty() {
             return;
         }
         self.derivations.record_changed(now, self.graph.listed());
         if self.is_partial() {
-            news.iter().for_each(|record| self.plumtree.publish(now, record));
+            for record in &news {
+                self.plumtree.publish(now, record);
+                // A new link is lazy, and a newcomer sees nobody until it has this record.
+                new_peers.iter().for_each(|peer| self.plumtree.answer(now, record, peer));
+            }
             return;
         }
         let signed: Vec<Arc<SignedRecord>> = news.iter().map(|r| r.signed().clone()).collect();
@@ -308,7 +315,9 @@ impl Topology {
         if !link.has_announced_rtt() {
             self.announcer.links_changed(now, &self.graph);
         } else if link.has_moved(noise_us) {
-            let pause = round_trip::pause(self.graph.size());
+            // The graph does not show a crowd yet, and its round trips change the most.
+            let crowd = self.plumtree.flood.as_ref().map_or(0, Flood::crowd);
+            let pause = round_trip::pause(self.graph.size().max(crowd));
             self.announcer.round_trip_changed(now + self.rng.between(pause / 2, pause));
         }
     }

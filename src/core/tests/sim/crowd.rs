@@ -37,6 +37,20 @@ fn a_crowd_makes_each_link_once_and_announces_little() {
 }
 
 #[test]
+fn a_slow_crowd_that_pauses_builds_no_full_mesh() {
+    for seed in seeds(40) {
+        let mut w = network("a_slow_crowd", seed, 50, AUTO);
+        w.net.weather.delay = (SECOND / 5000, SECOND / 1000);
+        for host in 0..50 {
+            rush(&mut w, host..host + 1);
+            w.run_for(if host == 25 { SECOND / 3 } else { SECOND / 50 });
+        }
+        w.run_until(10 * SECOND, LOOK, at_rest);
+        w.bounded(50 * 6, 50 * 4);
+    }
+}
+
+#[test]
 fn a_crowd_that_fits_into_a_full_mesh_becomes_one() {
     for seed in seeds(40) {
         let mut w = network("a_crowd_that_fits", seed, 32, AUTO);
@@ -107,7 +121,7 @@ fn only_the_first_introduction_by_a_dialled_node_causes_dials() {
 #[test]
 fn on_a_lan_a_crowd_and_a_single_newcomer_wait_for_few_timers() {
     let mut starts = Times::default();
-    let mut joins = Vec::new();
+    let mut joins = Times::default();
     for seed in seeds(20) {
         let mut w = network("on_a_lan_a_crowd", seed, 51, AUTO);
         w.net.weather.delay = (SECOND / 5000, SECOND / 1000);
@@ -117,12 +131,11 @@ fn on_a_lan_a_crowd_and_a_single_newcomer_wait_for_few_timers() {
         w.crash(9);
         w.run_for(3 * SECOND);
         rush(&mut w, 50..51);
-        joins.push(w.run_until(5 * SECOND, STEP / 2, |w| {
+        joins.add(w.run_until(5 * SECOND, STEP / 2, |w| {
             let links = w.truth().links[50].len();
             if links < AUTO.at_once() { Err(format!("{links} links")) } else { all_know_all(w) }
         }));
     }
     starts.check("a cold start of 50", 2 * SECOND, 2 * SECOND);
-    joins.sort_unstable();
-    assert!(joins[joins.len() / 2] <= SECOND / 5, "{joins:?}");
+    joins.check("a join among 50", SECOND / 5, SECOND / 5);
 }

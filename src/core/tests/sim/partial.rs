@@ -36,8 +36,8 @@ pub fn all_know_all(w: &World) -> Result<(), String> {
     let truth = w.truth();
     let running = running(w);
     let who = |what: &str, knows: &dyn Fn(usize) -> bool| {
-        let lacks = running.iter().filter(|host| !knows(**host)).count();
-        if lacks == 0 { Ok(()) } else { Err(format!("{lacks} do not know {what}")) }
+        let lacks: Vec<_> = running.iter().filter(|host| !knows(**host)).collect();
+        if lacks.is_empty() { Ok(()) } else { Err(format!("{lacks:?} do not know {what}")) }
     };
     who("who is there", &|host| w.knows_members(host, &truth))?;
     for host in &running {
