@@ -13,8 +13,9 @@ use crate::settings::{Settings, Sources, Trust, profile_that_joins};
 use crate::text::in_shell;
 use crate::text::program::{KITH, PROGRAM};
 
-/// A node that has somebody to join has usually done so by then.
 const ALONE_AFTER: Duration = Duration::from_secs(1);
+/// A node that has somebody to join has usually done so by then, even in a crowd.
+const JOINED_AFTER: Duration = Duration::from_secs(3);
 
 impl Supervisor {
     /// Logs the next steps once, unless another node is online soon.
@@ -22,7 +23,8 @@ impl Supervisor {
         if is_service() {
             return;
         }
-        ctx.run_later(ALONE_AFTER, |Supervisor { boot, stopping, .. }, _| {
+        let wait = if self.boot.loaded.targets.is_empty() { ALONE_AFTER } else { JOINED_AFTER };
+        ctx.run_later(wait, |Supervisor { boot, stopping, .. }, _| {
             if *stopping || boot.view.borrow().alive().count() > 1 {
                 return;
             }

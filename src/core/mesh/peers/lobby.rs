@@ -19,9 +19,9 @@ pub(super) const INTRODUCED_MAX: usize = 16;
 const GAP: Duration = Duration::from_millis(150);
 /// A large crowd is worth a longer gap: this time for each waiting node.
 const GAP_PER_NODE: Duration = Duration::from_millis(3);
-/// A crowd that is still too small for an introduction may pause for as long as it has been
-/// arriving, up to this time. If it broke up, its first part would build a full mesh in vain.
-const SLOW_GAP_MAX: Duration = Duration::from_millis(750);
+/// Replaces [`GAP_PER_NODE`] while a crowd fits into a full mesh. If it broke up then, its first
+/// part would build that mesh in vain.
+const SMALL_GAP_PER_NODE: Duration = Duration::from_millis(30);
 /// Dials wait this long for each node of the crowd, so that all are introduced before they are dialled.
 const DIAL_PER_NODE: Duration = Duration::from_millis(1);
 /// This many nodes of a crowd do not wait, so a few devices that start together link at once.
@@ -50,7 +50,6 @@ pub(super) struct Lobby {
     waiting: Vec<Newcomer>,
     /// The nodes of the present crowd that did not have to wait.
     first: Vec<NodeId>,
-    first_at: Time,
     last_at: Time,
     /// Whether this node has followed an introduction. It follows only one.
     is_introduced: bool,
@@ -61,7 +60,7 @@ impl Lobby {
     pub(super) fn next_due(&self) -> Option<Time> {
         let gap = match self.waiting.len() {
             WAITING_MAX.. => Duration::ZERO,
-            2..PARTIAL_ABOVE => self.last_at.since(self.first_at).clamp(GAP, SLOW_GAP_MAX),
+            waiting @ ..PARTIAL_ABOVE => GAP.max(SMALL_GAP_PER_NODE * waiting as u32),
             waiting => GAP.max(GAP_PER_NODE * waiting as u32),
         };
         self.waiting.first().map(|first| (first.since + WAIT_MAX).min(self.last_at + gap))
@@ -71,7 +70,6 @@ impl Lobby {
     fn arrive(&mut self, now: Time, id: NodeId) -> bool {
         if now.since(self.last_at) >= GAP && self.waiting.is_empty() {
             self.first.clear();
-            self.first_at = now;
         }
         self.last_at = now;
         let waits = self.first.len() >= UNHINDERED;

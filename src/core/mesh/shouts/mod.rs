@@ -5,11 +5,11 @@
 //! requests the rest. Nothing is sent while nobody shouts.
 
 mod buffer;
+mod confirmations;
 mod message;
 mod neighbors;
 mod numbering;
 mod pacer;
-mod receipts;
 mod series;
 
 use std::collections::BTreeMap;
@@ -22,9 +22,9 @@ pub(super) use self::pacer::Pacer;
 pub use self::pacer::TooManyShouts;
 
 use self::buffer::{Buffer, KEEP_MS};
+use self::confirmations::{CONFIRM_WAIT, Confirmations};
 use self::message::ENTRIES_MAX;
 use self::neighbors::Neighbors;
-use self::receipts::{CONFIRM_WAIT, Receipts};
 use self::series::{Arrival, Mark, Series};
 use super::gossip::BATCH_BYTES;
 use super::graph::Graph;
@@ -88,7 +88,7 @@ pub(super) struct Shouts {
     early_bytes: usize,
     buffer: Buffer,
     neighbors: Neighbors,
-    receipts: Receipts,
+    confirmations: Confirmations,
     next_sweep: Time,
     effects: Vec<ShoutEffect>,
 }
@@ -121,19 +121,19 @@ impl Shouts {
     pub fn insert_own(&mut self, now: Moment, ticket: u64, record: Record) {
         let Some((id, number)) = place_of(&record) else { return };
         let wait = if self.neighbors.is_empty() { Duration::ZERO } else { CONFIRM_WAIT };
-        self.receipts.sent(ticket, id, number, now.time + wait);
+        self.confirmations.sent(ticket, id, number, now.time + wait);
         self.insert(now, record, 0, 0);
         self.neighbors.hurry(now.time);
     }
 
     /// The ticket of an own shout whose caller need not wait any more, and whether it is confirmed.
     pub fn pop_answer(&mut self, now: Time) -> Option<(u64, bool)> {
-        self.receipts.pop_answer(now)
+        self.confirmations.pop_answer(now)
     }
 
     /// How many of this node's shouts no neighbor has confirmed.
     pub fn unconfirmed(&self) -> u32 {
-        self.receipts.unconfirmed()
+        self.confirmations.unconfirmed()
     }
 
     /// Handles a verified record. Only a numbered shout counts.
@@ -203,7 +203,7 @@ impl Shouts {
 
     pub fn next_wake(&self) -> Option<Time> {
         let gaps = self.gaps.values().map(|gap| gap.deadline);
-        gaps.chain(self.neighbors.next_due()).chain(self.receipts.next_due()).min()
+        gaps.chain(self.neighbors.next_due()).chain(self.confirmations.next_due()).min()
     }
 
     pub fn wake(&mut self, now: Moment, graph: &Graph) {
@@ -246,7 +246,7 @@ impl Shouts {
     }
 
     fn confirmed(&mut self, peer: &NodeId, id: &SeriesId, number: u32) {
-        self.receipts.confirm(*id, number);
+        self.confirmations.confirm(*id, number);
         if number >= self.done(id) {
             self.neighbors.confirmed(peer, id);
         }

@@ -87,7 +87,9 @@ impl Topology {
             if !self.is_partial() {
                 self.pass_on(&record, out);
                 may_be_missed = may_be_missed || self.low_power_peer_may_miss(&record, &peer);
-            } else if record.id() == peer || self.plumtree.flood.is_some() {
+            } else if author == peer && record.links().is_some_and(|state| state.links.is_empty()) {
+                // A newcomer is about to replace this link state, so nobody else needs it.
+            } else if author == peer || self.plumtree.flood.is_some() {
                 self.plumtree.relay(now, &record, 1, &peer);
             } else if self.plumtree.may_relay(now, &record) {
                 // Other neighbors may lack this record, too, so its name is sent to them. But if the link with a

@@ -18,14 +18,14 @@ struct Caller {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Receipts {
+pub(super) struct Confirmations {
     series: Option<SeriesId>,
     sent: u32,
     confirmed: u32,
     callers: VecDeque<Caller>,
 }
 
-impl Receipts {
+impl Confirmations {
     pub fn sent(&mut self, ticket: u64, series: SeriesId, number: u32, deadline: Time) {
         if self.series.replace(series) != Some(series) {
             self.confirmed = 0;
