@@ -183,8 +183,9 @@ impl FailureDetector {
     fn ping(&mut self, now: Time, peer: NodeId, out: &mut Vec<Effect>) {
         self.plan_ping(now, &peer);
         let Some(link) = self.links.get_mut(&peer) else { return };
-        let verifies = link.verify_at.take().is_some_and(|at| at <= now);
-        let waited_us = if verifies { VERIFY_AFTER.as_micros() as u64 } else { 0 };
+        // A regular ping may cut the wait after data short.
+        let left = link.verify_at.take().map_or(VERIFY_AFTER, |at| at.since(now));
+        let waited_us = VERIFY_AFTER.saturating_sub(left).as_micros() as u64;
         link.unanswered.get_or_insert(Time(now.0.saturating_sub(waited_us)));
         link.pinged = Some(now);
         out.push(Effect::Send {
