@@ -44,6 +44,8 @@ impl PendingShouts {
 
     pub fn answer(&mut self, ticket: u64, confirmed: bool) {
         if let Some((links, caller)) = self.unanswered.remove(&ticket) {
+            // The first link may have come up meanwhile.
+            let links = links.max(confirmed.into());
             reply(caller, Ok(ShoutReport { links, confirmed }));
         }
     }

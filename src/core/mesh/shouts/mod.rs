@@ -118,9 +118,11 @@ impl Shouts {
     }
 
     /// Handles a shout of this node, and asks the neighbors to confirm it at once.
-    pub fn insert_own(&mut self, now: Moment, ticket: u64, record: Record) {
+    pub fn insert_own(&mut self, now: Moment, ticket: u64, record: Record, links: usize) {
         let Some((id, number)) = place_of(&record) else { return };
-        let wait = if self.neighbors.is_empty() { Duration::ZERO } else { CONFIRM_WAIT };
+        // Old versions never confirm. A node without links may have just started.
+        let has_only_old = links > 0 && self.neighbors.is_empty();
+        let wait = if has_only_old { Duration::ZERO } else { CONFIRM_WAIT };
         self.confirmations.sent(ticket, id, number, now.time + wait);
         self.insert(now, record, 0, 0);
         self.neighbors.hurry(now.time);

@@ -49,7 +49,7 @@ impl Topology {
             } else {
                 self.send_all(|| Gossip::Cast(record.signed().clone()), out);
             }
-            self.shouts.insert_own(Moment::new(now, &self.graph), ticket, record);
+            self.shouts.insert_own(Moment::new(now, &self.graph), ticket, record, self.links.len());
             out.push(Effect::Shouted { ticket, links: Ok(self.links.len()) });
         }
         while let Some((ticket, confirmed)) = self.shouts.pop_answer(now) {

@@ -10,9 +10,9 @@ use kith_core::wiring::Signal;
 
 use crate::engine::shouts::Inbox;
 use crate::engine::world::World;
-use crate::partial::{LOOK, all_know_all};
+use crate::partial::{AUTO, LOOK, all_know_all, network};
 use crate::run::seeds;
-use crate::services::{SECOND, forget_a_connection, join, plan_for, services};
+use crate::services::{SECOND, forget_a_connection, grow, join, plan_for, services};
 
 fn inbox(w: &World, host: usize, author: usize) -> Inbox {
     w.shouts.inboxes.get(&(host, w.hosts[author].id)).cloned().unwrap_or_default()
@@ -202,4 +202,15 @@ fn a_shout_is_confirmed_only_if_it_survives_its_author() {
         let texts = ["safe".to_owned()];
         w.run_until(20 * SECOND, LOOK, |w| (3..9).try_for_each(|host| has(w, host, 2, &texts, 0)));
     }
+}
+
+#[test]
+fn a_shout_right_after_the_start_waits_for_the_first_link() {
+    let mut w = network("a_shout_right_after_the_start", 1, 4, AUTO);
+    w.net.weather.delay = (SECOND / 1000, SECOND / 100);
+    grow(&mut w, 3);
+    join(&mut w, 3, 0);
+    w.shout(3, "booted");
+    w.run_for(SECOND);
+    assert_eq!(w.shouts.answers, [true]);
 }
