@@ -164,6 +164,9 @@ def together(args: argparse.Namespace, temp: Path, figures: Figures) -> None:
                     resting.append(one)
                 else:
                     one.finish(figures)
+            # No measurement may overlap the start of another system.
+            for one in resting:
+                one.started.unlink()
             for one in resting:
                 one.finish(figures)
 

@@ -160,13 +160,15 @@ class Round:
         return self.args.settle or max(130, self.size * 2.5)
 
     def idle_on_lan(self, started: Path) -> None:
-        """Creates `started` when the mesh has formed. Other rounds run meanwhile, so no times are recorded."""
+        """Creates `started` when the mesh has formed, and goes on when that file is removed."""
         numbers = range(1, self.size + 1)
         lan = Lan({self.hosts.address(number): self.hosts.prefix(number) for number in numbers})
         for number in numbers:
             self.start(number)
         self.wait("the full mesh", now_ms(), look.full(self.names()), agree=True)
         started.touch()
+        while started.exists():
+            time.sleep(0.2)
         time.sleep(self.settle_s())
         if self.called in KITHS:
             lan.require_mdns()
