@@ -47,6 +47,10 @@ impl NeighborLink {
         self.rtt.us
     }
 
+    pub(super) fn has_risen_little(&self) -> bool {
+        self.rtt.has_risen_little()
+    }
+
     pub(super) fn has_announced_rtt(&self) -> bool {
         self.rtt.announced_us != 0
     }

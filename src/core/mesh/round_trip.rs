@@ -8,6 +8,10 @@ pub(super) const NOISE_US: u32 = 250;
 pub(super) const PARTIAL_NOISE_US: u32 = 1_000;
 /// Replaces [`NOISE_US`] if an announcement would wake a node in low-power mode.
 pub(super) const LOW_POWER_NOISE_US: u32 = 20_000;
+/// In a partial mesh, a smaller rise has to last for [`SMALL_RISE_PAUSES`] pauses. Announcements
+/// cause such rises on busy machines, and would otherwise keep each other going.
+const SMALL_RISE_US: u32 = 5_000;
+pub(super) const SMALL_RISE_PAUSES: u32 = 30;
 /// See [`pause`].
 const PAUSE_PER_PAIR: Duration = Duration::from_millis(4);
 const PAIRS_PER_NODE_MAX: u32 = 150;
@@ -27,6 +31,10 @@ pub(super) struct RoundTrip {
 }
 
 impl RoundTrip {
+    pub fn has_risen_little(&self) -> bool {
+        self.us.checked_sub(self.announced_us).is_some_and(|rise| rise < SMALL_RISE_US)
+    }
+
     /// Whether the two differ by more than a sixteenth, and by more than `noise_us`.
     pub fn has_moved(&self, noise_us: u32) -> bool {
         match self.announced_us {

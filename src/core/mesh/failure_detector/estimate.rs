@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-/// Time between the samples of a series.
+/// Maximum time between the samples of a series.
 pub(super) const SAMPLE_EVERY: Duration = Duration::from_millis(750);
 /// The length of a series.
 const SERIES: usize = 6;

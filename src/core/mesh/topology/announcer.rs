@@ -207,9 +207,14 @@ impl Announcer {
         (pending.due, pending.pauses) = (pending.due.min(due), pending.pauses.min(pauses));
     }
 
-    /// Plans to announce a changed round trip, unless that is planned already.
+    /// Plans to announce a changed round trip by this time.
     pub(super) fn round_trip_changed(&mut self, due: Time) {
-        self.round_trip_due.get_or_insert(due);
+        self.round_trip_due = Some(self.round_trip_due.map_or(due, |at| at.min(due)));
+    }
+
+    /// Cancels that plan, because no change has lasted.
+    pub(super) fn round_trips_returned(&mut self) {
+        self.round_trip_due = None;
     }
 
     /// Announces nothing until there are this many links, and then both of our records. Returns the earliest time.

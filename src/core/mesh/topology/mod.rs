@@ -304,20 +304,24 @@ impl Topology {
         self.confirm_link(now, peer);
         self.plumtree.measured(peer, rtt_us);
         self.links.measured(peer, rtt_us);
-        let Some(link) = self.links.get(peer).filter(|link| link.has_moved(NOISE_US)) else {
+        let least_us = if self.is_partial() { PARTIAL_NOISE_US } else { NOISE_US };
+        if !self.links.iter().any(|(_, link)| link.has_moved(least_us)) {
+            return self.announcer.round_trips_returned();
+        }
+        let Some(link) = self.links.get(peer).filter(|link| link.has_moved(least_us)) else {
             return;
         };
-        let noise_us = match self.is_partial() {
-            _ if self.links.peers().any(|peer| self.saves_power_with(peer)) => LOW_POWER_NOISE_US,
-            true => PARTIAL_NOISE_US,
-            false => NOISE_US,
-        };
+        let saves_power = self.links.peers().any(|peer| self.saves_power_with(peer));
+        let noise_us = if saves_power { LOW_POWER_NOISE_US } else { least_us };
         if !link.has_announced_rtt() {
             self.announcer.links_changed(now, &self.graph);
         } else if link.has_moved(noise_us) {
             // The graph does not show a crowd yet, and its round trips change the most.
             let crowd = self.plumtree.flood.as_ref().map_or(0, Flood::crowd);
-            let pause = round_trip::pause(self.graph.size().max(crowd));
+            let mut pause = round_trip::pause(self.graph.size().max(crowd));
+            if self.is_partial() && link.has_risen_little() {
+                pause *= round_trip::SMALL_RISE_PAUSES;
+            }
             self.announcer.round_trip_changed(now + self.rng.between(pause / 2, pause));
         }
     }

@@ -139,3 +139,20 @@ fn the_slow_samples_of_a_busy_start_do_not_linger() {
         w.run_until(5 * SECOND / 2, LOOK, round_trips_are_true);
     }
 }
+
+#[test]
+fn in_a_large_network_a_small_rise_is_announced_only_if_it_lasts() {
+    let mut w = network("in_a_large_network_a_small_rise", 1, 50, AUTO);
+    w.net.weather.delay = (SECOND / 5000, SECOND / 2500);
+    w.net.weather.jitter_percent = 5;
+    grow(&mut w, 50);
+    let load = |w: &mut World, delay| (0..50).for_each(|host| w.net.slow_down(host, delay));
+    let before = w.counts.announcements;
+    load(&mut w, SECOND / 1000);
+    w.run_for(60 * SECOND);
+    load(&mut w, Duration::ZERO);
+    w.run_for(330 * SECOND);
+    assert_eq!(w.counts.announcements, before);
+    load(&mut w, SECOND / 1000);
+    w.run_until(330 * SECOND, 10 * SECOND, round_trips_are_true);
+}
