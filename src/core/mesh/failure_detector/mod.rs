@@ -205,7 +205,7 @@ impl FailureDetector {
             (Direction::Out, Beat::Pong(Some(sample))) => {
                 link.rtt.add(sample);
                 if link.rtt.is_in_doubt() && !saves_power {
-                    // Series that a broadcast has started together would delay each other's samples.
+                    // Series that began together would delay each other's samples.
                     let wait = self.rng.between(SAMPLE_EVERY * 2 / 3, SAMPLE_EVERY);
                     link.next_ping = link.next_ping.min(link.pinged.unwrap_or(now) + wait);
                 }
