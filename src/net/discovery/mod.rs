@@ -39,7 +39,9 @@ const LOW_POWER_ADDRESS_CHECK_S: u32 = 60;
 const ANNOUNCED_IN: Duration = Duration::from_secs(5);
 /// Interval at which the current announcements are reported again. This sends no packet.
 const REPEAT_EVERY: Duration = Duration::from_secs(120);
-/// How long one private announcement is used.
+/// How long a node browses in a crowd. The library first refreshes a record after 96 s.
+const BROWSE_FOR: Duration = Duration::from_secs(80);
+/// How long one private announcement is used, and when a node in a crowd browses again.
 const RENEW_EVERY: Duration = Duration::from_secs(3600);
 /// Maximum time for asking the library to shut down.
 const SHUTDOWN_PATIENCE: Duration = Duration::from_secs(10);
@@ -180,8 +182,8 @@ pub enum WatchEnd {
     Stopped,
     /// The library holds too many records. The caller should forget all LAN peers and start over.
     Overrun,
-    /// The private announcement is old, or this machine has moved or slept. The caller should
-    /// start over.
+    /// The private announcement or the last browse is old, or this machine has moved or slept. The
+    /// caller should start over.
     Outdated,
     /// The library does not react to the shutdown and goes on announcing.
     Stuck,
@@ -343,8 +345,28 @@ impl Discovery {
                     repeated = Instant::now();
                     self.sightings.current().map(DiscoveryEvent::Lan).for_each(&mut tell);
                 }
+                if begun.elapsed() >= BROWSE_FOR
+                    && self.sightings.others_browse(self.told.id)
+                    && self.library.stop_browse(SERVICE).is_ok()
+                {
+                    return self.answer_until(begun + RENEW_EVERY);
+                }
             }
         }
+    }
+
+    /// Only answers the queries of others, until there is a reason to browse again.
+    fn answer_until(&self, end: Instant) -> WatchEnd {
+        while Instant::now() < end && self.cadence.paused() == self.paused {
+            match self.library_events.recv_timeout(self.cadence.wait(CHECK_EVERY, cadence::SHORT)) {
+                Err(RecvTimeoutError::Disconnected) => return WatchEnd::Stopped,
+                _ if self.ending.load(Ordering::Relaxed) => return WatchEnd::Stopped,
+                Ok(DaemonEvent::IpAdd(_)) => break,
+                _ if self.is_overrun() => return WatchEnd::Overrun,
+                _ => {}
+            }
+        }
+        WatchEnd::Outdated
     }
 
     /// Sets how often the library reads the addresses of this machine.

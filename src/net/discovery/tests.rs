@@ -173,6 +173,29 @@ fn current_announcements_are_repeated_without_restarting_the_backoff_of_queries(
 }
 
 #[test]
+fn in_a_crowd_the_two_lowest_ids_keep_browsing() {
+    let browses = |me: u8, nodes: u8| {
+        let mut sightings = Sightings::default();
+        for (other, name) in (0..nodes).filter(|n| *n != me).flat_map(|n| [(n, "old"), (n, "new")])
+        {
+            let (name, peer) = (format!("{name} {other}"), NodeId([other; 32]));
+            sightings.record(&LanEvent::Here { name, peer, addrs: Vec::new() });
+        }
+        !sightings.others_browse(NodeId([me; 32]))
+    };
+    assert!((0..16).all(|me| browses(me, 16)));
+    assert_eq!((0..17).filter(|me| browses(*me, 17)).collect::<Vec<_>>(), [0, 1]);
+}
+
+#[test]
+fn a_node_that_only_answers_starts_over_in_time_and_can_be_stopped() {
+    let (watch, running) = watch_of_nothing();
+    assert_eq!(watch.answer_until(Instant::now() + CHECK_EVERY / 10), WatchEnd::Outdated);
+    drop(running);
+    assert_eq!(watch.answer_until(Instant::now() + 30 * CHECK_EVERY), WatchEnd::Stopped);
+}
+
+#[test]
 fn discovery_starts_over_after_a_sleep() {
     let (mut watch, _running) = watch_of_nothing();
     watch.paused += Duration::from_secs(60);
