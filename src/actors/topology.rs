@@ -200,12 +200,14 @@ impl Driver for TopologyDriver {
             Effect::Root(root) => actor.ports.shared.root.store(root, Ordering::Relaxed),
             Effect::SaveDirectory { entries } => actor.save_soon(entries, ctx),
             Effect::BroadcastReceived(broadcast) => actor.report_broadcast(broadcast),
-            Effect::Shouted { ticket, links } => {
-                if let Some(event) = actor.shouts.sent(ticket, links) {
+            Effect::Shouted { ticket, outcome } => {
+                if let Some(event) = actor.shouts.sent(ticket, outcome) {
                     actor.ports.hooks.emit(event);
                 }
             }
-            Effect::ShoutAnswered { ticket, confirmed } => actor.shouts.answer(ticket, confirmed),
+            Effect::ShoutAnswered { ticket, confirmed, links } => {
+                actor.shouts.answer(ticket, links, confirmed)
+            }
             Effect::ShoutsMissed { from, count } => actor.report_missed(from, count),
             Effect::Query(effect) => actor.perform_query(effect, ctx),
             Effect::Traced { ticket, outcome } => {

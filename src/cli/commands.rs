@@ -35,7 +35,7 @@ pub fn run(client: &Client, verb: &Verb) -> Result<(), CliError> {
             let outlook = if told.confirmed {
                 "to be relayed to all devices"
             } else {
-                "but no device has confirmed it; kith tries for 5 minutes, unless it is stopped"
+                "but no device has confirmed it, so it may be lost"
             };
             format!("sent on {} {plural}, {outlook}", told.links)
         }

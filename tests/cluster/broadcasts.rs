@@ -32,14 +32,30 @@ fn broadcasts_beyond_the_rate_arrive_in_order_after_a_reconnection() {
     desk.tell(&["disconnect", "nas"]);
     wait_until("they are apart", || desk.sees(&nas.id) != "alive");
     let shout = |number| desk.tell(&["shout", &format!("{number} {}", "x".repeat(16_000))]);
-    assert!(shout(0).contains("0 connections, but no device has confirmed"));
+    for number in 0..3 {
+        assert!(shout(number).contains("0 connections, but no device has confirmed"));
+    }
     desk.tell(&["connect", &nas.addr.to_string()]);
-    for number in 1..=8 {
+    for number in 3..=8 {
         shout(number);
     }
     wait_for(nas, "0\n1\n2\n3\n4\n5\n6\n7\n8\n");
     nas.tell(&["hooks", "test", "broadcast-missed", "--name", "heard"]);
     wait_for(nas, "0\n1\n2\n3\n4\n5\n6\n7\n8\n1\n");
+}
+
+#[test]
+fn a_stop_warns_of_a_broadcast_that_no_device_has() {
+    let desk = node("desk").start();
+    desk.tell(&["shout", "alone"]);
+    let nas = node("nas").joins(desk.addr).start();
+    let mut nodes = [desk, nas];
+    wait_for_full_mesh(&nodes);
+    let desk = &mut nodes[0];
+    wait_until("a confirmation", || desk.tell(&["shout", "heard"]).contains("to be relayed"));
+    desk.tell(&["stop"]);
+    desk.end();
+    assert!(desk.stderr().contains("no device has confirmed a broadcast"), "{}", desk.stderr());
 }
 
 /// Waits until the connection that a node has accepted rests, and then drops its packets.

@@ -112,6 +112,7 @@ fn several_devices_are_removed_only_if_every_name_is_known() {
     }
     let mistyped = desk.ask(&["remove", "web1", "mail", "proxy", "--yes"]);
     assert_eq!((mistyped.code, mistyped.errors().len()), (Some(1), 2), "{mistyped:?}");
+    assert!(mistyped.stderr.starts_with("no device was removed"), "{mistyped:?}");
     let unconfirmed = desk.ask(&["remove", "web1", "web2"]);
     assert_eq!(unconfirmed.code, Some(2));
     assert_eq!(unconfirmed.stderr.matches("This removes").count(), 2, "{unconfirmed:?}");

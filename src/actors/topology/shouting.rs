@@ -18,7 +18,7 @@ type Outcome = Result<ShoutReport, TooManyShouts>;
 #[derive(Default)]
 pub(super) struct PendingShouts {
     unsent: BTreeMap<u64, (hooks::Event, oneshot::Sender<Outcome>)>,
-    unanswered: BTreeMap<u64, (usize, oneshot::Sender<Outcome>)>,
+    unanswered: BTreeMap<u64, oneshot::Sender<Outcome>>,
     last_ticket: u64,
 }
 
@@ -27,12 +27,12 @@ impl PendingShouts {
     pub fn sent(
         &mut self,
         ticket: u64,
-        links: Result<usize, TooManyShouts>,
+        outcome: Result<(), TooManyShouts>,
     ) -> Option<hooks::Event> {
         let (event, caller) = self.unsent.remove(&ticket)?;
-        match links {
-            Ok(links) => {
-                self.unanswered.insert(ticket, (links, caller));
+        match outcome {
+            Ok(()) => {
+                self.unanswered.insert(ticket, caller);
                 Some(event)
             }
             Err(refusal) => {
@@ -42,10 +42,8 @@ impl PendingShouts {
         }
     }
 
-    pub fn answer(&mut self, ticket: u64, confirmed: bool) {
-        if let Some((links, caller)) = self.unanswered.remove(&ticket) {
-            // The first link may have come up meanwhile.
-            let links = links.max(confirmed.into());
+    pub fn answer(&mut self, ticket: u64, links: usize, confirmed: bool) {
+        if let Some(caller) = self.unanswered.remove(&ticket) {
             reply(caller, Ok(ShoutReport { links, confirmed }));
         }
     }

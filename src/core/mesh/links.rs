@@ -47,8 +47,8 @@ impl NeighborLink {
         self.rtt.us
     }
 
-    pub(super) fn has_risen_little(&self) -> bool {
-        self.rtt.has_risen_little()
+    pub(super) fn rtt_pause(&self, live: usize, is_partial: bool) -> Duration {
+        self.rtt.pause(live, is_partial)
     }
 
     pub(super) fn has_announced_rtt(&self) -> bool {

@@ -11,14 +11,14 @@ pub(super) const LOW_POWER_NOISE_US: u32 = 20_000;
 /// In a partial mesh, a smaller rise has to last for [`SMALL_RISE_PAUSES`] pauses. Announcements
 /// cause such rises on busy machines, and would otherwise keep each other going.
 const SMALL_RISE_US: u32 = 5_000;
-pub(super) const SMALL_RISE_PAUSES: u32 = 30;
+const SMALL_RISE_PAUSES: u32 = 30;
 /// See [`pause`].
 const PAUSE_PER_PAIR: Duration = Duration::from_millis(4);
 const PAIRS_PER_NODE_MAX: u32 = 150;
 
 /// How long a changed round trip may wait for its announcement among `live` nodes. Load changes
 /// the round trips of all nodes at once, and then each node verifies a record of every other.
-pub(super) fn pause(live: usize) -> Duration {
+fn pause(live: usize) -> Duration {
     let live = u32::try_from(live).unwrap_or(u32::MAX);
     (PAUSE_PER_PAIR * live.min(PAIRS_PER_NODE_MAX)).saturating_mul(live)
 }
@@ -31,8 +31,11 @@ pub(super) struct RoundTrip {
 }
 
 impl RoundTrip {
-    pub fn has_risen_little(&self) -> bool {
-        self.us.checked_sub(self.announced_us).is_some_and(|rise| rise < SMALL_RISE_US)
+    /// How long this change may wait for its announcement.
+    pub fn pause(&self, live: usize, is_partial: bool) -> Duration {
+        let rise = self.us.checked_sub(self.announced_us);
+        let is_small = is_partial && rise.is_some_and(|rise| rise < SMALL_RISE_US);
+        pause(live) * if is_small { SMALL_RISE_PAUSES } else { 1 }
     }
 
     /// Whether the two differ by more than a sixteenth, and by more than `noise_us`.

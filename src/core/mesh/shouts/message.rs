@@ -29,13 +29,22 @@ pub struct Position {
     pub age_ms: u64,
 }
 
+/// The shouts of a series that a node can pass on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Held {
+    /// The last number that it has skipped or dropped.
+    pub after: u32,
+    /// It needs nothing up to this number.
+    pub last: u32,
+}
+
 /// A message between neighbors with the capability `shouts`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ShoutMessage {
     /// How far the sender is in these series. It is repeated until it is confirmed.
     Have(List<(SeriesId, Position), ENTRIES_MAX>),
-    /// The sender needs nothing up to these numbers.
-    Confirm(List<(SeriesId, u32), ENTRIES_MAX>),
+    /// Answers the positions of a [`ShoutMessage::Have`] that the sender has reached.
+    Confirm(List<(SeriesId, Held), ENTRIES_MAX>),
     /// Requests the next shouts of a series.
     Want {
         /// The series.

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub use self::message::{Position, SeriesId, ShoutMessage};
+pub use self::message::{Held, Position, SeriesId, ShoutMessage};
 pub(super) use self::numbering::{BroadcastCounter, number_of};
 pub(super) use self::pacer::Pacer;
 pub use self::pacer::TooManyShouts;
@@ -134,7 +134,7 @@ impl Shouts {
     }
 
     /// How many of this node's shouts no neighbor has confirmed.
-    pub fn unconfirmed(&self) -> u32 {
+    pub fn unconfirmed(&self) -> usize {
         self.confirmations.unconfirmed()
     }
 
@@ -178,8 +178,11 @@ impl Shouts {
         }
         match message {
             ShoutMessage::Have(positions) => self.compare(now, peer, &positions),
-            ShoutMessage::Confirm(numbers) => {
-                numbers.iter().for_each(|(id, number)| self.confirmed(&peer, id, *number));
+            ShoutMessage::Confirm(entries) => {
+                for (id, held) in entries.iter() {
+                    self.confirmations.confirm(*id, *held);
+                    self.confirmed(&peer, id, held.last);
+                }
             }
             ShoutMessage::Want { series, after, within_ms } => {
                 let repair = self.repair(now, series, after, within_ms);
@@ -248,7 +251,6 @@ impl Shouts {
     }
 
     fn confirmed(&mut self, peer: &NodeId, id: &SeriesId, number: u32) {
-        self.confirmations.confirm(*id, number);
         if number >= self.done(id) {
             self.neighbors.confirmed(peer, id);
         }
@@ -261,9 +263,14 @@ impl Shouts {
             if self.has_room_for(&id) {
                 self.learn(now, id, position);
             }
-            self.confirmed(&peer, &id, position.number);
+            // A position does not say what the neighbor has skipped, which the author must know.
+            if !self.confirmations.awaits(id) {
+                self.confirmed(&peer, &id, position.number);
+            }
             if self.done(&id) >= position.number || !self.has_room_for(&id) {
-                reached.push((id, position.number));
+                let last = position.number;
+                let after = self.series.get(&id).map_or(last, |series| series.omitted.number);
+                reached.push((id, Held { after, last }));
             } else {
                 self.request(now, peer, id);
             }

@@ -50,10 +50,10 @@ impl Topology {
                 self.send_all(|| Gossip::Cast(record.signed().clone()), out);
             }
             self.shouts.insert_own(Moment::new(now, &self.graph), ticket, record, self.links.len());
-            out.push(Effect::Shouted { ticket, links: Ok(self.links.len()) });
+            out.push(Effect::Shouted { ticket, outcome: Ok(()) });
         }
         while let Some((ticket, confirmed)) = self.shouts.pop_answer(now) {
-            out.push(Effect::ShoutAnswered { ticket, confirmed });
+            out.push(Effect::ShoutAnswered { ticket, confirmed, links: self.links.len() });
         }
         for effect in self.shouts.take_effects() {
             out.extend(match effect {
@@ -68,14 +68,14 @@ impl Topology {
         }
     }
 
-    /// The warning of a node that stops before any other has confirmed its last shouts.
+    /// The warning of a node that stops with shouts that no other has confirmed.
     pub(super) fn unconfirmed_shouts(&self) -> Option<Effect> {
         let what = match self.shouts.unconfirmed() {
             0 => return None,
-            1 => "broadcast".to_owned(),
+            1 => "a broadcast".to_owned(),
             count => format!("{count} broadcasts"),
         };
-        Some(Effect::Notice(format!("no device has confirmed the last {what}, which may be lost")))
+        Some(Effect::Notice(format!("no device has confirmed {what}, which may be lost")))
     }
 
     /// A ban is local, so the broadcasts of a banned node are still passed on.

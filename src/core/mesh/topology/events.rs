@@ -186,8 +186,8 @@ pub enum Effect {
     Shouted {
         /// The ticket of the [`Event::Shout`].
         ticket: u64,
-        /// The number of links that this node had then.
-        links: Result<usize, TooManyShouts>,
+        /// Whether it was sent.
+        outcome: Result<(), TooManyShouts>,
     },
     /// The caller of a sent shout need not wait any longer.
     ShoutAnswered {
@@ -195,6 +195,8 @@ pub enum Effect {
         ticket: u64,
         /// Whether a neighbor has the shout.
         confirmed: bool,
+        /// The number of links that this node has.
+        links: usize,
     },
     /// Shouts have not arrived, and cannot be repaired.
     ShoutsMissed {

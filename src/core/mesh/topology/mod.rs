@@ -39,7 +39,7 @@ use crate::mesh::plumtree::{Flood, Plumtree, PlumtreeCounters};
 use crate::mesh::query::Queries;
 use crate::mesh::record::{Crypto, Direction, Record, SignedCard, SignedRecord};
 use crate::mesh::replay_window::ReplayWindow;
-use crate::mesh::round_trip::{self, LOW_POWER_NOISE_US, NOISE_US, PARTIAL_NOISE_US};
+use crate::mesh::round_trip::{LOW_POWER_NOISE_US, NOISE_US, PARTIAL_NOISE_US};
 use crate::mesh::route::{RouteMap, Router};
 use crate::mesh::seeded_rng::SeededRng;
 use crate::mesh::shouts::{Moment, Pacer, Shouts};
@@ -213,17 +213,18 @@ impl Topology {
 
     /// Announces those of our own records that have changed.
     fn announce(&mut self, now: Time, out: &mut Vec<Effect>) {
+        let is_partial = self.is_partial();
         let Topology { graph, links, .. } = self;
         let capacity = self.selection.capacity(links.len());
         let is_listed = |peer: &&NodeId| graph.lists(&graph.me(), peer);
         let new_peers: Vec<NodeId> =
-            links.peers().filter(|peer| !is_listed(peer)).copied().collect();
+            links.peers().filter(|peer| is_partial && !is_listed(peer)).copied().collect();
         let news = self.announcer.announce(now, graph, links, capacity);
         if news.is_empty() {
             return;
         }
         self.derivations.record_changed(now, self.graph.listed());
-        if self.is_partial() {
+        if is_partial {
             for record in &news {
                 self.plumtree.publish(now, record);
                 // A new link is lazy, and a newcomer sees nobody until it has this record.
@@ -318,10 +319,7 @@ impl Topology {
         } else if link.has_moved(noise_us) {
             // The graph does not show a crowd yet, and its round trips change the most.
             let crowd = self.plumtree.flood.as_ref().map_or(0, Flood::crowd);
-            let mut pause = round_trip::pause(self.graph.size().max(crowd));
-            if self.is_partial() && link.has_risen_little() {
-                pause *= round_trip::SMALL_RISE_PAUSES;
-            }
+            let pause = link.rtt_pause(self.graph.size().max(crowd), self.is_partial());
             self.announcer.round_trip_changed(now + self.rng.between(pause / 2, pause));
         }
     }
@@ -447,7 +445,7 @@ impl Core for Topology {
             }
             Event::Shout { ticket, text } => {
                 if let Err(refusal) = self.pacer.add(now, ticket, text) {
-                    out.push(Effect::Shouted { ticket, links: Err(refusal) });
+                    out.push(Effect::Shouted { ticket, outcome: Err(refusal) });
                 }
             }
             Event::RequestNodes { ids } => {

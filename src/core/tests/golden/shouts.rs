@@ -4,7 +4,7 @@ use kith_core::mesh::Ver;
 use kith_core::mesh::gossip::Gossip;
 use kith_core::mesh::record::{Broadcast, Record, RecordBody};
 use kith_core::mesh::shouts::ShoutMessage::{Confirm, Have, Repair, Want};
-use kith_core::mesh::shouts::{Position, SeriesId};
+use kith_core::mesh::shouts::{Held, Position, SeriesId};
 use kith_core::wire::Frame;
 
 use crate::{Signer, check_frames, list, text};
@@ -19,7 +19,7 @@ fn messages_about_shouts_keep_their_bytes() {
     let shouts = list([(9, Record::sign(RecordBody::Cast(shout), &signer).signed().clone())]);
     let cases = [
         ("have", Have(list([(series, position)]))),
-        ("confirm", Confirm(list([(series, 2)]))),
+        ("confirm", Confirm(list([(series, Held { after: 1, last: 2 })]))),
         ("want", Want { series, after: 1, within_ms: 5 }),
         ("repair", Repair { series, omitted: Some(position), shouts }),
     ];

@@ -205,6 +205,21 @@ fn a_shout_is_confirmed_only_if_it_survives_its_author() {
 }
 
 #[test]
+fn a_neighbor_that_started_after_a_shout_does_not_confirm_it() {
+    let mut w = network("a_neighbor_that_started_after", 1, 2, AUTO);
+    w.net.weather.delay = (SECOND / 1000, SECOND / 100);
+    grow(&mut w, 1);
+    w.shout(0, "early");
+    w.run_for(SECOND / 5);
+    join(&mut w, 1, 0);
+    w.run_for(SECOND / 5);
+    w.shout(0, "late");
+    w.run_for(2 * SECOND);
+    assert_eq!(has(&w, 1, 0, &["late".to_owned()], 0), Ok(()));
+    assert_eq!(w.shouts.answers, [false, true]);
+}
+
+#[test]
 fn a_shout_right_after_the_start_waits_for_the_first_link() {
     let mut w = network("a_shout_right_after_the_start", 1, 4, AUTO);
     w.net.weather.delay = (SECOND / 1000, SECOND / 100);

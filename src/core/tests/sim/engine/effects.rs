@@ -126,8 +126,8 @@ impl World {
                         *self.casts.entry((host, said.text)).or_default() += 1;
                     }
                 }
-                Effect::Shouted { links: Ok(_), .. } => self.shouts.sent += 1,
-                Effect::Shouted { links: Err(_), .. } => self.shouts.refused += 1,
+                Effect::Shouted { outcome: Ok(()), .. } => self.shouts.sent += 1,
+                Effect::Shouted { outcome: Err(_), .. } => self.shouts.refused += 1,
                 Effect::ShoutAnswered { confirmed, .. } => self.shouts.answers.push(confirmed),
                 Effect::ShoutsMissed { from, count } => {
                     let name = self.name(&from);
