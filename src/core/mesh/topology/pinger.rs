@@ -10,6 +10,8 @@ const INTERVAL: Duration = Duration::from_secs(5);
 /// In a partial mesh, and for a quiet node, the interval is this long for each node beyond two. So
 /// a node receives about one ping in this time from all others together.
 const RECEIVED_EVERY: Duration = Duration::from_secs(30);
+/// Replaces that for a quiet node in a partial mesh, where a ping cannot travel with a heartbeat.
+const RARELY_RECEIVED_EVERY: Duration = Duration::from_secs(120);
 
 /// Plans the pings of this node.
 #[derive(Debug)]
@@ -45,7 +47,11 @@ impl Pinger {
     }
 
     fn interval_for(&self, live: usize, partial: bool) -> Duration {
-        let each = if partial || self.quiet { RECEIVED_EVERY } else { Duration::ZERO };
+        let each = match (partial, self.quiet) {
+            (true, true) => RARELY_RECEIVED_EVERY,
+            (false, false) => Duration::ZERO,
+            _ => RECEIVED_EVERY,
+        };
         let live = u32::try_from(live).unwrap_or(u32::MAX);
         self.fixed.unwrap_or(INTERVAL.max(each.saturating_mul(live.saturating_sub(2))))
     }
