@@ -85,6 +85,7 @@ impl TopologyDriver {
     /// Makes the state, and publishes the first graph. The core has signed this node's own records already.
     pub fn new(core: &TopologyCore, ports: Ports) -> TopologyDriver {
         let view = Arc::new(core.view());
+        ports.hooks.set_access(core.access(), view.me);
         ports.view.send_replace(view.clone());
         ports.shared.root.store(core.root(), Ordering::Relaxed);
         TopologyDriver {
@@ -168,6 +169,7 @@ impl Driver for TopologyDriver {
         let renames = matches!(event, Event::Access(_));
         actor.handle_event(event, ctx);
         if renames {
+            actor.ports.hooks.set_access(actor.core.access(), actor.core.graph().me());
             actor.show_soon(true, ctx);
             actor.release_broadcasts();
         }

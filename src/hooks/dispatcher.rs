@@ -8,13 +8,14 @@ use std::time::Duration;
 use actix_rt::Arbiter;
 use tokio::sync::{Notify, broadcast, oneshot, watch};
 
-use super::filter::{matches, tested_event};
+use super::filter::{admits_replica, matches, tested_event};
 use super::process::Process;
 use super::sample::sample;
 use super::worker::{Task, Worker};
 use super::{Event, EventKind, NodeRef, Run};
 use crate::alarms::{Alarms, Topic};
 use crate::mesh::NodeId;
+use crate::mesh::access::Access;
 use crate::mesh::query::{QueryAnswer, QueryHandler};
 use crate::mesh::view::View;
 use crate::os::job::ProcessGroup;
@@ -72,6 +73,8 @@ struct Shared {
 
 #[derive(Default)]
 struct State {
+    /// The encrypted replicas, except this node.
+    replicas: BTreeSet<NodeId>,
     workers: Vec<Worker>,
     last_id: u64,
     /// The commands that are running, including those of removed hooks.
@@ -139,6 +142,12 @@ impl Dispatcher {
         old.iter().for_each(log_discarded);
         self.update_alarm(&state);
         self.0.changed.notify_one();
+    }
+
+    /// Follows the member list.
+    pub fn set_access(&self, access: &Access, me: NodeId) {
+        let replicas = access.roster.iter().flat_map(|roster| roster.replicas.keys());
+        self.state().replicas = replicas.map(|(_, id)| *id).filter(|id| *id != me).collect();
     }
 
     /// A node with its current name.
@@ -220,12 +229,15 @@ impl Dispatcher {
             self.tell_subscribers(&event);
         }
         let mut state = self.state();
-        let State { workers, thread, .. } = &mut *state;
+        let State { workers, thread, replicas, .. } = &mut *state;
+        let node = event.node_id.as_deref().and_then(|id| id.parse::<NodeId>().ok());
+        let is_of_replica = node.is_some_and(|id| replicas.contains(&id));
         for worker in workers {
             let hook = &worker.hook;
             let is_for_hook = hook.disabled.is_none()
                 && hold.is_none_or(|hold| hold == hook.hold)
-                && matches(hook, &event);
+                && matches(hook, &event)
+                && (!is_of_replica || admits_replica(hook, &event));
             if is_for_hook && worker.push(event.clone(), None) {
                 self.start(thread.as_ref(), worker.id);
             }

@@ -20,6 +20,19 @@ pub(super) fn matches(hook: &Hook, event: &Event) -> bool {
         && (any_topic || hook.topics.iter().any(|topic| Some(topic.to_string()) == event.topic))
 }
 
+/// Whether the hook also runs if the event's node is an encrypted replica. Unless it is named, such
+/// a node cannot feed a hook with its own data, or select one by its tags.
+pub(super) fn admits_replica(hook: &Hook, event: &Event) -> bool {
+    use EventKind::{
+        Broadcast, BroadcastMissed, FileReceived, FolderOffered, MessageReceived, TagsChanged,
+    };
+    let is_its_doing = matches!(
+        event.event,
+        Broadcast | BroadcastMissed | FileReceived | FolderOffered | MessageReceived | TagsChanged
+    );
+    !is_its_doing && hook.tags.is_empty() || hook.nodes.iter().any(|node| is_node(node, event))
+}
+
 /// The event with which a test runs the hook, if it selects the hook. Queries and broadcasts trigger actions such as
 /// a deployment, so their hooks must be named.
 pub(super) fn tested_event(

@@ -15,7 +15,7 @@ use super::worker::QUEUE_MAX;
 use super::*;
 use crate::alarms::{Alarms, Topic};
 use crate::mesh::NodeId;
-use crate::mesh::access::{Access, Hold};
+use crate::mesh::access::{Access, Hold, Roster};
 use crate::mesh::view::View;
 use crate::settings::{DEFAULT_HOLD, Hook, HookCommand, Sources, load};
 
@@ -346,4 +346,22 @@ async fn a_query_runs_no_hook_that_is_disabled_or_has_other_callers_now() {
         let answer = bench.hooks.answer(&handler, Event::query(&bob(), "alert", "")).await;
         assert_eq!(&*answer.output, expected);
     }
+}
+
+#[actix::test]
+async fn an_encrypted_replica_runs_only_the_hooks_that_name_it_or_watch_its_presence() {
+    let bench = Bench::new(&[]);
+    let events = vec![EventKind::MessageReceived, EventKind::Broadcast, EventKind::NodeJoined];
+    let all = Hook { events, ..hook("true") };
+    bench.hooks.configure(vec![Hook { nodes: vec!["bob".into()], ..all.clone() }, all]);
+    let roster = Roster { replicas: [(([1; 16], bob().id), None)].into(), ..Roster::default() };
+    bench.hooks.set_access(
+        &Access { roster: Some(Arc::new(roster)), ..Access::default() },
+        NodeId([1; 32]),
+    );
+    for event in [message(b"hi"), Event::broadcast(&bob(), "deploy"), Event::node_joined(&bob())] {
+        bench.hooks.emit(event);
+    }
+    bench.idle().await;
+    assert_eq!(Vec::from_iter(bench.hooks.list().iter().map(|hook| hook.runs)), [3, 1]);
 }

@@ -4,7 +4,7 @@ use crate::mesh::NodeId;
 use crate::mesh::access::Access;
 use crate::mesh::tags::Keyword;
 
-/// Stands for every node that passes the access check.
+/// Stands for every node that passes the access check, except encrypted replicas.
 pub const EVERYONE: &str = "*";
 
 /// A query that this node answers.
@@ -30,7 +30,30 @@ impl QueryHandler {
     pub(super) fn allows(&self, caller: NodeId, access: &Access) -> bool {
         self.allow.iter().any(|entry| match entry.parse() {
             Ok(id) => access.successor(id) == caller,
-            Err(_) => entry == EVERYONE || access.member_named(entry) == Some(caller),
+            Err(_) => {
+                entry == EVERYONE && !access.is_replica(&caller)
+                    || access.member_named(entry) == Some(caller)
+            }
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::mesh::access::Roster;
+
+    #[test]
+    fn an_encrypted_replica_runs_only_a_handler_that_names_it() {
+        let [replica, member] = [1, 2].map(|byte| NodeId([byte; 32]));
+        let roster = Roster { replicas: [(([1; 16], replica), None)].into(), ..Roster::default() };
+        let access = Access { roster: Some(roster.into()), ..Access::default() };
+        let handler =
+            |allow: &str| QueryHandler { name: "load".parse().unwrap(), allow: vec![allow.into()] };
+        assert_eq!(
+            [replica, member].map(|id| handler(EVERYONE).allows(id, &access)),
+            [false, true]
+        );
+        assert!(handler(&replica.to_string()).allows(replica, &access));
     }
 }
