@@ -173,8 +173,11 @@ impl Members {
                 && entry.subject().is_some_and(|id| matters(&id))
                 || entry.statement.as_replica_key().is_some()
         });
-        let statements: Vec<Statement> =
-            carried.map(|entry| entry.statement.clone()).chain(removed).collect();
+        let statements: Vec<Statement> = carried
+            .map(|entry| entry.statement.clone())
+            .chain(removed)
+            .chain(old.replicas_to_carry(&roster))
+            .collect();
         let old = old.id();
         self.owner_keys.retain(|key| key.list() != old);
         Ok(self.found(key, &statements, out))

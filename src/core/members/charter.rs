@@ -130,7 +130,9 @@ impl Members {
                 admins.push(self.me);
             }
             let is_void = |entry: &Entry| {
-                entry.signer() == id && since_ms.is_some_and(|since| entry.seen_ms >= since)
+                entry.signer() == id
+                    && since_ms.is_some_and(|since| entry.seen_ms >= since)
+                    && !entry.statement.founds_replica()
             };
             let voided = list.changes().filter(|entry| is_void(entry));
             if let Some(absence) = since_ms.and_then(|ms| self.absences.obscuring(ms, voided, list))

@@ -76,6 +76,9 @@ pub struct MemberList {
     /// The statements that count, including the charter.
     entries: BTreeMap<StatementId, Box<Entry>>,
     waiting: VecDeque<(StatementId, Box<Entry>)>,
+    /// The exclusions of replicas that have counted here, until a charter that was signed without
+    /// knowing of them. This node keeps enforcing them, but does not pass them on.
+    pub(super) disowned: BTreeMap<StatementId, Box<Entry>>,
     summary: Summary,
 }
 
@@ -90,7 +93,22 @@ impl MemberList {
             summary: summarize(id, &entries),
             entries,
             waiting: VecDeque::new(),
+            disowned: BTreeMap::new(),
         }
+    }
+
+    /// The list with the statements that this node has saved.
+    pub(super) fn restore(
+        id: ListId,
+        saved: Vec<(Signed, u64)>,
+        crypto: &dyn Crypto,
+    ) -> MemberList {
+        let mut list = MemberList::new(id);
+        list.merge(saved, crypto);
+        let exclusions =
+            list.waiting.iter().filter(|(_, entry)| entry.statement.replica().is_some());
+        list.disowned = exclusions.cloned().collect();
+        list
     }
 
     /// The id of the list.
@@ -188,10 +206,14 @@ impl MemberList {
                 .partition(|(id, _)| Some(*id) == self.charter);
             self.entries = charter;
             candidates.extend::<BTreeMap<_, _>>(others);
+            let exclusions =
+                candidates.iter().filter(|(_, entry)| entry.statement.replica().is_some());
+            self.disowned.extend(exclusions.cloned());
         }
         candidates.extend(self.waiting.drain(..));
         candidates.extend(fresh);
         self.authorise(candidates);
+        self.disowned.retain(|id, _| !self.entries.contains_key(id));
         merged.added.extend(self.entries.keys().filter(|id| !counted.contains(*id)));
         self.summary = summarize(self.id, &self.entries);
         merged

@@ -119,10 +119,7 @@ pub struct Members {
 impl Members {
     /// A core without links. The registry must start with its [`Members::roster`] and [`Members::hold`].
     pub fn new(home: LocalNode, saved: Saved) -> Members {
-        let mut list = saved.list.map(MemberList::new);
-        if let Some(list) = &mut list {
-            list.merge(saved.statements, &*home.crypto);
-        }
+        let list = saved.list.map(|id| MemberList::restore(id, saved.statements, &*home.crypto));
         let mut members = Members {
             me: NodeId::of_key(&home.crypto.key()),
             calendar: Calendar::new(home.start_ms),

@@ -5,7 +5,7 @@
 //! folder, and the key in place of the node.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::Members;
 use super::event::{Effect, Outcome, Refusal};
@@ -30,6 +30,11 @@ fn tags(folder: &[u8; 16], replica: &NodeId) -> [[u8; 16]; 3] {
     })
 }
 
+/// The tag under which a list names those who have stated a recovery key on an earlier list.
+fn maker_tag(recovery: &[u8; 32]) -> [u8; 16] {
+    [&PREFIX[..], &[3], &hash::<8>(&[recovery])].concat().try_into().expect("16 bytes")
+}
+
 fn permanent_exclusion(folder: [u8; 16], id: NodeId) -> Statement {
     Statement::Folder { folder, id, serial: PERMANENT, role: FolderRole::Excluded }
 }
@@ -39,6 +44,19 @@ impl Statement {
     pub(super) fn as_replica_key(&self) -> Option<([u8; 16], StatedKey)> {
         let Statement::Folder { folder, id, serial, .. } = self else { return None };
         folder.starts_with(PREFIX).then_some((*folder, (*serial, id.0)))
+    }
+
+    /// Whether this has made a device a replica. Undoing it would make that device trusted.
+    pub(super) fn founds_replica(&self) -> bool {
+        self.replica().is_some()
+            || self.as_replica_key().is_some_and(|(_, (serial, _))| serial == 1)
+    }
+
+    /// The folder and the device, if this is the exclusion of a replica.
+    pub(super) fn replica(&self) -> Option<([u8; 16], NodeId)> {
+        let &Statement::Folder { folder, id, .. } = self else { return None };
+        (*self == permanent_exclusion(folder, id) && !folder.starts_with(PREFIX))
+            .then_some((folder, id))
     }
 }
 
@@ -55,6 +73,36 @@ impl MemberList {
         keys
     }
 
+    /// The devices that have stated a key, on this list or an earlier one.
+    fn makers(&self, tag: [u8; 16], key: [u8; 32]) -> BTreeSet<NodeId> {
+        let states = |statement: &Statement| {
+            statement.as_replica_key().is_some_and(|(of, (_, stated))| (of, stated) == (tag, key))
+        };
+        let entries = self.changes().filter(|entry| states(&entry.statement));
+        let maker_tag = maker_tag(&key);
+        let named = self.changes().filter_map(|entry| entry.statement.as_replica_key());
+        let named = named.filter(|(of, _)| *of == maker_tag).map(|(_, (_, id))| NodeId(id));
+        entries.map(|entry| entry.signer()).chain(named).collect()
+    }
+
+    /// What a new list needs beyond the statements that count: the disowned exclusions, and who
+    /// has made each recovery code.
+    pub(super) fn replicas_to_carry(&self, roster: &Roster) -> Vec<Statement> {
+        let mut statements =
+            Vec::from_iter(self.disowned.values().map(|entry| entry.statement.clone()));
+        for ((folder, id), keys) in &roster.replicas {
+            let Some(ReplicaKeys { recovery, .. }) = *keys else { continue };
+            let makers = self.makers(tags(folder, id)[2], recovery).into_iter();
+            statements.extend(makers.map(|id| Statement::Folder {
+                folder: maker_tag(&recovery),
+                id,
+                serial: 1,
+                role: FolderRole::Write,
+            }));
+        }
+        statements
+    }
+
     /// Adds the replicas to a roster. The replacement of one is no more trusted, and must be shared with again. A replica
     /// that is an admin could state its own recovery key, so it gets nothing.
     pub(super) fn add_replicas(&self, roster: &mut Roster) {
@@ -69,6 +117,13 @@ impl MemberList {
             let is_active = !keys.contains(&NO_KEY)
                 && roster.members.contains_key(&id)
                 && !self.admins().contains(&id);
+            let lacks_access = |maker: &NodeId| {
+                !roster.members.contains_key(maker)
+                    || roster.folders.get(&(folder, *maker)) == Some(&FolderRole::Excluded)
+            };
+            if is_active && self.makers(tags(&folder, &id)[2], recovery).iter().any(lacks_access) {
+                roster.exposed_codes.insert((folder, id));
+            }
             roster.replicas.insert(
                 (folder, id),
                 is_active.then_some(ReplicaKeys { writers, readers, recovery }),
@@ -77,6 +132,13 @@ impl MemberList {
                 roster.replicas.entry((folder, *successor)).or_default();
                 roster.folders.insert((folder, *successor), FolderRole::Excluded);
             }
+        }
+        for replica in self.disowned.values().filter_map(|entry| entry.statement.replica()) {
+            if !roster.replicas.contains_key(&replica) {
+                roster.disowned_replicas.insert(replica);
+            }
+            roster.replicas.entry(replica).or_default();
+            roster.folders.insert(replica, FolderRole::Excluded);
         }
     }
 }

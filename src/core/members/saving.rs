@@ -98,7 +98,9 @@ impl Members {
         self.note_contacts();
         let waiters = std::mem::take(&mut self.saving.waiters);
         self.saving.write = Some(Write { waiters, tags: presence::tags(self.list.as_ref()) });
-        let entries = self.list.iter().flat_map(MemberList::entries);
+        let entries = self.list.iter().flat_map(|list| {
+            list.entries().chain(list.disowned.iter().map(|(id, entry)| (id, &**entry)))
+        });
         out.push(Effect::Save(Box::new(Saved {
             list: self.list.as_ref().map(MemberList::id),
             configured: self.configured,

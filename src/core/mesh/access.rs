@@ -41,12 +41,22 @@ pub struct Roster {
     pub dated_removals: BTreeMap<NodeId, DatedRemoval>,
     /// The nodes that never get a folder in plain text, each with its keys while it is an encrypted replica of it.
     pub replicas: BTreeMap<([u8; 16], NodeId), Option<ReplicaKeys>>,
+    /// The replicas whose recovery code was made by a device that has lost access to the folder.
+    pub exposed_codes: BTreeSet<([u8; 16], NodeId)>,
+    /// The replicas that the list has lost with the admin that had added them.
+    pub disowned_replicas: BTreeSet<([u8; 16], NodeId)>,
 }
 
 impl Roster {
     /// Whether a node is or was an encrypted replica of any folder, or has replaced one.
     pub fn is_replica(&self, id: &NodeId) -> bool {
         self.replicas.keys().any(|(_, replica)| replica == id)
+    }
+
+    /// The name of a replica that has ended although nobody has unshared its folder.
+    pub fn lost_replica(&self, folder: [u8; 16], id: &NodeId) -> Option<&String> {
+        let is_disowned = self.disowned_replicas.contains(&(folder, *id));
+        self.former_names.get(id).or(self.members.get(id).filter(|_| is_disowned))
     }
 }
 
@@ -162,6 +172,13 @@ impl Access {
     pub fn replicas(&self) -> impl Iterator<Item = ([u8; 16], NodeId, ReplicaKeys)> {
         let all = self.roster.iter().flat_map(|roster| &roster.replicas);
         all.filter_map(|((folder, id), keys)| Some((*folder, *id, (*keys)?)))
+    }
+
+    /// See [`Roster::exposed_codes`].
+    pub fn is_code_exposed(&self, folder: &[u8; 16], replica: &NodeId) -> bool {
+        self.roster
+            .as_ref()
+            .is_some_and(|roster| roster.exposed_codes.contains(&(*folder, *replica)))
     }
 
     /// See [`Roster::is_replica`].

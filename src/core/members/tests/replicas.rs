@@ -106,3 +106,34 @@ fn a_replica_outlasts_the_admin_that_has_added_it() {
     w.command(0, super::remove_with_code(3, None)).unwrap();
     check(&w, 2, Some(KEYS));
 }
+
+#[test]
+fn the_code_of_a_removed_admin_is_exposed_even_if_its_changes_are_undone_or_the_list_is_reset() {
+    for undoes in [false, true] {
+        let mut w = World::new(4, 1);
+        let is_exposed = |w: &World| w.hosts[1].access.is_code_exposed(&FOLDER, &id(2));
+        w.command(0, set_admin(3, true)).unwrap();
+        w.command(3, share(2, Some(KEYS))).unwrap();
+        assert!(!is_exposed(&w));
+        w.command(0, super::remove_with_code(3, undoes.then_some(0))).unwrap();
+        check(&w, 2, Some(KEYS));
+        assert!(is_exposed(&w));
+        w.command(1, Command::Reset { key: key(50) }).unwrap();
+        assert!(is_exposed(&w));
+        w.command(1, share(2, Some(ReplicaKeys { recovery: [1; 32], ..KEYS }))).unwrap();
+        assert!(!is_exposed(&w));
+    }
+}
+
+#[test]
+fn a_removal_by_an_owner_that_has_never_heard_of_a_replica_does_not_make_it_trusted() {
+    let mut w = World::new(4, 1);
+    w.command(0, set_admin(3, true)).unwrap();
+    w.isolate(0);
+    w.command(3, share(2, Some(KEYS))).unwrap();
+    w.command(0, super::remove_with_code(3, None)).unwrap();
+    w.link_all();
+    w.crash(1);
+    check(&w, 2, None);
+    assert!(w.hosts[1].access.roster.as_ref().unwrap().lost_replica(FOLDER, &id(2)).is_some());
+}
