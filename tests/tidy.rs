@@ -510,7 +510,11 @@ fn command(rest: &str, example: bool, program: &Command) -> Option<Vec<String>> 
             break;
         } else if said.len() > 1 && !bare.is_empty() && (value || filled || no_prose || example) {
             value = false;
-            let sample = if bare == "SIZE" { "1MiB" } else { "1" };
+            let sample = match bare {
+                "SIZE" => "1MiB",
+                "{duration}" => "1d",
+                _ => "1",
+            };
             said.push(if filled { sample } else { bare }.into());
         } else {
             break;

@@ -529,6 +529,8 @@ pub fn add_replica(shown: &mut ShownFolder) {
         name: "carol".into(),
         summary: Some(replica_summary()),
         verified_ms: Some(1_800_000_000_000),
+        recovery: [4; 32],
+        needs_code: false,
         troubles: Vec::new(),
     });
     shown.row.members.push(MemberStatus {
@@ -554,6 +556,7 @@ pub fn hosted_replica(directory: Option<&str>) -> ShownReplica {
         folder: FolderId([5; 16]),
         hosted: serde_json::from_value(hosted).expect("all fields"),
         condition: directory.map(|_| Ok(replica_summary())),
+        report: Default::default(),
     };
     ShownReplica { row, is_shared: true }
 }

@@ -33,7 +33,9 @@ pub use self::members::{
 };
 pub use self::open::OpenArgs;
 pub use self::receive::{MsgArgs, ReceiveArgs};
-pub use self::replicas::{RecoverArgs, RemovedChanges, ReplicaArgs, ReplicaPolicy, VerifyArgs};
+pub use self::replicas::{
+    RecoverArgs, RejoinArgs, RemovedChanges, ReplicaArgs, ReplicaPolicy, VerifyArgs,
+};
 pub use self::setup::{ConfigVerb, LogsArgs, RelaunchArgs, StopArgs, UpArgs};
 pub use folders::{
     AcceptArgs, ConflictSide, FolderMode, FolderOptions, FolderVerb, OneFolder, OnePath,

@@ -20,6 +20,7 @@ pub mod port_mapping;
 pub mod proof;
 mod proxy;
 mod reader;
+pub mod redial;
 pub mod replica;
 pub mod session;
 pub mod stream;

@@ -17,7 +17,8 @@ use super::stream::Stream;
 use super::tls::Tls;
 use crate::folders::replica::keys::SecretKey;
 use crate::folders::replica::protocol::{
-    Conversation, Greeting, MESSAGE_BYTES_MAX, ReplicaError, ReplicaRequest, ReplicaResponse,
+    Conversation, Denial, Greeting, MESSAGE_BYTES_MAX, ReplicaError, ReplicaRequest,
+    ReplicaResponse,
 };
 use crate::folders::replica::{decode, encode};
 
@@ -138,7 +139,11 @@ impl Call {
 
     /// Connects to the first of these addresses that answers, and greets it with a recovery key. The replica is not
     /// authenticated, because everything that it sends is.
-    pub fn dial(addrs: &[SocketAddr], tls: &Tls, key: &SecretKey) -> Result<Call, ReplicaError> {
+    pub fn dial(
+        addrs: &[SocketAddr],
+        tls: &Tls,
+        key: &SecretKey,
+    ) -> Result<(Call, SocketAddr), ReplicaError> {
         if addrs.is_empty() {
             return Err(failure("no address is known"));
         }
@@ -147,16 +152,37 @@ impl Call {
             Box::pin(async move {
                 let tcp = TcpStream::connect(addr).await?;
                 tcp.set_nodelay(true)?;
-                Stream::dial(tls.recovery_client(), tcp).await
+                Stream::dial(tls.recovery_client(), tcp).await.map(|stream| (stream, *addr))
             })
         });
         let connected =
             runtime.block_on(async { timeout(GREETING_WITHIN, select_ok(attempts)).await });
-        let (stream, _) =
+        let ((stream, addr), _) =
             connected.map_err(|_| failure("there was no answer"))?.map_err(failure)?;
         let greeting = Greeting::new(key, "", &stream.exporter().map_err(failure)?);
         let messages = Messages { stream: Box::new(stream), throttle: Throttle::new(drop) };
-        Call { messages, runtime, wanted: None }.greet(&greeting)
+        Call { messages, runtime, wanted: None }.greet(&greeting).map(|call| (call, addr))
+    }
+
+    /// Connects to the address at which the key is known. Private addresses repeat, so another node
+    /// may answer first.
+    pub fn find(
+        mut addrs: Vec<SocketAddr>,
+        tls: &Tls,
+        key: &SecretKey,
+    ) -> Result<(Call, SocketAddr), ReplicaError> {
+        let mut refusal = None;
+        loop {
+            let (mut call, addr) =
+                Call::dial(&addrs, tls, key).map_err(|error| refusal.take().unwrap_or(error))?;
+            refusal = match call.send(ReplicaRequest::Summary).and_then(|()| call.receive()) {
+                Ok(ReplicaResponse::Denied(Denial::NoAccess)) => Some(Denial::NoAccess.into()),
+                Ok(ReplicaResponse::Denied(denial)) => return Err(denial.into()),
+                Ok(_) => return Ok((call, addr)),
+                Err(error) => Some(error),
+            };
+            addrs.retain(|other| *other != addr);
+        }
     }
 
     fn greet(mut self, greeting: &Greeting) -> Result<Call, ReplicaError> {

@@ -27,9 +27,16 @@ pub enum PasteError<E> {
 /// Reads the one code in a text. Words around it and any punctuation within it are ignored: its checksum shows where it
 /// ends.
 pub fn find<T: Code>(text: &str) -> Result<T, PasteError<T::Err>> {
-    let whole = text.parse();
+    let [code] =
+        find_all(text).map_err(PasteError::Invalid)?.try_into().map_err(|_| PasteError::Several)?;
+    Ok(code)
+}
+
+/// Reads the different codes in a text. There is at least one.
+pub fn find_all<T: Code>(text: &str) -> Result<Vec<T>, T::Err> {
+    let whole = text.parse().map(|code| vec![code]);
     if whole.is_ok() || text.len() > PASTED_BYTES_MAX {
-        return whole.map_err(PasteError::Invalid);
+        return whole;
     }
     let mut letters = String::new();
     let mut ends = Vec::new();
@@ -38,26 +45,24 @@ pub fn find<T: Code>(text: &str) -> Result<T, PasteError<T::Err>> {
         ends.push(letters.len());
     }
     let mut starts = letters.match_indices(T::PREFIX).map(|(start, _)| start).peekable();
-    let mut found = None;
+    let mut found = Vec::new();
     let mut damage = None;
     while let Some(start) = starts.next() {
         let next = starts.peek().copied().unwrap_or(letters.len());
         let first = ends.partition_point(|end| *end <= start + T::PREFIX.len());
         for end in ends[first..].iter().take(PARTS_MAX).take_while(|end| **end <= next) {
             match letters[start..*end].parse() {
-                Ok(code) if found.as_ref().is_none_or(|known| *known == code) => found = Some(code),
-                Ok(_) => return Err(PasteError::Several),
+                Ok(code) if found.contains(&code) => {}
+                Ok(code) => found.push(code),
                 Err(error) => damage = damage.or(Some(error)),
             }
         }
     }
-    match (found, damage) {
-        (Some(code), _) => Ok(code),
+    match damage {
+        _ if !found.is_empty() => Ok(found),
         // The error for the whole text would be about the words around the code.
-        (None, Some(error)) if text.trim().contains(char::is_whitespace) => {
-            Err(PasteError::Invalid(error))
-        }
-        (None, _) => whole.map_err(PasteError::Invalid),
+        Some(error) if text.trim().contains(char::is_whitespace) => Err(error),
+        _ => whole,
     }
 }
 

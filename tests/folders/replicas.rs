@@ -7,6 +7,7 @@ mod storage;
 mod syncing;
 
 use std::fs::{self, File};
+use std::process::Command;
 
 use serde_json::Value;
 
@@ -70,15 +71,25 @@ fn address(replica: &Machine) -> String {
 
 /// Runs `folder recover` into the directory `recovered`. The machine's daemon need not run.
 fn try_recover(admin: &Machine, source: &str, options: &[&str]) -> Done {
+    with_code(admin, &[&["recover", source, "recovered"], options].concat())
+}
+
+/// A `folder` command with the recovery code as its input.
+fn given_code(admin: &Machine, args: &[&str]) -> Command {
     let mut command = program(admin.home.path());
     command.env("KITH_STATE", admin.at("state")).stdin(File::open(admin.at(CODE)).expect("there"));
-    command.args(["folder", "recover", source, "recovered"]).args(options);
-    Done::of(command.output().expect("it starts"))
+    command.arg("folder").args(args);
+    command
+}
+
+fn with_code(admin: &Machine, args: &[&str]) -> Done {
+    Done::of(given_code(admin, args).output().expect("it starts"))
 }
 
 /// Returns the recovered files, and deletes them.
 fn take_recovered(admin: &Machine) -> Files {
-    let files = files_in(&admin.at("recovered"));
+    let mut files = files_in(&admin.at("recovered"));
+    files.remove(".kith-tmp-recovery");
     fs::remove_dir_all(admin.at("recovered")).expect("there");
     files
 }

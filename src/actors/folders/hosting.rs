@@ -96,9 +96,13 @@ impl Folders {
             is_linked
         });
         let failures = store.rows().into_iter().filter_map(|row| {
-            let (directory, denial) = row.hosted.directory().zip(row.condition?.err())?;
+            let lack =
+                "some of its data is missing or damaged, so it deletes nothing; check its disk";
+            let lack = row.report.lacks_recent.then(|| lack.to_owned());
+            let failure = row.condition?.err().map(|denial| denial.to_string());
+            let (directory, why) = row.hosted.directory().zip(failure.or(lack))?;
             Some(format!(
-                "encrypted replica {} in {}: {denial}",
+                "encrypted replica {} in {}: {why}",
                 escape(&row.hosted.name),
                 directory.display()
             ))
@@ -160,7 +164,7 @@ impl Handler<HostedWanted> for Folders {
 }
 
 impl Handler<ChangeHosting> for Folders {
-    type Result = Later<()>;
+    type Result = Later<u64>;
 
     fn handle(
         &mut self,
@@ -169,7 +173,7 @@ impl Handler<ChangeHosting> for Folders {
     ) -> Self::Result {
         let (caller, later) = Caller::new();
         let call = move |store: &ReplicaStore| {
-            store.change(folder, change).map(|()| _ = store.tidy(folder))
+            store.change(folder, change).inspect(|_| _ = store.tidy(folder))
         };
         self.ports.hosts.lane(folder).run(ctx, call, |actor, changed, ctx| {
             actor.tend_hosted(ctx);

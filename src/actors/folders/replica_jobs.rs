@@ -60,6 +60,7 @@ impl Folders {
         let streams = self.links.get(&replica).map(|link| link.lanes.streams().clone());
         let device = self.ports.device.clone();
         let throttle = self.throttle.clone();
+        let hosted = self.ports.hosted.clone();
         let call = move |store: &FolderStore| {
             let stream = streams
                 .filter(|_| wanted.has_changed().is_ok())
@@ -72,6 +73,7 @@ impl Folders {
             job.run(
                 &mut Call::begin(Messages { stream, throttle }, &greeting, wanted)?,
                 &FolderFiles(store, folder),
+                hosted.copies().get(folder, replica).as_deref(),
                 &device,
                 seed,
             )

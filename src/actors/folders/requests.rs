@@ -124,7 +124,9 @@ impl Handler<LeaveFolder> for Folders {
             actor.handle_event(Event::Close(id), ctx);
             let mut batch = actor.batches.remove(&id).unwrap_or_default();
             actor.save(id, &mut batch, ctx);
-            let call = move |store: &FolderStore| store.remove(&id);
+            let hosted = actor.ports.hosted.clone();
+            let call =
+                move |store: &FolderStore| store.remove(&id).map(|()| hosted.copies().remove(&id));
             actor.ports.writer.lane(id.0).run(ctx, call, move |actor, removed, ctx| {
                 if removed.is_err() {
                     actor.open(id, ctx);

@@ -61,9 +61,9 @@ pub struct ShownReplica {
     pub is_shared: bool,
 }
 
-/// Accept, change or leave a replica on this node.
+/// Accept, change or leave a replica on this node. The answer is the size of what a purge frees.
 #[derive(Debug, Message)]
-#[rtype(result = "Result<(), Refused>")]
+#[rtype(result = "Result<u64, Refused>")]
 pub struct ChangeHosting {
     /// The folder.
     pub folder: FolderId,

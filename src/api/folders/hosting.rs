@@ -28,6 +28,11 @@ operations! {
     /// Changes the policy of an encrypted replica that this node stores
     set_hosted_replica: post "/api/v1/folders/hosted/set" (AskHostedPolicy) -> HostedReplica, patient;
         [tag = "files"] 200 "the replica", 404 "there is no such replica", 409 "it was refused";
+    /// Deletes the versions of a period from an encrypted replica that this node stores
+    ///
+    /// The current files and the history before the period stay.
+    purge_hosted_replica: post "/api/v1/folders/hosted/purge" (AskPurgeHosted) -> HostedPurged, patient;
+        [tag = "files"] 200 "what it frees", 404 "there is no such replica", 409 "it was refused";
     /// Stops storing an encrypted replica
     ///
     /// Its directory stays, and can be accepted again.
@@ -60,6 +65,15 @@ pub struct HostedReplica {
     pub missing: u64,
     /// Why it does not work.
     pub problem: Option<String>,
+    /// When its history begins, Unix milliseconds.
+    #[serde(default)]
+    pub oldest_ms: Option<u64>,
+    /// A longer time than `keep_s` that still holds, because the change can be taken back for a day.
+    #[serde(default)]
+    pub former_keep_s: Option<u64>,
+    /// For how many more seconds it holds.
+    #[serde(default)]
+    pub grace_s: Option<u32>,
 }
 
 /// Body of `POST folders/hosted/set`. A missing value stays as it is.
@@ -74,6 +88,29 @@ pub struct AskHostedPolicy {
     /// The quota; 0 for none.
     #[serde(default)]
     pub max_bytes: Option<u64>,
+    /// Whether a shorter history takes effect at once.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub now: bool,
+}
+
+/// Body of `POST folders/hosted/purge`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct AskPurgeHosted {
+    /// The folder's id.
+    pub id: String,
+    /// When the period begins, Unix milliseconds. It ends with the last checkpoint.
+    pub since_ms: u64,
+    /// Whether to only count.
+    #[serde(default)]
+    pub dry_run: bool,
+}
+
+/// Response to `POST folders/hosted/purge`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct HostedPurged {
+    /// The size of the versions.
+    pub bytes: u64,
 }
 
 /// Body of `POST folders/hosted/leave`.
@@ -89,9 +126,32 @@ async fn set_hosted_replica(
     body: web::Json<AskHostedPolicy>,
 ) -> Answer<HostedReplica> {
     let (folder, old) = find(&context, &body.id).await?;
-    let changed = change(&context, folder, setting(None, body.keep_s, body.max_bytes)?).await?;
-    changed.map_err(|why| Failure::refused(&format!("cannot change {}", old.name), why))?;
+    for step in [setting(None, body.keep_s, body.max_bytes)?]
+        .into_iter()
+        .chain(body.now.then_some(HostChange::ShortenNow))
+    {
+        let changed = change(&context, folder, step).await?;
+        changed.map_err(|why| Failure::refused(&format!("cannot change {}", old.name), why))?;
+    }
     answer(find(&context, &body.id).await?.1)
+}
+
+async fn purge_hosted_replica(
+    context: web::Data<ApiContext>,
+    body: web::Json<AskPurgeHosted>,
+) -> Answer<HostedPurged> {
+    let (folder, replica) = find(&context, &body.id).await?;
+    let change = HostChange::Purge { since_ms: body.since_ms, dry_run: body.dry_run };
+    let purged = ask_patiently(
+        &context,
+        "folders",
+        &context.services.change_hosting,
+        ChangeHosting { folder, change },
+    );
+    let bytes = purged
+        .await?
+        .map_err(|why| Failure::refused(&format!("cannot purge {}", replica.name), why))?;
+    answer(HostedPurged { bytes })
 }
 
 async fn leave_hosted_replica(
@@ -137,6 +197,7 @@ pub(super) async fn change(
         ChangeHosting { folder, change },
     )
     .await
+    .map(|changed| changed.map(drop))
 }
 
 pub(super) async fn shown(context: &ApiContext) -> Result<Vec<ShownReplica>, Failure> {
@@ -185,5 +246,8 @@ fn described(shown: &ShownReplica, view: &View) -> Option<HostedReplica> {
         room_bytes: summary.map(|summary| summary.room),
         missing: summary.map_or(0, |summary| summary.missing),
         problem: shown.row.condition.clone().and_then(Result::err).map(|denial| denial.to_string()),
+        oldest_ms: shown.row.report.oldest_ms,
+        former_keep_s: shown.row.report.grace_s.and(summary).map(|summary| summary.keep_s),
+        grace_s: shown.row.report.grace_s,
     })
 }

@@ -39,7 +39,7 @@ pub use membership::{AddedFolder, AskFolder, AskLeaveFolder, LeftFolder};
 pub use notices::{FixAction, FolderFix, FolderNotice, NoticeKind, restore_command};
 
 pub use crate::text::quantity;
-pub use hosting::{AskHostedPolicy, AskLeaveHosted, HostedReplica};
+pub use hosting::{AskHostedPolicy, AskLeaveHosted, AskPurgeHosted, HostedReplica};
 pub use offers::{
     AcceptedFolder, AcceptedFolders, AskAccept, AskAcceptAll, AskDecline, FolderOffer,
 };

@@ -125,6 +125,8 @@ pub enum FixAction {
     DiscardRemoved,
     /// No route here: the command is for the replica's device.
     OnReplica,
+    /// No single route: the command asks questions, or prints a recovery code.
+    Command,
     /// Clients use this action for actions that they do not know.
     #[serde(other)]
     Other,
@@ -301,10 +303,34 @@ fn replica_remedies(folder: &Folder, trouble: &ReplicaTrouble) -> Vec<FolderFix>
                 format!("{PROGRAM} folder accept {name} DIR"),
             )]
         }
-        ReplicaTrouble::Failing(ReplicaError::Denied(Denial::Full)) => vec![fix(
-            FixAction::OnReplica,
-            "raise its quota, run there",
-            format!("{PROGRAM} folder set {name} --max SIZE"),
+        ReplicaTrouble::Failing(ReplicaError::Denied(Denial::Full)) => vec![
+            fix(
+                FixAction::OnReplica,
+                "raise its quota if its disk has room, run there",
+                format!("{PROGRAM} folder set {name} --max SIZE"),
+            ),
+            fix(
+                FixAction::OnReplica,
+                "delete unwanted recent versions, run there",
+                format!("{PROGRAM} folder purge {name} --since TIME"),
+            ),
+        ],
+        ReplicaTrouble::Failing(ReplicaError::Incomplete | ReplicaError::Undecryptable) => {
+            vec![fix(
+                FixAction::Command,
+                "go on without that part",
+                format!("{KITH} folder verify {root} --give-up"),
+            )]
+        }
+        ReplicaTrouble::Failing(ReplicaError::ExposedCode) => vec![fix(
+            FixAction::Command,
+            "make one, run on an admin",
+            format!("{KITH} folder rekey {name}"),
+        )],
+        ReplicaTrouble::Failing(ReplicaError::Locked) => vec![fix(
+            FixAction::Command,
+            "use the recovery code if no member is left",
+            format!("{KITH} folder rejoin REPLICA {root}"),
         )],
         ReplicaTrouble::Failing(_)
         | ReplicaTrouble::OlderVersion

@@ -1,12 +1,17 @@
 //! Routes that act on the encrypted replicas of a folder that is synced here.
 
+use std::time::Duration;
+
 use actix_web::web;
+use data_encoding::HEXLOWER;
 use futures_util::future::try_join_all;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::list::current;
 use super::lookup::find;
+use super::sharing::renew_code;
+use super::{Folder, MemberProgress};
 use crate::actors::messages::{ControlReplica, Refused};
 use crate::api::common::answers::{Answer, answer, ask_patiently};
 use crate::api::common::context::ApiContext;
@@ -15,10 +20,15 @@ use crate::api::common::local_path::expand_home;
 use crate::api::operation::operations;
 use crate::api::peers::commands::named;
 use crate::api::shapes::HexId;
+use crate::folders::replica::code::RecoveryCode;
+use crate::folders::replica::protocol::ReplicaError;
 use crate::folders::replica::status::{
     ReplicaCommand, ReplicaStatus, ReplicaTrouble, VerifyReport,
 };
 use crate::text::program::KITH;
+
+/// How often, and at which interval, a folder is asked whether it has learned of a new code.
+const CODE_POLLS: (usize, Duration) = (200, Duration::from_millis(50));
 
 operations! {
     /// Verifies, rekeys or settles the encrypted replicas of a folder
@@ -39,6 +49,12 @@ pub struct ReplicaDetails {
     pub verified_ms: Option<u64>,
     /// Why it does not get all changes until someone acts. Untrusted text until it is escaped.
     pub obstacle: Option<String>,
+    /// Changes with its recovery code. It is no secret.
+    #[serde(default)]
+    pub code_id: String,
+    /// Whether a device that has lost access knows that code. `rekey` on an admin makes a new one.
+    #[serde(default)]
+    pub needs_code: bool,
 }
 
 /// Body of `POST folders/replicas`.
@@ -52,6 +68,9 @@ pub struct AskReplicas {
     pub on: Option<String>,
     /// What to do.
     pub action: ReplicaAction,
+    /// For `rekey`: a recovery code that opens the keys which this node lacks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recovery_code: Option<String>,
 }
 
 /// What to do with a replica.
@@ -62,8 +81,12 @@ pub enum ReplicaAction {
     Verify,
     /// The same, and decrypt all current files.
     VerifyAll,
-    /// Encrypt new data with a new key.
+    /// Encrypt new data with a new key, and make a new recovery code if one is needed.
     Rekey,
+    /// The same, with a new recovery code in any case.
+    NewCode,
+    /// Go on without the records that cannot be read and the files that are lost.
+    GiveUp,
     /// Apply the changes of removed devices that only the replica has.
     KeepRemoved,
     /// Move those changes to the replica's history.
@@ -90,6 +113,9 @@ pub struct ReplicaResult {
     pub error: Option<String>,
     /// What a verification has found.
     pub verified: Option<ReplicaVerified>,
+    /// The new recovery code, even after an error. It cannot be shown again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recovery_code: Option<String>,
 }
 
 /// What a verification has found.
@@ -135,31 +161,102 @@ async fn control_replicas(
         );
         return Err(Failure::refused(&what, Refused { why }).trying(remedy));
     }
+    let old_code = body.recovery_code.as_deref().map(str::parse::<RecoveryCode>).transpose();
+    let old_code = old_code.map_err(|error| Failure::usage(error.to_string(), "copy it again"))?;
     let command = match body.action {
         ReplicaAction::Verify => ReplicaCommand::Verify { all: false },
         ReplicaAction::VerifyAll => ReplicaCommand::Verify { all: true },
-        ReplicaAction::Rekey => ReplicaCommand::Rekey,
+        ReplicaAction::Rekey | ReplicaAction::NewCode => {
+            old_code.map_or(ReplicaCommand::Rekey, ReplicaCommand::Unlock)
+        }
+        ReplicaAction::GiveUp => ReplicaCommand::GiveUp,
         ReplicaAction::KeepRemoved => ReplicaCommand::Vouch { accept: true },
         ReplicaAction::DiscardRemoved => ReplicaCommand::Vouch { accept: false },
     };
     let results = replicas.iter().map(async |replica| {
-        let message =
-            ControlReplica { folder: folder.key().to_owned(), replica: replica.id.0, command };
-        let (verified, error) =
-            match ask_patiently(&context, "folders", &context.services.control_replica, message)
-                .await?
-            {
-                Ok(report) => (report.map(Into::into), None),
-                Err(refused) => (None, Some(refused.why)),
-            };
-        Ok::<_, Failure>(ReplicaResult {
-            id: replica.id,
-            label: replica.label.clone(),
-            error,
-            verified,
-        })
+        let mut control = Control::new(&context, folder, replica);
+        match control.run(command, body.action).await {
+            // No failure may lose a code that was made.
+            Err(_) if control.result.recovery_code.is_some() => {
+                control.result.error = Some("the daemon is stopping or busy".into())
+            }
+            done => control.result.error = done?.err().map(|refused| refused.why),
+        }
+        Ok::<_, Failure>(control.result)
     });
     answer(ReplicaResults { name: folder.name.clone(), replicas: try_join_all(results).await? })
+}
+
+/// An action on one replica.
+struct Control<'a> {
+    context: &'a ApiContext,
+    folder: &'a str,
+    result: ReplicaResult,
+}
+
+impl<'a> Control<'a> {
+    fn new(context: &'a ApiContext, folder: &'a Folder, replica: &MemberProgress) -> Self {
+        let result = ReplicaResult {
+            id: replica.id,
+            label: replica.label.clone(),
+            error: None,
+            verified: None,
+            recovery_code: None,
+        };
+        Control { context, folder: folder.key(), result }
+    }
+
+    async fn run(
+        &mut self,
+        command: ReplicaCommand,
+        action: ReplicaAction,
+    ) -> Result<Result<(), Refused>, Failure> {
+        let needs_code = self.details().await?.is_some_and(|details| details.needs_code);
+        if action != ReplicaAction::NewCode && !(action == ReplicaAction::Rekey && needs_code) {
+            let done = self.send(command).await?;
+            // A replica that was locked shows only now that it needs a code.
+            let is_exposed = done
+                .as_ref()
+                .is_err_and(|refused| refused.why == ReplicaError::ExposedCode.to_string());
+            if !is_exposed || action != ReplicaAction::Rekey {
+                return Ok(done);
+            }
+        }
+        let code = match renew_code(self.context, self.folder, self.result.id.0).await? {
+            Ok(code) => code,
+            Err(Refused { why }) => {
+                return Ok(Err(Refused { why: format!("cannot make a new recovery code: {why}") }));
+            }
+        };
+        self.result.recovery_code = code.map(|code| code.to_string());
+        let id = code.map(|code| code_id(&code.key().public()));
+        for _ in 0..CODE_POLLS.0 {
+            if self.details().await?.map(|details| details.code_id) == id {
+                return self.send(command).await;
+            }
+            tokio::time::sleep(CODE_POLLS.1).await;
+        }
+        Ok(Err(Refused { why: "the folder has not taken the new code yet".into() }))
+    }
+
+    async fn details(&self) -> Result<Option<ReplicaDetails>, Failure> {
+        let folders = current(self.context).await?;
+        let folder = folders.iter().filter(|folder| folder.key() == self.folder);
+        let found = folder.flat_map(Folder::replicas).find(|replica| replica.id == self.result.id);
+        Ok(found.and_then(|member| member.replica.clone()))
+    }
+
+    async fn send(&mut self, command: ReplicaCommand) -> Result<Result<(), Refused>, Failure> {
+        let message =
+            ControlReplica { folder: self.folder.to_owned(), replica: self.result.id.0, command };
+        let done =
+            ask_patiently(self.context, "folders", &self.context.services.control_replica, message);
+        Ok(done.await?.map(|report| self.result.verified = report.map(Into::into)))
+    }
+}
+
+fn code_id(key: &[u8; 32]) -> String {
+    HEXLOWER.encode(&key[..8])
 }
 
 impl From<VerifyReport> for ReplicaVerified {
@@ -189,7 +286,7 @@ impl From<VerifyReport> for ReplicaVerified {
 
 impl From<&ReplicaStatus> for ReplicaDetails {
     fn from(
-        ReplicaStatus { summary, verified_ms, troubles, .. }: &ReplicaStatus,
+        ReplicaStatus { summary, verified_ms, troubles, recovery, needs_code, .. }: &ReplicaStatus,
     ) -> ReplicaDetails {
         let mut obstacles = troubles.iter().filter(|trouble| {
             matches!(
@@ -205,6 +302,8 @@ impl From<&ReplicaStatus> for ReplicaDetails {
             keep_s: summary.map(|summary| summary.keep_s),
             verified_ms: *verified_ms,
             obstacle: obstacles.next().map(ToString::to_string),
+            code_id: code_id(recovery),
+            needs_code: *needs_code,
         }
     }
 }

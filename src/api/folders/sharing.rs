@@ -145,6 +145,23 @@ async fn unshare_folder(
     )
 }
 
+/// Gives a replica a new recovery code.
+pub(super) async fn renew_code(
+    context: &ApiContext,
+    folder: &str,
+    replica: NodeId,
+) -> Result<Result<Option<RecoveryCode>, Refused>, Failure> {
+    let request = Request { context, folder, grant: Grant::Encrypted, plain: false };
+    let message = PlanSharing { folder: folder.into(), nodes: vec![replica], grant: request.grant };
+    let planned = ask_patiently(context, "folders", &context.services.plan_sharing, message);
+    let SharingPlan { key, plans, .. } =
+        planned.await?.map_err(|why| request.refusal(None, why))?;
+    match plans.into_iter().find_map(Result::err) {
+        Some(error) => Ok(Err(Refused { why: error.to_string() })),
+        None => request.set_replica(&key, replica).await,
+    }
+}
+
 /// A request to share or unshare.
 struct Request<'a> {
     context: &'a ApiContext,
@@ -189,7 +206,11 @@ impl Request<'_> {
         for (_, node) in
             steps.iter_mut().filter(|(plan, _)| plan.is_replica != (self.grant == Grant::Encrypted))
         {
-            node.recovery_code = self.set_replica(&key, node).await?;
+            node.recovery_code = self
+                .set_replica(&key, node.id.0)
+                .await?
+                .map_err(|why| self.refusal(Some(&node.label), why))?
+                .map(|code| code.to_string());
         }
         // Required changes come first, so that a node that is no admin is refused before anything has changed.
         steps.sort_by_key(|(plan, _)| !plan.change.is_some_and(|change| change.required));
@@ -239,17 +260,15 @@ impl Request<'_> {
     async fn set_replica(
         &self,
         key: &FolderKey,
-        node: &SharedWith,
-    ) -> Result<Option<String>, Failure> {
+        member: NodeId,
+    ) -> Result<Result<Option<RecoveryCode>, Refused>, Failure> {
         let random = random_secret()
             .map_err(|error| self.refusal(None, Refused { why: error.to_string() }))?;
         let code = (self.grant == Grant::Encrypted).then(|| RecoveryCode::new(key, random));
         let keys = code.as_ref().map(|code| public_keys(key, code.key().public()));
-        let changed = self
-            .change_list(Command::Replica { folder: key.id().0, member: node.id.0, keys })
-            .await?;
-        changed.map_err(|why| self.refusal(Some(&node.label), why))?;
-        Ok(code.map(|code| code.to_string()))
+        let changed =
+            self.change_list(Command::Replica { folder: key.id().0, member, keys }).await?;
+        Ok(changed.map(|()| code))
     }
 
     async fn change_list(&self, command: Command) -> Result<Result<(), Refused>, Failure> {

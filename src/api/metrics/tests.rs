@@ -68,6 +68,9 @@ fn seen() -> Scrape {
         settings: Some(setting_rows(&load(&Sources::default()).unwrap())),
         folders: Some(vec![samples::described_folder(samples::add_replica)]),
         hosted: Some(vec![HostedReplica {
+            oldest_ms: None,
+            former_keep_s: None,
+            grace_s: None,
             id: "05".repeat(16),
             name: "taxes".into(),
             from: FolderMember { id: HexId(samples::id(2)), label: "bob".into() },

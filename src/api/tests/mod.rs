@@ -350,7 +350,7 @@ answers!(PlanSharing, |fake, m| format!("plan {} {:?}", m.folder, m.grant), {
 answers!(ChangeSharing, |fake, m| format!("{:?}", m.0), fake.result(()));
 answers!(FolderOffersWanted, |_fake, _m| "folder offers".into(), vec![samples::folder_offer()]);
 answers!(AcceptFolder, |fake, m| format!("accept {:?}", m.to), fake.result("/srv/photos".into()));
-answers!(ChangeHosting, |fake, m| format!("host {:?}", m.change), fake.result(()));
+answers!(ChangeHosting, |fake, m| format!("host {:?}", m.change), fake.result(7));
 answers!(ControlReplica, |fake, m| format!("replica {:?}", m.command), {
     let report = VerifyReport { files: 3, repaired: 1, ..VerifyReport::default() };
     fake.result(matches!(m.command, ReplicaCommand::Verify { .. }).then_some(report))

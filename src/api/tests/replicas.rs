@@ -25,6 +25,7 @@ async fn each_action_reaches_only_the_replicas_and_a_refusal_is_in_the_result() 
         ("verify", "Verify { all: false }"),
         ("verify_all", "Verify { all: true }"),
         ("rekey", "Rekey"),
+        ("give_up", "GiveUp"),
         ("keep_removed", "Vouch { accept: true }"),
         ("discard_removed", "Vouch { accept: false }"),
     ] {

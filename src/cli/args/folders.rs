@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
 
-use super::{RecoverArgs, ReplicaArgs, ReplicaPolicy, VerifyArgs};
+use super::{RecoverArgs, RejoinArgs, ReplicaArgs, ReplicaPolicy, VerifyArgs};
 use crate::api::folders::LOG_LIMIT_MAX;
 use crate::text::amount::{self, AmountError};
 
@@ -162,6 +162,9 @@ pub enum FolderVerb {
     Include(OnePath),
     /// Delete stored versions from this device's history; this cannot be undone
     Purge {
+        /// On an encrypted replica: delete the replaced versions that arrived after this time
+        #[arg(long, value_name = "TIME")]
+        since: Option<String>,
         /// A folder, or a path in it
         #[arg(value_name = "NAME|PATH")]
         folder: String,
@@ -175,9 +178,18 @@ pub enum FolderVerb {
     /// Check a folder's encrypted replicas, and repair them
     Verify(VerifyArgs),
     /// Encrypt new data on a folder's replicas with a new key
-    Rekey(ReplicaArgs),
+    Rekey {
+        /// The replicas.
+        #[command(flatten)]
+        replicas: ReplicaArgs,
+        /// Also make a new recovery code, even if no removed device has made the old one
+        #[arg(long)]
+        new_code: bool,
+    },
     /// Rebuild a folder from an encrypted replica; reads the recovery code from standard input
     Recover(RecoverArgs),
+    /// Go on with a replica after a recovery; reads the recovery code from standard input
+    Rejoin(RejoinArgs),
     /// Change the options of a folder, or print them
     Set {
         /// The folder.
@@ -207,6 +219,9 @@ pub struct FolderOptions {
     /// The options of an encrypted replica.
     #[command(flatten)]
     pub policy: ReplicaPolicy,
+    /// Let a shorter --keep delete old versions at once, and not after a day
+    #[arg(long, requires = "keep_s")]
+    pub now: bool,
 }
 
 /// Options of `folder add` and `folder join`.

@@ -30,7 +30,7 @@ const FOLDER: [Group; 6] = [
     ("Conflicts and history", "conflicts resolve log versions restore purge"),
     ("Access", "members unshare decline ticket join"),
     ("Held changes and alerts", "confirm revert dismiss"),
-    ("Encrypted replicas", "verify rekey recover"),
+    ("Encrypted replicas", "verify rekey recover rejoin"),
     ("Control", "pause resume rescan move exclude include set"),
 ];
 

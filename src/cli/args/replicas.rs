@@ -10,7 +10,7 @@ use crate::text::amount;
 /// The policy of a replica on this device.
 #[derive(Args, Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReplicaPolicy {
-    /// For an encrypted replica: how long old versions stay, such as 30d; at first 90d
+    /// For an encrypted replica: how long old versions stay, such as 30d, 6months or 1y; at first 90d
     #[arg(long = "keep", value_name = "DURATION", value_parser = keep)]
     pub keep_s: Option<u32>,
     /// For an encrypted replica: its quota, such as 200GiB, or 0 for none
@@ -41,6 +41,12 @@ pub struct VerifyArgs {
     /// Instead, decide about the changes of removed devices that only the replica has
     #[arg(long, value_name = "CHOICE", conflicts_with = "all")]
     pub removed: Option<RemovedChanges>,
+    /// Go on without what cannot be repaired, after showing what that is
+    #[arg(long, conflicts_with_all = ["removed", "json"])]
+    pub give_up: bool,
+    /// Do not ask for confirmation
+    #[arg(long, requires = "give_up")]
+    pub yes: bool,
 }
 
 /// What becomes of the changes of removed devices.
@@ -57,11 +63,27 @@ pub enum RemovedChanges {
 pub struct RecoverArgs {
     /// The replica's directory or a copy of it, the name of its device, or its HOST:PORT
     pub source: PathBuf,
-    /// A new or empty directory for the files
-    pub dir: PathBuf,
+    /// A new or empty directory for the files, or that of an unfinished recovery
+    #[arg(required_unless_present_any = ["list", "changes", "dry_run"])]
+    pub dir: Option<PathBuf>,
     /// Recover the state at this time: "2h ago", yesterday, "2026-12-24 14:30", RFC 3339, or @UNIXSECONDS
     #[arg(long, value_name = "TIME")]
     pub at: Option<String>,
+    /// Recover the state after this change, as --changes numbers it
+    #[arg(long, value_name = "NUMBER", conflicts_with = "at")]
+    pub change: Option<u64>,
+    /// Only this file or directory, relative to the folder; can be repeated
+    #[arg(long = "path", value_name = "PATH")]
+    pub paths: Vec<PathBuf>,
+    /// Only list the files
+    #[arg(long, conflicts_with_all = ["dir", "dry_run"])]
+    pub list: bool,
+    /// Only list when files have changed
+    #[arg(long, conflicts_with_all = ["dir", "dry_run", "list", "at", "change"])]
+    pub changes: bool,
+    /// Of several recovery codes, use only those that were printed for this folder
+    #[arg(long, value_name = "NAME")]
+    pub folder: Option<String>,
     /// Only check the recovery code, and count the files
     #[arg(long)]
     pub dry_run: bool,
@@ -70,11 +92,26 @@ pub struct RecoverArgs {
     pub json: bool,
 }
 
+/// The arguments of `folder rejoin`.
+#[derive(Args, Clone, Debug, PartialEq, Eq)]
+pub struct RejoinArgs {
+    /// The replica's device, which must be in this network
+    pub replica: String,
+    /// The recovered directory
+    pub dir: PathBuf,
+    /// Read the keys from this HOST:PORT or copy of the replica's directory, if the device cannot be dialed
+    #[arg(long, value_name = "SOURCE")]
+    pub from: Option<PathBuf>,
+    /// Of several recovery codes, use only those that were printed for this folder
+    #[arg(long, value_name = "NAME")]
+    pub folder: Option<String>,
+}
+
 /// A unit is required, because a number that is meant as days would delete the history within seconds.
 fn keep(text: &str) -> Result<u32, String> {
     if text.trim().parse::<f64>().is_ok() {
         return Err("add a unit, as in 90d".into());
     }
-    let seconds = amount::seconds(text).map_err(|error| error.to_string())?;
+    let seconds = amount::long_seconds(text).map_err(|error| error.to_string())?;
     u32::try_from(seconds as u64).map_err(|_| "that is more than 136 years".into())
 }

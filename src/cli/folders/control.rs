@@ -108,6 +108,13 @@ pub fn include(client: &Client, one: &OnePath) -> Result<(), CliError> {
 }
 
 pub fn purge(client: &Client, folder: &str, yes: bool, json: bool) -> Result<(), CliError> {
+    if replicas::hosted(client, folder)?.is_some() {
+        return Err(CliError::usage(
+            "nothing was purged",
+            "an encrypted replica purges only a period",
+            "add --since TIME",
+        ));
+    }
     let ask = AskAboutFolder { folder: name_or_path(client, folder)? };
     if !yes {
         confirm_purge(&ask.folder)?;

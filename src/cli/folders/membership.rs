@@ -102,5 +102,12 @@ pub fn leave(client: &Client, folder: &str) -> Result<(), CliError> {
     })?;
     let ask = AskLeaveFolder { folder: found.key().to_owned() };
     let left = client.call(&op::leave_folder(&ask))?;
-    print(&format!("left the folder; its files stay in {}\n", sentence(&left.path)))
+    print(&format!("left the folder; its files stay in {}\n", sentence(&left.path)))?;
+    for replica in found.replicas() {
+        print_note(&format!(
+            "their backup on the encrypted replica {} has ended; it keeps what it has, so keep its recovery code",
+            replica.label
+        ));
+    }
+    Ok(())
 }

@@ -13,7 +13,7 @@ mod wait;
 
 pub use conflicts::conflicts_in;
 pub use naming::lookup;
-pub use replicas::hosted_named;
+pub use replicas::{after_removal, hosted_named};
 pub use time::parse_time;
 
 use serde::de::DeserializeOwned;
@@ -70,9 +70,18 @@ pub fn folder(flags: &Flags, verb: &FolderVerb, style: TerminalStyle) -> Result<
         FolderVerb::Move { one, dir } => control::relocate(&client()?, one, dir),
         FolderVerb::Exclude(one) => control::exclude(&client()?, one),
         FolderVerb::Include(one) => control::include(&client()?, one),
-        FolderVerb::Purge { folder, yes, json } => control::purge(&client()?, folder, *yes, *json),
+        FolderVerb::Purge { folder, since: Some(since), yes, json } => {
+            replicas::purge(&client()?, folder, since, *yes, *json)
+        }
+        FolderVerb::Purge { folder, since: None, yes, json } => {
+            control::purge(&client()?, folder, *yes, *json)
+        }
         FolderVerb::Verify(args) => replicas::verify(&client()?, args),
-        FolderVerb::Rekey(args) => replicas::control(&client()?, args, ReplicaAction::Rekey),
+        FolderVerb::Rekey { replicas, new_code } => {
+            let action = if *new_code { ReplicaAction::NewCode } else { ReplicaAction::Rekey };
+            replicas::control(&client()?, replicas, action)
+        }
+        FolderVerb::Rejoin(args) => recover::rejoin(flags, args),
         FolderVerb::Recover(args) => recover::recover(flags, args),
         FolderVerb::Set { one, options } => control::set(&client()?, one, *options),
     }

@@ -1,19 +1,29 @@
-//! `folder verify` and `rekey`, and `set` and `leave` for the replicas that this device stores.
+//! `folder verify` and `rekey`, and `set`, `purge` and `leave` for the replicas that this device stores.
 
-use super::call_and_print;
+use std::time::Duration;
+
 use super::naming::{absolute, lookup, whole};
+use super::sharing::new_code;
+use super::{call_and_print, parse_time};
 use crate::api::folders::{
-    AskHostedPolicy, AskLeaveHosted, AskReplicas, Folders, HostedReplica, NoticeKind, ReplicaAction,
+    AskHostedPolicy, AskLeaveHosted, AskPurgeHosted, AskReplicas, Folder, Folders, HostedReplica,
+    MemberProgress, NoticeKind, ReplicaAction, ReplicaResult, ReplicaResults,
 };
 use crate::api::op;
 use crate::cli::args::{FolderOptions, OneFolder, RemovedChanges, ReplicaArgs, VerifyArgs};
-use crate::cli::client::Client;
+use crate::cli::client::{Client, poll};
 use crate::cli::error::{CliError, Exit};
 use crate::cli::letters::print_note;
-use crate::cli::table::{hosted_policy, replica_results, sentence};
+use crate::cli::members::prompt;
+use crate::cli::table::{hosted_policy, local_time, replica_results, sentence};
 use crate::cli::terminal_style::print;
+use crate::cli::time_zone::local_zone;
+use crate::store::replicas::ReplicaError;
 use crate::text::program::KITH;
-use crate::text::quantity;
+use crate::text::{in_shell, quantity, size};
+
+/// How long the folders may take to learn of a removal.
+const REMOVAL_KNOWN_IN: Duration = Duration::from_secs(1);
 
 pub fn verify(client: &Client, args: &VerifyArgs) -> Result<(), CliError> {
     let action = match args.removed {
@@ -22,14 +32,102 @@ pub fn verify(client: &Client, args: &VerifyArgs) -> Result<(), CliError> {
         None if args.all => ReplicaAction::VerifyAll,
         None => ReplicaAction::Verify,
     };
-    control(client, &args.replicas, action)
+    let done = act(client, &args.replicas, action)?;
+    if !args.give_up {
+        return verdict(&done, action);
+    }
+    CliError::gravest(done.replicas.iter().map(|replica| {
+        let one = ReplicaResults { name: done.name.clone(), replicas: vec![replica.clone()] };
+        let Some(cost) = cost_of_giving_up(replica) else { return verdict(&one, action) };
+        prompt::say(&format!("{cost}\nMembers then upload their own versions. The history stays until --keep ends it.\n"));
+        prompt::confirm(args.yes, "", "Give that up?")?;
+        let only = ReplicaArgs { on: Some(replica.id.0.to_string()), ..args.replicas.clone() };
+        control(client, &only, ReplicaAction::GiveUp)
+    }))
+}
+
+/// None if a verification has found nothing to give up.
+fn cost_of_giving_up(replica: &ReplicaResult) -> Option<String> {
+    let name = sentence(&in_shell(&replica.label));
+    let gaps = [ReplicaError::Incomplete, ReplicaError::Undecryptable];
+    if gaps.iter().any(|gap| replica.error == Some(gap.to_string())) {
+        return Some(format!(
+            "Giving up drops all changes in the unreadable part of the list on {name}. Their names are unknown.\n\
+             To see what remains: {KITH} folder recover {name} --list"
+        ));
+    }
+    let lost = replica.verified.as_ref().map(|verified| verified.lost).filter(|lost| *lost > 0)?;
+    Some(format!(
+        "Giving up drops {} from the backup on {name}, as named above.",
+        quantity(lost, "lost file")
+    ))
+}
+
+/// The recovery codes that an action has made.
+pub fn new_codes(done: &ReplicaResults) -> String {
+    let codes = done
+        .replicas
+        .iter()
+        .filter_map(|one| Some(new_code(&done.name, &one.label, one.recovery_code.as_ref()?)));
+    codes.collect()
+}
+
+/// Replaces the recovery codes that a removed device has made, and advises on the others. The
+/// removal has succeeded, whatever the folders say.
+pub fn after_removal(client: &Client) -> Result<(), CliError> {
+    let needs_code =
+        |member: &MemberProgress| member.replica.as_ref().is_some_and(|one| one.needs_code);
+    let mut folders = Vec::new();
+    let listed = poll(REMOVAL_KNOWN_IN, || {
+        folders = client.call(&op::folders())?.folders;
+        folders.retain(|folder| folder.replicas().next().is_some());
+        Ok((folders.is_empty() || folders.iter().flat_map(Folder::replicas).any(needs_code))
+            .then_some(()))
+    });
+    if let Err(error) = listed {
+        return print(&format!("cannot list the encrypted replicas: {}\n", error.in_short()));
+    }
+    for folder in &folders {
+        let name = sentence(&in_shell(&folder.name));
+        if !folder.replicas().any(needs_code) {
+            print(&format!(
+                "{name} gets a new key at the next contact with its encrypted replica; to be sure of that now: {KITH} folder rekey {name}\n  \
+                 add --new-code if the removed device has had the recovery code\n"
+            ))?;
+            continue;
+        }
+        print(&format!(
+            "the encrypted replica of {name} needs a new recovery code, because a removed device knows the old one\n"
+        ))?;
+        let args = ReplicaArgs {
+            one: OneFolder { folder: folder.key().to_owned(), json: false },
+            on: None,
+        };
+        if let Err(error) = control(client, &args, ReplicaAction::Rekey) {
+            print_note(&error.in_short());
+        }
+    }
+    Ok(())
 }
 
 pub fn control(client: &Client, args: &ReplicaArgs, action: ReplicaAction) -> Result<(), CliError> {
+    verdict(&act(client, args, action)?, action)
+}
+
+fn act(
+    client: &Client,
+    args: &ReplicaArgs,
+    action: ReplicaAction,
+) -> Result<ReplicaResults, CliError> {
     let folder = whole(client, &args.one.folder)?;
-    let ask = AskReplicas { folder: folder.key().to_owned(), on: args.on.clone(), action };
+    let ask = AskReplicas {
+        folder: folder.key().to_owned(),
+        on: args.on.clone(),
+        action,
+        recovery_code: None,
+    };
     let done = call_and_print(client, &op::control_replicas(&ask), args.one.json, |done| {
-        replica_results(done, action)
+        replica_results(done, action) + &new_codes(done)
     })?;
     // Sound storage is not yet a complete backup.
     let notices = whole(client, folder.key())?.notices;
@@ -38,11 +136,19 @@ pub fn control(client: &Client, args: &ReplicaArgs, action: ReplicaAction) -> Re
     {
         print_note(&notice.text);
     }
+    Ok(done)
+}
+
+fn verdict(done: &ReplicaResults, action: ReplicaAction) -> Result<(), CliError> {
     CliError::gravest(done.replicas.iter().map(|replica| {
         let place = format!("{} on {}", done.name, replica.label);
         let lost = replica.verified.as_ref().map_or(0, |verified| verified.lost);
         if let Some(why) = &replica.error {
-            let verb = if action == ReplicaAction::Rekey { "rekey" } else { "verify" };
+            let verb = if matches!(action, ReplicaAction::Rekey | ReplicaAction::NewCode) {
+                "rekey"
+            } else {
+                "verify"
+            };
             Err(CliError::new(
                 Exit::Failed,
                 format!("cannot {verb} {place}"),
@@ -58,7 +164,7 @@ pub fn control(client: &Client, args: &ReplicaArgs, action: ReplicaAction) -> Re
                 Exit::Failed,
                 format!("cannot repair {place}"),
                 why,
-                "bring a device online that has them",
+                "bring a device online that has them, or add --give-up",
             ))
         } else {
             Ok(())
@@ -100,8 +206,8 @@ pub fn set(
     one: &OneFolder,
     options: FolderOptions,
 ) -> Result<(), CliError> {
-    let policy = options.policy;
-    if options != (FolderOptions { policy, ..FolderOptions::default() }) {
+    let FolderOptions { policy, now, .. } = options;
+    if options != (FolderOptions { policy, now, ..FolderOptions::default() }) {
         return Err(CliError::usage(
             "cannot set this option",
             "an encrypted replica has only --keep and --max",
@@ -109,8 +215,49 @@ pub fn set(
         ));
     }
     let ask =
-        AskHostedPolicy { id: replica.id, keep_s: policy.keep_s, max_bytes: policy.max_bytes };
+        AskHostedPolicy { id: replica.id, keep_s: policy.keep_s, max_bytes: policy.max_bytes, now };
     call_and_print(client, &op::set_hosted_replica(&ask), one.json, hosted_policy).map(drop)
+}
+
+pub fn purge(
+    client: &Client,
+    folder: &str,
+    since: &str,
+    yes: bool,
+    json: bool,
+) -> Result<(), CliError> {
+    let what = "nothing was purged";
+    let since_ms = parse_time(since, jiff::Timestamp::now(), &local_zone()).map_err(|error| {
+        CliError::usage("invalid --since", &error.to_string(), "write '2d ago' or 2026-05-01")
+    })?;
+    let replica = hosted(client, folder)?.ok_or_else(|| {
+        CliError::usage(
+            what,
+            "--since is for an encrypted replica that this device stores",
+            "run this on the replica",
+        )
+    })?;
+    let ask = AskPurgeHosted { id: replica.id, since_ms, dry_run: true };
+    let bytes = client.call(&op::purge_hosted_replica(&ask))?.bytes;
+    if bytes == 0 {
+        let why = "no version since that time is known to be replaced".into();
+        let remedy = format!(
+            "on a member, restore or delete the files, and then run {KITH} folder verify NAME"
+        );
+        return Err(CliError::new(Exit::Failed, what, why, &remedy));
+    }
+    let time = local_time(since_ms.cast_signed(), &local_zone());
+    let plan = format!(
+        "This deletes the versions that arrived after {time} and were replaced or deleted ({}), for good.\n\
+         The current files and the history up to that time stay.\n",
+        size(bytes)
+    );
+    prompt::confirm(yes, &plan, "Delete them?")?;
+    let request = op::purge_hosted_replica(&AskPurgeHosted { dry_run: false, ..ask });
+    call_and_print(client, &request, json, |done| {
+        format!("purged {} of versions since {time}\n", size(done.bytes))
+    })
+    .map(drop)
 }
 
 pub fn leave(client: &Client, replica: HostedReplica) -> Result<(), CliError> {

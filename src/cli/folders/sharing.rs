@@ -4,6 +4,7 @@ use std::path::Path;
 
 use super::membership::{MARKER, warn_of_disk};
 use super::naming::{SANDBOXED, absolute, around, is_missing, whole};
+use super::recover::CODE_TITLE;
 use super::{call_and_print, replicas};
 use crate::api::folders::{
     AcceptedFolders, AskAccept, AskAcceptAll, AskDecline, AskShareFolder, AskUnshareFolder,
@@ -110,6 +111,17 @@ fn for_each_folder(
     CliError::gravest(all.iter().map(|folder| change(folder.key().to_owned())))
 }
 
+fn shown_code(folder: &str, replica: &str, code: &str) -> String {
+    let (folder, replica, code) = (escape(folder), escape(replica), sentence(code));
+    format!("\n{CODE_TITLE}{folder} on {replica}:\n\n    {code}\n\n{CODE_ADVICE}\n")
+}
+
+/// A code that replaces another.
+pub fn new_code(folder: &str, replica: &str, code: &str) -> String {
+    let advice = "This is a new recovery code. The old one opens no new data, but keep it until folder wait succeeds.";
+    format!("{}{advice}\n", shown_code(folder, replica, code))
+}
+
 fn outcomes(done: &FolderShared, access: FolderAccess) -> String {
     let name = escape(&done.name);
     let is_replica = access == FolderAccess::Encrypted;
@@ -126,7 +138,7 @@ fn outcomes(done: &FolderShared, access: FolderAccess) -> String {
                 format!("offered {name} to {who}, {access}; {next}\n")
             }
             ShareOutcome::Member if is_replica => format!(
-                "{who} is already an encrypted replica of {name}; for a new recovery code, unshare it first\n"
+                "{who} is already an encrypted replica of {name}; for a new recovery code: {KITH} folder rekey NAME --new-code\n"
             ),
             ShareOutcome::Member => format!("{who} has {access} access to {name}\n"),
             ShareOutcome::Withdrawn => format!("{name} is no longer offered to {who}\n"),
@@ -136,8 +148,8 @@ fn outcomes(done: &FolderShared, access: FolderAccess) -> String {
         };
         if let Some(code) = &node.recovery_code {
             text += &format!(
-                "\nRecovery code of {name} on {who}:\n\n    {}\n\n{CODE_ADVICE}\n{who} now gets only the ports that are offered to it by name.\n",
-                sentence(code)
+                "{}{who} now gets only the ports that are offered to it by name.\n",
+                shown_code(&done.name, &node.label, code)
             );
         }
         if let Some(why) = &node.warning {

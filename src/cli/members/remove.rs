@@ -8,13 +8,13 @@ use crate::api::op;
 use crate::cli::args::{Flags, RemoveArgs};
 use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
-use crate::cli::folders::parse_time;
+use crate::cli::folders::{after_removal, parse_time};
 use crate::cli::queries::pretty;
 use crate::cli::terminal_style::print;
 use crate::cli::time_zone::local_zone;
 use crate::cli::{daemon, table};
+use crate::text::escape;
 use crate::text::program::KITH;
-use crate::text::{escape, in_shell};
 
 /// Removes devices after a confirmation, and reports who enforces that.
 pub fn remove(flags: &Flags, args: &RemoveArgs) -> Result<(), CliError> {
@@ -54,7 +54,7 @@ fn remove_one(
         return print(&answer.pretty()?);
     }
     print(&table::removal(&answer.body()?))?;
-    print_rekey_advice(client)
+    after_removal(client)
 }
 
 fn remove_several(
@@ -133,22 +133,7 @@ fn report(client: &Client, mut removed: Vec<RemovedMember>, json: bool) -> Resul
         return Ok(());
     }
     print(&removed.iter().map(table::removal).collect::<String>())?;
-    print_rekey_advice(client)
-}
-
-fn print_rekey_advice(client: &Client) -> Result<(), CliError> {
-    // The removal has succeeded, whatever the folders say.
-    print(&rekey_advice(client).unwrap_or_else(|error| {
-        format!("cannot list the encrypted replicas: {}\n", error.in_short())
-    }))
-}
-
-fn rekey_advice(client: &Client) -> Result<String, CliError> {
-    let folders = client.call(&op::folders())?.folders;
-    let replicated = folders.iter().filter(|folder| folder.replicas().next().is_some());
-    let lines = replicated.map(|folder| { let name = table::sentence(&in_shell(&folder.name));
-format!("{name} gets a new key at the next contact with its encrypted replica; to be sure of that now: {KITH} folder rekey {name}\n") });
-    Ok(lines.collect())
+    after_removal(client)
 }
 
 fn since(text: &str) -> Result<u64, CliError> {

@@ -1,9 +1,11 @@
 //! Formats encrypted replicas.
 
-use super::{Column, Table, ago, sentence};
+use super::{Column, Table, ago, local_time, sentence};
 use crate::api::folders::{Folder, HostedReplica, ReplicaAction, ReplicaResults, ReplicaVerified};
 use crate::cli::terminal_style::TerminalStyle;
-use crate::text::{escape, quantity, size};
+use crate::cli::time_zone::local_zone;
+use crate::text::program::KITH;
+use crate::text::{escape, in_shell, quantity, size};
 
 const HOSTED: [Column; 7] = [
     Column::new("REPLICA").cut(8),
@@ -49,9 +51,10 @@ pub fn hosted_replicas(all: &[HostedReplica], style: TerminalStyle) -> String {
             sentence(&replica.path).into(),
         ]);
         notes.extend(replica.problem.iter().map(|why| format!("! {name}: {}\n", sentence(why))));
+        notes.extend(shortening(replica));
         if replica.missing > 0 {
             notes += &format!(
-                "! {name}: {} damaged or missing; members repair current files\n",
+                "! {name}: {} damaged or missing; members repair current files, and nothing expires meanwhile\n",
                 quantity(replica.missing, "item")
             );
         }
@@ -68,7 +71,20 @@ pub fn hosted_policy(replica: &HostedReplica) -> String {
         "{} keeps old versions for {} and {quota}\n",
         escape(&replica.name),
         keep(replica.keep_s.into())
-    )
+    ) + &shortening(replica).unwrap_or_default()
+}
+
+/// What a shorter history will delete, while that can be taken back.
+fn shortening(replica: &HostedReplica) -> Option<String> {
+    let name = escape(&in_shell(&replica.name));
+    let hours = quantity(replica.grace_s?.div_ceil(3_600).into(), "hour");
+    let (new, duration) = (keep(replica.keep_s.into()), keep(replica.former_keep_s?));
+    let oldest = replica.oldest_ms.map(|ms| local_time(ms.cast_signed(), &local_zone()));
+    let oldest = oldest.map_or(String::new(), |time| format!(", back to {time}"));
+    Some(format!(
+        "! {name}: in {hours}, it will delete all versions that were replaced or deleted more than {new} ago{oldest}\n  \
+         to take that back: {KITH} folder set {name} --keep {duration}\n"
+    ))
 }
 
 /// One line for each replica of a folder that has answered.
@@ -98,6 +114,8 @@ pub fn replica_results(done: &ReplicaResults, action: ReplicaAction) -> String {
             (None, ReplicaAction::DiscardRemoved) => {
                 "the changes of removed devices are in its history only".into()
             }
+            (None, ReplicaAction::GiveUp) => "the backup goes on without what was damaged".into(),
+            (None, _) if replica.recovery_code.is_some() => "new data gets a new key".into(),
             (None, _) => "new data gets a new key; the recovery code is unchanged".into(),
         };
         format!("{} on {}: {result}\n", escape(&done.name), escape(&replica.label))

@@ -66,6 +66,15 @@ pub fn seconds(text: &str) -> Result<f64, AmountError> {
     sum(text, &TIMES, TIME_UNITS)
 }
 
+/// Like [`seconds`], also in months and years. These have 31 and 365 days.
+pub fn long_seconds(text: &str) -> Result<f64, AmountError> {
+    let long: [Unit; 2] = [
+        (&["mo", "month", "months"], 31.0 * 86_400.0),
+        (&["y", "year", "years"], 365.0 * 86_400.0),
+    ];
+    sum(text, &[&TIMES[..], &long].concat(), "s, min, h, d, w, months, y")
+}
+
 /// Reads a size such as `512B`, `64MiB`, `64 MB` or `1.5GiB`, and returns its bytes, rounded down. Each number needs a
 /// unit.
 pub fn bytes(text: &str) -> Result<u64, AmountError> {

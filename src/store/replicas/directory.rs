@@ -18,6 +18,7 @@ use crate::folders::replica::protocol::{
 use crate::os::space::Space;
 use crate::os::sync::sync_dir_of;
 use crate::os::{File, Open, private};
+use crate::store::unix_ms;
 use crate::wire::bounded::Text;
 
 /// The file that says which folder the directory stores, and in which format.
@@ -48,6 +49,7 @@ pub enum DirectoryError {
 }
 
 /// A replica's files.
+#[derive(Clone)]
 pub struct ReplicaDirectory(pub PathBuf);
 
 pub(super) fn disk_denial(error: impl ToString) -> Denial {
@@ -61,7 +63,7 @@ fn denial(error: io::Error) -> Denial {
     }
 }
 
-fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+pub(super) fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         result => result.map(Some),
@@ -75,44 +77,58 @@ fn names_in(directory: &Path) -> io::Result<Vec<String>> {
         .collect()
 }
 
+fn marker_of(folder: &FolderId) -> String {
+    format!("kith replica {FORMAT}\n{}\n", HEXLOWER.encode(&folder.0))
+}
+
+fn write_marker(path: &Path, how: Open, folder: &FolderId) -> io::Result<()> {
+    let marker = File::open(path, how)?;
+    marker.write_at(marker_of(folder).as_bytes(), 0)?;
+    marker.sync_all()?;
+    sync_dir_of(path)
+}
+
 impl ReplicaDirectory {
-    /// The folder that the marker names; none if the marker is damaged, which does not affect the packs.
-    fn marked(&self) -> Result<Option<FolderId>, DirectoryError> {
+    /// Fails unless the directory stores this folder. Returns false if the marker is damaged, which
+    /// does not affect the packs.
+    pub(super) fn check(&self, folder: &FolderId) -> Result<bool, DirectoryError> {
         let file = unless_missing(File::open(&self.0.join(MARKER), Open::Read))?
             .ok_or(DirectoryError::Missing)?;
-        let text = String::from_utf8_lossy(&file.read_at_most(MARKER_BYTES_MAX)?).into_owned();
+        let Ok(bytes) = file.read_at_most(MARKER_BYTES_MAX) else { return Ok(false) };
+        let expected = marker_of(folder).into_bytes();
+        let differing = bytes.iter().zip(&expected).filter(|(found, wanted)| found != wanted);
+        let is_close = bytes.len() == expected.len() && differing.count() <= 1;
+        let text = String::from_utf8_lossy(&bytes);
         let mut lines = text.lines();
         let format =
             lines.next().and_then(|line| line.strip_prefix("kith replica ")?.parse::<u32>().ok());
-        if format > Some(FORMAT.into()) {
+        if format > Some(FORMAT.into()) && !(is_close && Host::recognizes(self)) {
             return Err(DirectoryError::Newer);
         }
-        Ok(lines
-            .next()
-            .and_then(|id| HEXLOWER.decode(id.as_bytes()).ok()?.try_into().ok())
-            .map(FolderId))
-    }
-
-    /// Fails unless the directory stores this folder.
-    pub(super) fn check(&self, folder: &FolderId) -> Result<(), DirectoryError> {
-        if self.marked()?.is_some_and(|marked| marked != *folder) {
-            Err(DirectoryError::Occupied)
-        } else {
-            Ok(())
+        let marked =
+            lines.next().and_then(|id| HEXLOWER.decode(id.as_bytes()).ok()?.try_into().ok());
+        if !is_close && marked.is_some_and(|id| FolderId(id) != *folder) {
+            return Err(DirectoryError::Occupied);
         }
+        Ok(bytes == expected)
     }
 
-    /// Fails unless a recovery can read the directory. That needs no marker.
+    /// Replaces a damaged marker.
+    pub(super) fn repair_marker(&self, folder: &FolderId) -> Result<(), DirectoryError> {
+        if !self.check(folder)? {
+            let new = self.0.join(format!("{MARKER}.new"));
+            write_marker(&new, Open::Make, folder)?;
+            fs::rename(new, self.0.join(MARKER))?;
+        }
+        Ok(())
+    }
+
+    /// Fails unless a recovery can read the directory. Each record names its format, so the marker
+    /// does not matter.
     pub fn check_readable(&self) -> Result<(), DirectoryError> {
-        match self.marked() {
-            Err(DirectoryError::Missing)
-                if names_in(&self.0)?.iter().any(|name| name.ends_with(".pack")) =>
-            {
-                Ok(())
-            }
-            Err(DirectoryError::Missing) => Err(DirectoryError::NoReplica),
-            result => result.map(drop),
-        }
+        let is_replica =
+            names_in(&self.0)?.iter().any(|name| name == MARKER || name.ends_with(".pack"));
+        is_replica.then_some(()).ok_or(DirectoryError::NoReplica)
     }
 
     /// Reads the directory without a daemon. Nothing is written to it.
@@ -130,16 +146,9 @@ impl ReplicaDirectory {
             Err(DirectoryError::Missing)
                 if names_in(&self.0)?.iter().all(|name| name == "lost+found") => {}
             Err(DirectoryError::Missing) => return Err(DirectoryError::Occupied),
-            result => return result,
+            result => return result.map(drop),
         }
-        let path = self.0.join(MARKER);
-        let marker = File::open(&path, Open::MakeNew)?;
-        marker.write_at(
-            format!("kith replica {FORMAT}\n{}\n", HEXLOWER.encode(&folder.0)).as_bytes(),
-            0,
-        )?;
-        marker.sync_all()?;
-        sync_dir_of(&path)?;
+        write_marker(&self.0.join(MARKER), Open::MakeNew, folder)?;
         Ok(sync_dir_of(&self.0)?)
     }
 
@@ -196,6 +205,6 @@ impl Conversation for Offline {
     }
 
     fn receive(&mut self) -> Result<ReplicaResponse, ReplicaError> {
-        Ok(self.0.answer(self.1.pop_front().ok_or(ReplicaError::Protocol)?, Right::Read, 0))
+        Ok(self.0.answer(self.1.pop_front().ok_or(ReplicaError::Protocol)?, Right::Read, unix_ms()))
     }
 }

@@ -3,10 +3,12 @@
 //! Their list has its own file in the state directory, which older versions ignore. Only [`ReplicaStore::rows`] and
 //! [`ReplicaStore::row`] never block.
 
+mod copies;
 mod directory;
 mod recovered;
 #[cfg(test)]
 mod tests;
+mod unfinished;
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -16,19 +18,23 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
+pub use self::copies::LogCopies;
 use self::directory::disk_denial;
 pub use self::directory::{DirectoryError, ReplicaDirectory};
-pub use self::recovered::{RecoveredTree, RecoveryTally};
+pub use self::recovered::{RecoveredTree, RecoveryTally, is_below_any};
+pub use self::unfinished::Unfinished;
 use super::state_dir::{Durability, StateDir, StateError};
 use super::{checked, unix_ms};
+pub use crate::folders::replica::archive::{Archive, Moment};
 pub use crate::folders::replica::code::RecoveryCode;
-use crate::folders::replica::host::{Host, HostState};
+use crate::folders::replica::host::{Host, HostReport, HostState, PurgeError};
 use crate::folders::replica::keys::PublicKey;
-pub use crate::folders::replica::protocol::Conversation;
+pub use crate::folders::replica::protocol::{Conversation, ReplicaError};
 use crate::folders::replica::protocol::{
     Denial, ReplicaRequest, ReplicaResponse, ReplicaSummary, Right,
 };
 pub use crate::folders::replica::recovery::{Recovery, RecoveryError};
+pub use crate::folders::ticket::FolderTicket;
 use crate::folders::{FOLDERS_MAX, FolderId};
 use crate::mesh::NodeId;
 use crate::os::{path_bytes, path_from};
@@ -73,6 +79,8 @@ pub struct HostedRow {
     pub hosted: Hosted,
     /// None until its directory is read.
     pub condition: Option<Result<ReplicaSummary, Denial>>,
+    /// What it tells only its own user.
+    pub report: HostReport,
 }
 
 /// What the user changes about a replica.
@@ -86,6 +94,15 @@ pub enum HostChange {
         keep_s: Option<u32>,
         /// The quota; 0 for none.
         max_bytes: Option<u64>,
+    },
+    /// Let a shorter history take effect without its day of grace.
+    ShortenNow,
+    /// Delete the replaced versions that arrived after a time.
+    Purge {
+        /// The time, Unix milliseconds.
+        since_ms: u64,
+        /// Whether to only count them.
+        dry_run: bool,
     },
     /// Decline or leave it. Its directory stays.
     Decline,
@@ -103,6 +120,12 @@ pub enum HostError {
     /// The directory is unsuitable.
     #[error("{}: {}", .0.display(), .1)]
     Directory(PathBuf, DirectoryError),
+    /// The directory cannot be changed.
+    #[error(transparent)]
+    Denied(#[from] Denial),
+    /// The purge is refused.
+    #[error(transparent)]
+    Purge(#[from] PurgeError),
     /// There is no such replica.
     #[error("there is no such replica")]
     Unknown,
@@ -121,6 +144,7 @@ pub struct ReplicaStore(Arc<Inner>);
 struct Inner {
     state: Option<Arc<StateDir>>,
     unreadable: Option<String>,
+    copies: LogCopies,
     rows: Mutex<BTreeMap<FolderId, (HostedRow, Running)>>,
     /// Held while the list is changed and written.
     saving: Mutex<()>,
@@ -140,7 +164,10 @@ fn read_list(path: &Path) -> Result<BTreeMap<FolderId, Hosted>, String> {
 }
 
 fn unopened(folder: FolderId, hosted: Hosted) -> (HostedRow, Running) {
-    (HostedRow { folder, hosted, condition: None }, Running::default())
+    (
+        HostedRow { folder, hosted, condition: None, report: HostReport::default() },
+        Running::default(),
+    )
 }
 
 impl ReplicaStore {
@@ -153,6 +180,7 @@ impl ReplicaStore {
         let rows =
             list.into_iter().flatten().map(|(folder, hosted)| (folder, unopened(folder, hosted)));
         ReplicaStore(Arc::new(Inner {
+            copies: LogCopies::new(state.as_deref()),
             state,
             unreadable,
             rows: Mutex::new(rows.collect()),
@@ -163,6 +191,11 @@ impl ReplicaStore {
     /// Why the list cannot be read, if it cannot.
     pub fn unreadable(&self) -> Option<&str> {
         self.0.unreadable.as_deref()
+    }
+
+    /// This node's copies of the logs on other replicas.
+    pub fn copies(&self) -> &LogCopies {
+        &self.0.copies
     }
 
     /// All replicas and offers.
@@ -244,8 +277,21 @@ impl ReplicaStore {
         saved.map(|()| known.is_none_or(|hosted| hosted.directory.is_none())).map_err(disk_denial)
     }
 
-    /// Does what the user asks.
-    pub fn change(&self, folder: FolderId, change: HostChange) -> Result<(), HostError> {
+    /// Does what the user asks. Returns the size of what a purge frees.
+    pub fn change(&self, folder: FolderId, change: HostChange) -> Result<u64, HostError> {
+        match change {
+            HostChange::Purge { since_ms, dry_run } => {
+                return Ok(
+                    self.with_host(folder, |host| Ok(host.purge(since_ms, dry_run, unix_ms())))??
+                );
+            }
+            HostChange::ShortenNow => self.with_host(folder, Host::shorten_now)?,
+            HostChange::Set { .. } | HostChange::Decline => self.change_entry(folder, change)?,
+        }
+        Ok(0)
+    }
+
+    fn change_entry(&self, folder: FolderId, change: HostChange) -> Result<(), HostError> {
         let running = self.running(&folder).ok_or(HostError::Unknown)?;
         let mut running = locked(&running);
         if let HostChange::Set { directory: Some(path), .. } = &change {
@@ -287,10 +333,13 @@ impl ReplicaStore {
         let step = self.with_host(folder, |host| {
             let has_more = host.tidy(unix_ms())?;
             let saved = self.row(&folder).map_or(host.state, |row| row.hosted.state);
-            if host.state.damaged_ms != saved.damaged_ms
+            if (host.state.damaged_ms, host.state.missing) != (saved.damaged_ms, saved.missing)
                 || host.state.age_s.abs_diff(saved.age_s) >= AGE_SAVED_EVERY_S
             {
                 self.save(folder, None, |hosted| hosted.state = host.state).map_err(disk_denial)?;
+            }
+            if let Some(directory) = self.row(&folder).and_then(|row| row.hosted.directory()) {
+                ReplicaDirectory(directory).repair_marker(&folder).map_err(disk_denial)?;
             }
             Ok(has_more)
         });
@@ -309,7 +358,11 @@ impl ReplicaStore {
             .opened(folder, &mut running)
             .and_then(|host| Ok((run(host)?, host.summary(unix_ms())?)));
         let condition = result.as_ref().map(|(_, summary)| *summary).map_err(Denial::clone);
-        locked(&self.0.rows).entry(folder).and_modify(|(row, _)| row.condition = Some(condition));
+        let host = running.as_ref().map(|(host, _)| host);
+        locked(&self.0.rows).entry(folder).and_modify(|(row, _)| {
+            row.condition = Some(host.and_then(Host::obstacle).map_or(condition, Err));
+            row.report = host.map(Host::report).unwrap_or_default();
+        });
         result.map(|(value, _)| value)
     }
 
@@ -327,7 +380,7 @@ impl ReplicaStore {
             Some(open) => open,
             None => {
                 let mut host = Host::open(Arc::new(directory), hosted.state)?;
-                host.sync()?;
+                host.sync();
                 (host, Instant::now())
             }
         });

@@ -1,17 +1,21 @@
-//! Writes a recovered folder into an empty directory. No link is followed, and no incomplete file has its final name.
+//! Writes a recovered folder into a directory. No link is followed, no file is overwritten, and no
+//! incomplete file has its final name.
 
 use std::io::{self, ErrorKind};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use data_encoding::HEXLOWER;
 use serde::Serialize;
+use sha2::{Digest, Sha256};
 
+use super::directory::unless_missing;
 use crate::folders::OWN_DIRECTORY;
 use crate::folders::entry::{Content, Entry, Kind};
 use crate::folders::filter::TEMPORARY_PREFIX;
 use crate::folders::index::is_within;
-use crate::folders::replica::recovery::RecoveryTarget;
-use crate::folders::status::PATHS_SHOWN;
-use crate::os::{Dir, Faults, File};
+use crate::folders::layout::Part;
+use crate::folders::replica::recovery::{Present, RecoveryTarget, hash_of_pieces};
+use crate::os::{Dir, Faults, File, path_bytes, private};
 use crate::pieces::names::real;
 
 /// What was written so far.
@@ -23,7 +27,7 @@ pub struct RecoveryTally {
     pub bytes: u64,
     /// Number of paths that could not be recovered.
     pub failed: u64,
-    /// The first of them, each with the reason. Untrusted text.
+    /// These paths, each with the reason. Untrusted text.
     pub failures: Vec<(String, String)>,
 }
 
@@ -32,41 +36,67 @@ pub struct RecoveredTree {
     /// What was written so far.
     pub tally: RecoveryTally,
     /// Learns the length of each piece.
-    pub on_progress: Box<dyn Fn(u64)>,
+    pub on_progress: Box<dyn FnMut(u64)>,
+    /// Whether an earlier attempt has written to the directory.
+    pub resumes: bool,
     root: Dir,
     /// Whether the file system cannot be synced as a whole.
     syncs_each: bool,
     /// The directory of the last path.
     entered: Option<(String, Dir)>,
-    /// The file that is being written there.
-    partial: Option<File>,
+    /// The file that is being written there, and its temporary name.
+    partial: Option<(File, Vec<u8>)>,
     /// The error that has ended the recovery.
     fatal: Option<io::Error>,
 }
 
-fn partial_name() -> Vec<u8> {
-    format!("{TEMPORARY_PREFIX}recovering").into_bytes()
+fn partial_name(name: &[u8]) -> Vec<u8> {
+    format!("{TEMPORARY_PREFIX}{}", HEXLOWER.encode(&Sha256::digest(name)[..8])).into_bytes()
+}
+
+/// Whether a path of a folder is at or below one of these relative paths, or there are none.
+pub fn is_below_any(path: &str, scopes: &[PathBuf]) -> bool {
+    scopes.is_empty()
+        || scopes.iter().any(|scope| {
+            let mut names = path.split('/');
+            let mut wanted = scope.iter().filter(|name| *name != ".");
+            wanted.all(|wanted| {
+                names.next().is_some_and(|name| {
+                    wanted == name || *real(name) == *path_bytes(wanted.as_ref())
+                })
+            })
+        })
+}
+
+/// The hashes of the whole pieces that a file has.
+fn piece_hashes(file: &File, content: &Content) -> io::Result<Vec<[u8; 32]>> {
+    let length = file.meta()?.bytes;
+    let mut hashes = Vec::new();
+    let mut bytes = Vec::new();
+    for piece in 0..content.pieces() {
+        bytes.resize(content.part_bytes(Part::Piece(piece)) as usize, 0);
+        if content.piece_start(piece) + bytes.len() as u64 > length {
+            break;
+        }
+        file.read_at(&mut bytes, content.piece_start(piece))?;
+        hashes.push(Sha256::digest(&bytes).into());
+    }
+    Ok(hashes)
+}
+
+fn is_own(path: &str) -> bool {
+    is_within(&path.to_ascii_lowercase(), OWN_DIRECTORY)
 }
 
 impl RecoveredTree {
-    /// Fails unless the directory is missing or empty.
-    pub fn check_vacant(path: &Path) -> io::Result<()> {
-        match path.read_dir().map(|mut entries| {
-            entries.all(|entry| entry.is_ok_and(|entry| entry.file_name() == "lost+found"))
-        }) {
-            Ok(false) => Err(io::Error::other("it is not empty")),
-            Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
-            _ => Ok(()),
-        }
-    }
-
     /// Creates the directory if it is missing.
     pub fn create(path: &Path) -> io::Result<RecoveredTree> {
-        std::fs::create_dir_all(path)?;
+        private::create_dir_all(path)?;
         let root = Dir::open(path, &Faults::from_environment())?;
         Ok(RecoveredTree {
             tally: RecoveryTally::default(),
             on_progress: Box::new(drop),
+            resumes: false,
             syncs_each: !root.sync_file_system()?,
             root,
             entered: None,
@@ -101,8 +131,8 @@ impl RecoveredTree {
     }
 
     fn discard(&mut self) -> io::Result<()> {
-        if self.partial.take().is_some() {
-            self.dir().remove_file(&partial_name())?;
+        if let Some((_, name)) = self.partial.take() {
+            self.dir().remove_file(&name)?;
         }
         Ok(())
     }
@@ -119,55 +149,105 @@ impl RecoveredTree {
                 self.dir().set_modified(name, entry.modified_ns)?;
             }
             Kind::File { content, executable } => {
-                let Some(file) = self.write_piece(content, piece, bytes)? else { return Ok(()) };
-                file.set_modified(entry.modified_ns)?;
-                let access = self.dir().access_for_new()?;
-                self.partial.iter().try_for_each(|file| file.set_access(&access, *executable))?;
-                if self.syncs_each {
-                    self.partial.iter().try_for_each(File::sync)?;
+                if self.partial.is_none() {
+                    self.begin(partial_name(name), content, piece)?;
                 }
-                self.dir().rename(&partial_name(), self.dir(), name)?;
+                let Some((file, temporary)) = &self.partial else { return Ok(()) };
+                file.write_sparse(bytes, content.piece_start(piece), false)?;
+                if piece + 1 < content.pieces() {
+                    return Ok(());
+                }
+                file.set_modified(entry.modified_ns)?;
+                file.set_access(&self.dir().access_for_new()?, *executable)?;
+                if self.syncs_each {
+                    file.sync()?;
+                }
+                self.dir().rename(temporary, self.dir(), name)?;
                 self.partial = None;
             }
         }
-        self.tally.files += 1;
-        self.tally.bytes += entry.kind.bytes();
+        self.count(entry);
         Ok(())
     }
 
-    /// Returns the file after its last piece.
-    fn write_piece(
-        &mut self,
-        content: &Content,
-        piece: u32,
-        bytes: &[u8],
-    ) -> io::Result<Option<&File>> {
-        if piece == 0 {
-            self.partial = Some(self.dir().create_file(&partial_name())?);
-            self.partial.iter().try_for_each(|file| file.set_len(content.bytes))?;
+    /// Opens a temporary file that has only the pieces before this one.
+    fn begin(&mut self, name: Vec<u8>, content: &Content, piece: u32) -> io::Result<()> {
+        let earlier = self.resumes.then(|| unless_missing(self.dir().open_writable(&name)));
+        let file = match earlier.transpose()?.flatten() {
+            Some(file) => file.set_len(content.piece_start(piece)).map(|()| file)?,
+            None if piece == 0 => self.dir().create_file(&name)?,
+            None => return Err(ErrorKind::NotFound.into()),
+        };
+        (self.on_progress)(content.piece_start(piece));
+        self.partial.insert((file, name)).0.set_len(content.bytes)
+    }
+
+    fn count(&mut self, entry: &Entry) {
+        self.tally.files += 1;
+        self.tally.bytes += entry.kind.bytes();
+    }
+
+    /// Compares what is at a path by its content, because a power failure can leave only its size.
+    fn examine(&mut self, path: &str, entry: &Entry) -> io::Result<Present> {
+        let (directory, name) = path.rsplit_once('/').unwrap_or(("", path));
+        let name = &real(name);
+        self.enter(directory)?;
+        let is_right = match (&entry.kind, unless_missing(self.dir().stat(name))?) {
+            (Kind::Link { target }, Some(_)) => self.dir().read_link(name)? == target.as_bytes(),
+            (Kind::File { content, .. }, Some(meta)) => {
+                let hash = || {
+                    Ok::<_, io::Error>(hash_of_pieces(&piece_hashes(
+                        &self.dir().open_file(name)?,
+                        content,
+                    )?))
+                };
+                meta.bytes == content.bytes && (content.bytes == 0 || hash()? == content.hash)
+            }
+            (Kind::File { content, .. }, None) => {
+                let partial = unless_missing(self.dir().open_file(&partial_name(name)))?;
+                return partial
+                    .map_or(Ok(Vec::new()), |file| piece_hashes(&file, content))
+                    .map(Present::Pieces);
+            }
+            _ => return Ok(Present::Pieces(Vec::new())),
+        };
+        if !is_right {
+            return Err(io::Error::other(
+                "another version is there; move it away to recover this one",
+            ));
         }
-        self.partial
-            .iter()
-            .try_for_each(|file| file.write_sparse(bytes, content.piece_start(piece), false))?;
-        Ok(self.partial.as_ref().filter(|_| piece + 1 >= content.pieces()))
+        (self.on_progress)(entry.kind.bytes());
+        self.count(entry);
+        Ok(Present::Settled)
+    }
+
+    fn fail(&mut self, path: &str, error: &io::Error) {
+        self.tally.failed += 1;
+        self.tally.failures.push((path.to_owned(), error.to_string()));
     }
 }
 
 impl RecoveryTarget for RecoveredTree {
+    fn present(&mut self, path: &str, entry: &Entry) -> Present {
+        if !self.resumes || is_own(path) {
+            return Present::Pieces(Vec::new());
+        }
+        self.examine(path, entry).unwrap_or_else(|error| {
+            self.fail(path, &error);
+            Present::Settled
+        })
+    }
+
     fn put(&mut self, path: &str, entry: &Entry, piece: u32, bytes: Option<&[u8]>) -> bool {
         (self.on_progress)(bytes.map_or(0, <[u8]>::len) as u64);
-        let has_failed = piece > 0 && self.partial.is_none();
-        if has_failed || is_within(&path.to_ascii_lowercase(), OWN_DIRECTORY) {
+        if self.tally.failures.last().is_some_and(|(failed, _)| failed == path) || is_own(path) {
             return true;
         }
         let bytes = bytes.ok_or_else(|| io::Error::other("it is damaged on the replica"));
         let Err(error) = bytes.and_then(|bytes| self.write(path, entry, piece, bytes)) else {
             return true;
         };
-        self.tally.failed += 1;
-        if self.tally.failures.len() < PATHS_SHOWN {
-            self.tally.failures.push((path.to_owned(), error.to_string()));
-        }
+        self.fail(path, &error);
         let affects_all = matches!(
             error.kind(),
             ErrorKind::StorageFull | ErrorKind::QuotaExceeded | ErrorKind::ReadOnlyFilesystem

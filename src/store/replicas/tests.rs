@@ -7,7 +7,7 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::folders::entry::{Content, Entry, Kind};
-use crate::folders::replica::recovery::RecoveryTarget;
+use crate::folders::replica::recovery::{Present, RecoveryTarget, hash_of_pieces};
 use crate::wire::bounded::Text;
 
 const FOLDER: FolderId = FolderId([1; 16]);
@@ -145,4 +145,50 @@ fn a_recovery_leaves_no_incomplete_file_and_no_directory_of_kith() {
     assert_eq!((tally.files, tally.failed, tally.failures[0].0.as_str()), (1, 1, "damaged"));
     assert_eq!(names(&dir), ["whole"]);
     assert!(fs::read(dir.path().join("whole")).unwrap() == piece.repeat(3));
+}
+
+#[test]
+fn any_flipped_bit_in_the_marker_is_repaired() {
+    let dir = TempDir::new().unwrap();
+    let store = ReplicaStore::open(None);
+    store.greeted(FOLDER, "notes", NodeId([2; 32]), [3; 32]).unwrap();
+    store
+        .change(
+            FOLDER,
+            HostChange::Set { directory: Some(dir.path().into()), keep_s: None, max_bytes: None },
+        )
+        .unwrap();
+    while store.tidy(FOLDER) {}
+    let marker = dir.path().join("kith-replica");
+    let sound = fs::read(&marker).unwrap();
+    for bit in 0..8 * sound.len() {
+        let mut damaged = sound.clone();
+        damaged[bit / 8] ^= 1 << (bit % 8);
+        fs::write(&marker, damaged).unwrap();
+        store.tidy(FOLDER);
+        assert_eq!(fs::read(&marker).unwrap(), sound, "bit {bit}");
+    }
+}
+
+#[test]
+fn a_resumed_recovery_keeps_what_is_right_and_overwrites_nothing() {
+    let dir = TempDir::new().unwrap();
+    let piece = &vec![7; 128 << 10][..];
+    let hash: [u8; 32] = Sha256::digest(piece).into();
+    let content = Content { bytes: 256 << 10, hash: hash_of_pieces(&[hash; 2]) };
+    let file = entry(Kind::File { content, executable: false });
+    let mut tree = RecoveredTree::create(dir.path()).unwrap();
+    for (path, number) in [("whole", 0), ("whole", 1), ("begun", 0)] {
+        assert!(tree.put(path, &file, number, Some(piece)));
+    }
+    drop(tree);
+    fs::write(dir.path().join("edited"), vec![0; 256 << 10]).unwrap();
+    let mut tree = RecoveredTree::create(dir.path()).unwrap();
+    tree.resumes = true;
+    assert!(["whole", "edited"].iter().all(|path| tree.present(path, &file) == Present::Settled));
+    assert!(matches!(tree.present("begun", &file), Present::Pieces(found) if found[0] == hash));
+    assert!(tree.put("begun", &file, 1, Some(piece)));
+    let tally = tree.finish().unwrap();
+    assert_eq!((tally.files, tally.failures[0].0.as_str(), names(&dir).len()), (2, "edited", 3));
+    assert!(fs::read(dir.path().join("begun")).unwrap() == piece.repeat(2));
 }

@@ -1,13 +1,19 @@
 //! `folder recover`.
 
 use std::fs;
+use std::io::{self, Read};
+use std::net::{Shutdown, TcpListener, TcpStream};
 
 use kith::folders::FolderKey;
 use kith::folders::replica::code::RecoveryCode;
 
-use super::{CODE, KIB, address, directory, recover, replicated, try_recover};
+use super::{
+    CODE, KIB, STORE, address, directory, given_code, recover, replicated, take_recovered,
+    try_recover, until_notice, visit, with_code,
+};
+use crate::common::wait_until;
 use crate::contents;
-use crate::machine::noise;
+use crate::machine::{disk_use, files_in, list, names, noise};
 use crate::sharing::assert_refused;
 
 #[test]
@@ -47,4 +53,130 @@ fn only_the_right_code_recovers_any_state_by_name_address_or_directory() {
     assert_eq!(try_recover(&desk, &directory(&vps), &[]).code, Some(0));
     assert_refused(try_recover(&desk, &directory(&vps), &["--at", &time]), "not empty");
     assert_eq!(contents(&desk.at("recovered")), contents(&desk.path("")));
+}
+
+#[test]
+fn files_and_changes_are_listed_and_one_path_is_fetched_with_the_best_of_several_codes() {
+    let [desk, vps] = replicated(["desk", "vps"], &[]);
+    desk.sh("cd notes; mkdir d; printf one >d/a; printf other >dd");
+    desk.wait_for(&[&vps]);
+    let old = fs::read_to_string(desk.at(CODE)).expect("there");
+    let new = desk.folder(&["rekey", "notes", "--new-code"]);
+    desk.write_atomically("d/a", "two");
+    desk.wait_for(&[&vps]);
+    assert_refused(try_recover(&desk, &address(&vps), &["--dry-run"]), "newer recovery code");
+    let foreign = RecoveryCode::new(&FolderKey::Write([7; 32]), Default::default());
+    fs::write(desk.at(CODE), format!("{foreign}\n{new}\n{old}")).expect("written");
+    for source in [address(&vps), directory(&vps)] {
+        let listed =
+            |options: &[&str]| with_code(&desk, &[&["recover", &source], options].concat()).stdout;
+        assert_eq!(listed(&["--list", "--folder", "notes"]).lines().count(), 2);
+        let changes: serde_json::Value =
+            listed(&["--changes", "--path", "d", "--json"]).parse().expect("JSON");
+        let [first, _] = list(&changes["changes"]) else { panic!("{changes}") };
+        let early =
+            recover(&desk, &source, &["--path", "./d/", "--change", &first["number"].to_string()]);
+        assert_eq!((names(&early), early["d/a"].as_str()), (vec!["d/a"], "one"));
+        assert_refused(try_recover(&desk, &source, &["--path", "e"]), "has no e");
+        assert_eq!(recover(&desk, &source, &[]), desk.files());
+    }
+}
+
+/// Forwards so many connections, and breaks each after 3 MiB. Returns its address.
+fn breaking_proxy(target: String, connections: usize) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let address = listener.local_addr().expect("bound").to_string();
+    std::thread::spawn(move || {
+        for (caller, number) in listener.incoming().zip(0..) {
+            let (Ok(caller), true) = (caller, number < connections) else { continue };
+            let replica = TcpStream::connect(&target).expect("it listens");
+            std::thread::scope(|scope| {
+                scope.spawn(|| io::copy(&mut &caller, &mut &replica));
+                scope.spawn(|| {
+                    io::copy(&mut (&replica).take(3 << 20), &mut &caller)
+                        .and(caller.shutdown(Shutdown::Both))
+                });
+            });
+        }
+    });
+    address
+}
+
+#[test]
+fn a_recovery_goes_on_within_a_file_after_it_was_killed_and_after_its_connection_broke() {
+    let [desk, vps] = replicated(["desk", "vps"], &[]);
+    desk.write("a", "first");
+    desk.write_atomically("film", noise(1, 6_000 * KIB));
+    desk.wait_for(&[&vps]);
+    let source = breaking_proxy(address(&vps), 1);
+    let log = fs::File::create(desk.at("log")).expect("created");
+    let mut first = given_code(&desk, &["recover", &source, "recovered"])
+        .stderr(log)
+        .spawn()
+        .expect("it starts");
+    wait_until("the connection breaks", || desk.sh("cat log").contains("trying again"));
+    first.kill().expect("it runs");
+    first.wait().expect("it ends");
+    assert_refused(try_recover(&desk, &address(&vps), &["--change", "0"]), "another recovery");
+    // Two connections do not carry the whole file.
+    let done = try_recover(&desk, &breaking_proxy(address(&vps), 2), &[]);
+    assert!(done.code == Some(0) && done.stderr.contains("trying again"), "{done:?}");
+    assert_eq!(files_in(&desk.at("recovered")), desk.files());
+}
+
+#[test]
+fn a_device_with_only_the_code_goes_on_with_the_replica_and_its_history() {
+    let [mut desk, vps, new] = replicated(["desk", "vps", "new"], &[]);
+    desk.write_atomically("film", noise(1, 900 * KIB));
+    desk.write("deleted", "history");
+    desk.wait_for(&[&vps]);
+    desk.sh("rm notes/deleted");
+    desk.wait_for(&[&vps]);
+    fs::copy(desk.at(CODE), new.at(CODE)).expect("copied");
+    desk.node().tell(&["members", "promote", "new"]);
+    desk.node().tell(&["remove", "desk", "--yes", "--json"]);
+    wait_until("the new device is an admin", || new.node().ask(&["invite"]).code == Some(0));
+    desk.crash();
+
+    let before = disk_use(&vps.at(STORE));
+    assert_eq!(with_code(&new, &["recover", "vps", "notes"]).code, Some(0));
+    let done = with_code(&new, &["rejoin", "vps", "notes"]);
+    assert_eq!(done.code, Some(0), "{done:?}");
+    fs::write(new.at(CODE), done.stdout).expect("written");
+    new.write("later", "secret");
+    visit(&new, &vps);
+    assert!(disk_use(&vps.at(STORE)) < before + (100 << 10));
+    assert_eq!(recover(&new, "vps", &[]), new.files());
+    new.folder(&["restore", "notes/deleted"]);
+    new.until_has("deleted", "history");
+    assert_refused(try_recover(&desk, &address(&vps), &[]), "newer recovery code");
+    assert_eq!(names(&take_recovered(&desk)), ["film"]);
+}
+
+#[test]
+fn the_code_of_a_removed_admin_opens_no_later_file() {
+    for is_scripted in [false, true] {
+        let [desk, vps, lap] = replicated(["desk", "vps", "lap"], &[]);
+        desk.node().tell(&["members", "promote", "lap"]);
+        desk.write("old", "known");
+        lap.join(&desk, &[]);
+        desk.wait_for(&[&vps, &lap]);
+        visit(&lap, &vps);
+        fs::write(lap.at(CODE), lap.folder(&["rekey", "notes", "--new-code"])).expect("written");
+        visit(&desk, &vps);
+        let mut said =
+            desk.node().tell(&["remove", "lap", "--yes", "--json"][..3 + usize::from(is_scripted)]);
+        if is_scripted {
+            until_notice(&desk, "knows its recovery code");
+            desk.write("new", "secret");
+            assert_refused(desk.try_wait_for(&[&vps], 3), "recovery code");
+            said = desk.folder(&["rekey", "notes"]);
+        }
+        fs::write(desk.at(CODE), said).expect("written");
+        desk.write("new", "secret");
+        visit(&desk, &vps);
+        assert_eq!(recover(&desk, &address(&vps), &[]), desk.files());
+        assert_refused(try_recover(&lap, &address(&vps), &[]), "newer recovery code");
+        assert_eq!(names(&take_recovered(&lap)), ["old"]);
+    }
 }

@@ -31,17 +31,44 @@ fn a_full_replica_takes_what_fits_and_the_rest_once_its_quota_is_raised() {
     assert!(!mentions(&desk.status()["notices"], "full"));
 }
 
+#[test]
+fn a_replica_that_ransomware_has_filled_gets_room_and_keeps_the_good_history() {
+    let [desk, vps] = replicated(["desk", "vps"], &["--max", "1MiB"]);
+    desk.write("photo", "good");
+    desk.wait_for(&[&vps]);
+    let (good, time) = (desk.files(), jiff::Timestamp::now().to_string());
+    desk.write_atomically("photo", noise(1, 700 * KIB));
+    desk.wait_for(&[&vps]);
+    desk.write_atomically("new", noise(2, 500 * KIB));
+    until_notice(&desk, "folder purge");
+    let purge = ["purge", "notes", "--since", &time, "--yes"];
+    assert_refused(vps.try_folder(&purge), "restore or delete the files");
+    desk.folder(&["restore", "notes", "--at", &time]);
+    desk.folder(&["verify", "notes"]);
+    assert_refused(vps.try_folder(&purge[..4]), "KiB), for good");
+    vps.folder(&purge);
+    desk.wait_for(&[&vps]);
+    assert_eq!(recover(&desk, &address(&vps), &["--at", &time]), good);
+    assert_eq!(recover(&desk, &address(&vps), &[]), desk.files());
+    assert!(
+        desk.try_folder(&["remove", "notes"])
+            .stderr
+            .contains("backup on the encrypted replica vps")
+    );
+}
+
 /// The names of the packs of a series.
 fn packs(replica: &Machine, series: &str) -> BTreeSet<String> {
     let names = walk(&replica.at(STORE)).into_iter().map(|(name, _)| name);
     names.filter(|name| name.starts_with(series) && name.ends_with(".pack")).collect()
 }
 
-/// Changes the latest pack of a series.
+/// Changes the latest pack of a series, beyond the help of its parity.
 fn damage(replica: &Machine, series: &str, change: fn(&mut Vec<u8>)) {
     let path = replica.at(STORE).join(packs(replica, series).last().expect("a pack"));
     let mut bytes = fs::read(&path).expect("there");
     change(&mut bytes);
+    fs::write(path.with_extension("parity"), "").expect("written");
     fs::write(path, bytes).expect("written");
 }
 
@@ -123,7 +150,16 @@ fn old_versions_expire_and_current_files_do_not() {
     desk.write("replaced", "short");
     desk.wait_for(&[&vps]);
     assert_eq!(recover(&desk, &address(&vps), &["--at", &time]), earlier);
-    vps.folder(&["set", "notes", "--keep", "1s"]);
+    for (keep, said) in
+        [("6months", "186d"), ("1y", "365d"), ("6m", "folder set notes --keep 365d")]
+    {
+        let policy = vps.folder(&["set", "notes", "--keep", keep]);
+        assert!(
+            policy.contains(said) && policy.contains("will delete") == (keep == "6m"),
+            "{policy}"
+        );
+    }
+    vps.folder(&["set", "notes", "--keep", "1s", "--now"]);
     work_until(&desk, "the room is free", || disk_use(&vps.at(STORE)) < 400 << 10);
     desk.wait_for(&[&vps]);
     assert_refused(try_recover(&desk, &address(&vps), &["--at", &time]), "oldest state");
@@ -189,6 +225,7 @@ fn an_older_version_replaces_a_lost_one_only_when_the_user_says_so() {
     assert_refused(lap.try_folder(&["verify", "notes"]), "1 damaged file");
     assert_refused(try_recover(&desk, &address(&vps), &[]), "report: it is damaged");
     assert!(take_recovered(&desk).is_empty());
+    assert_refused(lap.try_folder(&["verify", "notes", "--give-up"]), "Giving up drops");
     lap.folder(&["dismiss", "notes"]);
     lap.wait_for(&[&vps]);
     assert_eq!(recover(&desk, &address(&vps), &[]), lap.files());

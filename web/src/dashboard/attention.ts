@@ -51,7 +51,7 @@ const details = (path: string, label: string): Remedy => ({ kind: "view", view: 
 function problemsOf({ name, path, notices = [] }: Folder): Item[] {
   const title = visible(name, 80);
   return notices.filter((notice) => notice.problem).map(({ text, fixes }): Item => {
-    const known = fixes.filter((fix) => fix.action !== "other" && fix.action !== "on_replica");
+    const known = fixes.filter((fix) => fix.action !== "other" && fix.action !== "on_replica" && fix.action !== "command");
     const remedies = known.map((fix): Remedy => ({ kind: "fix", folder: path, fix, label: capitalized(visible(fix.effect, 80)) }));
     return { kind: "problem", title, text: capitalized(visible(text, TEXT_MAX)), remedies: remedies.length ? remedies : [details(path, "Show details")] };
   });

@@ -144,5 +144,5 @@ export function actionOf({ action, path, at_ms: atMs, removed }: FolderFix): Act
   if (action === "restore" && removed) return (folder, changed) => openHistory(folder, changed, { removed });
   if (action === "restore") return (folder, changed) => openHistory(folder, changed, typeof atMs === "number" ? { atMs } : {});
   if (action === "keep_removed" || action === "discard_removed") return (folder, changed) => withReplicas((views) => views.settleRemoved(folder, action, changed));
-  return { confirm, revert, move, dismiss, purge, resume, on_replica: undefined, other: undefined }[action];
+  return { confirm, revert, move, dismiss, purge, resume, on_replica: undefined, command: undefined, other: undefined }[action];
 }

@@ -14,7 +14,7 @@ export type Run = (action: Action) => void;
 const SHOWN_ELSEWHERE: readonly FolderNotice["kind"][] = ["member", "failing"];
 
 function fixButton(fix: FolderFix, run: Run): HTMLElement | null {
-  if (fix.action === "on_replica") return h("p", {}, `To ${visible(fix.effect, 80)}: `, h("code", {}, visible(fix.command, 400)));
+  if (fix.action === "on_replica" || fix.action === "command") return h("p", {}, `To ${visible(fix.effect, 80)}: `, h("code", {}, visible(fix.command, 400)));
   const action = actionOf(fix);
   if (!action) return null;
   return button(capitalized(visible(fix.effect, 80)), "small", () => run(action), { "data-fix": fix.action });

@@ -16,12 +16,14 @@ const ACTIONS: [ReplicaAction, string][] = [
   ["verify", "Verify, and decrypt a sample"],
   ["verify_all", "Verify, and decrypt all files"],
   ["rekey", "Encrypt new data with a new key"],
+  ["new_code", "Make a new key and a new recovery code"],
 ];
 
 const titleOf = (folder: Folder, replica: FolderMember): string => `${visible(folder.name, 80)} on ${nameOf(replica)}`;
 
 async function control(folder: Folder, action: ReplicaAction, on: string | null): Promise<HTMLElement[]> {
   const { replicas } = await call("folders/replicas", { folder: folder.path, action, on });
+  for (const replica of replicas) if (replica.recovery_code) showCode(replica.recovery_code, titleOf(folder, replica));
   return replicas.flatMap((replica) => resultLines(replica, action)).map(adviceBox);
 }
 

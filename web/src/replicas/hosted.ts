@@ -34,7 +34,7 @@ function card(replica: HostedReplica, changed: () => void): HTMLElement {
   const { id } = replica;
   const name = visible(replica.name, 80);
   const change = (): unknown =>
-    formDialog(`Settings of ${name}`, "Older versions are deleted permanently. A full replica refuses new files.", policyFields(replica.keep_s, replica.max_bytes), "Save", async (data) => {
+    formDialog(`Settings of ${name}`, "A shorter time deletes older versions for good, after a day. A full replica refuses new files.", policyFields(replica.keep_s, replica.max_bytes), "Save", async (data) => {
       await call("folders/hosted/set", { id, ...policyIn(data) });
       changed();
     }, "replica settings");
@@ -53,9 +53,10 @@ function fill(item: HTMLElement, replica: HostedReplica): void {
   const { problem, shared, missing, room_bytes: room } = replica;
   const [state, kind] = problem ? ["stopped", "failed"] : shared ? ["encrypted", "done"] : ["unshared", "alone"];
   const facts = [`replica from ${nameOf(replica.from)}`, ...storageFacts(replica), typeof room === "number" && `${size(room)} free`];
+  const shortening = replica.former_keep_s ? `Within a day, it deletes the versions older than ${withUnit(String(replica.keep_s), "seconds")}. Set ${withUnit(String(replica.former_keep_s), "seconds")} again to keep them.` : "";
   fillPill(partOf(item, ".state"), state, kind);
   setText(partOf(item, ".numbers"), facts.filter(Boolean).join(" · "));
-  setText(partOf(item, ".problem"), problem ? capitalized(visible(problem, 400)) : missing ? `${count(missing, "item")} damaged or missing. Members repair current files.` : "");
+  setText(partOf(item, ".problem"), problem ? capitalized(visible(problem, 400)) : missing ? `${count(missing, "item")} damaged or missing. Members repair current files.` : shortening);
 }
 
 // A card keeps the focus while only its size and state change.

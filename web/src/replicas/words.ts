@@ -14,6 +14,7 @@ export function resultLines(result: ReplicaResult, action: ReplicaAction): Advic
   const { error, verified } = result;
   const name = nameOf(result);
   if (error) return [{ text: `Failed on ${name}: ${visible(error, 600)}`, warning: true }];
+  if (result.recovery_code) return [{ text: `${name}: new data gets a new key, which only the new recovery code opens.` }];
   if (!verified) return [{ text: `${name}: ${DONE[action]}` }];
   const { files, bytes, decrypted, repaired, lost, lost_paths: paths, missing } = verified;
   const damage = [

@@ -342,8 +342,8 @@ impl Folder {
             Command::Dismiss => {
                 let dismissed = self.dismiss_everywhere(|_| true, turn)
                     + self.dismiss_repairs(turn)
-                    + self.dismiss_incidents()
                     + self.accept_late_changes(turn);
+                let dismissed = self.dismiss_incidents(dismissed);
                 turn.answer(job, Ok(Answer::Done(dismissed)));
             }
             _ if !self.is_active() => turn.answer(job, Err(Refusal::NotRunning)),
@@ -352,6 +352,7 @@ impl Folder {
             Command::Versions(path) => self.begin_job(job, path, None, turn),
             Command::Restore(path, options) => self.begin_job(job, path, Some(options), turn),
             Command::Rescan { .. } | Command::Confirm | Command::Revert => {
+                self.replicas.hurry();
                 self.scan_for(job, command, turn)
             }
         }

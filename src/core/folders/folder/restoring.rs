@@ -13,8 +13,10 @@ use crate::folders::history::{Cursor, Listed, Page};
 use crate::folders::index::{FolderPath, is_within};
 use crate::folders::restore::catalog::{Catalog, Source};
 use crate::folders::restore::plan::{Plan, plan};
+use crate::folders::restore::snapshot::Snapshot;
 use crate::folders::restore::undo::Undo;
 use crate::folders::restore::{Refusal, RestoreOptions, RestoreReport, Select, Versions};
+use crate::folders::retention::KEPT_MS;
 use crate::mesh::{NodeId, Time};
 use crate::pieces::deadline::PATIENCE;
 use crate::pieces::names::check_path;
@@ -24,6 +26,8 @@ use crate::wire::bounded::Text;
 const START_AWAITED: Duration = Duration::from_secs(5);
 /// A member has [`PATIENCE`] for its whole listing, and this much more for each path in the index.
 const LISTING_PER_PATH: Duration = Duration::from_millis(50);
+/// Of a clock that differs more from ours, it is unknown since when it does.
+const SKEW_MS_MAX: u64 = 3_600_000;
 
 /// Versions and where the listing goes on, or why they cannot be read.
 type Listing = Result<(Vec<Listed>, Option<Cursor>), String>;
@@ -63,6 +67,8 @@ struct Query {
     deadline: Option<Time>,
     /// When the first page of this listing was asked for.
     begun: Time,
+    /// False if a replica cannot tell the state at the requested time.
+    is_dated: bool,
 }
 
 impl Job {
@@ -149,7 +155,14 @@ impl Folder {
                     _ => Cursor::Past(Text::default(), 0),
                 };
                 let queries = BTreeMap::from([self.ask(&job.path, None, cursor, turn)]);
-                job.step = Step::Gathering { catalog: Catalog::default(), queries };
+                let mut catalog = Catalog::default();
+                // The time of an alert is when the change has reached this disk.
+                if let Some(RestoreOptions { select: Select::At(at_ms), .. }) = job.options
+                    && self.state.mass_changes.iter().all(|change| change.before_ms != at_ms)
+                {
+                    catalog.snapshot = Some(Snapshot::new(at_ms));
+                }
+                job.step = Step::Gathering { catalog, queries };
                 None
             }
             Step::Gathering { catalog, queries } => {
@@ -199,7 +212,13 @@ impl Folder {
         });
         (
             query,
-            Query { peer, cursor, deadline: peer.map(|_| turn.now + PATIENCE), begun: turn.now },
+            Query {
+                peer,
+                cursor,
+                deadline: peer.map(|_| turn.now + PATIENCE),
+                begun: turn.now,
+                is_dated: true,
+            },
         )
     }
 
@@ -234,6 +253,26 @@ impl Folder {
         }
     }
 
+    /// Notes whether the listing that a replica is about to give `covers` the time of a restore.
+    pub(super) fn date_listing(
+        &mut self,
+        query: u64,
+        now_ms: u64,
+        covers: impl Fn(u64) -> bool,
+        turn: &Turn,
+    ) {
+        for job in self.jobs.values_mut() {
+            if let Step::Gathering { catalog, queries } = &mut job.step
+                && let Some((snapshot, query)) =
+                    catalog.snapshot.as_mut().zip(queries.get_mut(&query))
+            {
+                let at_ms = snapshot.at_ms.saturating_add(now_ms).saturating_sub(turn.unix_ms);
+                query.is_dated = now_ms.abs_diff(turn.unix_ms) <= SKEW_MS_MAX && covers(at_ms);
+                snapshot.is_on_replica |= query.is_dated;
+            }
+        }
+    }
+
     fn take_page(
         &mut self,
         job: &mut Job,
@@ -243,7 +282,9 @@ impl Folder {
         turn: &mut Turn,
     ) -> Result<(), Refusal> {
         let Step::Gathering { catalog, queries } = &mut job.step else { return Ok(()) };
-        let Some(Query { peer, cursor, begun, .. }) = queries.remove(&query) else { return Ok(()) };
+        let Some(Query { peer, cursor, begun, is_dated, .. }) = queries.remove(&query) else {
+            return Ok(());
+        };
         let (records, next) = match (page, peer) {
             (Ok((records, next)), _) if next.as_ref().is_none_or(|next| *next > cursor) => {
                 (records, next)
@@ -259,6 +300,7 @@ impl Folder {
             id,
             trusted: self.vouches(&id),
             ahead_ms,
+            is_dated: is_dated && ahead_ms.unsigned_abs() <= SKEW_MS_MAX,
         });
         let wanted = records.into_iter().filter(|listed| {
             check_path(&listed.path).is_ok()
@@ -275,8 +317,13 @@ impl Folder {
             queries.insert(number, Query { begun, ..query });
         } else if peer.is_none() {
             for source in Vec::from_iter(self.replicas.stand_ins()) {
-                let query =
-                    Query { peer: Some(source), cursor: cursor.clone(), deadline: None, begun };
+                let query = Query {
+                    peer: Some(source),
+                    cursor: cursor.clone(),
+                    deadline: None,
+                    begun,
+                    is_dated: false,
+                };
                 match self.ask_replica(&source, &job.path, turn) {
                     Some(number) => _ = queries.insert(number, query),
                     None => _ = job.unasked.insert(source),
@@ -311,10 +358,17 @@ impl Folder {
         let Some(options) = &job.options else {
             return Ok(Some(Answer::Versions(catalog.versions(&job.path, &self.index, unasked))));
         };
+        let expired_ms = turn.unix_ms.saturating_sub(KEPT_MS);
         let planned = if options.select == Select::BeforeRemoval {
             self.plan_undo(&catalog, &job.path, options, unasked.is_empty(), turn)
         } else {
-            plan(&catalog, &self.index, &job.path, options, self.state.tracked_since_ms)
+            plan(
+                &catalog,
+                &self.index,
+                &job.path,
+                options,
+                self.state.tracked_since_ms.max(expired_ms),
+            )
         };
         let (mut plan, report) = planned.map_err(|refusal| match refusal {
             Refusal::NoVersion if !unasked.is_empty() => Refusal::NoVersionInReach,
@@ -322,6 +376,13 @@ impl Folder {
         })?;
         let mut report =
             RestoreReport { unasked, undo_ms: turn.unix_ms.saturating_sub(1), ..report };
+        if catalog
+            .snapshot
+            .is_some_and(|snapshot| snapshot.at_ms < expired_ms && !snapshot.is_on_replica)
+        {
+            let why = "no history within reach is complete for that time, so files may be missing";
+            report.failed(if job.path.is_empty() { "." } else { &job.path }, why);
+        }
         if let RestoreOptions { select: Select::At(at_ms), to: Some(_), .. } = options {
             self.report_absent(&job.path, *at_ms, &plan, &mut report);
         }

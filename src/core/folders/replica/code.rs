@@ -24,7 +24,7 @@ pub(super) fn anchor_of(writers: &PublicKey) -> Anchor {
 }
 
 /// A random secret, then the anchor of the folder.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub struct RecoveryCode([u8; 32]);
 
 /// Why a text is not a recovery code. The text is secret, so it is not repeated.

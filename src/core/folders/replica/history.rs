@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::cipher::KeyId;
+use super::dating::Dating;
 use super::log::OpenRecord;
 use super::record::Condition;
 use crate::folders::history::{Fate, Listed, Record};
@@ -13,11 +14,36 @@ const OF_PATH_MAX: usize = 1_024;
 /// Beyond this many versions in all, each further one displaces the oldest of its path.
 const VERSIONS_MAX: usize = 1 << 20;
 
-/// The versions of each path, oldest first, with the keys of their contents. Times are by the replica's clock.
+/// The history of some paths. Times are Unix milliseconds by the replica's clock.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReplicaHistory {
+    pub(in crate::folders) now_ms: u64,
+    pub(in crate::folders) versions: Vec<(Listed, KeyId)>,
+    dating: Dating,
+    /// All records from this number on were read.
+    whole_from: u64,
+    /// No version that has outlasted this record is left out.
+    listed_from: u64,
+}
+
+impl ReplicaHistory {
+    /// Whether it has the whole state at a time.
+    pub(in crate::folders) fn covers(&self, at_ms: u64) -> bool {
+        self.dating.cut(at_ms).is_some_and(|cut| {
+            cut.is_certain
+                && cut.numbers.start >= self.whole_from
+                && cut.numbers.end > self.listed_from
+        })
+    }
+}
+
+/// The versions of each path, oldest first, with the keys of their contents. Numbers of
+/// records stand for their times.
 #[derive(Default)]
 pub(super) struct Timeline {
     paths: BTreeMap<String, VecDeque<(Listed, KeyId)>>,
     count: usize,
+    listed_from: u64,
 }
 
 impl Timeline {
@@ -39,7 +65,7 @@ impl Timeline {
                     *key = stored.key;
                     continue;
                 }
-                last.record.until_ms = record.at_ms;
+                last.record.until_ms = record.number;
                 last.record.fate = match last.record.seen.kind.content() {
                     _ if exists => Fate::Replaced,
                     Some(content) if arrived.contains(&content) => Fate::Moved,
@@ -49,14 +75,15 @@ impl Timeline {
             if exists {
                 if versions.len() >= OF_PATH_MAX || self.count >= VERSIONS_MAX && versions.len() > 1
                 {
-                    versions.pop_front();
+                    let ended = versions.pop_front().map_or(0, |(old, _)| old.record.until_ms);
+                    self.listed_from = self.listed_from.max(ended);
                 } else {
                     self.count += 1;
                 }
                 let record = Record {
                     seen,
                     by: stored.entry.by.clone(),
-                    since_ms: record.at_ms,
+                    since_ms: record.number,
                     until_ms: u64::MAX,
                     fate: Fate::Current,
                 };
@@ -65,7 +92,14 @@ impl Timeline {
         }
     }
 
-    pub fn into_versions(self) -> Vec<(Listed, KeyId)> {
-        self.paths.into_values().flatten().collect()
+    pub fn finish(self, dating: Dating, whole_from: u64, now_ms: u64) -> ReplicaHistory {
+        let mut versions = Vec::from_iter(self.paths.into_values().flatten());
+        for (Listed { record, .. }, _) in &mut versions {
+            record.since_ms = dating.time_of(record.since_ms);
+            if record.fate != Fate::Current {
+                record.until_ms = dating.time_of(record.until_ms);
+            }
+        }
+        ReplicaHistory { now_ms, versions, dating, whole_from, listed_from: self.listed_from }
     }
 }

@@ -1,5 +1,5 @@
 //! What a member does in one conversation with a replica. A job has everything it needs, and changes no state but the
-//! replica's.
+//! replica's and its copy of the log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,24 +7,30 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::FORMAT;
+use super::archive::Archive;
 use super::cipher::{KeyId, Sealer, StorageKey};
-use super::code::anchor_of;
+use super::code::{RecoveryCode, anchor_of};
+use super::dating::Dating;
 use super::download::Download;
 pub use super::download::{Flaw, StoredPart};
+pub use super::history::ReplicaHistory;
 use super::history::Timeline;
 use super::keys::{KeyGrant, PublicKey, SecretKey, shared_secret};
 use super::log::{Keyring, LogReader, OpenRecord, Position};
+use super::log_copy::LogCopy;
 use super::protocol::{
     Conversation, DatedRecord, Greeting, ReplicaError, ReplicaRequest, ReplicaResponse,
     ReplicaSummary, binding,
 };
-use super::record::{Condition, LogHead, LogRecord, PathChange, RecordContent, RecordHeader};
+use super::record::{
+    Condition, ITEMS_MAX, LogHead, LogRecord, PathChange, RecordContent, RecordHeader,
+};
+use super::recovery::RecoveryError;
 pub use super::upload::Skipped;
 use super::upload::Upload;
 use crate::folders::FolderKey;
 use crate::folders::entry::Content;
 use crate::folders::event::FileState;
-use crate::folders::history::Listed;
 use crate::folders::index::FolderPath;
 use crate::folders::layout::Part;
 use crate::mesh::NodeId;
@@ -79,6 +85,12 @@ pub enum Task {
         from: Option<Position>,
         /// A state that the log has had.
         seen: LogHead,
+        /// Whether it begins at the oldest record instead, which may have what a gap had repeated.
+        with_history: bool,
+        /// Whether it finds out which records the replica lacks, although this node has a copy.
+        audits: bool,
+        /// A recovery code that opens the keys which this node lacks.
+        code: Option<RecoveryCode>,
     },
     /// Add a record. It must wait until the rows so far are saved. Ends in [`Done::Log`].
     Append(Draft),
@@ -91,8 +103,8 @@ pub enum Task {
         /// The parts.
         parts: Vec<StoredPart>,
     },
-    /// List the versions at and below a path.
-    History(FolderPath),
+    /// List the versions at and below a path. The number is this node's clock, Unix milliseconds.
+    History(FolderPath, u64),
     /// Have the replica check a pack.
     Scrub(u64),
     /// Check that contents are stored.
@@ -133,8 +145,8 @@ pub enum Done {
     Uploaded(Vec<Result<KeyId, Skipped>>),
     /// The parts, one after the other.
     Fetched(Bytes),
-    /// The replica's clock, and the versions with their keys.
-    History(u64, Vec<(Listed, KeyId)>),
+    /// The versions.
+    History(Box<ReplicaHistory>),
     /// Where the scrub goes on, if it does.
     Scrubbed(Option<u64>),
     /// The contents that are damaged.
@@ -148,6 +160,8 @@ pub struct LogPage {
     pub(in crate::folders) keyring: Keyring,
     pub(in crate::folders) position: Position,
     pub(in crate::folders) records: Vec<OpenRecord>,
+    /// The last of them that only this node has.
+    pub(in crate::folders) lacking: Option<u64>,
 }
 
 impl ReplicaJob {
@@ -161,6 +175,7 @@ impl ReplicaJob {
         &self,
         replica: &mut dyn Conversation,
         files: &dyn LocalFiles,
+        copy: Option<&LogCopy>,
         device: &SecretKey,
         seed: [u8; 32],
     ) -> Result<Done, ReplicaError> {
@@ -171,9 +186,19 @@ impl ReplicaJob {
             device.clone(),
             Some(shared_secret(&self.key)),
         );
+        log.copy = copy;
         let ciphers = &mut log.ciphers;
         match &self.task {
-            Task::Read { from, seen } => read(replica, log, *from, seen),
+            Task::Read { from, seen, with_history, audits, code } => {
+                match code.map(|code| Archive::open(replica, &code)) {
+                    Some(Ok(archive)) => ciphers.keyring.keys.extend(archive.keys()),
+                    Some(Err(RecoveryError::Replica(error))) => return Err(error),
+                    // The log then stays locked, which is reported.
+                    Some(Err(_)) | None => {}
+                }
+                log.prefers_replica = *audits;
+                read(replica, log, *from, seen, *with_history)
+            }
             Task::Append(draft) => self.append(replica, log, draft, device, Sealer::new(seed)),
             Task::Upload(wanted) => {
                 Upload::run(replica, ciphers, files, Sealer::new(seed), wanted).map(Done::Uploaded)
@@ -182,14 +207,7 @@ impl ReplicaJob {
             Task::Check { contents, sample } => {
                 check(Download { replica, ciphers, files }, contents, sample)
             }
-            Task::History(scope) => {
-                let summary = replica.summary()?;
-                let mut timeline = Timeline::default();
-                log.visit(replica, summary.first..summary.head.next, u64::MAX, |record| {
-                    timeline.add(scope, &record)
-                })?;
-                Ok(Done::History(replica.summary()?.now_ms, timeline.into_versions()))
-            }
+            Task::History(scope, now_ms) => history(replica, log, scope, *now_ms),
             Task::Scrub(from) => match replica.call(ReplicaRequest::Scrub(*from))? {
                 ReplicaResponse::Scrubbed(next) if next.is_none_or(|next| next > *from) => {
                     Ok(Done::Scrubbed(next))
@@ -197,6 +215,30 @@ impl ReplicaJob {
                 other => Err(other.unexpected()),
             },
         }
+    }
+
+    /// None if the recovery key is invalid.
+    fn grants(
+        &self,
+        key: &StorageKey,
+        plan: &GrantPlan,
+        own: PublicKey,
+        sealer: &mut Sealer,
+    ) -> Option<List<KeyGrant, ITEMS_MAX>> {
+        let (FolderKey::Write(folder_key) | FolderKey::Read(folder_key)) = self.key;
+        let shared = shared_secret(&self.key);
+        let mut seal =
+            |key: &StorageKey, to, shared| KeyGrant::seal(key, &self.key.id(), to, shared, sealer);
+        let mut grants = vec![
+            seal(key, self.listed.recovery, None)?,
+            seal(key, own, Some(&shared))?,
+            seal(&StorageKey(folder_key), self.listed.recovery, None)?,
+        ];
+        // See `RecordHeader::sealed_folder_key`.
+        grants[2].recipient = own;
+        let others = plan.devices.iter().filter(|to| **to != own);
+        grants.extend(others.filter_map(|to| seal(key, *to, Some(&shared))));
+        Some(List::first_of(grants))
     }
 
     fn append(
@@ -230,15 +272,8 @@ impl ReplicaJob {
         if let Some(plan) = &draft.grants {
             content.keys = List::first_of(keyring.keys.values().copied());
             content.barred = List::first_of(plan.barred.iter().copied());
-            let shared = shared_secret(&self.key);
-            let recovery =
-                KeyGrant::seal(&key, &header.folder, self.listed.recovery, None, &mut sealer);
-            let own = Some(&header.device).filter(|own| !plan.devices.contains(*own));
-            let devices = own.into_iter().chain(&plan.devices).filter_map(|to| {
-                KeyGrant::seal(&key, &header.folder, *to, Some(&shared), &mut sealer)
-            });
             header.grants =
-                List::first_of([recovery.ok_or(ReplicaError::Locked)?].into_iter().chain(devices));
+                self.grants(&key, plan, header.device, &mut sealer).ok_or(ReplicaError::Locked)?;
         }
         let mut changes = draft.changes.clone();
         // The second attempt says which content the replica has lost, so that members upload it again.
@@ -251,17 +286,20 @@ impl ReplicaJob {
             match replica.call(ReplicaRequest::Append(Box::new(record.clone())))? {
                 ReplicaResponse::Summary(summary) if summary.head == record.head() => {
                     let mut position = draft.position;
-                    let records = Vec::from_iter(
-                        log.advance(&mut position, &DatedRecord { at_ms: summary.now_ms, record }),
-                    );
+                    let dated = [DatedRecord { at_ms: summary.now_ms, record }];
+                    log.copy.inspect(|copy| copy.add(&dated));
+                    let records = Vec::from_iter(log.advance(&mut position, &dated[0]));
                     return Ok(Done::Log(Box::new(LogPage {
                         summary,
                         keyring: log.ciphers.keyring,
                         position,
                         records,
+                        lacking: None,
                     })));
                 }
                 ReplicaResponse::Has(has) => {
+                    // The earlier records keep what is left of that content.
+                    header.base = draft.position.base;
                     let stored =
                         changes.iter_mut().filter(|(_, stored)| stored.content().is_some());
                     for ((_, stored), _) in stored.zip(has.iter()).filter(|(_, has)| !**has) {
@@ -280,13 +318,15 @@ fn read(
     mut log: LogReader,
     from: Option<Position>,
     seen: &LogHead,
+    with_history: bool,
 ) -> Result<Done, ReplicaError> {
-    let summary = replica.summary()?;
-    let mut position = from.unwrap_or(Position::at(summary.base.min(summary.head.next)));
-    let known = Position { head: *seen, ..position };
+    let summary = log.begin(replica)?;
+    log.prefers_replica |= summary.missing > 0;
+    let start = if with_history { summary.first } else { summary.base };
+    let mut position = from.unwrap_or(Position::at(start.min(summary.head.next)));
     if summary.head.next < seen.next.max(position.head.next)
-        || known.contradicts(&summary.head)
-        || position.contradicts(&summary.head)
+        || seen.contradicts(&summary.head)
+        || position.head.contradicts(&summary.head)
     {
         return Err(ReplicaError::RolledBack);
     }
@@ -298,10 +338,11 @@ fn read(
             log.read_keys(replica, from.map_or(0, |from| from.head.next))?;
         }
         if page.is_empty() {
-            position = Position { head: summary.head, whole_from: summary.head.next, ..position };
+            position.head = summary.head;
+            position.skip_to(summary.head.next);
         }
         for dated in &page {
-            if known.contradicts(&dated.record.header.after) {
+            if seen.contradicts(&dated.record.header.after) {
                 return Err(ReplicaError::RolledBack);
             }
             records.extend(log.advance(&mut position, dated));
@@ -312,7 +353,31 @@ fn read(
         position.head = summary.head;
         position.base = position.base.max(summary.base.min(position.whole_from.saturating_sub(1)));
     }
-    Ok(Done::Log(Box::new(LogPage { summary, keyring: log.ciphers.keyring, position, records })))
+    Ok(Done::Log(Box::new(LogPage {
+        summary,
+        keyring: log.ciphers.keyring,
+        position,
+        records,
+        lacking: log.lacking,
+    })))
+}
+
+fn history(
+    replica: &mut dyn Conversation,
+    mut log: LogReader,
+    scope: &str,
+    now_ms: u64,
+) -> Result<Done, ReplicaError> {
+    let summary = log.begin(replica)?;
+    let numbers = summary.first..summary.head.next;
+    let mut dating = Dating::new(numbers.clone(), now_ms.max(summary.now_ms));
+    let mut timeline = Timeline::default();
+    let position = log.visit(replica, numbers, |dated, record| {
+        dating.add(dated);
+        record.inspect(|record| timeline.add(scope, record));
+    })?;
+    let history = timeline.finish(dating, position.whole_from, replica.summary()?.now_ms);
+    Ok(Done::History(Box::new(history)))
 }
 
 fn fetch(mut download: Download, parts: &[StoredPart]) -> Result<Done, ReplicaError> {
@@ -335,7 +400,9 @@ fn check(
     let roots: Vec<_> = roots.collect::<Option<_>>().ok_or(ReplicaError::Locked)?;
     let missing = contents.iter().zip(download.replica.has(&roots)?).filter(|(_, has)| !has);
     let mut flaws = BTreeMap::from_iter(missing.map(|((_, content), _)| (*content, Flaw::Missing)));
-    download.parts(sample, &mut |at, part| {
+    let sample =
+        Vec::from_iter(sample.iter().filter(|one| !flaws.contains_key(&one.content)).copied());
+    download.parts(&sample, &mut |at, part| {
         if let Err(flaw) = part
             && flaws.get(&sample[at].content) != Some(&Flaw::Forged)
         {

@@ -34,6 +34,8 @@ pub struct Ledger {
     statements: usize,
     /// When content was first replaced since the base, by the replica's clock, and the last record with such content.
     replaced: Option<(u64, u64)>,
+    /// Number of paths whose content is marked as lost.
+    lost: usize,
 }
 
 fn short(content: &Content) -> [u8; 8] {
@@ -86,7 +88,11 @@ impl Ledger {
             _ if self.slots.len() >= 2 * PATHS_MAX && self.slots.get(path).is_none() => return,
             _ => self.slots.insert(path, &encode(slot)),
         };
-        if let Some(old) = old.as_deref().map(slot_of)
+        let old = old.as_deref().map(slot_of);
+        let is_lost = |slot: &Slot| slot.stored.condition == Condition::Lost;
+        self.lost =
+            self.lost + usize::from(is_lost(slot)) - usize::from(old.as_ref().is_some_and(is_lost));
+        if let Some(old) = old
             && old.stored.content().is_some_and(|content| Some(content) != slot.stored.content())
         {
             let (_, last) = self.replaced.get_or_insert((at_ms, old.number));
@@ -106,18 +112,30 @@ impl Ledger {
     pub fn rebase(&mut self, base: u64) -> Vec<FolderPath> {
         let mut keys = BTreeMap::new();
         let mut dropped = Vec::new();
+        let mut lost = 0;
         for (path, Slot { number, stored }) in self.after("") {
             if number < base {
                 dropped.push(path);
             } else {
+                lost += usize::from(stored.condition == Condition::Lost);
                 keys.extend(stored.content().map(|content| (short(&content), stored.key)));
             }
         }
         dropped.iter().for_each(|path| _ = self.slots.remove(path));
         self.keys = keys;
+        self.lost = lost;
         self.statements = self.slots.len();
         self.replaced.take_if(|(_, last)| *last < base);
         dropped
+    }
+
+    pub fn has_lost(&self) -> bool {
+        self.lost > 0
+    }
+
+    /// Whether a record since the base names content that is not current.
+    pub fn has_replaced(&self) -> bool {
+        self.replaced.is_some()
     }
 
     /// Whether all states should be repeated, so that the records so far can expire.

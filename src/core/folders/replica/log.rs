@@ -3,11 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::cipher::{Cipher, KeyId, ObjectName, StorageKey, Unsealer};
-use super::code::{Anchor, anchor_of};
+use super::code::{Anchor, RecoveryCode, anchor_of};
 use super::keys::{PublicKey, SecretKey};
-use super::protocol::{Conversation, DatedRecord, ReplicaError, ReplicaRequest, ReplicaResponse};
+use super::log_copy::LogCopy;
+use super::protocol::{
+    Conversation, DatedRecord, ReplicaError, ReplicaRequest, ReplicaResponse, ReplicaSummary,
+};
 use super::record::{ITEMS_MAX, LogHead, LogRecord, PathChange, RecordContent};
-use crate::folders::FolderId;
+use crate::folders::{FolderId, FolderKey};
 use crate::mesh::NodeId;
 
 /// The storage keys of a replica, as far as they are known.
@@ -27,6 +30,7 @@ pub struct KeyRecord {
     pub recovery: PublicKey,
     pub devices: BTreeSet<PublicKey>,
     pub barred: BTreeSet<NodeId>,
+    pub has_folder_key: bool,
 }
 
 impl Keyring {
@@ -73,11 +77,18 @@ pub struct Position {
     pub base: u64,
     /// All records from this number on were read.
     pub whole_from: u64,
+    /// Whether the record before that is there, but does not decrypt.
+    pub is_undecryptable: bool,
 }
 
 impl Position {
     pub fn at(number: u64) -> Position {
-        Position { head: LogHead { next: number, last: [0; 32] }, base: 0, whole_from: number }
+        Position {
+            head: LogHead { next: number, last: [0; 32] },
+            base: 0,
+            whole_from: number,
+            is_undecryptable: false,
+        }
     }
 
     /// Whether the records that were read describe the whole folder.
@@ -85,10 +96,9 @@ impl Position {
         self.whole_from <= self.base
     }
 
-    /// Whether this is another log of the same length.
-    pub fn contradicts(&self, other: &LogHead) -> bool {
-        let are_known = self.head.last != [0; 32] && other.last != [0; 32];
-        self.head.next == other.next && are_known && self.head.last != other.last
+    /// The records before this number are missing.
+    pub fn skip_to(&mut self, number: u64) {
+        (self.whole_from, self.is_undecryptable) = (number, false);
     }
 }
 
@@ -102,8 +112,15 @@ pub struct OpenRecord {
 }
 
 /// Opens records for a device, or for a recovery code.
-pub struct LogReader {
+pub struct LogReader<'a> {
     pub ciphers: Ciphers,
+    pub copy: Option<&'a LogCopy>,
+    /// Whether the copy only fills in what the replica lacks.
+    pub prefers_replica: bool,
+    /// The last record that it has filled in.
+    pub lacking: Option<u64>,
+    /// The key of the folder, if a recovery code has opened it.
+    pub folder_key: Option<FolderKey>,
     anchor: Anchor,
     recipient: SecretKey,
     /// None for a recovery code.
@@ -111,15 +128,19 @@ pub struct LogReader {
     unsealer: Unsealer,
 }
 
-impl LogReader {
+impl LogReader<'_> {
     pub(super) fn new(
         keyring: Keyring,
         anchor: Anchor,
         recipient: SecretKey,
         shared: Option<[u8; 32]>,
-    ) -> LogReader {
+    ) -> Self {
         LogReader {
             ciphers: Ciphers::new(keyring),
+            copy: None,
+            prefers_replica: false,
+            lacking: None,
+            folder_key: None,
             anchor,
             recipient,
             shared,
@@ -127,17 +148,70 @@ impl LogReader {
         }
     }
 
+    pub(super) fn of_code(code: &RecoveryCode) -> Self {
+        LogReader::new(Keyring::default(), code.anchor(), code.key(), None)
+    }
+
+    /// Asks for the summary, and makes sure that the copy is one of this log.
+    pub fn begin(
+        &mut self,
+        replica: &mut dyn Conversation,
+    ) -> Result<ReplicaSummary, ReplicaError> {
+        // Another job may append meanwhile, so the copy is asked first.
+        let copied = self.copy.and_then(LogCopy::head);
+        let summary = replica.summary()?;
+        if let Some((copy, head)) = self.copy.zip(copied) {
+            let is_foreign = head.next > summary.head.next || head.contradicts(&summary.head);
+            copy.forget_before(if is_foreign { u64::MAX } else { summary.first });
+            if head.next < summary.head.next {
+                self.fetch(replica, head.next, false)?;
+            }
+        }
+        Ok(summary)
+    }
+
     /// The next authentic records. The list is empty only if none follows.
     pub fn page(
-        &self,
+        &mut self,
         replica: &mut dyn Conversation,
-        mut from: u64,
+        from: u64,
         only_keys: bool,
     ) -> Result<Vec<DatedRecord>, ReplicaError> {
-        let mut records = match replica.call(ReplicaRequest::Records { from, only_keys })? {
-            ReplicaResponse::Records(records) => records.into_vec(),
+        let Some(copy) = self.copy.filter(|_| !only_keys) else {
+            return self.fetch(replica, from, only_keys);
+        };
+        let copied = |end| self.authentic(copy.page(from..end), from);
+        let mut page = copied(if self.prefers_replica { from } else { u64::MAX });
+        if page.is_empty() {
+            page = self.fetch(replica, from, false)?;
+            let filling = copied(page.first().map_or(u64::MAX, |first| first.record.number()));
+            if let Some(last) = filling.last() {
+                self.lacking = Some(last.record.number());
+                return Ok(filling);
+            }
+        }
+        // The copy may have what is missing within the page.
+        let gap =
+            page.windows(2).position(|two| two[0].record.number() + 1 < two[1].record.number());
+        page.truncate(gap.map_or(usize::MAX, |at| at + 1));
+        Ok(page)
+    }
+
+    fn fetch(
+        &self,
+        replica: &mut dyn Conversation,
+        from: u64,
+        only_keys: bool,
+    ) -> Result<Vec<DatedRecord>, ReplicaError> {
+        let records = match replica.call(ReplicaRequest::Records { from, only_keys })? {
+            ReplicaResponse::Records(records) => self.authentic(records.into_vec(), from),
             other => return Err(other.unexpected()),
         };
+        self.copy.iter().filter(|_| !only_keys).for_each(|copy| copy.add(&records));
+        Ok(records)
+    }
+
+    fn authentic(&self, mut records: Vec<DatedRecord>, mut from: u64) -> Vec<DatedRecord> {
         records.retain(|DatedRecord { record, .. }| {
             let is_next = (from..u64::MAX).contains(&record.number());
             let is_authentic =
@@ -145,7 +219,7 @@ impl LogReader {
             from = if is_authentic { record.number() + 1 } else { from };
             is_authentic
         });
-        Ok(records)
+        records
     }
 
     /// Learns the keys of all key records from this number on. A later one may open earlier records.
@@ -165,13 +239,13 @@ impl LogReader {
     /// Moves past an authentic record. None if it cannot be opened.
     pub fn advance(&mut self, position: &mut Position, dated: &DatedRecord) -> Option<OpenRecord> {
         let DatedRecord { at_ms, record } = dated;
-        if record.number() > position.head.next || position.contradicts(&record.header.after) {
-            position.whole_from = record.number();
+        if record.number() > position.head.next || position.head.contradicts(&record.header.after) {
+            position.skip_to(record.number());
         }
         position.head = record.head();
         position.base = position.base.max(record.header.base);
         let Some(content) = self.open(record) else {
-            position.whole_from = position.head.next;
+            (position.whole_from, position.is_undecryptable) = (position.head.next, true);
             return None;
         };
         let signer = NodeId::of_key(&record.header.device);
@@ -187,6 +261,10 @@ impl LogReader {
             grant.and_then(|grant| grant.open(&folder, &self.recipient, self.shared.as_ref()))
         {
             self.ciphers.keyring.add(key);
+            let sealed = header.sealed_folder_key().filter(|_| self.shared.is_none());
+            let opened = sealed.and_then(|sealed| sealed.open(&folder, &self.recipient, None));
+            let key = opened.map(|key| FolderKey::Write(key.0)).filter(|key| key.id() == folder);
+            self.folder_key = key.or(self.folder_key);
         }
         let content = self
             .ciphers
@@ -204,6 +282,7 @@ impl LogReader {
                 recovery: recovery.recipient,
                 devices: devices.iter().map(|grant| grant.recipient).collect(),
                 barred: content.iter().flat_map(|content| content.barred.iter().copied()).collect(),
+                has_folder_key: header.sealed_folder_key().is_some(),
             });
         }
         // Content that a record does not name would expire while its entry looks sound.
@@ -212,26 +291,22 @@ impl LogReader {
         })
     }
 
-    /// Visits the records from a number on that arrived until a time. Returns where that has ended.
+    /// Visits these records, each with its content if it opens. Returns where that has ended.
     pub fn visit(
         &mut self,
         replica: &mut dyn Conversation,
         numbers: std::ops::Range<u64>,
-        until_ms: u64,
-        mut visit: impl FnMut(OpenRecord),
+        mut visit: impl FnMut(&DatedRecord, Option<OpenRecord>),
     ) -> Result<Position, ReplicaError> {
         let mut position = Position::at(numbers.start);
         while position.head.next < numbers.end {
-            let page = self.page(replica, position.head.next, false)?;
+            let mut page = self.page(replica, position.head.next, false)?;
+            page.retain(|dated| dated.record.number() < numbers.end);
             if page.is_empty() {
-                return Ok(Position { whole_from: numbers.end, ..position });
+                position.skip_to(numbers.end);
+                break;
             }
-            for dated in &page {
-                if dated.at_ms > until_ms {
-                    return Ok(position);
-                }
-                self.advance(&mut position, dated).into_iter().for_each(&mut visit);
-            }
+            page.iter().for_each(|dated| visit(dated, self.advance(&mut position, dated)));
         }
         Ok(position)
     }

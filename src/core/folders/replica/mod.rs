@@ -4,29 +4,40 @@
 //! versions: a member reads the log to its end, settles conflicts on its own disk, and appends the result.
 //!
 //! - The format (docs/replica-format.md): [`cipher`], [`keys`], [`record`], [`code`] and [`packs`].
-//! - The replica: [`host`] answers the requests of [`protocol`].
+//! - The replica: [`host`] answers the requests of [`protocol`] from its `stock`. `upkeep` repairs
+//!   that, and deletes only with a `census`.
 //! - A member: `folder::replicas` decides, and each [`job`] is one conversation, with `log`, `upload`, `download` and
-//!   `history`. [`recovery`] reads a replica without being a member.
+//!   `history`. [`archive`] and [`recovery`] read a replica without being a member.
 //!
 //! Jobs and the host block, but only on traits, so the simulator runs them as they are.
 
+pub mod archive;
+mod census;
 pub mod cipher;
 pub mod code;
+mod contents;
+pub mod dating;
 mod download;
 mod history;
 pub mod host;
+mod item;
 pub mod job;
 pub mod keys;
 pub(super) mod ledger;
 pub(super) mod log;
+pub mod log_copy;
 mod name_map;
+mod pack_file;
 pub mod packs;
+mod parity;
 pub mod protocol;
 pub mod record;
 pub mod recovery;
 pub mod status;
+mod stock;
 #[cfg(test)]
 mod tests;
+mod upkeep;
 mod upload;
 
 use serde::Serialize;

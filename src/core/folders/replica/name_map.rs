@@ -69,14 +69,6 @@ impl<T> NameMap<T> {
         entries.into_iter().for_each(|(name, value)| self.insert(name, value));
     }
 
-    pub fn remove(&mut self, name: &ObjectName) {
-        let run = self.run_mut(name);
-        if let Ok(at) = search(run, name) {
-            run.remove(at);
-            self.len -= 1;
-        }
-    }
-
     pub fn retain(&mut self, keep: impl Fn(&ObjectName, &T) -> bool) {
         self.runs.retain(|first, run| {
             run.retain(|(name, value)| keep(name, value));
@@ -137,10 +129,6 @@ mod tests {
                 0 => {
                     map.retain(|other, _| *other >= name);
                     model.retain(|other, _| *other >= name);
-                }
-                1..500 => {
-                    map.remove(&name);
-                    model.remove(&name);
                 }
                 _ => {
                     map.insert(name, step);

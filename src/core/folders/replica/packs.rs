@@ -1,25 +1,21 @@
-//! Named items in append-only files. The packs are the whole truth; the index beside a finished pack only saves reading it.
+//! Named items in append-only files. The index beside a finished pack only saves reading it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
-use xxhash_rust::xxh3::xxh3_64;
-
+use super::census::Census;
 use super::cipher::ObjectName;
+use super::item::Location;
+pub use super::item::{ITEM_HEADER_BYTES, PackItem};
 use super::name_map::NameMap;
-use super::protocol::{Denial, MESSAGE_BYTES_MAX};
-use super::{decode, encode};
+use super::pack_file::{Listing, PACK_BYTES, PackFile, Scan, Soundness};
+use super::parity;
+use super::protocol::Denial;
 
-const MAGIC: [u8; 4] = *b"kri1";
-/// Length of what precedes the data of an item.
-pub const ITEM_HEADER_BYTES: usize = 48;
-/// A pack is finished once it has this many bytes.
-const PACK_BYTES: u64 = 16 << 20;
-/// No pack or index is longer.
-const FILE_BYTES_MAX: u64 = PACK_BYTES + 2 * MESSAGE_BYTES_MAX as u64;
 /// A pack is rewritten once this share of it is unused.
 const UNUSED_SHARE: u64 = 8;
+/// The parity of a pack takes this share of its length.
+pub(super) const PARITY_SHARE: u64 = (parity::STRIPE / parity::ENTRY) as u64;
 
 /// The directory of a replica. Errors are [`Denial::Full`] or [`Denial::Disk`].
 pub trait Storage: Send + Sync {
@@ -39,101 +35,13 @@ pub trait Storage: Send + Sync {
     fn room(&self) -> Result<u64, Denial>;
 }
 
-/// An item of a pack.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PackItem {
-    /// Its name.
-    pub name: ObjectName,
-    /// The replica's running time when it arrived, seconds.
-    pub age_s: u32,
-    /// The items that it needs.
-    pub children: Vec<ObjectName>,
-    /// Its data.
-    pub data: Vec<u8>,
-}
-
-impl PackItem {
-    /// Its length in a pack.
-    pub fn bytes(&self) -> u64 {
-        (ITEM_HEADER_BYTES + size_of_val(&*self.children) + self.data.len()) as u64
-    }
-
-    /// Appends it to the bytes of a pack.
-    pub fn write(&self, pack: &mut Vec<u8>) {
-        let start = pack.len();
-        let payload = [self.children.as_flattened(), &self.data].concat();
-        pack.extend(MAGIC);
-        pack.extend(self.name);
-        for number in [self.age_s, self.children.len() as u32, self.data.len() as u32] {
-            pack.extend(number.to_be_bytes());
-        }
-        pack.extend(xxh3_64(&payload).to_be_bytes());
-        pack.extend(xxh3_64(&pack[start..]).to_be_bytes());
-        pack.extend_from_slice(&payload);
-    }
-
-    /// Reads the item at the start of these bytes. If it is damaged, returns how many bytes to skip.
-    pub fn read(bytes: &[u8]) -> Result<PackItem, usize> {
-        let (header, rest) = bytes.split_at_checked(ITEM_HEADER_BYTES).ok_or(ITEM_HEADER_BYTES)?;
-        let fields =
-            header.starts_with(&MAGIC).then(|| checked(header)).flatten().ok_or(1_usize)?;
-        let (numbers, _) = fields[20..32].as_chunks();
-        let [age_s, children, data] = [0, 1, 2].map(|at| u32::from_be_bytes(numbers[at]));
-        let names = (children as usize).saturating_mul(size_of::<ObjectName>());
-        let payload = rest.get(..names.saturating_add(data as usize)).ok_or(bytes.len())?;
-        if xxh3_64(payload).to_be_bytes() != fields[32..] {
-            return Err(ITEM_HEADER_BYTES + payload.len());
-        }
-        let name = fields[4..20].try_into().expect("16 bytes");
-        let (children, data) = payload.split_at(names);
-        Ok(PackItem { name, age_s, children: children.as_chunks().0.to_vec(), data: data.to_vec() })
-    }
-}
-
-/// The bytes before a checksum, if it matches.
-fn checked(bytes: &[u8]) -> Option<&[u8]> {
-    let (body, sum) = bytes.split_last_chunk()?;
-    (xxh3_64(body) == u64::from_be_bytes(*sum)).then_some(body)
-}
-
-/// Where an item is.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(super) struct Location {
-    pack: u32,
-    offset: u32,
-    bytes: u32,
-    pub age_s: u32,
-    pub has_children: bool,
-    /// Whether the last read has failed.
-    #[serde(skip)]
-    pub damaged: bool,
-    /// Whether the last survey has found a record that needs it.
-    #[serde(skip)]
-    pub needed: bool,
-}
-
-impl Location {
-    fn of(item: &PackItem, pack: u32, offset: u64) -> Location {
-        let has_children = !item.children.is_empty();
-        Location {
-            pack,
-            offset: offset as u32,
-            bytes: item.bytes() as u32,
-            age_s: item.age_s,
-            has_children,
-            damaged: false,
-            needed: false,
-        }
-    }
-}
-
-type Listing = Vec<(ObjectName, Location)>;
-
 /// The pack to which items are added.
+#[derive(Default)]
 struct OpenPack {
     number: u32,
     items: Listing,
-    unsynced: bool,
+    parity: parity::Growing,
+    has_grown: bool,
 }
 
 /// One series of packs.
@@ -142,120 +50,190 @@ pub(super) struct Packs {
     series: &'static str,
     pub items: NameMap<Location>,
     lengths: BTreeMap<u32, u64>,
+    /// The number of the next pack.
+    pub next: u32,
     open: Option<OpenPack>,
-    /// Whether an item has turned out to be damaged since this was last reset.
-    pub found_damage: bool,
+    unsynced: BTreeSet<u32>,
+    /// The packs that were not sound when they were last read whole.
+    flawed: BTreeMap<u32, Soundness>,
+    /// The packs that wait for [`Packs::check`].
+    pub unchecked: BTreeSet<u32>,
+    /// Whether an item was lost or has come back since this was last reset.
+    pub has_changed: bool,
+    /// Whether a pack was repaired since this was last reset.
+    pub was_repaired: bool,
 }
 
 impl Packs {
-    /// Finds the items of a series. It writes nothing.
-    pub fn open(storage: Arc<dyn Storage>, series: &'static str) -> Result<Packs, Denial> {
-        let files = storage.list()?;
+    /// Finds the items of a series. It writes nothing. New packs get numbers from `next` on.
+    pub fn open(
+        storage: Arc<dyn Storage>,
+        series: &'static str,
+        next: u32,
+    ) -> Result<Packs, Denial> {
         let mut packs = Packs {
             storage,
             series,
             items: NameMap::new(),
             lengths: BTreeMap::new(),
+            next,
             open: None,
-            found_damage: false,
+            unsynced: BTreeSet::new(),
+            flawed: BTreeMap::new(),
+            unchecked: BTreeSet::new(),
+            has_changed: false,
+            was_repaired: false,
         };
-        for number in files.iter().filter_map(|file| number_of(file, series)) {
-            let length = packs.storage.length(&packs.file(number, "pack"))?;
-            packs.lengths.extend(length.map(|length| (number, length)));
-        }
+        packs.lengths = packs.list()?;
         for (number, length) in packs.lengths.clone() {
-            packs.open = None;
-            if let Some(items) = packs.read_index(number) {
+            let file = packs.file(number);
+            if let Some(items) = file.read_index() {
                 packs.items.extend(items);
+                packs.unchecked.extend(
+                    (file.length("parity") != parity::file_bytes(length)).then_some(number),
+                );
                 continue;
             }
-            let items = packs.scan(number, length)?;
+            let Scan { bytes, items, soundness } = file.scan();
             packs.items.extend(items.iter().copied());
+            packs.unchecked.insert(number);
             // The last run may have ended before it synced what it wrote.
-            packs.open = Some(OpenPack { number, items, unsynced: true });
+            packs.unsynced.extend((length > 0).then_some(number));
+            if soundness != Soundness::Sound {
+                packs.flawed.insert(number, soundness);
+            } else if number + 1 == packs.next && length > 0 {
+                packs
+                    .open
+                    .insert(OpenPack { number, items, ..OpenPack::default() })
+                    .parity
+                    .extend(&bytes);
+            }
         }
         Ok(packs)
     }
 
-    fn file(&self, number: u32, ending: &str) -> String {
-        format!("{}-{number:08}.{ending}", self.series)
+    /// The length of each pack. One that has left only its parity counts as empty.
+    fn list(&mut self) -> Result<BTreeMap<u32, u64>, Denial> {
+        let files = self.storage.list()?;
+        let numbers =
+            BTreeSet::from_iter(files.iter().filter_map(|file| number_of(file, self.series)));
+        self.next = numbers.last().map_or(0, |last| last + 1).max(self.next);
+        Ok(numbers.into_iter().map(|number| (number, self.file(number).length("pack"))).collect())
+    }
+
+    /// Follows the packs that have vanished, changed or come back. `retries`: also reads those
+    /// again that were damaged. It writes nothing.
+    pub fn reload(&mut self, retries: bool) -> Result<(), Denial> {
+        let mut found = self.list()?;
+        self.lengths.keys().for_each(|number| _ = found.entry(*number).or_default());
+        for (number, length) in found {
+            let differs = self.lengths.insert(number, length) != Some(length);
+            if differs {
+                self.open.take_if(|open| open.number == number);
+                self.flawed.insert(number, Soundness::Damaged { at_end: true });
+            }
+            if differs || retries && self.flawed.contains_key(&number) {
+                let is_damaged = matches!(self.scan(number).soundness, Soundness::Damaged { .. });
+                self.unchecked.extend((!is_damaged).then_some(number));
+            }
+        }
+        Ok(())
+    }
+
+    fn file(&self, number: u32) -> PackFile {
+        PackFile { storage: self.storage.clone(), series: self.series, number }
     }
 
     fn length(&self, number: u32) -> u64 {
         self.lengths.get(&number).copied().unwrap_or(0)
     }
 
-    /// None if the index cannot be used, for whatever reason.
-    fn read_index(&self, number: u32) -> Option<Listing> {
-        let file = self.file(number, "index");
-        let length = self.storage.length(&file).ok()??.min(FILE_BYTES_MAX);
-        let bytes = self.storage.read(&file, 0, length as usize).ok()?;
-        let (pack, length, items): (String, u64, Listing) = decode(checked(&bytes)?)?;
-        let is_inside =
-            items.iter().all(|(_, at)| u64::from(at.bytes) <= length.min(FILE_BYTES_MAX));
-        (pack == self.file(number, "pack") && length == self.length(number) && is_inside)
-            .then_some(items)
-    }
-
-    fn scan(&self, number: u32, length: u64) -> Result<Listing, Denial> {
-        let bytes = self.storage.read(
-            &self.file(number, "pack"),
-            0,
-            length.min(FILE_BYTES_MAX) as usize,
-        )?;
-        let mut items = Vec::new();
-        let mut offset = 0;
-        while offset < bytes.len() {
-            offset += match PackItem::read(&bytes[offset..]) {
-                Ok(item) => {
-                    items.push((item.name, Location::of(&item, number, offset as u64)));
-                    item.bytes() as usize
-                }
-                Err(skipped) => skipped,
-            };
+    /// Reads a pack whole, and notes which items it has lost or regained.
+    fn scan(&mut self, number: u32) -> Scan {
+        let mut scan = self.file(number).scan();
+        if (scan.bytes.len() as u64) < self.length(number) {
+            scan.soundness = Soundness::Damaged { at_end: true };
         }
-        Ok(items)
+        let was_flawed = self.flawed.remove(&number).is_some();
+        if scan.soundness != Soundness::Sound {
+            self.flawed.insert(number, scan.soundness);
+        } else if !was_flawed {
+            return scan;
+        }
+        let found = scan.places();
+        let lost = self.items.iter().filter(|(name, at)| {
+            at.pack == number && !at.damaged && !found.contains(&(*name, at.offset))
+        });
+        let lost = lost.map(|(name, at)| (*name, Location { damaged: true, ..*at }));
+        let regained = scan.items.iter().filter(|(name, _)| was_flawed && !self.has(name));
+        let changed = Vec::from_iter(lost.chain(regained.copied()));
+        self.has_changed |= !changed.is_empty();
+        self.items.extend(changed);
+        scan
     }
 
-    /// The size of all packs.
+    /// Reads a pack, and repairs what can be repaired: the pack, its parity or its index.
+    pub fn check(&mut self, number: u32) -> Result<(), Denial> {
+        self.sync()?;
+        self.unchecked.remove(&number);
+        let (file, scan) = (self.file(number), self.scan(number));
+        match scan.soundness {
+            Soundness::Sound if self.open.as_ref().is_some_and(|open| open.number == number) => {
+                file.protect(&scan.bytes)
+            }
+            Soundness::Sound => {
+                file.protect(&scan.bytes)?;
+                file.write_index(scan.bytes.len() as u64, &scan.items)
+            }
+            Soundness::Mended => self.replace(number, &scan),
+            Soundness::Damaged { .. } => {
+                self.open.take_if(|open| open.number == number);
+                // The index would hide the damage from the next run.
+                file.remove("index")
+            }
+        }
+    }
+
+    /// The numbers of the packs from this one on.
+    pub fn numbers(&self, from: u32) -> impl Iterator<Item = u32> {
+        self.lengths.range(from..).map(|(number, _)| *number)
+    }
+
+    /// The size of all packs with their parity.
     pub fn bytes(&self) -> u64 {
-        self.lengths.values().sum()
+        let packs: u64 = self.lengths.values().sum();
+        packs + packs / PARITY_SHARE
     }
 
-    /// Whether the last pack is as it was left. It is not after the directory was restored from a backup.
-    pub fn is_current(&self) -> Result<bool, Denial> {
-        let Some((number, length)) = self.lengths.last_key_value() else { return Ok(true) };
-        Ok(self.storage.length(&self.file(*number, "pack"))? == Some(*length))
+    /// Whether the last pack is as it was left. It is not after the directory was restored.
+    pub fn is_current(&self) -> bool {
+        let last = self.lengths.last_key_value();
+        last.is_none_or(|(number, length)| self.file(*number).length("pack") == *length)
+    }
+
+    /// Whether damage may hide items after the last known one.
+    pub fn ends_in_damage(&self) -> bool {
+        let last = self.lengths.keys().next_back().and_then(|last| self.flawed.get(last));
+        last == Some(&Soundness::Damaged { at_end: true })
     }
 
     pub fn has(&self, name: &ObjectName) -> bool {
         self.items.get(name).is_some_and(|at| !at.damaged)
     }
 
-    /// Reads an item. None if it is missing or damaged. After an error it counts as damaged, but may be readable later.
-    pub fn get(&mut self, name: &ObjectName) -> Result<Option<PackItem>, Denial> {
-        let Some(at) = self.items.get(name).copied() else { return Ok(None) };
-        let item = self.read(&at).map(|item| item.filter(|item| item.name == *name));
-        let damaged = !matches!(item, Ok(Some(_)));
-        if damaged != at.damaged {
-            self.found_damage = true;
-            self.items.insert(*name, Location { damaged, ..at });
+    /// Reads an item. If that fails, it stays listed as damaged, and may be readable later.
+    pub fn get(&mut self, name: &ObjectName) -> Option<PackItem> {
+        let at = *self.items.get(name)?;
+        let (item, is_sound) = self.file(at.pack).item(name, &at);
+        if !is_sound && !at.damaged && !self.flawed.contains_key(&at.pack) {
+            self.flawed.insert(at.pack, Soundness::Damaged { at_end: false });
+            self.unchecked.insert(at.pack);
+        }
+        if item.is_none() != at.damaged {
+            self.has_changed = true;
+            self.items.insert(*name, Location { damaged: item.is_none(), ..at });
         }
         item
-    }
-
-    /// Like [`Packs::get`], for callers to which an unreadable item is a missing one.
-    pub fn get_readable(&mut self, name: &ObjectName) -> Option<PackItem> {
-        self.get(name).unwrap_or(None)
-    }
-
-    fn read(&self, at: &Location) -> Result<Option<PackItem>, Denial> {
-        let file = self.file(at.pack, "pack");
-        match self.storage.read(&file, at.offset.into(), at.bytes as usize) {
-            Ok(bytes) => Ok(PackItem::read(&bytes).ok()),
-            Err(_) if self.storage.length(&file)? != Some(self.length(at.pack)) => Ok(None),
-            Err(error) => Err(error),
-        }
     }
 
     /// Adds items, which replace those of the same names. After an error, the packs must be opened again.
@@ -263,20 +241,13 @@ impl Packs {
         if items.is_empty() {
             return Ok(());
         }
-        if let Some(open) = &self.open {
-            // Nothing may follow a torn item, because a scan would skip it.
-            let end = open.items.last().map_or(0, |(_, at)| u64::from(at.offset + at.bytes));
-            if end >= PACK_BYTES || end != self.length(open.number) {
-                self.finish()?;
-            }
+        if self.open.as_ref().is_some_and(|open| self.length(open.number) >= PACK_BYTES) {
+            self.finish()?;
         }
-        let next = self.lengths.last_key_value().map_or(0, |(last, _)| last + 1);
-        let mut open = self.open.take().unwrap_or(OpenPack {
-            number: next,
-            items: Vec::new(),
-            unsynced: true,
-        });
-        let start = self.length(open.number);
+        let mut open =
+            self.open.take().unwrap_or(OpenPack { number: self.next, ..OpenPack::default() });
+        self.next = self.next.max(open.number + 1);
+        let (file, start) = (self.file(open.number), self.length(open.number));
         let known = open.items.len();
         let mut bytes = Vec::new();
         for item in items {
@@ -285,20 +256,28 @@ impl Packs {
             item.write(&mut bytes);
         }
         if start == 0 {
-            self.storage.remove(&self.file(open.number, "index"))?;
+            file.remove("index")?;
         }
-        self.storage.write(&self.file(open.number, "pack"), start, &bytes)?;
+        self.storage.write(&file.name("pack"), start, &bytes)?;
+        open.parity.extend(&bytes);
         self.lengths.insert(open.number, start + bytes.len() as u64);
         self.items.extend(open.items[known..].iter().copied());
-        self.open = Some(OpenPack { unsynced: true, ..open });
+        self.unsynced.insert(open.number);
+        self.open = Some(OpenPack { has_grown: true, ..open });
         Ok(())
     }
 
-    /// Makes all items durable.
+    /// Makes all items durable, and then their parity, which so never covers more than a crash leaves.
     pub fn sync(&mut self) -> Result<(), Denial> {
-        if let Some(open) = self.open.take_if(|open| open.unsynced) {
-            self.storage.sync(&self.file(open.number, "pack"))?;
-            self.open = Some(OpenPack { unsynced: false, ..open });
+        while let Some(number) = self.unsynced.pop_first() {
+            self.storage.sync(&self.file(number).name("pack"))?;
+        }
+        if let Some(mut open) = self.open.take_if(|open| open.has_grown) {
+            let (offset, bytes) = open.parity.take();
+            let file = self.file(open.number).name("parity");
+            self.storage.write(&file, offset, &bytes)?;
+            self.storage.sync(&file)?;
+            self.open = Some(OpenPack { has_grown: false, ..open });
         }
         Ok(())
     }
@@ -306,76 +285,76 @@ impl Packs {
     fn finish(&mut self) -> Result<(), Denial> {
         self.sync()?;
         let Some(OpenPack { number, items, .. }) = self.open.take() else { return Ok(()) };
-        let mut bytes = encode(&(self.file(number, "pack"), self.length(number), items));
-        bytes.extend(xxh3_64(&bytes).to_be_bytes());
-        let index = self.file(number, "index");
-        self.storage.remove(&index)?;
-        self.storage.write(&index, 0, &bytes)
+        self.file(number).write_index(self.length(number), &items)
     }
 
-    /// The items that are read from a pack, in its order.
-    fn names_in(&self, number: u32) -> Vec<ObjectName> {
-        let open = self.open.as_ref().filter(|open| open.number == number);
-        let listed = open.map(|open| open.items.clone()).or_else(|| self.read_index(number));
-        let Some(listed) = listed else {
-            return self
-                .items
-                .iter()
-                .filter(|(_, at)| at.pack == number)
-                .map(|(name, _)| *name)
-                .collect();
-        };
-        let used = listed.into_iter().filter(|(name, at)| {
-            self.items.get(name).is_some_and(|now| now.pack == number && now.offset == at.offset)
-        });
-        used.map(|(name, _)| name).collect()
-    }
-
-    /// Reads all items of the first pack from this number on. Returns its number.
-    pub fn scrub(&mut self, from: u32) -> Option<u32> {
-        let number = *self.lengths.range(from..).next()?.0;
-        for name in self.names_in(number) {
-            self.get_readable(&name);
-        }
-        Some(number)
-    }
-
-    /// The packs that are worth rewriting, the emptiest one last.
-    pub fn wasteful(&self) -> Vec<u32> {
-        let mut used: BTreeMap<u32, (u64, bool)> =
-            self.lengths.keys().map(|pack| (*pack, (0, false))).collect();
+    /// The packs that are worth rewriting, the emptiest one last. Only a census shows that
+    /// nothing is needed of what cannot be read in them.
+    pub fn wasteful(&self, _: &Census) -> Vec<Wasteful> {
+        let mut used = BTreeMap::from_iter(self.numbers(0).map(|pack| (pack, 0)));
         for at in self.items.values() {
-            let (bytes, damaged) = used.entry(at.pack).or_default();
-            *bytes += u64::from(at.bytes);
-            *damaged |= at.damaged;
+            *used.entry(at.pack).or_default() += at.range().len() as u64;
         }
-        used.retain(|pack, (bytes, damaged)| {
-            *damaged
+        used.retain(|pack, bytes| {
+            self.flawed.contains_key(pack)
                 || self.length(*pack).saturating_sub(*bytes) * UNUSED_SHARE >= self.length(*pack)
         });
-        let mut packs = Vec::from_iter(used.keys().copied());
-        packs.sort_by_key(|pack| std::cmp::Reverse(used[pack]));
+        let mut packs = Vec::from_iter(used.keys().copied().map(Wasteful));
+        packs.sort_by_key(|pack| std::cmp::Reverse(used[&pack.0]));
         packs
     }
 
-    /// Copies the sound items of a pack, and then removes it. A pack stays while the disk fails to read a part of it.
-    pub fn rewrite(&mut self, number: u32) -> Result<(), Denial> {
-        let names = self.names_in(number);
-        let read: Result<Vec<_>, Denial> =
-            names.iter().filter_map(|name| self.get(name).transpose()).collect();
-        let Ok(items) = read else { return Ok(()) };
+    /// Frees the unused part of a pack.
+    pub fn rewrite(&mut self, Wasteful(number): Wasteful) -> Result<(), Denial> {
         self.sync()?;
+        // What it might regain is not needed.
+        self.flawed.remove(&number);
+        let scan = self.scan(number);
+        self.replace(number, &scan)
+    }
+
+    /// Copies the listed items of a pack, and then removes it. It stays unless all were read.
+    fn replace(&mut self, number: u32, scan: &Scan) -> Result<(), Denial> {
+        let mut listed = Vec::from_iter(self.items.iter().filter(|(_, at)| at.pack == number));
+        listed.sort_by_key(|(_, at)| at.offset);
+        let items = listed.into_iter().map(|(name, at)| {
+            PackItem::read(scan.bytes.get(at.range())?).ok().filter(|item| item.name == *name)
+        });
+        let Some(items) = items.collect::<Option<Vec<_>>>() else { return Ok(()) };
         self.open.take_if(|open| open.number == number);
-        names.iter().for_each(|name| self.items.remove(name));
         self.add(&items)?;
         self.sync()?;
-        self.storage.remove(&self.file(number, "pack"))?;
+        self.was_repaired |= scan.soundness == Soundness::Mended;
+        self.remove(number)
+    }
+
+    fn remove(&mut self, number: u32) -> Result<(), Denial> {
+        self.open.take_if(|open| open.number == number);
         self.lengths.remove(&number);
-        self.storage.remove(&self.file(number, "index"))
+        self.flawed.remove(&number);
+        self.unchecked.remove(&number);
+        self.unsynced.remove(&number);
+        ["index", "parity", "pack"]
+            .into_iter()
+            .try_for_each(|ending| self.file(number).remove(ending))
+    }
+
+    /// For packs that are only a copy: forgets the items before a name, and removes unused packs.
+    pub fn remove_before(&mut self, first: &ObjectName) -> Result<(), Denial> {
+        if self.items.last_before(first).is_none() {
+            return Ok(());
+        }
+        self.items.retain(|name, _| name >= first);
+        let used = BTreeSet::from_iter(self.items.values().map(|at| at.pack));
+        let unused = Vec::from_iter(self.numbers(0).filter(|number| !used.contains(number)));
+        unused.into_iter().try_for_each(|number| self.remove(number))
     }
 }
 
+/// A pack that a census allows to be rewritten.
+pub(super) struct Wasteful(u32);
+
 fn number_of(file: &str, series: &str) -> Option<u32> {
-    let digits = file.strip_prefix(series)?.strip_prefix('-')?.strip_suffix(".pack")?;
-    digits.parse().ok().filter(|_| digits.len() == 8)
+    let (digits, ending) = file.strip_prefix(series)?.strip_prefix('-')?.split_once('.')?;
+    digits.parse().ok().filter(|_| digits.len() == 8 && matches!(ending, "pack" | "parity"))
 }

@@ -15,6 +15,8 @@ use crate::wire::bounded::{Blob, List, Text};
 pub const MESSAGE_BYTES_MAX: usize = SEALED_BYTES_MAX + (3 << 20);
 /// Maximum length of an encoded greeting.
 pub const GREETING_BYTES_MAX: usize = 1_024;
+/// Once a page of records has this many bytes, no more are added.
+pub(super) const PAGE_BYTES: usize = 256 << 10;
 /// Maximum number of pieces of a file.
 const CHILDREN_MAX: usize = 65_536;
 const PURPOSE: &str = "replica-greeting";
@@ -161,7 +163,7 @@ pub struct ReplicaSummary {
     pub now_ms: u64,
     /// How long it keeps history, seconds.
     pub keep_s: u64,
-    /// The size of its packs.
+    /// The size of its packs and their parity.
     pub bytes: u64,
     /// Its quota.
     pub max_bytes: Option<u64>,
@@ -169,7 +171,7 @@ pub struct ReplicaSummary {
     pub room: u64,
     /// Number of records and objects that it should have and lacks, history included.
     pub missing: u64,
-    /// When that number last grew, Unix milliseconds; 0 if it never did.
+    /// When damage was last found or undone, Unix milliseconds; 0 if it never was.
     pub damaged_ms: u64,
 }
 
@@ -220,6 +222,21 @@ pub enum ReplicaError {
     /// This device cannot open the current key record.
     #[error("no member has granted this device its key yet")]
     Locked,
+    /// Records are missing, and this device has no copy of them.
+    #[error(
+        "a part of its list of files is missing or unreadable, so this device writes nothing to it. Repair its disk, put its packs back, or start the other members"
+    )]
+    Incomplete,
+    /// Records are there, but do not decrypt.
+    #[error(
+        "this device cannot decrypt a part of its list of files, so it writes nothing to it. Start the other members"
+    )]
+    Undecryptable,
+    /// A device that has lost access has made the recovery code.
+    #[error(
+        "a device that has lost access knows its recovery code, so it gets no new data until it has a new code"
+    )]
+    ExposedCode,
     /// Content is missing, or does not decrypt.
     #[error("its data is damaged")]
     Damaged,

@@ -30,6 +30,14 @@ pub struct LogHead {
     pub last: [u8; 32],
 }
 
+impl LogHead {
+    /// Whether this is another log of the same length.
+    pub fn contradicts(&self, other: &LogHead) -> bool {
+        let are_known = self.last != [0; 32] && other.last != [0; 32];
+        self.next == other.next && are_known && self.last != other.last
+    }
+}
+
 /// The part of a record that the replica can read.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordHeader {
@@ -51,6 +59,14 @@ pub struct RecordHeader {
     pub grants: List<KeyGrant, ITEMS_MAX>,
     /// The root of each change that has stored content.
     pub roots: List<ObjectName, ITEMS_MAX>,
+}
+
+impl RecordHeader {
+    /// The folder's `Write` key, sealed to the recovery code. It is a second grant in the name of
+    /// the writing device, which version 0.4 ignores.
+    pub fn sealed_folder_key(&self) -> Option<&KeyGrant> {
+        self.grants.iter().filter(|grant| grant.recipient == self.device).nth(1)
+    }
 }
 
 /// The encrypted part of a record.

@@ -1,10 +1,11 @@
-//! Reads a folder from a replica with nothing but the recovery code.
+//! Fetches one state of a folder from a replica.
 
-use super::code::RecoveryCode;
+use sha2::{Digest, Sha256};
+
 use super::download::{Download, StoredPart};
 use super::job::LocalFiles;
 use super::ledger::{Ledger, Slot};
-use super::log::{Keyring, LogReader, Position};
+use super::log::LogReader;
 use super::protocol::{Conversation, Denial, ReplicaError};
 use super::record::{Condition, StoredEntry};
 use crate::folders::conflict_path;
@@ -30,6 +31,12 @@ pub enum RecoveryError {
     /// The time is before the oldest state, which has this time in Unix milliseconds.
     #[error("the replica's history does not go back that far")]
     TooEarly(u64),
+    /// No state has a possible time.
+    #[error("the replica's clock was wrong, or its records are damaged")]
+    Undated,
+    /// The log has no whole state with this number.
+    #[error("the replica does not have the state after change {0}")]
+    NoSuchChange(u64),
 }
 
 impl From<ReplicaError> for RecoveryError {
@@ -41,8 +48,27 @@ impl From<ReplicaError> for RecoveryError {
     }
 }
 
+/// What an earlier attempt has left of a path.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Present {
+    /// The path needs nothing more.
+    Settled,
+    /// The hashes of its first pieces, which may be wrong.
+    Pieces(Vec<[u8; 32]>),
+}
+
+/// The hash of a content that has these pieces.
+pub fn hash_of_pieces(pieces: &[[u8; 32]]) -> [u8; 32] {
+    if let [only] = pieces { *only } else { Sha256::digest(pieces.as_flattened()).into() }
+}
+
 /// Takes the recovered paths, one after the other.
 pub trait RecoveryTarget {
+    /// Looks at a path before it is fetched.
+    fn present(&mut self, _path: &str, _entry: &Entry) -> Present {
+        Present::Pieces(Vec::new())
+    }
+
     /// Takes a piece of a file, in order, or a path without content as an empty piece 0. `bytes` is none if the piece is
     /// damaged. Returns whether to go on.
     fn put(&mut self, path: &str, entry: &Entry, piece: u32, bytes: Option<&[u8]>) -> bool;
@@ -50,8 +76,12 @@ pub trait RecoveryTarget {
 
 /// The state of a folder at one time.
 pub struct Recovery {
-    log: LogReader,
+    log: LogReader<'static>,
     ledger: Ledger,
+    /// The number of its last record.
+    pub change: u64,
+    /// False if another state may be the one of the requested time.
+    pub is_dated: bool,
     /// When the replica received the last change in it, Unix milliseconds.
     pub changed_ms: u64,
     /// False if records are damaged or need a newer code, so that files may be missing or outdated.
@@ -63,46 +93,28 @@ struct NoFiles;
 impl LocalFiles for NoFiles {}
 
 impl Recovery {
-    /// Reads the state at a time by the replica's clock, or the latest one.
-    pub fn open(
-        replica: &mut dyn Conversation,
-        code: &RecoveryCode,
-        at_ms: Option<u64>,
-    ) -> Result<Recovery, RecoveryError> {
-        let summary = replica.summary()?;
-        let end = summary.head.next;
-        if end == 0 {
-            return Err(RecoveryError::Empty);
+    pub(super) fn new(log: LogReader<'static>, change: u64, is_dated: bool) -> Recovery {
+        Recovery {
+            log,
+            ledger: Ledger::default(),
+            change,
+            is_dated,
+            changed_ms: 0,
+            is_whole: false,
         }
-        let mut log = LogReader::new(Keyring::default(), code.anchor(), code.key(), None);
-        log.read_keys(replica, 0)?;
-        let mut recovery =
-            Recovery { log, ledger: Ledger::default(), changed_ms: 0, is_whole: true };
-        if at_ms.is_none() && recovery.read(replica, summary.base..end, u64::MAX)?.is_whole() {
-            return Ok(recovery);
-        }
-        // The history may have what a damaged record had repeated.
-        let position = recovery.read(replica, summary.first..end, at_ms.unwrap_or(u64::MAX))?;
-        if recovery.log.ciphers.keyring.keys.is_empty() {
-            return Err(RecoveryError::WrongCode);
-        }
-        if at_ms.is_some() && (position.head.next == summary.first || position.base < summary.first)
-        {
-            return Err(RecoveryError::TooEarly(recovery.oldest_ms(replica, summary.first)?));
-        }
-        Ok(Recovery { is_whole: position.is_whole(), ..recovery })
     }
 
-    fn read(
+    /// Reads the state from the records that begin with this number.
+    pub(super) fn read(
         &mut self,
         replica: &mut dyn Conversation,
-        numbers: std::ops::Range<u64>,
-        until_ms: u64,
-    ) -> Result<Position, ReplicaError> {
+        from: u64,
+    ) -> Result<(), ReplicaError> {
         self.ledger = Ledger::default();
         let removed =
             self.log.ciphers.keyring.latest.clone().map(|latest| latest.barred).unwrap_or_default();
-        let position = self.log.visit(replica, numbers, until_ms, |record| {
+        let position = self.log.visit(replica, from..self.change + 1, |_, record| {
+            let Some(record) = record else { return };
             if !record.content.changes.is_empty() || self.changed_ms == 0 {
                 self.changed_ms = record.at_ms;
             }
@@ -113,22 +125,11 @@ impl Recovery {
                 self.ledger.set(&path, &Slot { number: record.number, stored }, record.at_ms);
             }
         })?;
-        if position.is_whole() {
+        self.is_whole = position.is_whole();
+        if self.is_whole {
             self.ledger.rebase(position.base);
         }
-        Ok(position)
-    }
-
-    /// The time of the first record whose base has not expired.
-    fn oldest_ms(&self, replica: &mut dyn Conversation, first: u64) -> Result<u64, ReplicaError> {
-        let mut from = first;
-        loop {
-            let page = self.log.page(replica, from, false)?;
-            from = page.last().ok_or(ReplicaError::Damaged)?.record.number() + 1;
-            if let Some(oldest) = page.iter().find(|dated| dated.record.header.base >= first) {
-                return Ok(oldest.at_ms);
-            }
-        }
+        Ok(())
     }
 
     /// What exists in this state, by path.
@@ -144,14 +145,15 @@ impl Recovery {
             .map(|(path, _)| path)
     }
 
-    /// Fetches everything.
+    /// Fetches the wanted paths. Content that is marked as lost may have come back, so it is tried.
     pub fn write(
         &mut self,
         replica: &mut dyn Conversation,
         target: &mut dyn RecoveryTarget,
+        is_wanted: impl Fn(&str) -> bool,
     ) -> Result<(), ReplicaError> {
         let mut download = Download { replica, ciphers: &mut self.log.ciphers, files: &NoFiles };
-        let mut paths = paths(&self.ledger).peekable();
+        let mut paths = paths(&self.ledger).filter(|(path, _)| is_wanted(path)).peekable();
         let mut goes_on = true;
         while goes_on && paths.peek().is_some() {
             let mut files = Vec::new();
@@ -160,19 +162,19 @@ impl Recovery {
             while parts.len() < PLANNED_MAX
                 && let Some((path, stored)) = paths.next()
             {
-                let Some(content) = stored.content() else {
-                    if !target.put(
-                        &path,
-                        &stored.entry,
-                        0,
-                        (stored.condition != Condition::Lost).then_some(&[]),
-                    ) {
+                let Present::Pieces(present) = target.present(&path, &stored.entry) else {
+                    continue;
+                };
+                let Some(content) = stored.entry.kind.content().filter(|content| content.bytes > 0)
+                else {
+                    if !target.put(&path, &stored.entry, 0, Some(&[])) {
                         return Ok(());
                     }
                     continue;
                 };
-                for piece in 0..content.pieces() {
-                    parts.push(StoredPart { key: stored.key, content, part: Part::Piece(piece) });
+                let list = StoredPart { key: stored.key, content, part: Part::List };
+                for piece in first_needed(&mut download, list, &present)?..content.pieces() {
+                    parts.push(StoredPart { part: Part::Piece(piece), ..list });
                     owners.push((files.len(), piece));
                 }
                 files.push((path, stored.entry));
@@ -186,6 +188,24 @@ impl Recovery {
         }
         Ok(())
     }
+}
+
+/// The first piece that is not present. The last one is always fetched, which completes the file.
+fn first_needed(
+    download: &mut Download,
+    list: StoredPart,
+    present: &[[u8; 32]],
+) -> Result<u32, ReplicaError> {
+    let mut first = 0;
+    if !present.is_empty() && list.content.pieces() > 1 {
+        download.parts(&[list], &mut |_, list| {
+            let wanted = list.iter().flat_map(|list| list.as_chunks::<32>().0);
+            first =
+                wanted.zip(present).take_while(|(wanted, found)| wanted == found).count() as u32;
+            true
+        })?;
+    }
+    Ok(first.min(list.content.pieces() - 1))
 }
 
 /// A file in the place of a directory gets the name of a conflict copy, as it would on a member.

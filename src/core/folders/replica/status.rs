@@ -5,6 +5,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::code::RecoveryCode;
+use super::keys::PublicKey;
 use super::protocol::{Denial, ReplicaError, ReplicaSummary};
 use super::record::LogHead;
 use crate::mesh::NodeId;
@@ -51,6 +53,10 @@ pub struct ReplicaStatus {
     pub summary: Option<ReplicaSummary>,
     /// When it was last verified, Unix milliseconds.
     pub verified_ms: Option<u64>,
+    /// The key of its recovery code.
+    pub recovery: PublicKey,
+    /// Whether a device that has lost access has made that code.
+    pub needs_code: bool,
     /// What needs attention.
     pub troubles: Vec<ReplicaTrouble>,
 }
@@ -84,8 +90,9 @@ impl ReplicaTrouble {
 impl fmt::Display for ReplicaTrouble {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            ReplicaTrouble::Failing(error) => error.fmt(f), ReplicaTrouble::Lost(count, paths) => write!(f, "it has lost the latest version of {}, which other members may have: {}", quantity(*count as u64, "file"), first_few(paths)),
-ReplicaTrouble::Removed => f.write_str("it was removed or replaced, so the folder has no replica until it is shared with --encrypted again"),
+            ReplicaTrouble::Failing(error) => error.fmt(f),
+            ReplicaTrouble::Lost(count, paths) => write!(f, "it has lost the latest version of {}, which other members may have: {}", quantity(*count as u64, "file"), first_few(paths)),
+            ReplicaTrouble::Removed => f.write_str("it was removed, replaced or dropped with its admin, so the folder has no replica until it is shared with --encrypted again"),
             ReplicaTrouble::OlderVersion => f.write_str("it runs an older version, and gets nothing until it is upgraded"),
             ReplicaTrouble::Unreadable(count, paths) => write!(f, "it lacks {} that cannot be read here: {}", quantity(*count as u64, "file"), first_few(paths)),
             ReplicaTrouble::Unvouched(count, paths) => write!(
@@ -93,7 +100,7 @@ ReplicaTrouble::Removed => f.write_str("it was removed or replaced, so the folde
             ReplicaTrouble::Incident(Incident::RolledBack) => f.write_str(
                 "its storage was rolled back or cut short. Members upload their files again, but some history is lost; check its disk"),
             ReplicaTrouble::Incident(Incident::Damaged) => f.write_str(
-                "its storage was damaged. Members upload their files again, but some history may be lost; check its disk"),
+                "its storage was damaged; check its disk. Repairs are automatic, and a verification says whether anything is lost"),
         }
     }
 }
@@ -108,6 +115,10 @@ pub enum ReplicaCommand {
     },
     /// Encrypt new data with a new key.
     Rekey,
+    /// The same, after opening the earlier keys with a recovery code.
+    Unlock(RecoveryCode),
+    /// Go on without the records that cannot be read and the files that are lost.
+    GiveUp,
     /// Decide about the changes of devices that may not write any more.
     Vouch {
         /// Whether members take them. Otherwise they become history.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::snapshot::Snapshot;
 use super::{FileVersion, LISTED_MAX, Refusal, Timelines, Versions};
 use crate::folders::history::{Fate, Listed, Record};
 use crate::folders::index::{FolderPath, Index, Row, is_within};
@@ -25,6 +26,8 @@ pub enum Source {
         trusted: bool,
         /// How far the member's clock is ahead of ours, milliseconds.
         ahead_ms: i64,
+        /// Whether its times can be relied on.
+        is_dated: bool,
     },
 }
 
@@ -78,6 +81,8 @@ pub struct Catalog {
     pub paths: BTreeMap<FolderPath, Vec<Candidate>>,
     /// When each current file came into this node's index, Unix milliseconds. Only a restore by time asks for that.
     pub current_since_ms: BTreeMap<FolderPath, u64>,
+    /// For a restore by time, unless the time means this disk.
+    pub snapshot: Option<Snapshot>,
     /// The states of the path that was asked for.
     timelines: Timelines,
     versions: usize,
@@ -100,10 +105,21 @@ impl Catalog {
                 if *listed.path == *scope {
                     self.add_state(source, &listed.record);
                 }
+                match (&mut self.snapshot, source) {
+                    (Some(snapshot), Source::Local) => {
+                        snapshot.add(None, 0, &listed.path, &listed.record)
+                    }
+                    (
+                        Some(snapshot),
+                        Source::Member { id, trusted: true, ahead_ms, is_dated: true },
+                    ) => snapshot.add(Some(id), ahead_ms, &listed.path, &listed.record),
+                    _ => {}
+                }
                 self.add_one(source, listed);
             }
         }
-        if self.versions > VERSIONS_MAX { Err(Refusal::TooMany) } else { Ok(()) }
+        let count = self.snapshot.as_ref().map_or(0, Snapshot::len).max(self.versions);
+        if count > VERSIONS_MAX { Err(Refusal::TooMany) } else { Ok(()) }
     }
 
     fn add_state(&mut self, source: Source, record: &Record) {
@@ -117,7 +133,7 @@ impl Catalog {
     }
 
     fn add_one(&mut self, source: Source, Listed { path, mut record, available }: Listed) {
-        let Source::Member { id, trusted, ahead_ms } = source else {
+        let Source::Member { id, trusted, ahead_ms, .. } = source else {
             if record.fate == Fate::Current {
                 self.current_since_ms.insert((&*path).into(), record.since_ms);
                 return;

@@ -4,6 +4,7 @@ mod ancestry;
 pub(super) mod catalog;
 pub(super) mod plan;
 mod request;
+pub(super) mod snapshot;
 pub(super) mod undo;
 
 pub use self::ancestry::Timelines;

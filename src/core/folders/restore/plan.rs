@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::catalog::{Candidate, Catalog, describe_current};
+use super::snapshot::Then;
 use super::{FileVersion, LISTED_MAX, Refusal, RestoreOptions, RestoreReport, Select};
 use crate::folders::entry::Kind;
 use crate::folders::history::Fate;
@@ -99,7 +100,8 @@ pub fn plan(
         let choice = match options.select {
             Select::At(at_ms) => {
                 let since_ms = catalog.current_since_ms.get(path).copied().unwrap_or(0);
-                at(candidates, row, since_ms, at_ms, tracked_since_ms)
+                elsewhere(catalog, path, candidates, row, at_ms >= tracked_since_ms)
+                    .unwrap_or_else(|| at(candidates, row, since_ms, at_ms, tracked_since_ms))
             }
             // This is planned by `Undo`.
             Select::BeforeRemoval => Choice::Nothing,
@@ -193,6 +195,27 @@ fn deleted<'a>(candidates: &'a [Candidate], row: Option<&Row>) -> Choice<'a> {
     match last.filter(|_| row.is_none_or(|row| !row.kind().is_live())) {
         Some(last) if candidates[last].record.fate != Fate::Moved => available(candidates, last),
         _ => Choice::Nothing,
+    }
+}
+
+/// The state of a path at a time, if other devices know it better than this node.
+fn elsewhere<'a>(
+    catalog: &Catalog,
+    path: &str,
+    candidates: &'a [Candidate],
+    row: Option<&Row>,
+    is_tracked: bool,
+) -> Option<Choice<'a>> {
+    let snapshot = catalog.snapshot.as_ref()?;
+    match snapshot.of(path) {
+        Then::AsHere => None,
+        Then::Unrecorded => (snapshot.is_on_replica && !is_tracked).then_some(Choice::Nothing),
+        Then::Deleted => Some(Choice::Nothing),
+        Then::Was(seen) if row.is_some_and(|row| row.seen() == *seen) => Some(Choice::Current),
+        Then::Was(seen) => {
+            let position = candidates.iter().rposition(|one| one.record.seen == *seen)?;
+            Some(available(candidates, position))
+        }
     }
 }
 

@@ -8,6 +8,7 @@ use super::{Purpose, Replica};
 use crate::folders::event::Answer;
 use crate::folders::folder::{Folder, Turn};
 use crate::folders::packed::PackedMap;
+use crate::folders::replica::code::RecoveryCode;
 use crate::folders::replica::protocol::{Denial, ReplicaError};
 use crate::folders::replica::record::Condition;
 use crate::folders::replica::status::ReplicaCommand;
@@ -28,6 +29,13 @@ pub(super) struct Waiting {
     command: ReplicaCommand,
     /// When it fails if there is no link.
     pub until: Time,
+    has_begun: bool,
+}
+
+impl Waiting {
+    fn rekeys(&self) -> bool {
+        matches!(self.command, ReplicaCommand::Rekey | ReplicaCommand::Unlock(_))
+    }
 }
 
 impl Replica {
@@ -56,13 +64,19 @@ impl Replica {
     }
 
     pub(super) fn is_asked_to_rekey(&self) -> bool {
-        self.commands.iter().any(|waiting| waiting.command == ReplicaCommand::Rekey)
+        self.commands.iter().any(Waiting::rekeys)
+    }
+
+    /// The recovery code that a command has brought.
+    pub(super) fn code(&self) -> Option<RecoveryCode> {
+        self.commands.iter().find_map(|waiting| match waiting.command {
+            ReplicaCommand::Unlock(code) => Some(code),
+            _ => None,
+        })
     }
 
     pub(super) fn rekeyed(&mut self, turn: &mut Turn) {
-        for waiting in
-            self.commands.extract_if(.., |waiting| waiting.command == ReplicaCommand::Rekey)
-        {
+        for waiting in self.commands.extract_if(.., |waiting| waiting.rekeys()) {
             turn.answer(waiting.job, Ok(Answer::Done(1)));
         }
     }
@@ -90,7 +104,16 @@ impl Folder {
                 turn.answer(job, Err(Refusal::TooMany))
             }
             Some(replica) => {
-                replica.commands.push(Waiting { job, command, until: turn.now + LINK_AWAITED })
+                // The log may yield more now.
+                if matches!(command, ReplicaCommand::Unlock(_)) || replica.log.doubt().is_some() {
+                    replica.restart(turn);
+                }
+                replica.commands.push(Waiting {
+                    job,
+                    command,
+                    until: turn.now + LINK_AWAITED,
+                    has_begun: false,
+                })
             }
         }
     }
@@ -100,7 +123,10 @@ impl Folder {
         if replica.is_linked {
             replica.commands.iter_mut().for_each(|waiting| waiting.until = turn.now + LINK_AWAITED);
         }
-        let Some(&Waiting { job, command, until }) = replica.commands.first() else { return };
+        let Some(&Waiting { job, command, until, has_begun }) = replica.commands.first() else {
+            return;
+        };
+        let obstacle = self.obstacle(replica);
         match command {
             _ if !self.writes_replicas() => {
                 replica.refuse_commands("this device has read-only access to the folder", turn)
@@ -108,7 +134,6 @@ impl Folder {
             _ if replica.is_older => replica.refuse_commands("it runs an older version", turn),
             _ if until <= turn.now => replica.refuse_commands("it is offline", turn),
             _ if !self.is_ready(replica) || replica.is_reading() => {}
-            ReplicaCommand::Rekey => {}
             _ if self.is_locked(replica) => replica.fail_commands(&ReplicaError::Locked, turn),
             ReplicaCommand::Verify { .. }
                 if replica.audit.as_ref().is_some_and(|audit| audit.command.is_some()) => {}
@@ -117,6 +142,23 @@ impl Folder {
                 replica.audit =
                     Some(Audit::new(Some(job), if all { Depth::All } else { Depth::Sample }, 0));
             }
+            ReplicaCommand::GiveUp if !has_begun && obstacle != Some(ReplicaError::ExposedCode) => {
+                replica.commands[0].has_begun = true;
+                // A verification names lost files only once the log is whole.
+                if obstacle.is_some() {
+                    replica.log.give_up()
+                } else {
+                    replica.amend_all(|comparison| &comparison.lost, Condition::Dropped)
+                }
+                self.serve_commands(replica, turn);
+            }
+            _ if obstacle.is_some() => {
+                obstacle.iter().for_each(|why| replica.fail_commands(why, turn))
+            }
+            ReplicaCommand::GiveUp if !replica.is_writing() => {
+                replica.answer(job, Answer::Done(1), turn)
+            }
+            ReplicaCommand::Rekey | ReplicaCommand::Unlock(_) | ReplicaCommand::GiveUp => {}
             ReplicaCommand::Vouch { .. } if replica.comparison.disputed.is_empty() => {
                 replica.answer(job, Answer::Done(0), turn)
             }
@@ -128,14 +170,20 @@ impl Folder {
         }
     }
 
-    /// Ends the reports about removed replicas and failed storage, and gives up the lost files. Returns their number.
-    pub(in crate::folders::folder) fn dismiss_incidents(&mut self) -> u64 {
-        let mut count = self.removed_replicas().len() as u64;
-        self.state.replicas.retain(|id, _| !self.access.is_removed(id));
-        let writes = self.writes_replicas();
+    /// Ends the reports about removed replicas and failed storage, and adds their number to that of
+    /// the other dismissed reports. Only if there are none at all can the user mean the lost files.
+    pub(in crate::folders::folder) fn dismiss_incidents(&mut self, mut count: u64) -> u64 {
+        count += self.removed_replicas().len() as u64;
+        self.state.replicas.retain(|id, _| {
+            self.access.roster.iter().all(|roster| roster.lost_replica(self.id.0, id).is_none())
+        });
         for replica in self.replicas.all.values_mut() {
-            count += u64::from(replica.memo.incident.take().is_some());
-            if writes && !replica.comparison.lost.is_empty() && replica.comparison.is_done() {
+            let is_shown = replica.comparison.lost.is_empty();
+            count += u64::from(replica.memo.incident.take().is_some() && is_shown);
+        }
+        let gives_up = count == 0 && self.writes_replicas();
+        for replica in self.replicas.all.values_mut().filter(|_| gives_up) {
+            if !replica.comparison.lost.is_empty() && replica.comparison.is_done() {
                 replica.amend_all(|comparison| &comparison.lost, Condition::Dropped);
                 count += 1;
             }

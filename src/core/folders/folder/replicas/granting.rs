@@ -10,6 +10,7 @@ use super::{Purpose, Replica};
 use crate::folders::folder::{Folder, Turn, own_role};
 use crate::folders::replica::job::{Draft, GrantPlan};
 use crate::folders::replica::keys::can_be_granted;
+use crate::folders::replica::protocol::ReplicaError;
 use crate::mesh::NodeId;
 use crate::mesh::access::FolderRole;
 
@@ -18,10 +19,11 @@ const GRANTS_EVERY: Duration = Duration::from_secs(2);
 
 impl Replica {
     pub(super) fn needs_checkpoint(&self) -> bool {
-        !self.log.is_whole()
-            || self.memo.contact.is_some_and(|(_, summary)| {
-                self.log.ledger.needs_checkpoint(summary.now_ms, summary.keep_s)
-            })
+        let is_due = self.memo.contact.is_some_and(|(_, summary)| {
+            self.log.ledger.needs_checkpoint(summary.now_ms, summary.keep_s)
+        });
+        self.log.whole_state().is_some()
+            && (is_due || self.log.is_damaged() || self.outgoing.needs_checkpoint)
     }
 }
 
@@ -36,14 +38,21 @@ impl Folder {
         keyring.current().is_none() && is_binding
     }
 
+    /// Why this node must not write to a replica.
+    pub(super) fn obstacle(&self, replica: &Replica) -> Option<ReplicaError> {
+        if self.is_locked(replica) {
+            return Some(ReplicaError::Locked);
+        }
+        let is_exposed = self.access.is_code_exposed(&self.id.0, &replica.id);
+        is_exposed.then_some(ReplicaError::ExposedCode).or(replica.log.doubt())
+    }
+
     /// Appends a key record if one is due. Returns whether the current key may be used.
     pub(super) fn grant_keys(&mut self, replica: &mut Replica, turn: &mut Turn) -> bool {
         let is_forced = replica.outgoing.needs_new_key || replica.is_asked_to_rekey();
         let begins_checkpoint = replica.outgoing.checkpoint.is_none() && replica.needs_checkpoint();
-        if !is_forced
-            && (self.is_locked(replica) || replica.outgoing.has_granted && !begins_checkpoint)
-        {
-            return !self.is_locked(replica);
+        if !is_forced && replica.outgoing.has_granted && !begins_checkpoint {
+            return true;
         }
         let plan = self.plan_grants(replica, is_forced, turn);
         let may_be_used = !plan.new_key;
@@ -51,7 +60,11 @@ impl Folder {
             replica.cancel(|purpose| matches!(purpose, Purpose::Upload { .. }), turn);
         }
         replica.outgoing.has_granted = may_be_used
-            && replica.keyring.latest.as_ref().is_some_and(|latest| latest.devices == plan.devices);
+            && replica
+                .keyring
+                .latest
+                .as_ref()
+                .is_some_and(|latest| latest.devices == plan.devices && latest.has_folder_key);
         let is_due = is_forced
             || (begins_checkpoint || !replica.outgoing.has_granted)
                 && replica.outgoing.grants_at <= turn.now;

@@ -1,7 +1,7 @@
 //! Keeps a folder in sync with its encrypted replicas.
 //!
 //! - `reading` follows a replica's log, and `paths` compares it with the index.
-//! - `writing` uploads and appends, and `granting` decides who gets which key.
+//! - `writing` uploads as `spacing` allows and appends, and `granting` decides who gets which key.
 //! - `verifying` checks and repairs, `commands` serves the user, and `report` describes it all.
 //!
 //! The puller knows a replica only by a stand-in id that no link has, so none of its frames can reach the replica.
@@ -11,6 +11,7 @@ mod granting;
 mod paths;
 mod reading;
 mod report;
+mod spacing;
 mod verifying;
 mod writing;
 
@@ -21,17 +22,20 @@ use std::time::Duration;
 use self::commands::Waiting;
 use self::paths::Comparison;
 use self::reading::LogView;
+use self::spacing::Spacing;
 use self::verifying::Audit;
 use self::writing::Outgoing;
 use super::wants::Origin;
 use super::{Folder, Miss, Phase, Turn};
 use crate::backoff;
 use crate::folders::contact::{Sighting, Urgency};
+use crate::folders::entry::Content;
 use crate::folders::event::Effect;
 use crate::folders::frame::NamedPart;
 use crate::folders::index::FolderPath;
 use crate::folders::link_budget::Need;
 use crate::folders::packed::PackedMap;
+use crate::folders::replica::cipher::KeyId;
 use crate::folders::replica::job::{Done, ReplicaJob, StoredPart, Task};
 use crate::folders::replica::log::Keyring;
 use crate::folders::replica::protocol::ReplicaError;
@@ -107,6 +111,13 @@ impl Replicas {
         }
     }
 
+    /// The user waits, so busy files are uploaded at once.
+    pub fn hurry(&mut self) {
+        for replica in self.all.values_mut() {
+            replica.spacing.release().for_each(|path| replica.comparison.touch(&path));
+        }
+    }
+
     fn is_touched(&self) -> bool {
         self.touched.as_ref().is_some_and(|touched| !touched.is_empty())
     }
@@ -162,6 +173,9 @@ struct Replica {
     log: LogView,
     comparison: Comparison,
     outgoing: Outgoing,
+    spacing: Spacing,
+    /// The keys of the versions that running restores may fetch.
+    listed_keys: BTreeMap<Content, KeyId>,
     audit: Option<Audit>,
     commands: Vec<Waiting>,
 }
@@ -184,6 +198,8 @@ impl Replica {
             log: LogView::default(),
             comparison: Comparison::default(),
             outgoing: Outgoing::default(),
+            spacing: Spacing::default(),
+            listed_keys: BTreeMap::new(),
             audit: None,
             commands: Vec::new(),
         }
@@ -294,6 +310,9 @@ impl Folder {
             }
             replica.is_older =
                 turn.graph.node(&replica.id).is_some_and(|node| !node.card.speaks(REPLICAS));
+            if folder.access.is_code_exposed(&folder.id.0, &replica.id) {
+                replica.cancel(|purpose| matches!(purpose, Purpose::Upload { .. }), turn);
+            }
             replica.outgoing.has_granted = false;
             if replica.log.signers.iter().any(|(id, trusted)| folder.trusts_signer(id) != *trusted)
             {
@@ -317,6 +336,14 @@ impl Folder {
             }
             replica.is_stale |= is_linked && !replica.is_linked;
             replica.is_linked = is_linked;
+            replica
+                .spacing
+                .take_due(turn.now)
+                .iter()
+                .for_each(|path| replica.comparison.touch(path));
+            if folder.jobs.is_empty() {
+                replica.listed_keys.clear();
+            }
             folder.compare_paths(replica, turn);
             folder.serve_commands(replica, turn);
             if folder.is_ready(replica) {
@@ -402,7 +429,12 @@ impl Folder {
     ) {
         self.on_replica(&stand_in(&request.0), |folder, replica| {
             let stored = |(_, content, part): &NamedPart| StoredPart {
-                key: replica.log.ledger.key_of(content).unwrap_or_default(),
+                key: replica
+                    .log
+                    .ledger
+                    .key_of(content)
+                    .or(replica.listed_keys.get(content).copied())
+                    .unwrap_or_default(),
                 content: *content,
                 part: *part,
             };
@@ -427,7 +459,7 @@ impl Folder {
     ) -> Option<u64> {
         let id = self.replicas.is_source(source).then(|| stand_in(source))?;
         self.on_replica(&id, |folder, replica| {
-            folder.start(replica, Purpose::History, Task::History(path.clone()), turn)
+            folder.start(replica, Purpose::History, Task::History(path.clone(), turn.unix_ms), turn)
         })
     }
 
@@ -465,9 +497,9 @@ impl Folder {
         let uploads = self.writes_replicas()
             && replica.writing.at <= now
             && !self.is_locked(replica)
-            && (replica.comparison.has_uploads()
-                || !replica.outgoing.ready.is_empty()
-                || replica.audit.is_some());
+            && (replica.audit.is_some()
+                || self.obstacle(replica).is_none()
+                    && (replica.comparison.has_uploads() || !replica.outgoing.ready.is_empty()));
         let is_due = replica.is_stale
             || replica.comparison.incoming() > 0
             || !replica.commands.is_empty()
@@ -508,7 +540,11 @@ impl Folder {
                 replica.outgoing.skipped.at,
                 replica.outgoing.grants_at,
             ];
-            let deadlines = replica.commands.iter().map(|waiting| waiting.until);
+            let deadlines = replica
+                .commands
+                .iter()
+                .map(|waiting| waiting.until)
+                .chain(replica.spacing.next_due());
             waits.into_iter().chain(deadlines).chain(compares.then(|| now + BREATH))
         });
         times.filter(|at| *at > now).min()

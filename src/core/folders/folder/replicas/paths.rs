@@ -127,8 +127,8 @@ impl Folder {
                 theirs.version > row.entry.version && theirs.kind != row.entry.kind
             });
             return match slot.stored.condition {
+                Condition::Lost if is_news => Step::Lost,
                 _ if !is_news || is_ignored() => row.map_or(Step::Nothing, Step::Upload),
-                Condition::Lost => Step::Lost,
                 _ => Step::Ask,
             };
         }

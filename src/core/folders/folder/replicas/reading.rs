@@ -41,6 +41,12 @@ pub(super) struct LogView {
     /// Whether the last job has reached its end, and whether any job has.
     pub is_at_end: bool,
     pub was_read: bool,
+    /// Whether it is read from its oldest record, because it has a gap.
+    with_history: bool,
+    /// The last record that only this node's copy had.
+    lacking: Option<u64>,
+    /// The user has given up the unreadable records before this number.
+    given_up: u64,
     /// The devices that have written records, and whether each was trusted when they were read.
     pub signers: BTreeMap<NodeId, bool>,
     /// The last record of each trusted writer.
@@ -49,9 +55,45 @@ pub(super) struct LogView {
     compared: Option<(u64, u64)>,
 }
 
+/// All states of a replica, with all their content. A checkpoint needs that, because whatever it
+/// does not repeat expires.
+pub(super) struct WholeState<'a>(&'a Ledger);
+
+impl<'a> WholeState<'a> {
+    pub fn ledger(&self) -> &'a Ledger {
+        self.0
+    }
+}
+
 impl LogView {
     pub fn is_whole(&self) -> bool {
         self.position.is_none_or(|position| position.is_whole())
+    }
+
+    /// Whether a recovery could not read the present state from the replica.
+    pub fn is_damaged(&self) -> bool {
+        !self.is_whole()
+            || self.position.is_some_and(|position| self.lacking >= Some(position.base))
+    }
+
+    /// Why the replica may have states that this node does not know.
+    pub fn doubt(&self) -> Option<ReplicaError> {
+        let position = self.position.filter(|position| self.is_at_end && !position.is_whole())?;
+        let why = if position.is_undecryptable {
+            ReplicaError::Undecryptable
+        } else {
+            ReplicaError::Incomplete
+        };
+        (position.whole_from > self.given_up).then_some(why)
+    }
+
+    pub fn whole_state(&self) -> Option<WholeState<'_>> {
+        let is_whole = self.is_at_end && self.doubt().is_none() && !self.ledger.has_lost();
+        is_whole.then_some(WholeState(&self.ledger))
+    }
+
+    pub fn give_up(&mut self) {
+        self.given_up = self.position.map_or(0, |position| position.whole_from);
     }
 }
 
@@ -67,6 +109,13 @@ impl Folder {
             replica.poll_at =
                 turn.now + if saves_power { LOW_POWER_POLL_EVERY } else { POLL_EVERY };
             replica.is_stale = true;
+            // The records may have come back.
+            if replica.log.doubt() == Some(ReplicaError::Incomplete)
+                && replica.is_linked
+                && replica.audit.is_none()
+            {
+                replica.restart(turn);
+            }
             // This keeps a direct link, and dials a replica that the mesh does not reach.
             if !replica.is_reachable || turn.direct.contains(&replica.id) {
                 turn.out.push(Effect::NeedLink { peer: replica.id });
@@ -78,7 +127,13 @@ impl Folder {
             && !replica.uses_log()
         {
             replica.is_stale = false;
-            let task = Task::Read { from: replica.log.position, seen: replica.memo.seen };
+            let task = Task::Read {
+                from: replica.log.position,
+                seen: replica.memo.seen,
+                with_history: replica.log.with_history,
+                audits: replica.audit.is_some(),
+                code: replica.code().filter(|_| replica.log.position.is_none()),
+            };
             self.start(replica, Purpose::Read, task, turn);
         }
     }
@@ -119,19 +174,20 @@ impl Folder {
     }
 
     pub(super) fn log_read(&mut self, replica: &mut Replica, page: LogPage, turn: &mut Turn) {
-        let LogPage { summary, keyring, position, records } = page;
+        let LogPage { summary, keyring, position, records, lacking } = page;
         let opens_more = keyring.keys.len() > replica.keyring.keys.len()
             && !(replica.log.is_whole() && position.is_whole());
         replica.outgoing.has_granted &= keyring.latest == replica.keyring.latest;
         replica.keyring = Arc::new(keyring);
         replica.reading = Retry::default();
-        if replica
-            .memo
-            .contact
-            .replace((turn.unix_ms, summary))
-            .is_some_and(|(_, old)| old.room < summary.room)
-        {
-            replica.outgoing.skipped.at = turn.now;
+        if let Some((_, old)) = replica.memo.contact.replace((turn.unix_ms, summary)) {
+            if old.room < summary.room {
+                replica.outgoing.skipped.at = turn.now;
+            }
+            // The replica has repaired itself.
+            if old.damaged_ms < summary.damaged_ms && old.missing == 0 && summary.missing == 0 {
+                self.note_incident(replica, Incident::Damaged, turn);
+            }
         }
         if opens_more {
             return replica.restart(turn);
@@ -143,9 +199,13 @@ impl Folder {
             let at_ms = turn.unix_ms.saturating_sub(summary.now_ms.saturating_sub(record.at_ms));
             self.follow_record(replica, record, at_ms, turn);
         }
+        replica.log.lacking = replica.log.lacking.max(lacking);
         if replica.log.position.replace(position).is_none_or(|old| old.base < position.base) {
-            for path in replica.log.ledger.rebase(position.base) {
-                replica.comparison.touch(&path);
+            // A checkpoint with a gap may have repeated any of the earlier states.
+            if position.is_whole() {
+                for path in replica.log.ledger.rebase(position.base) {
+                    replica.comparison.touch(&path);
+                }
             }
             replica.outgoing.checkpoint = None;
             // Members that begin to read at the base need a new confirmation.
@@ -163,10 +223,15 @@ impl Folder {
             replica.is_stale = true;
             return;
         }
+        if !position.is_whole() && !replica.log.with_history && !self.is_locked(replica) {
+            replica.restart(turn);
+            replica.log.with_history = true;
+            return;
+        }
         if !std::mem::replace(&mut replica.log.was_read, true) {
             replica.comparison.sweep();
         }
-        if !position.is_whole() && !self.is_locked(replica) {
+        if replica.log.is_damaged() && (position.is_whole() || !position.is_undecryptable) {
             self.note_incident(replica, Incident::Damaged, turn);
             replica.audit.iter_mut().for_each(|audit| audit.report.log_repaired = true);
         }
@@ -197,7 +262,7 @@ impl Folder {
         }
         // An old log may have files whose deletion this node has forgotten.
         let may_revive = self.state.horizon_ns.is_some()
-            && replica.memo.incident.is_some()
+            && (replica.memo.incident == Some(Incident::RolledBack) || replica.log.with_history)
             && !replica.log.was_read;
         replica.log.ledger.count_record();
         for (path, mut stored) in content.changes.into_vec() {
@@ -248,12 +313,15 @@ impl Folder {
         turn: &mut Turn,
     ) {
         let reader = Reader { peer: Some(stand_in(&replica.id)), query };
-        let Ok(Done::History(now_ms, versions)) = result else {
+        let Ok(Done::History(history)) = result else {
             return self.listed(reader, 0, Err(String::new()), turn);
         };
-        let versions = versions.into_iter().map(|(mut listed, key)| {
+        let now_ms = history.now_ms;
+        self.date_listing(query, now_ms, |at_ms| history.covers(at_ms), turn);
+        let versions = history.versions.into_iter().map(|(mut listed, key)| {
             if let Some(content) = listed.record.seen.kind.content().filter(|_| listed.available) {
                 replica.log.ledger.note_key(&content, key);
+                replica.listed_keys.insert(content, key);
             }
             // What is not applied here can still be restored.
             if listed.record.fate == Fate::Current

@@ -33,7 +33,8 @@ impl Folder {
         }
         let is_unsure = self.replicas.is_touched()
             || !replica.comparison.is_done()
-            || !replica.log.is_whole()
+            || replica.log.is_damaged()
+            || self.obstacle(replica).is_some()
             || self.writes_replicas()
                 && replica
                     .keyring
@@ -49,8 +50,13 @@ impl Folder {
         let writes = replica.is_linked
             && self.writes_replicas()
             && replica.writing.error.is_none()
-            && !self.is_locked(replica);
-        let owes = writes && (!replica.outgoing.has_granted || self.owes_confirmation(replica));
+            && self.obstacle(replica).is_none();
+        let is_unaudited = replica
+            .memo
+            .contact
+            .is_some_and(|(_, summary)| summary.damaged_ms != replica.memo.damaged_ms);
+        let owes = writes
+            && (is_unaudited || !replica.outgoing.has_granted || self.owes_confirmation(replica));
         replica.is_online()
             && replica.reading.error.is_none()
             && (replica.is_reading() || !replica.comparison.is_done() || owes)
@@ -88,7 +94,9 @@ impl Folder {
     /// The names of the replicas that were removed from the network, unless the folder has another one.
     pub(in crate::folders::folder) fn removed_replicas(&self) -> Vec<String> {
         let known = self.state.replicas.keys().filter(|_| self.replicas.all.is_empty());
-        known.filter_map(|id| self.access.roster.as_ref()?.former_names.get(id).cloned()).collect()
+        known
+            .filter_map(|id| self.access.roster.as_ref()?.lost_replica(self.id.0, id).cloned())
+            .collect()
     }
 
     pub(in crate::folders::folder) fn replica_statuses(
@@ -122,6 +130,8 @@ impl Folder {
                     name: self.name_of(replica),
                     summary: memo.contact.map(|(_, summary)| summary),
                     verified_ms: memo.verified_ms,
+                    recovery: replica.listed.recovery,
+                    needs_code: self.obstacle(replica) == Some(ReplicaError::ExposedCode),
                     troubles: self.troubles_of(replica),
                 }),
             }
@@ -139,7 +149,7 @@ impl Folder {
             }
             error => Some(error),
         });
-        let error = error.or(self.is_locked(replica).then_some(ReplicaError::Locked));
+        let error = error.or(self.obstacle(replica));
         let error = error.or((!outgoing.unfitting.is_empty()).then_some(Denial::Full.into()));
         let mut all = Vec::from_iter(
             replica

@@ -100,9 +100,11 @@ impl Folder {
             }
             Stage::Repairs | Stage::Recount | Stage::Finished => None,
         };
-        let is_repaired =
-            !replica.is_writing() && replica.log.is_whole() && replica.comparison.is_done();
-        let is_sound = audit.damaged.is_empty() && !audit.report.log_repaired;
+        let is_repaired = !replica.is_writing() && replica.comparison.is_done()
+            || self.obstacle(replica).is_some();
+        let is_sound = audit.damaged.is_empty()
+            && !replica.needs_checkpoint()
+            && replica.outgoing.checkpoint.is_none();
         if matches!(audit.stage, Stage::Repairs | Stage::Recount) && (is_repaired || is_sound) {
             audit.stage = Stage::Recount;
             task = Some(Task::Scrub(u64::MAX));
@@ -131,24 +133,56 @@ impl Folder {
             }
             Done::Checked(flaws) => {
                 let (files, last, decrypted) = std::mem::take(&mut audit.checking);
+                let is_first = matches!(&audit.stage, Stage::Files(after) if after.is_empty());
                 audit.stage = Stage::Files(last);
                 audit.report.decrypted += decrypted;
                 for (path, content) in files {
                     audit.report.files += 1;
                     audit.report.bytes += content.bytes;
-                    let slot = flaws.get(&content).and_then(|_| replica.log.ledger.get(&path));
-                    if let Some(slot) = slot.filter(|slot| slot.stored.content() == Some(content)) {
-                        audit.damaged.insert(path.clone(), content);
-                        replica.outgoing.amend(path, slot, Condition::Lost);
+                    let slot = replica.log.ledger.get(&path);
+                    let Some(slot) =
+                        slot.filter(|slot| slot.stored.entry.kind.content() == Some(content))
+                    else {
+                        continue;
+                    };
+                    let was_lost = slot.stored.condition == Condition::Lost;
+                    let is_lost = flaws.contains_key(&content);
+                    audit.damaged.extend((was_lost || is_lost).then(|| (path.clone(), content)));
+                    replica.outgoing.needs_new_key |=
+                        !was_lost && flaws.get(&content) == Some(&Flaw::Forged);
+                    if was_lost != is_lost {
+                        replica.outgoing.amend(
+                            path,
+                            slot,
+                            if is_lost { Condition::Lost } else { self.regained() },
+                        );
                     }
                 }
-                replica.outgoing.needs_new_key |= flaws.values().any(|flaw| *flaw == Flaw::Forged);
+                // A replica can purge only the versions from before the last checkpoint.
+                let is_tight = !replica.outgoing.unfitting.is_empty()
+                    || replica
+                        .memo
+                        .contact
+                        .is_some_and(|(_, summary)| summary.room < summary.bytes);
+                replica.outgoing.needs_checkpoint |= is_first
+                    && audit.command.is_some()
+                    && is_tight
+                    && replica.log.ledger.has_replaced();
                 if !flaws.is_empty() {
                     self.note_incident(replica, Incident::Damaged, turn);
                 }
             }
             _ => debug_assert!(false, "a verification starts no other jobs"),
         }
+    }
+
+    /// The condition of lost content that has come back. The mark has hidden who had written it.
+    fn regained(&self) -> Condition {
+        let distrusts = self.access.roster.iter().any(|roster| {
+            let mut restricted = roster.folders.keys().filter(|(folder, _)| *folder == self.id.0);
+            !roster.removed.is_empty() || restricted.any(|key| !roster.replicas.contains_key(key))
+        });
+        if distrusts { Condition::Unvouched } else { Condition::Sound }
     }
 
     fn end_audit(&mut self, replica: &mut Replica, audit: Audit, turn: &mut Turn) {
@@ -176,11 +210,16 @@ impl Folder {
         if depth != Depth::Presence {
             memo.scrubbing = None;
             memo.scrubbed_ms = turn.unix_ms;
-            memo.verified_ms = Some(turn.unix_ms);
+            if !replica.log.is_damaged() {
+                memo.verified_ms = Some(turn.unix_ms);
+            }
         }
         self.state_changed(turn.now);
-        if let Some(job) = command {
-            replica.answer(job, Answer::Verified(report), turn);
+        report.log_repaired &= !replica.log.is_damaged();
+        match (command, self.obstacle(replica)) {
+            (Some(job), None) => replica.answer(job, Answer::Verified(report), turn),
+            (Some(_), Some(obstacle)) => replica.fail_commands(&obstacle, turn),
+            (None, _) => {}
         }
     }
 }
@@ -190,30 +229,31 @@ fn next_check(replica: &Replica, after: &str, audit: &mut Audit, turn: &mut Turn
     let mut files = Vec::new();
     let mut contents = Vec::new();
     let mut sample = Vec::new();
+    let mut drawn = Vec::new();
     let mut last = None;
     let mut slots = replica.log.ledger.after(after).take(CHECKED_AT_ONCE);
-    while (sample.len() < CHECKED_AT_ONCE || audit.depth != Depth::All)
+    while sample.len() < CHECKED_AT_ONCE
         && let Some((path, slot)) = slots.next()
     {
         last = Some(path.clone());
-        let Some(content) = slot.stored.content() else {
-            let lost = slot
-                .stored
-                .entry
-                .kind
-                .content()
-                .filter(|_| slot.stored.condition == Condition::Lost);
-            audit.damaged.extend(lost.map(|content| (path, content)));
+        let Some(content) = slot.stored.entry.kind.content().filter(|content| content.bytes > 0)
+        else {
             continue;
         };
         let key = slot.stored.key;
         let some = turn.rng.below(content.pieces().into()) as u32;
         let pieces = match audit.depth {
+            _ if slot.stored.condition == Condition::Lost => 0..content.pieces(),
             Depth::Presence => 0..0,
             Depth::Sample => some..some + 1,
             Depth::All => 0..content.pieces(),
         };
-        sample.extend(pieces.map(|piece| StoredPart { key, content, part: Part::Piece(piece) }));
+        let parts = if audit.depth == Depth::Sample && slot.stored.content().is_some() {
+            &mut drawn
+        } else {
+            &mut sample
+        };
+        parts.extend(pieces.map(|piece| StoredPart { key, content, part: Part::Piece(piece) }));
         contents.push((key, content));
         files.push((path, content));
     }
@@ -221,10 +261,8 @@ fn next_check(replica: &Replica, after: &str, audit: &mut Audit, turn: &mut Turn
         audit.stage = Stage::Repairs;
         return None;
     };
-    if audit.depth == Depth::Sample {
-        turn.rng.shuffle(&mut sample);
-        sample.truncate(SAMPLE);
-    }
+    turn.rng.shuffle(&mut drawn);
+    sample.extend(drawn.into_iter().take(SAMPLE));
     audit.checking =
         (files, last, sample.iter().map(|one| u64::from(one.content.part_bytes(one.part))).sum());
     Some(Task::Check { contents, sample })

@@ -64,6 +64,7 @@ pub(super) struct Outgoing {
     /// The earliest time for the next key record that no command asks for.
     pub grants_at: Time,
     pub needs_new_key: bool,
+    pub needs_checkpoint: bool,
 }
 
 impl Outgoing {
@@ -82,6 +83,7 @@ impl Outgoing {
 impl Replica {
     pub(super) fn appended(&mut self, turn: &mut Turn) {
         let (checkpoint, has_new_key) = std::mem::take(&mut self.outgoing.appending);
+        self.outgoing.needs_checkpoint &= checkpoint.is_none();
         self.outgoing.checkpoint = checkpoint;
         self.writing = Retry::default();
         if has_new_key {
@@ -117,6 +119,7 @@ impl Replica {
             || !uploading.is_empty()
             || !ready.is_empty()
             || checkpoint.is_some()
+            || self.needs_checkpoint()
             || self.uses_log()
     }
 }
@@ -144,6 +147,7 @@ impl Folder {
     pub(super) fn write_replica(&mut self, replica: &mut Replica, turn: &mut Turn) {
         if !self.writes_replicas()
             || turn.now < replica.writing.at
+            || self.obstacle(replica).is_some()
             || !self.grant_keys(replica, turn)
         {
             return;
@@ -199,6 +203,10 @@ impl Folder {
             };
             if let Some(content) = stored.content() {
                 let known = replica.log.ledger.key_of(&content);
+                let is_edit = known.is_none() && replica.log.ledger.get(&path).is_some();
+                if is_edit && !replica.spacing.admits(&path, content, turn.now) {
+                    continue;
+                }
                 bytes += if known.is_none() { content.bytes } else { 0 };
                 files.push((
                     FileState { folder: self.id, path: path.clone(), content, stamp },
@@ -273,8 +281,11 @@ impl Folder {
         });
         let mut base = position.base;
         let mut next = None;
-        if let Some(checkpoint) = &outgoing.checkpoint {
-            let mut slots = ledger.after(&checkpoint.repeated);
+        let loses = outgoing.ready.values().any(|one| one.stored.condition == Condition::Lost);
+        let whole = replica.log.whole_state().filter(|_| !loses);
+        outgoing.checkpoint.take_if(|_| whole.is_none());
+        if let Some((checkpoint, whole)) = outgoing.checkpoint.as_ref().zip(whole) {
+            let mut slots = whole.ledger().after(&checkpoint.repeated);
             let mut repeated = checkpoint.repeated.clone();
             while !changes.is_full()
                 && let Some((path, Slot { number, stored })) = slots.next()

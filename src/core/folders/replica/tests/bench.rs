@@ -9,6 +9,7 @@ use super::memory::Memory;
 use crate::folders::entry::{Content, Entry, Kind};
 use crate::folders::event::FileState;
 use crate::folders::layout::Part;
+use crate::folders::replica::archive::{Archive, Moment};
 use crate::folders::replica::cipher::{Cipher, Sealer};
 use crate::folders::replica::code::RecoveryCode;
 use crate::folders::replica::host::{Host, HostState};
@@ -21,7 +22,7 @@ use crate::folders::replica::protocol::{
 use crate::folders::replica::record::{
     Condition, LogRecord, PathChange, RecordContent, RecordHeader, StoredEntry,
 };
-use crate::folders::replica::recovery::{Recovery, RecoveryError, RecoveryTarget};
+use crate::folders::replica::recovery::{RecoveryError, RecoveryTarget};
 use crate::folders::replica::{FORMAT, decode, encode};
 use crate::folders::{FolderKey, Version};
 use crate::mesh::NodeId;
@@ -132,7 +133,7 @@ impl Bench {
 
     pub fn reopen(&mut self) {
         self.host = Host::open(self.disk.clone(), self.host.state).unwrap();
-        self.host.sync().unwrap();
+        self.host.sync();
     }
 
     /// Lets the replica run.
@@ -156,7 +157,7 @@ impl Bench {
             keyring,
         };
         let seed = Sha256::digest(encode(&self.transcript.len())).into();
-        let done = job.run(self, &file, &device(), seed);
+        let done = job.run(self, &file, None, &device(), seed);
         self.answers.clear();
         done
     }
@@ -167,7 +168,7 @@ impl Bench {
         base: u64,
         grants: Option<GrantPlan>,
     ) -> Result<(), ReplicaError> {
-        let position = Position { head: self.summary().head, base, whole_from: 0 };
+        let position = Position { head: self.summary().head, base, ..Position::at(0) };
         let draft = Draft { changes, position, base, digest: 0, grants };
         let Done::Log(page) = self.run(Task::Append(draft), &[])? else { panic!("no page") };
         self.keyring = page.keyring;
@@ -250,10 +251,12 @@ impl Bench {
 
     /// The files at a time, and whether the log was whole.
     pub fn recover(&mut self, at_ms: Option<u64>) -> Result<(Files, bool), RecoveryError> {
-        let mut recovery = Recovery::open(self, &code(), at_ms)?;
+        let moment =
+            at_ms.map_or(Moment::Latest, |at_ms| Moment::Time { at_ms, now_ms: self.unix_ms });
+        let mut recovery = Archive::open(self, &code())?.state(self, moment)?;
         let mut files = Files::new();
-        recovery.write(self, &mut files)?;
-        Ok((files, recovery.is_whole))
+        recovery.write(self, &mut files, |_| true)?;
+        Ok((files, recovery.is_whole && recovery.is_dated))
     }
 
     #[track_caller]

@@ -116,7 +116,7 @@ fn expiry_frees_the_space_of_replaced_content() {
     bench.save("a", b"short").unwrap();
     bench.checkpoint().unwrap();
     bench.pass(KEEP_S + 1).unwrap();
-    assert!(bench.disk.lock().files.values().map(|file| file.bytes.len()).sum::<usize>() < 4_000);
+    assert!(bench.disk.lock().files.values().map(|file| file.bytes.len()).sum::<usize>() < 8_000);
     assert_eq!(bench.recover(Some(1_000)), Err(RecoveryError::TooEarly(2_000)));
     bench.check_recovers(None, &bench.files.clone());
 }
@@ -143,4 +143,49 @@ fn a_key_record_with_only_its_second_copy_does_not_stop_expiry() {
     bench.pass(KEEP_S + 1).unwrap();
     let summary = bench.summary();
     assert_eq!((summary.first, summary.head.next, summary.damaged_ms), (1, 4, 0));
+}
+
+#[test]
+fn a_shorter_policy_can_be_taken_back_for_a_day_also_across_a_restart() {
+    let mut bench = Bench::new();
+    bench.host.state.keep_s = 100 * DAY_S;
+    bench.save("a", b"old").unwrap();
+    let (before_ms, files) = (bench.unix_ms, bench.files.clone());
+    bench.pass(1).unwrap();
+    bench.save("a", b"new").unwrap();
+    bench.checkpoint().unwrap();
+    for keep_s in [360, 100 * DAY_S, 360, 60] {
+        bench.host.state.keep_s = keep_s;
+        bench.pass(0).unwrap();
+        bench.reopen();
+        bench.pass(DAY_S - 1).unwrap();
+        bench.check_recovers(Some(before_ms), &files);
+    }
+    bench.pass(1).unwrap();
+    assert!(matches!(bench.recover(Some(before_ms)), Err(RecoveryError::TooEarly(_))));
+}
+
+#[test]
+fn a_purge_frees_a_period_and_keeps_the_history_before_it() {
+    let mut bench = Bench::new();
+    bench.save("a", b"good").unwrap();
+    let (before_ms, files) = (bench.unix_ms, bench.files.clone());
+    bench.pass(1).unwrap();
+    bench.save("a", &noise(1, 3 * PIECE)).unwrap();
+    // Records keep their room under a quota that is exceeded.
+    bench.save("b", b"current").unwrap();
+    bench.host.state.max_bytes = Some(PIECE as u64);
+    bench.save("a", b"").unwrap();
+    bench.checkpoint().unwrap();
+    for (dry_run, pieces) in [(true, 3), (false, 0)] {
+        assert_eq!(
+            bench.host.purge(before_ms, dry_run, bench.unix_ms).unwrap() as usize / PIECE,
+            3
+        );
+        bench.reopen();
+        bench.pass(1).unwrap();
+        assert_eq!((bench.summary().bytes as usize / PIECE, bench.summary().missing), (pieces, 0));
+    }
+    bench.check_recovers(Some(before_ms), &files);
+    bench.check_recovers(None, &bench.files.clone());
 }

@@ -1,6 +1,7 @@
 //! A replica's directory in memory. The folder simulator uses it, too.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::{Mutex, MutexGuard};
 
 use super::{Denial, Storage, Text};
@@ -16,6 +17,10 @@ pub struct Directory {
     pub files: BTreeMap<String, File>,
     /// Number of changes that succeed before all others fail.
     pub changes_left: Option<usize>,
+    /// Number of changes so far.
+    pub changes: u64,
+    /// The parts of files that cannot be read, until the file is removed.
+    pub unreadable: Vec<(String, Range<u64>)>,
 }
 
 #[derive(Default)]
@@ -46,6 +51,7 @@ impl Memory {
         if let Some(left) = &mut directory.changes_left {
             *left = left.checked_sub(1).ok_or_else(failure)?;
         }
+        directory.changes += 1;
         Ok(directory)
     }
 }
@@ -60,6 +66,12 @@ impl Storage for Memory {
     }
 
     fn read(&self, file: &str, offset: u64, bytes: usize) -> Result<Vec<u8>, Denial> {
+        let is_hit = |(name, bad): &(String, Range<u64>)| {
+            name == file && offset < bad.end && bad.start < offset + bytes as u64
+        };
+        if self.lock().unreadable.iter().any(is_hit) {
+            return Err(failure());
+        }
         let range = offset as usize..offset as usize + bytes;
         self.lock()
             .files
@@ -70,9 +82,14 @@ impl Storage for Memory {
 
     fn write(&self, name: &str, offset: u64, bytes: &[u8]) -> Result<(), Denial> {
         let mut directory = self.change()?;
-        let file = directory.files.entry(name.into()).or_default();
-        assert_eq!(file.bytes.len() as u64, offset, "{name} is append-only");
-        file.bytes.extend_from_slice(bytes);
+        if offset > 0 && !directory.files.contains_key(name) {
+            return Err(failure());
+        }
+        let file = &mut directory.files.entry(name.into()).or_default().bytes;
+        let range = offset as usize..offset as usize + bytes.len();
+        assert!(file.len() == range.start || !name.ends_with(".pack"), "{name} is append-only");
+        file.resize(file.len().max(range.end), 0);
+        file[range].copy_from_slice(bytes);
         Ok(())
     }
 
@@ -84,7 +101,9 @@ impl Storage for Memory {
     }
 
     fn remove(&self, file: &str) -> Result<(), Denial> {
-        self.change()?.files.remove(file);
+        let mut directory = self.change()?;
+        directory.files.remove(file);
+        directory.unreadable.retain(|(name, _)| name != file);
         Ok(())
     }
 

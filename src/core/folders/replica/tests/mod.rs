@@ -1,6 +1,7 @@
 //! Tests of the format and the host, with real bytes. The members' decisions are tested in the folder simulator.
 
 mod bench;
+mod damage;
 mod durability;
 mod expiry;
 mod memory;

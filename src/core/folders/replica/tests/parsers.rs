@@ -4,8 +4,11 @@ use super::bench::{Bench, KEY, code, noise};
 use crate::folders::FolderId;
 use crate::folders::replica::cipher::{Cipher, Sealer, StorageKey, Unsealer};
 use crate::folders::replica::code::{BadCode, RecoveryCode};
+use crate::folders::replica::contents::Contents;
+use crate::folders::replica::item::with_checksum;
 use crate::folders::replica::keys::SecretKey;
 use crate::folders::replica::packs::PackItem;
+use crate::folders::replica::parity;
 use crate::folders::replica::protocol::{Greeting, ReplicaRequest, ReplicaResponse};
 use crate::folders::replica::record::LogRecord;
 use crate::folders::replica::{decode, encode};
@@ -102,4 +105,21 @@ fn a_greeting_proves_only_its_own_key_on_its_own_stream() {
     assert!(greeting.is_proved(b"here") && !greeting.is_proved(b"there"));
     greeting.key = SecretKey::of_folder(&KEY).public();
     assert!(!greeting.is_proved(b"here"));
+}
+
+#[test]
+fn changed_parity_and_contents_are_refused_and_forged_ones_cause_no_panic() {
+    let pack = noise(1, 300);
+    let entry = parity::of(&pack);
+    let contents = Bench::new().disk.lock().files["contents-0"].bytes.clone();
+    assert!(parity::Entry::read(&entry).is_some() && Contents::decode(&contents).is_some());
+    for sound in [entry, contents] {
+        assert!(mutations(&sound).all(
+            |bytes| parity::Entry::read(&bytes).is_none() && Contents::decode(&bytes).is_none()
+        ));
+        for forged in mutations(&sound[..sound.len() - 8]).map(with_checksum) {
+            parity::Entry::read(&forged).inspect(|entry| entry.mend(&mut pack.clone()));
+            Contents::decode(&forged).iter_mut().for_each(|contents| contents.follow(1, 2));
+        }
+    }
 }

@@ -1,9 +1,10 @@
 //! What goes in comes out, and only with the recovery code.
 
-use super::bench::{Bench, KEY, PIECE, noise};
+use super::bench::{Bench, KEY, PIECE, code, noise};
 use crate::folders::is_conflict;
+use crate::folders::replica::archive::{Archive, Moment};
 use crate::folders::replica::code::RecoveryCode;
-use crate::folders::replica::recovery::{Recovery, RecoveryError};
+use crate::folders::replica::recovery::RecoveryError;
 
 #[test]
 fn every_earlier_state_is_recovered_across_new_keys_and_checkpoints() {
@@ -32,7 +33,7 @@ fn the_storage_shows_no_plain_text_and_opens_with_no_other_code() {
         );
     }
     let other = RecoveryCode::new(&KEY, [8; 32]);
-    assert_eq!(Recovery::open(&mut bench, &other, None).err(), Some(RecoveryError::WrongCode));
+    assert_eq!(Archive::open(&mut bench, &other).err(), Some(RecoveryError::WrongCode));
 }
 
 #[test]
@@ -58,7 +59,7 @@ fn a_path_that_leaves_the_folder_is_not_recovered() {
 fn a_resumed_upload_and_an_edit_store_only_the_missing_pieces() {
     let mut bench = Bench::new();
     let mut bytes = noise(1, 4 * PIECE);
-    bench.disk.lock().changes_left = Some(3);
+    bench.disk.lock().changes_left = Some(7);
     bench.save("a", &bytes).unwrap_err();
     bench.disk.lock().changes_left = None;
     for pieces in [4, 5] {
@@ -67,4 +68,42 @@ fn a_resumed_upload_and_an_edit_store_only_the_missing_pieces() {
         bytes[0] ^= 1;
     }
     bench.check_recovers(None, &bench.files.clone());
+}
+
+#[test]
+fn a_clock_that_was_wrong_once_spoils_only_the_times_that_it_leaves_open() {
+    const DAY_MS: u64 = 86_400_000;
+    // The third save is on day 130. Each case has the date that it gets, and the doubtful days.
+    for (wrong, doubtful) in [(900, 120..140), (0, 120..140), (145, 140..145)] {
+        let mut bench = Bench::new();
+        bench.unix_ms = 100 * DAY_MS;
+        bench.checkpoint().unwrap();
+        bench.pass(super::bench::KEEP_S + 1).unwrap();
+        for day in [110, 120, 130, 140, 150] {
+            bench.unix_ms = DAY_MS * if day == 130 { wrong } else { day };
+            bench.save("a", &[day as u8]).unwrap();
+        }
+        for day in [111, 121, 141, 146, 151] {
+            let (files, is_certain) = bench.recover(Some(day * DAY_MS)).unwrap();
+            assert_eq!(is_certain, !doubtful.contains(&day), "{wrong} {day}");
+            assert!(!is_certain || files["a"] == [(day / 10 * 10) as u8], "{wrong} {day}");
+        }
+    }
+}
+
+#[test]
+fn changes_are_listed_without_repetitions_and_select_a_state() {
+    let mut bench = Bench::new();
+    bench.save("a", b"one").unwrap();
+    bench.save("b", b"other").unwrap();
+    bench.checkpoint().unwrap();
+    bench.save("a", b"two").unwrap();
+    let open = |bench: &mut Bench| Archive::open(bench, &code()).unwrap();
+    let (changes, is_whole) = open(&mut bench).changes(&mut bench, |path| path == "a").unwrap();
+    let counts = Vec::from_iter(changes.iter().map(|one| (one.number, one.added, one.modified)));
+    assert_eq!((counts, is_whole), (vec![(1, 1, 0), (5, 0, 1)], true));
+    let mut paths =
+        |number| Ok(open(&mut bench).state(&mut bench, Moment::Change(number))?.paths().count());
+    assert_eq!([1, 2, 6].map(&mut paths), [Ok(1), Ok(2), Err(RecoveryError::NoSuchChange(6))]);
+    assert_eq!(open(&mut bench).folder_key(), Some(KEY));
 }

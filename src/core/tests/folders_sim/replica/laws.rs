@@ -4,12 +4,10 @@ use std::collections::BTreeMap;
 
 use kith_core::folders::entry::Entry;
 use kith_core::folders::index::is_within;
-use kith_core::folders::replica::protocol::Right;
+use kith_core::folders::replica::archive::Moment;
 use kith_core::folders::replica::record::Condition;
-use kith_core::folders::replica::recovery::Recovery;
 use kith_core::folders::status::MemberStatus;
 
-use super::CODE;
 use crate::world::{World, replica_id};
 
 /// A recovery reads the whole log, so during a run it is tried only after this many further records.
@@ -23,8 +21,7 @@ impl World {
 
     /// What the recovery code yields.
     pub fn recover(&mut self, r: usize) -> BTreeMap<String, Entry> {
-        let recovery =
-            Recovery::open(&mut self.replicas[r].session(Ok(Right::Read), 0), &CODE, None).unwrap();
+        let recovery = self.replicas[r].recovery(Moment::Latest).unwrap();
         assert!(recovery.is_whole, "replica {r} is incomplete");
         let kept = recovery.paths().filter(|(_, stored)| stored.condition != Condition::Lost);
         kept.map(|(path, stored)| (path.to_string(), stored.entry)).collect()

@@ -1,6 +1,7 @@
 //! Encrypted replicas: the real host on a disk in memory.
 
 mod files;
+pub mod keeping;
 mod laws;
 #[path = "../../../folders/replica/tests/memory.rs"]
 mod memory;
@@ -8,12 +9,15 @@ mod memory;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, LazyLock};
 
+use kith_core::folders::replica::archive::{Archive, Moment};
 use kith_core::folders::replica::code::RecoveryCode;
 use kith_core::folders::replica::host::{Host, HostState};
+use kith_core::folders::replica::log_copy::LogCopy;
 use kith_core::folders::replica::packs::Storage;
 use kith_core::folders::replica::protocol::{
     Conversation, Denial, ReplicaError, ReplicaRequest, ReplicaResponse, ReplicaSummary, Right,
 };
+use kith_core::folders::replica::recovery::{Recovery, RecoveryError};
 use kith_core::mesh::seeded_rng::SeededRng;
 use kith_core::wire::bounded::Text;
 
@@ -34,8 +38,15 @@ pub struct Replica {
     pub puts_max: Option<usize>,
     /// Number of objects that it was sent.
     pub objects: usize,
+    /// Number of records without keys that it has sent.
+    pub records_sent: usize,
+    /// The copy of its log on each machine.
+    pub copies: BTreeMap<usize, Arc<LogCopy>>,
     /// Whether a scenario has damaged its storage, which members cannot know at once.
     pub is_tampered: bool,
+    /// How far its clock is ahead.
+    pub skew_ms: i64,
+    pub keeping: Option<keeping::Keeping>,
     /// The length of the log at the last trial recovery.
     recovered_at: u64,
 }
@@ -51,7 +62,11 @@ impl Replica {
             users: BTreeSet::new(),
             puts_max: None,
             objects: 0,
+            records_sent: 0,
+            copies: BTreeMap::new(),
             is_tampered: false,
+            skew_ms: 0,
+            keeping: None,
             recovered_at: 0,
         }
     }
@@ -60,9 +75,21 @@ impl Replica {
         self.host.summary(0).unwrap()
     }
 
+    pub fn copy_on(&mut self, i: usize) -> Arc<LogCopy> {
+        self.copies
+            .entry(i)
+            .or_insert_with(|| Arc::new(LogCopy::new(Arc::new(Memory::default()))))
+            .clone()
+    }
+
+    pub fn recovery(&mut self, moment: Moment) -> Result<Recovery, RecoveryError> {
+        let session = &mut self.session(Ok(Right::Read), 0);
+        Archive::open(session, &CODE)?.state(session, moment)
+    }
+
     pub fn reopen(&mut self) {
         self.host = Host::open(self.disk.clone(), self.host.state).unwrap();
-        self.host.sync().unwrap();
+        self.host.sync();
     }
 
     /// Alters, cuts or removes a file, or removes all.
@@ -82,9 +109,12 @@ impl Replica {
 
     pub fn tidy(&mut self, unix_ms: u64) {
         for _ in 0..100 {
-            match self.host.tidy(unix_ms) {
+            let step = self.host.tidy(unix_ms);
+            self.check_keeping();
+            match step {
                 Ok(true) => {}
                 Ok(false) => return,
+                Err(_) if self.is_tampered => return,
                 Err(error) => return assert_eq!(self.disk.lock().changes_left, Some(0), "{error}"),
             }
         }
@@ -134,11 +164,17 @@ impl Conversation for Session<'_> {
             Ok(right) => self.replica.host.answer(request, right, self.unix_ms),
             Err(denial) => ReplicaResponse::Denied(denial),
         });
+        self.replica.check_keeping();
         Ok(())
     }
 
     fn receive(&mut self) -> Result<ReplicaResponse, ReplicaError> {
         self.pass()?;
-        Ok(self.answers.pop_front().expect("a job waits only for what it has requested"))
+        let answer = self.answers.pop_front().expect("a job waits only for what it has requested");
+        if let (ReplicaResponse::Records(page), Ok(Right::Write { .. })) = (&answer, &self.right) {
+            self.replica.records_sent +=
+                page.iter().filter(|one| one.record.header.grants.is_empty()).count();
+        }
+        Ok(answer)
     }
 }

@@ -3,6 +3,7 @@
 mod access;
 mod applications;
 mod backlog;
+mod backup;
 mod causality;
 mod deletions;
 mod greetings;

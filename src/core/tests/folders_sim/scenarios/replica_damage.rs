@@ -2,17 +2,21 @@
 
 use kith_core::folders::event::{Answer, Command};
 use kith_core::folders::replica::packs::PackItem;
+use kith_core::folders::replica::protocol::ReplicaError;
 use kith_core::folders::replica::status::{Incident, ReplicaCommand, ReplicaTrouble, VerifyReport};
+use kith_core::folders::restore::Refusal;
 
 use super::replicas::{apart, play};
-use crate::world::{SECOND, World};
+use crate::world::{SECOND, Setup, World};
 
 const DATA: &str = "data-00000000.pack";
 const LOG: &str = "log-00000000.pack";
 
 impl World {
+    /// Damages a pack beyond the help of its parity.
     fn tamper(&mut self, file: &str, change: impl FnOnce(&mut Vec<u8>)) {
         self.replicas[0].is_tampered = true;
+        self.replicas[0].disk.lock().files.remove(&file.replace(".pack", ".parity"));
         change(&mut self.replicas[0].disk.lock().files.get_mut(file).unwrap().bytes);
     }
 
@@ -158,5 +162,56 @@ fn the_monthly_scrub_repairs_what_nobody_reads() {
         }
         let report = world.verify();
         assert_eq!((report.files, report.repaired, report.lost), (6, 0, 0));
+    });
+}
+
+#[test]
+fn a_member_that_cannot_know_the_lost_records_writes_nothing_until_they_are_back_or_given_up() {
+    for gives_up in [false, true] {
+        play(apart(2), move |world| {
+            world.take_turns();
+            world.crash(1, 0);
+            let known = world.replicas[0].disk.lock().files[LOG].bytes.len();
+            world.write(0, "unseen");
+            world.wait();
+            world.crash(0, 0);
+            let sound = world.replicas[0].disk.lock().files[LOG].clone();
+            world.tamper(LOG, |pack| pack.truncate(known));
+            let head = world.replicas[0].summary().head;
+            world.boot(1);
+            world.write(1, "new");
+            world.wait();
+            for command in [ReplicaCommand::Rekey, ReplicaCommand::Verify { all: true }] {
+                let refusal = Refusal::Replica(ReplicaError::Incomplete.to_string());
+                assert_eq!(world.ask_replica(1, command), Err(refusal));
+            }
+            world.ask(1, Command::Dismiss).unwrap();
+            assert_eq!(world.replicas[0].summary().head, head);
+            if gives_up {
+                world.ask_replica(1, ReplicaCommand::GiveUp).unwrap();
+            } else {
+                world.replicas[0].disk.lock().files.insert(LOG.into(), sound);
+            }
+            world.run_for(700 * SECOND);
+            assert_eq!(world.recovered_files(), world.files(1));
+            assert_eq!(world.files(1).contains_key("unseen"), !gives_up);
+        });
+    }
+}
+
+#[test]
+fn excluded_files_outlast_the_history_while_their_pack_is_away() {
+    play(Setup { keep_s: Some(60), ..apart(1) }, |world| {
+        let files = world.files(0);
+        world.exclude(0, "d");
+        world.wait();
+        let sound = world.replicas[0].disk.lock().files[DATA].clone();
+        world.tamper(DATA, Vec::clear);
+        assert_eq!(world.verify().lost_paths, ["d/a", "d/e/a"]);
+        world.run_for(900 * SECOND);
+        assert!(matches!(world.replica_troubles(0)[..], [ReplicaTrouble::Lost(2, _)]));
+        world.replicas[0].disk.lock().files.insert(DATA.into(), sound);
+        world.run_for(900 * SECOND);
+        assert_eq!(world.recovered_files(), files);
     });
 }

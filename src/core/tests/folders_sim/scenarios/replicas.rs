@@ -10,6 +10,7 @@ use kith_core::folders::restore::{Refusal, RestoreOptions, Select};
 
 use super::{Files, members, synced};
 use crate::for_seeds;
+use crate::replica::CODE;
 use crate::world::{SECOND, Setup, World, id_of, replica_id};
 
 const SEEDS: u64 = 3;
@@ -348,4 +349,102 @@ fn a_checkpoint_of_several_records_keeps_every_path() {
     world.run_for(900 * SECOND);
     assert!(world.replicas[0].summary().first > logged);
     assert!(world.recovered_files() == world.files(0));
+}
+
+#[test]
+fn the_successor_of_the_only_member_needs_the_code_and_then_goes_on() {
+    play(apart(1), |world| {
+        let files = world.files(0);
+        world.crash(0, 0);
+        world.add_machine(0);
+        world.change_list(|roster| _ = roster.removed.insert(id_of(0)));
+        world.wait();
+        for command in [ReplicaCommand::Rekey, ReplicaCommand::GiveUp] {
+            assert_eq!(
+                world.ask_replica(1, command),
+                Err(Refusal::Replica(ReplicaError::Locked.to_string()))
+            );
+        }
+        world.ask_replica(1, ReplicaCommand::Unlock(*CODE)).unwrap();
+        assert_eq!(world.recovered_files(), files);
+        world.ask_replica(1, ReplicaCommand::Vouch { accept: true }).unwrap();
+        assert_eq!(world.files(1), files);
+    });
+}
+
+#[test]
+fn a_start_and_a_listing_download_no_record_twice() {
+    play(apart(1), |world| {
+        world.replicas[0].records_sent = 0;
+        world.restart(0);
+        world.wait();
+        world.ask(0, Command::Versions("a".into())).unwrap();
+        assert_eq!((world.replicas[0].records_sent, world.replica_backlog(0)), (0, Some(0)));
+    });
+}
+
+#[test]
+fn a_busy_file_is_uploaded_at_growing_intervals_and_at_once_for_a_wait() {
+    for waits in [false, true] {
+        let mut world = synced(1, apart(1));
+        let before = world.replicas[0].summary().head.next;
+        for _ in 0..60 {
+            world.write_long(0, "database");
+            world.run_for(10 * SECOND);
+        }
+        let versions = world.replicas[0].summary().head.next - before;
+        assert!((6..=10).contains(&versions), "{versions}");
+        assert_eq!(world.replica_backlog(0), Some(1));
+        if waits {
+            world.command(0, Command::Rescan { verify: false });
+        }
+        world.run_for(if waits { 5 * SECOND } else { 600 * SECOND });
+        assert_eq!(world.recovered_files(), world.files(0));
+    }
+}
+
+#[test]
+fn a_device_that_was_off_restores_the_folder_as_it_was_meanwhile() {
+    for setup in [apart(3), members(3)] {
+        play(setup, |world| {
+            world.take_turns();
+            world.crash(1, 0);
+            let then = ["a", "new", "m/a"].map(|path| world.write(0, path));
+            world.delete(0, "b.txt");
+            world.wait();
+            let at_ms = world.unix_ms(1);
+            world.wait();
+            world.write(0, "a");
+            world.delete(0, "new");
+            world.wait();
+            world.boot(1);
+            world.wait();
+            world.ask(1, restore("", Select::At(at_ms))).unwrap();
+            let files = world.files(1);
+            assert_eq!(["a", "new", "m/a"].map(|path| files[path].clone()), then);
+            assert!(!files.contains_key("b.txt"));
+        });
+    }
+}
+
+#[test]
+fn a_restore_beyond_the_own_history_uses_the_replica_or_says_that_it_cannot() {
+    for is_down in [false, true] {
+        play(apart(1), move |world| {
+            let (files, at_ms) = (world.files(0), world.unix_ms(0));
+            world.wait();
+            world.write(0, "a");
+            world.delete(0, "b.txt");
+            world.wait();
+            world.machines[0].skew_ms += 40 * 86_400_000;
+            world.replicas[0].skew_ms += 40 * 86_400_000;
+            world.machines[0].store.db.history.clear();
+            world.set_replica_down(0, is_down);
+            world.wait();
+            let Ok(Answer::Restored(report)) = world.ask(0, restore("", Select::At(at_ms))) else {
+                panic!("no report")
+            };
+            assert_eq!((report.failed, world.files(0) == files), (is_down.into(), !is_down));
+        });
+    }
 }

@@ -152,16 +152,17 @@ impl World {
         let right = if self.mishap(50) { Err(Denial::Busy) } else { right.map(|(_, right)| right) };
         let seed = std::array::from_fn(|_| self.rng.below(256) as u8);
         let unreadable = self.fails(i, Operation::Read).then(Store::default);
-        let unix_ms = BEGIN_MS + self.now / 1_000;
+        let unix_ms = (BEGIN_MS + self.now / 1_000).saturating_add_signed(self.replicas[r].skew_ms);
         let replica = &mut self.replicas[r];
         let before = replica.summary();
         replica.users.extend((right.is_ok() && messages > 0).then_some(i));
         replica.host.state.age_s = (self.now / SECOND) as u32;
         replica.tidy(unix_ms);
+        let copy = replica.copy_on(i);
         let mut session = replica.session(right, unix_ms);
         session.messages_left = messages;
         let files = unreadable.as_ref().unwrap_or(&self.machines[i].store);
-        let result = job.run(&mut session, files, &DEVICES[i].1, seed);
+        let result = job.run(&mut session, files, Some(&copy), &DEVICES[i].1, seed);
         replica.tidy(unix_ms);
         let after = replica.summary();
         if (before.head, before.damaged_ms) != (after.head, after.damaged_ms) {

@@ -1,0 +1,235 @@
+//! `folder recover`. It needs no daemon and no membership, because every other device may be lost.
+
+mod listing;
+mod rejoin;
+mod source;
+
+use std::io;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use indicatif::{ProgressBar, ProgressStyle};
+
+pub use self::rejoin::rejoin;
+pub use self::source::CODE_TITLE;
+use self::source::{Opened, unreadable};
+use super::parse_time;
+use crate::cli::args::{Flags, RecoverArgs};
+use crate::cli::error::{CliError, Exit};
+use crate::cli::members::prompt::say;
+use crate::cli::table::{local_time, sentence};
+use crate::cli::terminal_style::print;
+use crate::cli::time_zone::local_zone;
+use crate::store::replicas::{
+    Conversation, Moment, RecoveredTree, Recovery, RecoveryError, RecoveryTally, Unfinished,
+    is_below_any,
+};
+use crate::store::unix_ms;
+use crate::text::program::KITH;
+use crate::text::{first_few, in_shell, quantity, size};
+
+/// Without a terminal, the progress is a line at this interval.
+const PROGRESS_EVERY: Duration = Duration::from_secs(10);
+/// A replica's clock that differs more from this one gets a warning.
+const SKEW_MS_MAX: u64 = 300_000;
+const GAP: &str =
+    "records are damaged, or need a newer recovery code, so files may be missing or outdated";
+const BY_CHANGE: &str = "--changes lists its states, and --change NUMBER selects one";
+
+pub fn recover(flags: &Flags, args: &RecoverArgs) -> Result<(), CliError> {
+    let moment = moment(args)?;
+    let choice = format!("{:?}", (&args.at, args.change));
+    let earlier = args
+        .dir
+        .as_deref()
+        .map(|dir| Unfinished::read(dir).map_err(|error| unwritable(dir, &error)));
+    let earlier = earlier.transpose()?.flatten();
+    let Opened { mut replica, archive, .. } =
+        source::open(flags, &args.source, args.folder.as_deref())?;
+    if args.changes {
+        return listing::changes(args, archive, &mut *replica);
+    }
+    let (folder, clock_ms) = (archive.folder, archive.summary.now_ms);
+    if args.at.is_some() && clock_ms.abs_diff(unix_ms()) > SKEW_MS_MAX {
+        say(&format!(
+            "warning: --at goes by the replica's clock, which now shows {}\n",
+            shown_time(clock_ms)
+        ));
+    }
+    if let Some((dir, earlier)) = args.dir.as_deref().zip(earlier.as_ref())
+        && (earlier.folder != folder || earlier.choice != choice)
+    {
+        return Err(unwritable(
+            dir,
+            &io::Error::other("it is not empty: another recovery has begun there"),
+        ));
+    }
+    let moment = earlier.as_ref().map_or(moment, |earlier| Moment::Change(earlier.change));
+    let mut recovery = archive.state(&mut *replica, moment).map_err(|error| {
+        let remedy = match error {
+            RecoveryError::TooEarly(oldest_ms) => {
+                &format!("its oldest state is of {}", shown_time(oldest_ms))
+            }
+            RecoveryError::Undated | RecoveryError::NoSuchChange(_) => BY_CHANGE,
+            _ => "",
+        };
+        unreadable(&args.source, error, remedy)
+    })?;
+    recovery.is_dated &= earlier.as_ref().is_none_or(|earlier| earlier.is_dated);
+    let mut tally = count(args, &recovery)?;
+    if args.list {
+        let verdict = verdict(&recovery, &tally);
+        return listing::files(args, &recovery, verdict.is_ok()).and(verdict);
+    }
+    if let Some(dir) = args.dir.as_deref().filter(|_| !args.dry_run) {
+        let note =
+            Unfinished { folder, change: recovery.change, choice, is_dated: recovery.is_dated };
+        let mut tree = RecoveredTree::create(dir).map_err(|error| unwritable(dir, &error))?;
+        tree.resumes = earlier.is_some();
+        if !tree.resumes {
+            note.write(dir).map_err(|error| unwritable(dir, &error))?;
+        }
+        tree.on_progress = progress(tally.bytes);
+        tally = fetch(args, dir, tree, &mut recovery, &mut *replica)?;
+    }
+    report(args, &recovery, &tally)
+}
+
+fn moment(args: &RecoverArgs) -> Result<Moment, CliError> {
+    let Some(text) = &args.at else {
+        return Ok(args.change.map_or(Moment::Latest, Moment::Change));
+    };
+    let at_ms = parse_time(text, jiff::Timestamp::now(), &local_zone()).map_err(|error| {
+        CliError::usage("invalid --at", &error.to_string(), "write '2d ago' or 2026-05-01")
+    })?;
+    Ok(Moment::Time { at_ms, now_ms: unix_ms() })
+}
+
+/// Counts the wanted files. Fails if a `--path` matches nothing.
+fn count(args: &RecoverArgs, recovery: &Recovery) -> Result<RecoveryTally, CliError> {
+    let mut tally = RecoveryTally::default();
+    let mut unmatched = Vec::from_iter(args.paths.chunks(1));
+    for (path, stored) in recovery.paths().filter(|(path, _)| is_below_any(path, &args.paths)) {
+        unmatched.retain(|wanted| !is_below_any(&path, wanted));
+        tally.files += u64::from(stored.entry.kind.has_content());
+        tally.bytes += stored.entry.kind.bytes();
+        if stored.entry.kind.bytes() > 0 && stored.content().is_none() {
+            tally.failed += 1;
+            tally.failures.push((path.to_string(), "a member has found it damaged".into()));
+        }
+    }
+    let Some([path]) = unmatched.first() else { return Ok(tally) };
+    verdict(recovery, &tally)?;
+    let why = format!("this state has no {}", path.display());
+    Err(unreadable(&args.source, why, "--list shows its files, and --changes when a path existed"))
+}
+
+fn progress(total: u64) -> Box<dyn FnMut(u64)> {
+    let style =
+        ProgressStyle::with_template("{bar:24} {binary_bytes} of {binary_total_bytes}, {eta} left");
+    // It is cleared when it is dropped.
+    let bar = ProgressBar::new(total).with_style(style.expect("a valid template"));
+    let mut shown = Instant::now();
+    Box::new(move |bytes| {
+        bar.inc(bytes);
+        if shown.elapsed() >= PROGRESS_EVERY && bar.is_hidden() {
+            shown = Instant::now();
+            say(&format!("{} of {}\n", size(bar.position()), size(total)));
+        }
+    })
+}
+
+fn fetch(
+    args: &RecoverArgs,
+    dir: &Path,
+    mut tree: RecoveredTree,
+    recovery: &mut Recovery,
+    replica: &mut dyn Conversation,
+) -> Result<RecoveryTally, CliError> {
+    let written = recovery.write(replica, &mut tree, |path| is_below_any(path, &args.paths));
+    written.map_err(|error| {
+        unreadable(&args.source, error, "repeat this command; it goes on where it has stopped")
+    })?;
+    let finished = tree.finish().and_then(|tally| {
+        if recovery.is_whole && tally.failed == 0 {
+            Unfinished::end(dir)?;
+        }
+        Ok(tally)
+    });
+    finished.map_err(|error| unwritable(dir, &error))
+}
+
+fn unwritable(dir: &Path, error: &io::Error) -> CliError {
+    let remedy = match error.kind() {
+        io::ErrorKind::StorageFull => "make room, and repeat this command",
+        _ => "choose a new or empty directory with enough room",
+    };
+    CliError::new(
+        Exit::Failed,
+        format!("cannot recover into {}", dir.display()),
+        error.to_string(),
+        remedy,
+    )
+}
+
+/// A time rounded up, so that `--at` selects the state that it names.
+fn shown_time(ms: u64) -> String {
+    local_time(ms.saturating_add(999).cast_signed(), &local_zone())
+}
+
+fn report(args: &RecoverArgs, recovery: &Recovery, tally: &RecoveryTally) -> Result<(), CliError> {
+    let unvouched = recovery.unvouched().filter(|path| is_below_any(path, &args.paths));
+    let unvouched = Vec::from_iter(unvouched.map(|path| path.to_string()));
+    if !unvouched.is_empty() {
+        let paths = sentence(&first_few(&unvouched));
+        say(&format!(
+            "warning: a device that was removed has last written or deleted {paths}; if it was stolen, use --at with an earlier time\n"
+        ));
+    }
+    let verdict = verdict(recovery, tally);
+    let found = format!(
+        "{} ({}), last changed {}",
+        quantity(tally.files, "file"),
+        size(tally.bytes),
+        shown_time(recovery.changed_ms)
+    );
+    let dir =
+        args.dir.as_ref().filter(|_| !args.dry_run).map(|dir| sentence(&in_shell(dir.display())));
+    print(&match dir {
+        _ if args.json => {
+            let mut json = serde_json::json!(tally);
+            json["change"] = recovery.change.into();
+            json["changed_ms"] = recovery.changed_ms.into();
+            json["by_removed_devices"] = unvouched.len().into();
+            json["complete"] = verdict.is_ok().into();
+            format!("{json:#}\n")
+        }
+        None => format!("would recover {found}\n"),
+        Some(dir) if verdict.is_err() || !args.paths.is_empty() => {
+            format!("recovered {found}, into {dir}\n")
+        }
+        Some(dir) => format!(
+            "recovered {found}, into {dir}\nto go on with this replica: {KITH} folder rejoin REPLICA {dir}\n"
+        ),
+    })?;
+    verdict
+}
+
+/// Fails unless the result is certainly complete.
+fn verdict(recovery: &Recovery, tally: &RecoveryTally) -> Result<(), CliError> {
+    let undated = "the replica's clock was wrong or a record is missing, so this may not be the state of that time";
+    let doubts = [(recovery.is_whole, GAP), (recovery.is_dated, undated)].into_iter();
+    let mut reasons =
+        Vec::from_iter(doubts.filter(|(holds, _)| !holds).map(|(_, why)| why.to_owned()));
+    reasons.extend(tally.failures.iter().map(|(path, why)| format!("{path}: {why}")));
+    if reasons.is_empty() {
+        return Ok(());
+    }
+    let remedy = if recovery.is_dated {
+        "repeat this with the latest recovery code or a better copy; --at with an earlier time may find older versions"
+    } else {
+        BY_CHANGE
+    };
+    Err(CliError::new(Exit::Failed, "the recovery is incomplete", String::new(), remedy)
+        .because(reasons))
+}

@@ -1,0 +1,105 @@
+//! `folder rejoin`: goes on with a replica and its history after all members were lost.
+
+use std::time::Duration;
+
+use super::source::{self, Opened};
+use crate::api::folders::{AskReplicas, AskRescan, AskShareFolder, Folder, ReplicaAction};
+use crate::api::op;
+use crate::cli::args::{Flags, FolderMode, RejoinArgs};
+use crate::cli::client::{Client, poll};
+use crate::cli::daemon;
+use crate::cli::error::{CliError, Exit};
+use crate::cli::folders::naming::absolute;
+use crate::cli::folders::{lookup, membership, replicas, sharing};
+use crate::cli::table::sentence;
+use crate::cli::terminal_style::print;
+use crate::store::replicas::FolderTicket;
+use crate::text::in_shell;
+use crate::text::program::KITH;
+use crate::wire::bounded::Text;
+
+/// How long the folder may take to appear, and to learn of the replica.
+const LISTED_WITHIN: Duration = Duration::from_secs(30);
+
+pub fn rejoin(flags: &Flags, args: &RejoinArgs) -> Result<(), CliError> {
+    let failure = |why: &str, remedy: &str| {
+        CliError::new(
+            Exit::Failed,
+            format!("cannot rejoin {}", args.dir.display()),
+            why.into(),
+            remedy,
+        )
+    };
+    let client = Client::to(daemon::find(flags)?);
+    let id = client.call(&op::why(&args.replica))?.id;
+    let path = absolute(&args.dir)?;
+    let source = args.from.as_deref().unwrap_or(args.replica.as_ref());
+    let Opened { archive, code, .. } = source::open(flags, source, args.folder.as_deref())?;
+    let find = || -> Result<Option<Folder>, CliError> {
+        let all = client.call(&op::folders())?.folders;
+        let is_it = |folder: &Folder| {
+            folder
+                .ticket
+                .parse::<FolderTicket>()
+                .is_ok_and(|ticket| ticket.key.id() == archive.folder)
+        };
+        Ok(all.into_iter().find(is_it))
+    };
+    if let Some(other) =
+        find()?.filter(|folder| lookup(std::slice::from_ref(folder), &path).is_err())
+    {
+        return Err(failure(
+            &format!("this device has that folder in {}", other.path),
+            "give that directory",
+        ));
+    }
+    if find()?.is_none() {
+        let key = archive.folder_key().ok_or_else(|| {
+            let remedy = format!(
+                "join with the folder's ticket first, or begin a new backup with {KITH} folder add DIR"
+            );
+            failure("version 0.4 has not stored the folder's key on the replica", &remedy)
+        })?;
+        let ticket =
+            FolderTicket { key, name: Text::first_of("folder"), hints: Default::default() };
+        let mode = FolderMode { receive_only: false, confirm_deletes: false, gitignore: false };
+        membership::join(&client, &ticket.to_string(), &args.dir, mode)?;
+    }
+    let until = |is_ready: &dyn Fn(&Folder) -> bool| {
+        let found = poll(LISTED_WITHIN, || Ok(find()?.filter(is_ready)))?;
+        found.ok_or_else(|| failure("the folder does not start", "repeat this command"))
+    };
+    let folder = until(&|_| true)?;
+    client
+        .call(&op::rescan_folder(&AskRescan { folder: folder.key().to_owned(), verify: false }))?;
+    let (key, with) = (folder.key().to_owned(), id.0.to_string());
+    let ask = AskShareFolder {
+        folder: key.clone(),
+        with: vec![with.clone()],
+        read_only: false,
+        encrypted: true,
+        plain: false,
+    };
+    let shared = client.call(&op::share_folder(&ask))?;
+    for node in &shared.nodes {
+        node.recovery_code
+            .iter()
+            .try_for_each(|code| print(&sharing::new_code(&shared.name, &node.label, code)))?;
+    }
+    until(&|folder| folder.replicas().any(|replica| replica.id == id))?;
+    let ask = AskReplicas {
+        folder: key,
+        on: Some(with),
+        action: ReplicaAction::Rekey,
+        recovery_code: Some(code.to_string()),
+    };
+    let done = client.call(&op::control_replicas(&ask))?;
+    print(&replicas::new_codes(&done))?;
+    if let Some(why) = done.replicas.iter().find_map(|replica| replica.error.as_ref()) {
+        return Err(failure(why, "keep all codes, and repeat this command"));
+    }
+    let [name, replica] = [&folder.name, &args.replica].map(|text| sentence(&in_shell(text)));
+    print(&format!(
+        "{name} goes on with {replica} and its history; next: {KITH} folder wait {name} --for {replica}\n"
+    ))
+}

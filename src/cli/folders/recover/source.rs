@@ -1,0 +1,148 @@
+//! Finds a replica, and the recovery code that opens it.
+
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::path::Path;
+
+use crate::api::op;
+use crate::cli::args::Flags;
+use crate::cli::client::Client;
+use crate::cli::error::{CliError, Exit};
+use crate::cli::members::prompt::say;
+use crate::cli::{daemon, paste};
+use crate::net::redial::{REDIAL_FOR, Redial};
+use crate::net::replica::Call;
+use crate::net::tls::Tls;
+use crate::store::identity::Identity;
+use crate::store::replicas::{
+    Archive, Conversation, RecoveryCode, RecoveryError, ReplicaDirectory, ReplicaError,
+};
+use crate::text::address::{dialable, look_up};
+use crate::text::escape;
+use crate::text::pasted::find_all;
+
+const SOURCES: &str = "give the replica's directory, a copy of it, or its address as HOST:PORT";
+/// What precedes the names of the folder and the replica where a code is printed.
+pub const CODE_TITLE: &str = "Recovery code of ";
+
+enum Source {
+    Directory(ReplicaDirectory),
+    Addresses(Vec<SocketAddr>),
+}
+
+/// A replica that a code has opened.
+pub struct Opened {
+    pub replica: Box<dyn Conversation>,
+    pub archive: Archive,
+    pub code: RecoveryCode,
+}
+
+pub fn unreadable(source: &Path, why: impl ToString, remedy: &str) -> CliError {
+    CliError::new(
+        Exit::Failed,
+        format!("cannot recover from {}", source.display()),
+        why.to_string(),
+        remedy,
+    )
+}
+
+/// Opens a replica with the code from standard input that opens the most of it.
+pub fn open(flags: &Flags, source: &Path, folder: Option<&str>) -> Result<Opened, CliError> {
+    let located = locate(flags, source)?;
+    let mut best: Option<Opened> = None;
+    let mut folders = BTreeSet::new();
+    for code in read_codes(folder)? {
+        let opened = match located.open(code) {
+            Ok(opened) => opened,
+            Err(RecoveryError::WrongCode) => continue,
+            Err(error @ RecoveryError::Replica(ReplicaError::Connection(_))) => {
+                return Err(unreadable(
+                    source,
+                    error,
+                    &format!("{SOURCES}; behind NAT, it needs a forwarded port"),
+                ));
+            }
+            Err(error) => return Err(unreadable(source, error, "")),
+        };
+        folders.insert(opened.archive.folder);
+        best = best.into_iter().chain([opened]).max_by_key(|one| one.archive.keys().len());
+    }
+    if folders.len() > 1 {
+        let why = format!("the recovery codes open {} of its folders", folders.len());
+        return Err(unreadable(source, why, "add --folder NAME, or enter only one code"));
+    }
+    best.ok_or_else(|| {
+        unreadable(source, RecoveryError::WrongCode, "each replica of each folder has its own code")
+    })
+}
+
+/// The codes on standard input, without those whose title names another folder.
+fn read_codes(folder: Option<&str>) -> Result<Vec<RecoveryCode>, CliError> {
+    let mut text = paste::read::<RecoveryCode>("Recovery code: ")?;
+    let refusal = |why: &str| {
+        CliError::usage(
+            "cannot read the recovery code",
+            why,
+            "enter the code that was printed when the replica was added",
+        )
+    };
+    if let Some(folder) = folder.filter(|_| text.contains(CODE_TITLE)) {
+        let title = format!("{} on ", escape(folder));
+        text = text.split(CODE_TITLE).filter(|part| part.starts_with(&title)).collect();
+        if text.is_empty() {
+            return Err(refusal(&format!("no code has the title \"{CODE_TITLE}{folder}\"")));
+        }
+    }
+    find_all(&text)
+        .map_err(|error: <RecoveryCode as std::str::FromStr>::Err| refusal(&error.to_string()))
+}
+
+impl Source {
+    fn open(&self, code: RecoveryCode) -> Result<Opened, RecoveryError> {
+        let mut replica: Box<dyn Conversation> = match self {
+            Source::Directory(directory) => {
+                Box::new(directory.clone().converse().map_err(ReplicaError::from)?)
+            }
+            Source::Addresses(addrs) => {
+                let failure =
+                    |error: &dyn std::error::Error| ReplicaError::Connection(error.to_string());
+                let identity = Identity::generate().map_err(|error| failure(&error))?;
+                let tls = Tls::new(&identity).map_err(|error| failure(&error))?;
+                let (call, addr) = Call::find(addrs.clone(), &tls, &code.key())?;
+                let dial = move || Call::dial(&[addr], &tls, &code.key()).map(|(call, _)| call);
+                Box::new(Redial::new(call, dial, |error| {
+                    say(&format!("{error}; trying again for {} s\n", REDIAL_FOR.as_secs()))
+                }))
+            }
+        };
+        Ok(Opened { archive: Archive::open(&mut *replica, &code)?, replica, code })
+    }
+}
+
+fn locate(flags: &Flags, source: &Path) -> Result<Source, CliError> {
+    let directory = ReplicaDirectory(source.into());
+    let Err(error) = directory.check_readable() else { return Ok(Source::Directory(directory)) };
+    let name = source.to_str().filter(|text| !text.contains(std::path::is_separator));
+    let addrs = name.and_then(|name| {
+        addresses_of_device(flags, name).or_else(|| look_up(&dialable(name).ok()?).ok())
+    });
+    addrs.map(Source::Addresses).ok_or_else(|| match name {
+        Some(_) if !source.exists() => {
+            unreadable(source, "no directory, device or host has this name", SOURCES)
+        }
+        _ => unreadable(source, error, SOURCES),
+    })
+}
+
+/// None unless this is a name, and a daemon runs here that knows it.
+fn addresses_of_device(flags: &Flags, name: &str) -> Option<Vec<SocketAddr>> {
+    if name.contains(':') {
+        return None;
+    }
+    let client = Client::to(daemon::find(flags).ok()?);
+    let id = client.call(&op::why(name)).ok()?.id;
+    let peer =
+        client.call(&op::peers()).ok()?.peers.into_iter().find(|peer| peer.id == Some(id))?;
+    let named = peer.hosts.iter().filter_map(|host| look_up(host).ok()).flatten();
+    Some(peer.addr.into_iter().chain(peer.listens).chain(named).collect())
+}

@@ -1,0 +1,178 @@
+//! Opens a replica with nothing but the recovery code, and finds its states.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+
+use serde::Serialize;
+
+use super::cipher::{KeyId, StorageKey};
+use super::code::RecoveryCode;
+use super::dating::{Cut, Dating};
+use super::ledger::{Ledger, Slot};
+use super::log::LogReader;
+use super::protocol::{Conversation, ReplicaError, ReplicaSummary};
+use super::record::{Condition, StoredEntry};
+use super::recovery::{Recovery, RecoveryError};
+use crate::folders::index::Seen;
+use crate::folders::{FolderId, FolderKey};
+
+/// Which state to read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Moment {
+    /// The last one.
+    Latest,
+    /// The one at a time. Both times are Unix milliseconds.
+    Time {
+        /// The time by the replica's clock.
+        at_ms: u64,
+        /// The present by the caller's clock.
+        now_ms: u64,
+    },
+    /// The one after the record with this number.
+    Change(u64),
+}
+
+/// What a record has done to the files.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Change {
+    /// The number of the record.
+    pub number: u64,
+    /// Its arrival by the replica's clock, Unix milliseconds.
+    pub at_ms: u64,
+    /// Number of new files.
+    pub added: u64,
+    /// Number of changed files.
+    pub modified: u64,
+    /// Number of deleted files.
+    pub deleted: u64,
+    /// The devices that have made the changes. Untrusted text.
+    pub by: BTreeSet<String>,
+    /// The first of the paths. Untrusted text.
+    pub first_path: String,
+}
+
+/// A replica whose keys are known.
+pub struct Archive {
+    log: LogReader<'static>,
+    /// What the replica has said about itself.
+    pub summary: ReplicaSummary,
+    /// The folder.
+    pub folder: FolderId,
+}
+
+impl Archive {
+    /// Reads the keys that a code opens.
+    pub fn open(
+        replica: &mut dyn Conversation,
+        code: &RecoveryCode,
+    ) -> Result<Archive, RecoveryError> {
+        let summary = replica.summary()?;
+        if summary.head.next == 0 {
+            return Err(RecoveryError::Empty);
+        }
+        let mut log = LogReader::of_code(code);
+        log.read_keys(replica, 0)?;
+        if log.ciphers.keyring.keys.is_empty() {
+            // The second copies of the key records may be lost.
+            log.visit(replica, summary.first..summary.head.next, |_, _| {})?;
+        }
+        let keyring = &log.ciphers.keyring;
+        match keyring.folder {
+            Some(folder) if !keyring.keys.is_empty() => Ok(Archive { log, summary, folder }),
+            Some(_) if keyring.latest.is_none() => Err(ReplicaError::Damaged.into()),
+            _ => Err(RecoveryError::WrongCode),
+        }
+    }
+
+    /// The storage keys that the code opens. A later code opens more.
+    pub fn keys(&self) -> &BTreeMap<KeyId, StorageKey> {
+        &self.log.ciphers.keyring.keys
+    }
+
+    /// The key of the folder. None if only version 0.4 has written for this code.
+    pub fn folder_key(&self) -> Option<FolderKey> {
+        self.log.folder_key
+    }
+
+    fn numbers(&self) -> Range<u64> {
+        self.summary.first..self.summary.head.next
+    }
+
+    /// The records that have changed the wanted files, and whether all records could be read.
+    pub fn changes(
+        mut self,
+        replica: &mut dyn Conversation,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Result<(Vec<Change>, bool), ReplicaError> {
+        let file = |stored: &StoredEntry| {
+            let exists = stored.entry.kind.has_content() && stored.condition != Condition::Dropped;
+            exists.then(|| Seen::of(&stored.entry))
+        };
+        let mut ledger = Ledger::default();
+        let mut changes = Vec::new();
+        let position = self.log.visit(replica, self.numbers(), |_, record| {
+            let Some(record) = record else { return };
+            let mut change =
+                Change { number: record.number, at_ms: record.at_ms, ..Change::default() };
+            for (path, stored) in record.content.changes.into_vec() {
+                match (ledger.get(&path).and_then(|old| file(&old.stored)), file(&stored)) {
+                    (old, new) if old == new || !is_wanted(&path) => continue,
+                    (None, _) => change.added += 1,
+                    (_, None) => change.deleted += 1,
+                    _ => change.modified += 1,
+                }
+                if change.by.is_empty() {
+                    change.first_path = path.to_string();
+                }
+                change.by.insert(stored.entry.by.to_string());
+                ledger.set(&path, &Slot { number: record.number, stored }, record.at_ms);
+            }
+            changes.extend(Some(change).filter(|change| !change.by.is_empty()));
+        })?;
+        Ok((changes, position.whole_from <= self.summary.first))
+    }
+
+    /// Reads a state.
+    pub fn state(
+        mut self,
+        replica: &mut dyn Conversation,
+        moment: Moment,
+    ) -> Result<Recovery, RecoveryError> {
+        let Cut { numbers, is_certain } = self.cut(replica, moment)?;
+        let mut recovery = Recovery::new(self.log, numbers.end - 1, is_certain);
+        recovery.read(replica, numbers.start)?;
+        if !recovery.is_whole {
+            // The history may have what a damaged record had repeated.
+            recovery.read(replica, self.summary.first)?;
+        }
+        Ok(recovery)
+    }
+
+    fn cut(
+        &mut self,
+        replica: &mut dyn Conversation,
+        moment: Moment,
+    ) -> Result<Cut, RecoveryError> {
+        let all = self.numbers();
+        let numbers = match moment {
+            Moment::Latest => self.summary.base..all.end,
+            Moment::Change(number) => {
+                let page = self.log.page(replica, number, false)?;
+                let record = page.first().filter(|dated| dated.record.number() == number);
+                let base = record.map_or(all.start, |dated| dated.record.header.base);
+                if !all.contains(&number) || base < all.start {
+                    return Err(RecoveryError::NoSuchChange(number));
+                }
+                base..number + 1
+            }
+            Moment::Time { at_ms, now_ms } => {
+                let mut dating = Dating::new(all.clone(), now_ms.max(self.summary.now_ms));
+                self.log.visit(replica, all, |dated, _| dating.add(dated))?;
+                let refusal =
+                    dating.oldest_ms().map_or(RecoveryError::Undated, RecoveryError::TooEarly);
+                return dating.cut(at_ms).ok_or(refusal);
+            }
+        };
+        Ok(Cut { numbers, is_certain: true })
+    }
+}

@@ -1,0 +1,99 @@
+//! A member's own copy of a replica's log, encrypted as it is there.
+//!
+//! It saves downloads, and lets the member repair a log whose records the replica has lost. If it
+//! cannot be used, the records come from the replica.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use super::packs::{PackItem, Packs, Storage};
+use super::protocol::{DatedRecord, Denial, PAGE_BYTES};
+use super::record::LogHead;
+use super::stock::{name_of, number_of};
+use super::{decode, encode};
+
+/// The records that a member has read from one replica. Its jobs share it.
+pub struct LogCopy {
+    storage: Arc<dyn Storage>,
+    /// None until it is used.
+    packs: Mutex<Option<Result<Packs, Denial>>>,
+}
+
+fn record(packs: &mut Packs, number: u64) -> Option<(DatedRecord, usize)> {
+    let item = packs.get(&name_of(number))?;
+    Some((decode(&item.data)?, item.data.len()))
+}
+
+impl LogCopy {
+    /// The copy in a directory, which is read on first use.
+    pub fn new(storage: Arc<dyn Storage>) -> LogCopy {
+        LogCopy { storage, packs: Mutex::default() }
+    }
+
+    /// Why the copy has not been used since the last call, if it has not. It is then tried again.
+    pub fn take_failure(&self) -> Option<Denial> {
+        self.lock().take_if(|packs| packs.is_err())?.err()
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Option<Result<Packs, Denial>>> {
+        self.packs.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn with<T: Default>(&self, run: impl FnOnce(&mut Packs) -> Result<T, Denial>) -> T {
+        let mut state = self.lock();
+        let packs = state.get_or_insert_with(|| Packs::open(self.storage.clone(), "log", 0));
+        packs.as_mut().map_err(|denial| denial.clone()).and_then(run).unwrap_or_else(|denial| {
+            *packs = Err(denial);
+            T::default()
+        })
+    }
+
+    /// The end of the copy, unless it is empty.
+    pub(super) fn head(&self) -> Option<LogHead> {
+        self.with(|packs| {
+            let last = packs.items.keys().next_back().map(number_of);
+            Ok(last.map(|last| {
+                let unknown = LogHead { next: u64::MAX, last: [0; 32] };
+                record(packs, last).map_or(unknown, |(dated, _)| dated.record.head())
+            }))
+        })
+    }
+
+    /// The first few of these records, up to one that it lacks.
+    pub(super) fn page(&self, numbers: std::ops::Range<u64>) -> Vec<DatedRecord> {
+        self.with(|packs| {
+            let mut bytes = 0;
+            let page = numbers.map_while(|number| {
+                let (dated, length) = record(packs, Some(number).filter(|_| bytes < PAGE_BYTES)?)?;
+                bytes += length;
+                Some(dated)
+            });
+            Ok(page.collect())
+        })
+    }
+
+    /// Adds authentic records. If they belong to another log, they replace the copy.
+    pub(super) fn add(&self, records: &[DatedRecord]) {
+        let Some(after) = records.first().map(|first| first.record.header.after) else { return };
+        self.with(|packs| {
+            let mut heads = records.iter().map(|dated| dated.record.head()).chain([after]);
+            if heads.any(|head| {
+                let known = head.next.checked_sub(1).and_then(|number| record(packs, number));
+                known.is_some_and(|(known, _)| known.record.head().contradicts(&head))
+            }) {
+                packs.remove_before(&name_of(u64::MAX))?;
+            }
+            let items = records.iter().map(|dated| PackItem {
+                name: name_of(dated.record.number()),
+                age_s: 0,
+                children: Vec::new(),
+                data: encode(dated),
+            });
+            let items = Vec::from_iter(items.filter(|item| !packs.has(&item.name)));
+            packs.add(&items)
+        })
+    }
+
+    pub(super) fn forget_before(&self, number: u64) {
+        self.with(|packs| packs.remove_before(&name_of(number)))
+    }
+}

@@ -1,0 +1,219 @@
+//! Every single fault of a small replica, followed by its housekeeping.
+
+use super::bench::{Bench, Files, KEEP_S, PIECE, noise};
+use super::memory::Directory;
+use crate::folders::replica::host::HostState;
+use crate::folders::replica::parity::SECTOR;
+use crate::folders::replica::protocol::{ReplicaRequest, ReplicaResponse};
+
+const DAY_S: u32 = 86_400;
+
+/// A replica with history, a rekey and a checkpoint, and some of its states.
+struct Sweep {
+    bench: Bench,
+    sound: (Directory, HostState),
+    states: Vec<(Option<u64>, Files)>,
+}
+
+impl Sweep {
+    fn new() -> Sweep {
+        let mut bench = Bench::new();
+        bench.host.state.keep_s = 365 * DAY_S;
+        let mut states = Vec::new();
+        for (step, length) in (0..).zip([2 * PIECE + 9, 5_000, 1, 9_000, 300, 0, 70]) {
+            bench.pass(10).unwrap();
+            match step {
+                2 => bench.rekey().unwrap(),
+                4 => bench.checkpoint().unwrap(),
+                _ => {}
+            }
+            bench.save(&format!("file{}", step % 3), &noise(step, length)).unwrap();
+            // Every version is in one of these states or in the last.
+            states.extend((step % 3 == 2).then(|| (Some(bench.unix_ms), bench.files.clone())));
+        }
+        states.push((None, bench.files.clone()));
+        let sound = (bench.disk.lock().clone(), bench.host.state);
+        Sweep { bench, sound, states }
+    }
+
+    /// As version 0.4 has left it.
+    fn of_release() -> Sweep {
+        let mut sweep = Sweep::new();
+        sweep.sound.0.files.retain(|name, _| name.ends_with(".pack"));
+        sweep
+    }
+
+    /// Each file with the start of each of its sectors, and an offset in that.
+    fn sectors(&self) -> Vec<(String, usize, usize)> {
+        let sectors = self.sound.0.files.iter().flat_map(|(name, file)| {
+            let length = file.bytes.len();
+            let starts = (0..length).step_by(SECTOR);
+            starts.map(move |start| {
+                (name.clone(), start, start + (start / 7 + 5) % (length - start).min(SECTOR))
+            })
+        });
+        sectors.collect()
+    }
+
+    /// `restarts`: whether the replica was stopped at the time.
+    fn damage(&mut self, restarts: bool, fault: impl FnOnce(&mut Directory)) {
+        (*self.bench.disk.lock(), self.bench.host.state) = self.sound.clone();
+        self.bench.transcript.clear();
+        self.bench.reopen();
+        fault(&mut self.bench.disk.lock());
+        if restarts {
+            self.bench.reopen();
+        }
+    }
+
+    #[track_caller]
+    fn check_all(&mut self) {
+        self.states.iter().for_each(|(at_ms, files)| self.bench.check_recovers(*at_ms, files));
+    }
+
+    #[track_caller]
+    fn check_honest(&mut self) {
+        for (at_ms, expected) in &self.states {
+            if let Ok((files, true)) = self.bench.recover(*at_ms) {
+                assert!(files.keys().eq(expected.keys()), "{at_ms:?}");
+                let is_named = |bytes: &[u8]| bytes.windows(7).any(|part| part == b"damaged");
+                assert!(
+                    files.iter().all(|(path, bytes)| *bytes == expected[path] || is_named(bytes))
+                );
+            }
+        }
+    }
+
+    fn check_each_sector(&mut self) {
+        for (name, start, at) in self.sectors() {
+            for (flips, restarts) in [(true, true), (true, false), (false, true), (false, false)] {
+                println!("{name} at {at}: flips {flips}, restarts {restarts}");
+                self.damage(restarts, |disk| match flips {
+                    true => disk.files.get_mut(&name).unwrap().bytes[at] ^= 16,
+                    false => {
+                        disk.unreadable.push((name.clone(), start as u64..(start + SECTOR) as u64))
+                    }
+                });
+                let damaged = self.bench.disk.lock().files[&name].bytes.clone();
+                if restarts {
+                    self.check_all();
+                }
+                self.bench.pass(50 * DAY_S).unwrap();
+                let disk = self.bench.disk.lock().clone();
+                assert_eq!((disk.unreadable.len(), self.bench.summary().missing), (0, 0));
+                assert!(!flips || disk.files.values().all(|file| file.bytes != damaged));
+                self.check_all();
+            }
+        }
+    }
+}
+
+#[test]
+fn no_bad_sector_and_no_flipped_bit_costs_anything_and_the_replica_repairs_each_alone() {
+    Sweep::new().check_each_sector();
+}
+
+#[test]
+fn a_directory_of_the_last_release_gains_the_same_parity_without_a_change_of_its_packs() {
+    let mut sweep = Sweep::of_release();
+    sweep.damage(true, |_| {});
+    sweep.check_all();
+    sweep.bench.pass(1).unwrap();
+    let upgraded = sweep.bench.disk.lock().files.clone();
+    for (name, file) in Sweep::new().sound.0.files {
+        assert!(upgraded[&name].bytes == file.bytes || name.starts_with("contents"), "{name}");
+    }
+}
+
+#[test]
+fn a_removed_or_truncated_file_is_no_success_and_can_be_put_back() {
+    let mut sweep = Sweep::new();
+    for (name, start, at) in sweep.sectors() {
+        let lengths = [Some(start), Some(at)].into_iter().chain((start == 0).then_some(None));
+        for (length, restarts) in lengths.flat_map(|length| [(length, true), (length, false)]) {
+            println!("{name} cut to {length:?}, restarts {restarts}");
+            sweep.damage(restarts, |disk| match length {
+                Some(length) => disk.files.get_mut(&name).unwrap().bytes.truncate(length),
+                None => _ = disk.files.remove(&name),
+            });
+            sweep.check_honest();
+            sweep.bench.pass(50 * DAY_S).unwrap();
+            sweep.bench.upload(b"later").unwrap();
+            sweep.check_honest();
+            sweep.bench.disk.lock().files.insert(name.clone(), sweep.sound.0.files[&name].clone());
+            sweep.bench.pass(DAY_S).unwrap();
+            sweep.check_all();
+            assert_eq!(sweep.bench.summary().missing, 0);
+        }
+    }
+}
+
+#[test]
+fn nothing_is_deleted_while_the_whole_log_is_missing() {
+    for mut sweep in [Sweep::new(), Sweep::of_release()] {
+        sweep.damage(true, |disk| disk.files.retain(|name, _| !name.starts_with("log")));
+        sweep.bench.pass(50 * DAY_S).unwrap();
+        assert!(sweep.bench.host.report().lacks_recent && !sweep.bench.recover(None).unwrap().1);
+        let log =
+            sweep.sound.0.files.clone().into_iter().filter(|(name, _)| name.starts_with("log"));
+        sweep.bench.disk.lock().files.extend(log);
+        sweep.check_all();
+    }
+}
+
+#[test]
+fn damage_from_before_the_upgrade_is_read_around_and_reported() {
+    let mut sweep = Sweep::of_release();
+    for (name, start, _) in sweep.sectors() {
+        sweep.damage(true, |disk| {
+            disk.unreadable.push((name, start as u64..(start + SECTOR) as u64))
+        });
+        sweep.bench.pass(1).unwrap();
+        assert!(sweep.bench.recover(None).is_ok());
+        sweep.check_honest();
+    }
+    sweep.damage(true, |disk| {
+        *disk.files.get_mut("log-00000000.pack").unwrap().bytes.last_mut().unwrap() ^= 1
+    });
+    assert!(!sweep.bench.recover(None).unwrap().1);
+}
+
+#[test]
+fn larger_damage_costs_only_the_files_in_it_and_stops_expiry() {
+    let mut bench = Bench::new();
+    for (seed, path) in (0..).zip(["a", "a", "b", "c"]) {
+        bench.save(path, &noise(seed, 5 * SECTOR)).unwrap();
+    }
+    bench.checkpoint().unwrap();
+    bench.disk.lock().files.get_mut("data-00000000.pack").unwrap().bytes[12 * SECTOR..14 * SECTOR]
+        .fill(0);
+    bench.files.insert("b".into(), b"damaged".into());
+    bench.reopen();
+    bench.pass(2 * KEEP_S).unwrap();
+    bench.check_recovers(None, &bench.files.clone());
+    assert_eq!((bench.summary().first, bench.summary().missing), (0, 1));
+}
+
+#[test]
+fn a_read_only_disk_is_read_and_refuses_changes() {
+    let mut sweep = Sweep::new();
+    sweep.damage(true, |disk| disk.changes_left = Some(0));
+    assert!(sweep.bench.pass(1).is_err() && sweep.bench.host.obstacle().is_some());
+    assert!(matches!(sweep.bench.ask(ReplicaRequest::Scrub(0)), ReplicaResponse::Denied(_)));
+    sweep.check_all();
+}
+
+#[test]
+fn parity_takes_little_room_even_for_small_changes() {
+    let mut bench = Bench::new();
+    (0..300).for_each(|seed| bench.save("a", &noise(seed, 3_000)).unwrap());
+    let disk = bench.disk.lock();
+    let bytes = |ending| {
+        disk.files
+            .iter()
+            .filter(|(name, _)| name.ends_with(ending))
+            .map(|(_, file)| file.bytes.len())
+            .sum::<usize>()
+    };
+    assert!(bytes("") * 100 < bytes(".pack") * 103, "{} for {}", bytes(""), bytes(".pack"));
+}

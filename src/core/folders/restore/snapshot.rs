@@ -1,0 +1,105 @@
+//! What the folder was at a time, where this node had not received that yet or has forgotten it.
+
+use std::collections::BTreeMap;
+
+use crate::folders::history::{Fate, Record};
+use crate::folders::index::{FolderPath, Seen};
+use crate::mesh::NodeId;
+
+/// Maximum number of states of one path. Those that began first make room.
+const OF_PATH_MAX: usize = 64;
+
+/// A state that a device has had up to that time.
+#[derive(Debug)]
+struct State {
+    /// None for this node.
+    device: Option<NodeId>,
+    seen: Seen,
+    since_ms: u64,
+    has_ended: bool,
+    fate: Fate,
+}
+
+/// What other devices show about a path.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Then<'a> {
+    /// Nothing that this node's own records do not.
+    AsHere,
+    /// No history has it by that time.
+    Unrecorded,
+    Deleted,
+    Was(&'a Seen),
+}
+
+/// The histories of all devices up to a time.
+#[derive(Debug)]
+pub struct Snapshot {
+    pub at_ms: u64,
+    /// Whether a replica has the whole state of that time.
+    pub is_on_replica: bool,
+    paths: BTreeMap<FolderPath, Vec<State>>,
+}
+
+impl Snapshot {
+    pub fn new(at_ms: u64) -> Snapshot {
+        Snapshot { at_ms, is_on_replica: false, paths: BTreeMap::new() }
+    }
+
+    /// `ahead_ms`: how far the device's clock is ahead of ours.
+    pub fn add(&mut self, device: Option<NodeId>, ahead_ms: i64, path: &str, record: &Record) {
+        let at_ms = self.at_ms.saturating_add_signed(ahead_ms);
+        let has_ended = record.fate != Fate::Current && record.until_ms <= at_ms;
+        let has_begun = record.since_ms <= at_ms && (record.since_ms > 0 || device.is_none());
+        if !has_begun && !has_ended {
+            return;
+        }
+        let states = self.paths.entry(path.into()).or_insert_with(|| Vec::with_capacity(2));
+        let since_ms = record.since_ms.saturating_sub_signed(ahead_ms);
+        states.push(State {
+            device,
+            seen: record.seen.clone(),
+            since_ms,
+            has_ended,
+            fate: record.fate,
+        });
+        if states.len() > 2 * OF_PATH_MAX {
+            let held = Vec::from_iter(
+                states.iter().filter(|one| !one.has_ended).map(|one| one.seen.clone()),
+            );
+            states.sort_by_key(|one| (!held.contains(&one.seen), std::cmp::Reverse(one.since_ms)));
+            states.truncate(OF_PATH_MAX);
+        }
+    }
+
+    pub fn len(&self) -> usize {
+        self.paths.len()
+    }
+
+    pub fn of(&self, path: &str) -> Then<'_> {
+        let Some(states) = self.paths.get(path) else { return Then::Unrecorded };
+        let held_by = |device| states.iter().find(|one| one.device == device && !one.has_ended);
+        // A version that has come back on any device has not ended.
+        let end_of = |seen: &Seen| {
+            let mut ends = states.iter().filter(|one| one.has_ended && one.seen == *seen);
+            let is_back =
+                ends.clone().any(|end| held_by(end.device).is_some_and(|held| held.seen == *seen));
+            ends.next().filter(|_| !is_back)
+        };
+        // The time that undoes a restore means this disk.
+        if held_by(None)
+            .is_some_and(|own| own.fate == Fate::Discarded || end_of(&own.seen).is_none())
+        {
+            return Then::AsHere;
+        }
+        let first_ms = |state: &&State| {
+            states.iter().filter(|one| one.seen == state.seen).map(|one| one.since_ms).min()
+        };
+        let Some(latest) = states.iter().max_by_key(first_ms) else { return Then::Unrecorded };
+        match end_of(&latest.seen).map(|end| (held_by(end.device), end.fate)) {
+            None => Then::Was(&latest.seen),
+            Some((Some(successor), _)) => Then::Was(&successor.seen),
+            Some((None, fate)) if fate.left_nothing() => Then::Deleted,
+            Some((None, _)) => Then::AsHere,
+        }
+    }
+}
