@@ -5,6 +5,7 @@ Run it as scripts/bench.sh replicas. It needs root. restic's server is `rclone s
   tree, file   the first upload of a source tree, and of an incompressible file, over a slow line with delay
   changes      then a rename, a copy and a five-byte edit of that file (implies file)
   recovery     of that tree or file over the line, beside `restic restore` (implies both, unless one is selected)
+  restart      a start of the member, and `folder versions`, with very many unchanged files
   crossing     a saved file crosses the replica on loopback, between members that cannot connect to each other
   memory       the replica's memory with very many objects
 
@@ -31,6 +32,7 @@ sys.path += [str(SCRIPTS / name) for name in ("bench_folders", "bench_pieces", "
 import procs  # noqa: E402
 import uploads  # noqa: E402
 from crossing import LocalReplica, Loopback, crossing  # noqa: E402
+from many_files import restart  # noqa: E402
 from many_objects import memory  # noqa: E402
 from stores import Member, Replica, Restic, Store, Untrusted  # noqa: E402
 from workloads.header import header, output  # noqa: E402
@@ -42,7 +44,7 @@ from workloads.rounds import turns  # noqa: E402
 from workloads.waiting import Failed  # noqa: E402
 
 SYSTEMS: dict[str, type[Store]] = {"replica": Replica, "member": Member, "syncthing": Untrusted, "restic": Restic}
-WORKLOADS = ["tree", "file", "changes", "recovery", "crossing", "memory"]
+WORKLOADS = ["tree", "file", "changes", "recovery", "restart", "crossing", "memory"]
 PROGRAMS = {"syncthing": ["syncthing"], "restic": ["restic", "rclone"], "crossing": ["nft"]}
 S = TypeVar("S", bound=Store)
 
@@ -66,6 +68,7 @@ def arguments() -> argparse.Namespace:
         ("--rtt", 30, "round-trip time in ms"),
         ("--mib", 48, "size of the incompressible file"),
         ("--tree-files", 4300, "files of the source tree, taken from the crates in Cargo.lock"),
+        ("--files", 100_000, "files for restart"),
         ("--objects", 1_000_000, "objects for memory"),
     ]:
         parser.add_argument(flag, type=positive, default=default, metavar="N", help=f"{about} ({default})")
@@ -122,6 +125,9 @@ def over_home_line(report: Report, args: argparse.Namespace) -> None:
                     line = Line(Shape(args.mbit, args.rtt))
                     rows = trial(SYSTEMS[system], line, partial(workload, inputs=inputs, args=args), args)
                     record(table, name, system, rows)
+    if "restart" in args.what:
+        rows = trial(Replica, Line(Shape(args.mbit, args.rtt)), partial(restart, files=args.files), args)
+        record(table, "restart", "replica", rows)
 
 
 def over_loopback(report: Report, args: argparse.Namespace) -> None:

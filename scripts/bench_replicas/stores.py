@@ -68,9 +68,13 @@ class Member(Kith, Store):
     ports = {"a": PORT, "b": PORT + 1, "c": PORT + 2}
     share_flags: tuple[str, ...] = ()
 
-    def start(self) -> None:
-        self.launch("a", f"--set=network.secret={secrets.token_hex(32)}")
+    def start_admin(self) -> None:
+        self.launch("a", f"--set=network.secret={self.network_secret}")
         self.wait(lambda: self.ask("a", "status"))
+
+    def start(self) -> None:
+        self.network_secret = secrets.token_hex(32)
+        self.start_admin()
         self.command("a", "members", "enable")
         self.admit("b")
         self.wait(self.connected)
