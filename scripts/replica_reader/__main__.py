@@ -1,7 +1,8 @@
 """Recovers a folder from the directory of an encrypted replica. Reads the recovery code from standard input.
 
 It is written from docs/replica-format.md alone, and shares no code with kith. It needs a Unix system and the packages
-in its requirements.txt. If something is damaged, the rest is recovered and the exit status is 1.
+in its requirements.txt. Exit status 0 means complete. If something is lost or the time is uncertain, the rest is
+recovered and the exit status is 1.
 """
 
 import argparse
@@ -27,7 +28,7 @@ def recover(directory: Path, target: Path, at_ms: int | None) -> list[str]:
     for warning in history.warnings:
         print(f"warning: {warning}", file=sys.stderr)
     problems: list[str] = []
-    state = history.state(history.last(at_ms), problems)
+    state = history.state(history.last(problems) if at_ms is None else history.at(at_ms, problems), problems)
     target.mkdir(mode=0o700, parents=True, exist_ok=True)
     if any(target.iterdir()):
         raise Invalid(f"{target} is not empty")

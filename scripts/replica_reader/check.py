@@ -2,68 +2,19 @@
 
 import os
 import random
-import secrets
-import subprocess
-import sys
-import tempfile
 import time
-from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
 
-from history import History
-from keys import RecoveryCode
+from check_damage import flip, last_pack, remove, rewrite
+from check_lab import Lab, Snapshot
+from contents import read_contents
+from packs import Pack, Series
+from parity import Parity
+from sectors import SECTOR, read
+from times import HOUR_MS
 
-TIMEOUT_S = 60
-LOOPBACK_ONLY = [
-    "network.controller.listen.addr=127.0.0.1",
-    "network.controller.listen.router=false",
-    "network.discovery.mdns=false",
-]
-Snapshot = dict[str, tuple[object, ...]]
-
-
-def wait(what: str, done: Callable[[], object]) -> None:
-    deadline = time.monotonic() + TIMEOUT_S
-    while not done():
-        assert time.monotonic() < deadline, f"timed out waiting for {what}"
-        time.sleep(0.05)
-
-
-class Daemon:
-    def __init__(self, stack: ExitStack, home: Path, *words: str) -> None:
-        home.mkdir()
-        self.program = os.environ["KITH_NODE"]
-        self.env = {"HOME": str(home), "KITH_STATE": str(home / "state")}
-        settings = [*LOOPBACK_ONLY, f"label={home.name}", f"state.dir={home / 'state'}"]
-        command = [self.program, "--port", "0", *(f"--set={setting}" for setting in settings), *words]
-        with open(home / "log", "wb") as log:
-            process = stack.enter_context(subprocess.Popen(command, env=self.env, stdout=log, stderr=log))
-        stack.callback(process.kill)
-        wait(f"{home.name} to start", lambda: process.poll() is not None or self.attempt("status").returncode == 0)
-        assert process.poll() is None, (home / "log").read_text()
-
-    def attempt(self, *words: object) -> subprocess.CompletedProcess[str]:
-        command = [self.program, *map(str, words)]
-        return subprocess.run(command, env=self.env, input="", capture_output=True, text=True, timeout=TIMEOUT_S)
-
-    def run(self, *words: object) -> str:
-        done = self.attempt(*words)
-        assert done.returncode == 0, done
-        return done.stdout.strip()
-
-
-def describe(path: Path) -> tuple[object, ...]:
-    if path.is_symlink():
-        return "link", os.readlink(path)
-    if path.is_dir():
-        return ("directory",)
-    return "file", bool(path.stat().st_mode & 0o100), path.stat().st_mtime_ns, path.read_bytes()
-
-
-def snapshot(folder: Path) -> Snapshot:
-    paths = (path.relative_to(folder) for path in folder.rglob("*"))
-    return {str(path): describe(folder / path) for path in paths if path.parts[0] != ".kith"}
+END_MISSING = "the records after"
 
 
 def fill(folder: Path) -> None:
@@ -102,74 +53,135 @@ def change(folder: Path) -> None:
         file.write(b"edit")
 
 
-def damage(pack: Path, position: int) -> None:
-    with open(pack, "r+b") as file:
-        (byte,) = os.pread(file.fileno(), 1, position)
-        os.pwrite(file.fileno(), bytes([byte ^ 1]), position)
+def grow(folder: Path) -> None:
+    """Adds more to the log than parity can repair."""
+    rng = random.Random(2)
+    for _ in range(150):
+        (folder / rng.randbytes(100).hex()).touch()
 
 
-class Lab:
-    """A member and its replica."""
+def is_settled(store: Path) -> bool:
+    """Whether the contents and the parity cover all that the packs have."""
+    contents, last = read_contents(store), int.from_bytes(max(Series(store, "log").items), "big")
+    covered = (Parity(read(p.with_suffix(".parity")) or b"").covered == p.stat().st_size for p in store.glob("*.pack"))
+    return contents is not None and contents.next == last + 1 and all(covered)
 
-    def __init__(self, stack: ExitStack) -> None:
-        self.root = Path(stack.enter_context(tempfile.TemporaryDirectory()))
-        self.folder, self.store = self.root / "notes", self.root / "store"
-        fill(self.folder)
-        self.member = Daemon(stack, self.root / "laptop", f"--set=network.secret={secrets.token_hex(32)}")
-        self.member.run("members", "enable")
-        replica = Daemon(stack, self.root / "nas", "join", self.member.run("invite"))
-        wait("a link", lambda: self.member.attempt("ping", "nas").returncode == 0)
-        self.member.run("folder", "add", self.folder)
-        self.code = self.member.run("folder", "share", "notes", "--with", "nas", "--encrypted")
-        wait("the offer", lambda: "notes" in replica.run("folders"))
-        replica.run("folder", "accept", "notes", self.store)
 
-    def sync(self) -> Snapshot:
-        self.member.run("folder", "wait", "notes", "--for", "nas")
-        return snapshot(self.folder)
+def upload(lab: Lab, what: str) -> tuple[Path, Snapshot]:
+    files, store = lab.sync(), lab.capture_when("contents and parity", is_settled)
+    lab.expect(what, store, files)
+    return store, files
 
-    def history(self) -> History:
-        return History(self.store, RecoveryCode(self.code))
 
-    def expect(self, what: str, expected: Snapshot, *options: str, status: int = 0) -> None:
-        target = Path(tempfile.mkdtemp(dir=self.root))
-        command = [sys.executable, str(Path(__file__).parent), str(self.store), str(target), *options]
-        done = subprocess.run(command, input=self.code, capture_output=True, text=True, timeout=TIMEOUT_S)
-        assert (done.returncode, bool(done.stderr)) == (status, bool(status)), done
-        found = snapshot(target)
-        different = sorted(path for path in {*found, *expected} if found.get(path) != expected.get(path))
-        assert not different, f"{what}: these paths differ: {different}"
-        print(f"{what}: {len(found)} paths are identical")
+def check_small_damage(lab: Lab, store: Path, files: Snapshot) -> None:
+    for series in ("data", "log", "keys"):
+        copy = lab.copy(store)
+        pack = last_pack(copy, series)
+        sector = pack.stat().st_size // 2 // SECTOR
+        lab.expect(f"an unreadable sector in a {series} pack", copy, files, unreadable=(pack, sector))
+        items = [item.data() for item in Pack(pack).items]
+        flip(pack, -1)
+        assert [item.data() for item in Pack(pack).items] == items, "the pack itself was not repaired"
+        lab.expect(f"a flipped bit in a {series} pack", copy, files)
+    copy = lab.copy(store)
+    flip(copy / "kith-replica", 0)
+    lab.expect("a flipped bit in the marker", copy, files)
+    lab.expect("no marker, and unreadable contents", remove(copy, "kith-*"), files, unreadable=(copy / "contents-0", 0))
+    log = last_pack(copy, "log")
+    os.truncate(log, log.stat().st_size - 1)
+    lab.expect("a log without its last byte", copy, files)
+
+
+def check_lost_file(lab: Lab, store: Path, files: Snapshot) -> None:
+    copy, history = lab.copy(store), lab.history(store)
+    (file,) = (change for change in history.state(history.last([]), []) if change.path == "one piece")
+    item = Series(copy, "data").items[history.keyring.object_name(file.key_id, False, file.hash)]
+    flip(item.pack, *range(item.data_start, item.end, SECTOR))
+    lab.expect("all but a damaged file", copy, {path: files[path] for path in files if path != file.path}, file.path)
+
+
+def check_lost_log(lab: Lab, store: Path, length: int, files: Snapshot) -> None:
+    """The log had this `length` when the folder had these `files`."""
+    copy = lab.copy(store)
+    log = last_pack(copy, "log")
+    flip(log, *range(length, log.stat().st_size, 64))
+    lab.expect("a log with a damaged end", copy, files, END_MISSING)
+    os.truncate(log, length)
+    lab.expect("a truncated log", copy, files, END_MISSING)
+    flip(copy / "contents-0", 5)
+    lab.expect("the same, with one copy of the contents and no parity", remove(copy, "*.parity"), files, END_MISSING)
+    lab.expect("a missing log", remove(copy, "log-*"), None, END_MISSING)
+
+
+def check_old_layout(lab: Lab, store: Path, files: Snapshot) -> None:
+    copy = remove(lab.copy(store), "*.parity", "contents-*")
+    log = last_pack(copy, "log")
+    content = log.read_bytes()
+    lab.expect("the layout of 0.4", copy, files)
+    log.write_bytes(content + content[:100])
+    lab.expect("0.4, an unfinished record", copy, files)
+    log.write_bytes(content)
+    flip(log, -1)
+    lab.expect("0.4, a damaged last record", copy, None, END_MISSING)
+    lab.expect("0.4, a missing log", remove(copy, "log-*"), None, END_MISSING)
+
+
+def check_times(lab: Lab, store: Path, number: int, files: Snapshot) -> None:
+    """Record `number` has these `files`. At least three records precede it, and two follow."""
+    now = round(time.time() * 1000)
+    at, future = now - 24 * HOUR_MS, now + 24 * HOUR_MS
+    arrivals = {other: at + (other - number) * 1000 for other in lab.history(store).records}
+    cases: list[tuple[str, dict[int, int | None], str]] = [
+        ("a right clock", {}, ""),
+        ("earlier records in the future and in 1970", {0: future, 2: 0}, ""),
+        ("an earlier record that contradicts", {1: at + 1}, "contradict"),
+        ("a later record that contradicts, in a tie", {number + 2: at}, "contradict"),
+        ("the next record in the future", {number + 1: future}, "uncertain"),
+        ("the next record missing", {number + 1: None}, "uncertain"),
+    ]
+    for what, wrong, error in cases:
+        lab.expect(what, rewrite(lab.copy(store), {**arrivals, **wrong}), files, error, at)
+    lab.expect("before the first record", store, {}, "no record from that time", at)
 
 
 def check(lab: Lab) -> None:
-    first = lab.sync()
-    earlier = f"--at=@{time.time():.3f}"
-    lab.expect("the first upload", first)
-
-    keys = len(lab.history().keyring.keys)
+    first, first_files = upload(lab, "the first upload")
     lab.member.run("folder", "rekey", "notes")
     change(lab.folder)
-    second = lab.sync()
-    assert len(lab.history().keyring.keys) > keys, "there is no new key"
-    lab.expect("after a rekey, renames and deletions", second)
-
-    # Damage causes a checkpoint at once, and unlike a short --keep it lets no history expire.
-    (lab.folder / "damaged").write_text("the last object and the last record\n")
+    second, second_files = upload(lab, "after a rekey, renames and deletions")
+    assert len(lab.history(second).keyring.keys) > len(lab.history(first).keyring.keys), "there is no new key"
+    grow(lab.folder)
     lab.sync()
-    last = lab.history().last().number
-    pack = max(lab.store.glob("data-*.pack"))
-    damage(pack, pack.stat().st_size - 1)
-    lab.expect("all but a damaged file", second, status=1)
-    pack = max(lab.store.glob("log-*.pack"))
-    damage(pack, pack.stat().st_size - 1)
+    (lab.folder / "last").write_text("the last object and the last record\n")
+    third, files = upload(lab, "after more files")
+
+    length = last_pack(second, "log").stat().st_size
+    check_small_damage(lab, third, files)
+    check_lost_file(lab, third, files)
+    check_lost_log(lab, third, length, second_files)
+    check_old_layout(lab, third, files)
+    check_times(lab, third, max(lab.history(second).records), second_files)
+
+    # Damage beyond parity causes a checkpoint at once, and unlike a short --keep it lets no history expire.
+    flip(last_pack(lab.store, "data"), -1, -1 - SECTOR)
+    flip(last_pack(lab.store, "log"), length, length + SECTOR, length + 2 * SECTOR)
     lab.member.run("folder", "verify", "notes")
-    wait("a checkpoint", lambda: lab.history().last().base >= last)
+    last = max(lab.history(third).records)
+    checkpoint = lab.history(lab.capture_when("a checkpoint", lambda copy: lab.history(copy).last([]).base >= last))
     (lab.folder / "small").write_text("milk and bread\n")
-    lab.expect("after a repair and a checkpoint", lab.sync())
-    lab.expect("at an earlier time", first, earlier)
+    store, files = upload(lab, "after a repair and a checkpoint")
+    lab.expect("at an earlier time", store, first_files, at_ms=lab.history(first).last([]).arrival_ms)
+    arrival = lab.history(store).last([]).arrival_ms
+    lab.expect("soon after a gap in the log", store, files, at_ms=arrival)
+    lab.expect("long after a gap in the log", store, files, "uncertain", arrival + 2 * HOUR_MS)
+
+    # With the log from before the damage, the earlier records have all that the checkpoint has repeated.
+    end = checkpoint.last([])
+    log = last_pack(rewrite(store, dict.fromkeys(range(end.base + 1, end.number + 1))), "log")
+    log.write_bytes(last_pack(third, "log").read_bytes() + log.read_bytes())
+    lab.expect("a lost checkpoint", store, files, "are missing")
 
 
 if __name__ == "__main__":
     with ExitStack() as resources:
-        check(Lab(resources))
+        check(Lab(resources, fill))

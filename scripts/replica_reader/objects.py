@@ -5,13 +5,13 @@ from pathlib import Path
 
 from encoding import Invalid, split
 from keys import Keyring, sha256
-from packs import read_series
+from packs import Series
 from records import Change
 
 
 class Objects:
     def __init__(self, directory: Path, keyring: Keyring) -> None:
-        self.items, self.keyring = read_series(directory, "data"), keyring
+        self.items, self.keyring = Series(directory, "data").items, keyring
 
     def read(self, key_id: bytes, is_list: bool, plain_hash: bytes) -> bytes:
         name = self.keyring.object_name(key_id, is_list, plain_hash)

@@ -1,12 +1,12 @@
-"""Reads the files in a replica's directory."""
+"""Finds the sound items in packs."""
 
-import re
 import struct
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
-from encoding import Invalid
+from parity import Parity
+from sectors import read
 from xxhash import xxh3_64_digest
 
 MAGIC = b"kri1"
@@ -17,37 +17,59 @@ NAME_BYTES = 16
 @dataclass(frozen=True, slots=True)
 class Item:
     pack: Path
-    start: int
-    length: int
+    name: bytes
+    position: int
+    data_start: int
+    end: int
+    repaired: bytes | None = None
 
     def data(self) -> bytes:
-        with open(self.pack, "rb") as file:
-            file.seek(self.start)
-            return file.read(self.length)
+        return self.repaired or read(self.pack, self.data_start, self.end) or b""
 
 
-def folder_id(directory: Path) -> bytes:
-    match = re.fullmatch(rb"kith replica 1\n([0-9a-fA-F]{32})\n", (directory / "kith-replica").read_bytes())
-    if not match:
-        raise Invalid(f"{directory} is not a replica of format 1")
-    return bytes.fromhex(match[1].decode())
+def has_header(content: bytes, position: int) -> bool:
+    header = content[position : position + HEADER.size]
+    return bool(xxh3_64_digest(header[:40]) == header[40:])
 
 
-def sound_items(pack: Path) -> Iterator[tuple[bytes, Item]]:
-    content, position = pack.read_bytes(), 0
-    while 0 <= (position := content.find(MAGIC, position)) <= len(content) - HEADER.size:
-        _, name, _age, children, length, payload_hash, header_hash = HEADER.unpack_from(content, position)
-        payload = position + HEADER.size
-        if xxh3_64_digest(content[position : payload - len(header_hash)]) != header_hash:
-            position += 1
+def sound_items(pack: Path, content: bytes) -> Iterator[Item]:
+    end = 0
+    while (position := content.find(MAGIC, end)) >= 0:
+        if not has_header(content, position):
+            end = position + 1
             continue
-        data = payload + children * NAME_BYTES
-        position = data + length
-        if xxh3_64_digest(content[payload:position]) == payload_hash:
-            yield name, Item(pack, data, length)
+        _, name, _age, children, length, payload_hash, _ = HEADER.unpack_from(content, position)
+        payload = position + HEADER.size
+        end = payload + children * NAME_BYTES + length
+        if xxh3_64_digest(content[payload:end]) == payload_hash:
+            yield Item(pack, name, position, end - length, end)
 
 
-def read_series(directory: Path, series: str) -> dict[bytes, Item]:
-    """The last sound item of each name."""
-    packs = sorted(directory.glob(f"{series}-{'[0-9]' * 8}.pack"))
-    return {name: item for pack in packs for name, item in sound_items(pack)}
+def is_cut_short(rest: bytes) -> bool:
+    """Whether this is the beginning of an item, or nothing."""
+    if len(rest) < HEADER.size:
+        return MAGIC.startswith(rest[: len(MAGIC)])
+    _, _, _, children, length, _, _ = HEADER.unpack_from(rest)
+    return has_header(rest, 0) and len(rest) < HEADER.size + children * NAME_BYTES + length
+
+
+class Pack:
+    def __init__(self, path: Path) -> None:
+        stored, parity = read(path), Parity(read(path.with_suffix(".parity")) or b"")
+        content = stored or b""
+        items = set(sound_items(path, content))
+        if sum(item.end - item.position for item in items) < max(len(content), parity.covered):
+            # A repair only adds items, because the parity may be that of another pack.
+            content = parity.repair(content)
+            gained = set(sound_items(path, content)) - items
+            items.update(replace(item, repaired=content[item.data_start : item.end]) for item in gained)
+        self.items = sorted(items, key=lambda item: (item.position, not item.repaired))
+        self.ends_in_damage = stored is None or not is_cut_short(content[max((i.end for i in items), default=0) :])
+
+
+class Series:
+    def __init__(self, directory: Path, series: str) -> None:
+        packs = [Pack(path) for path in sorted(directory.glob(f"{series}-{'[0-9]' * 8}.pack"))]
+        # The last sound item of each name.
+        self.items = {item.name: item for pack in packs for item in pack.items}
+        self.ends_in_damage = bool(packs) and packs[-1].ends_in_damage

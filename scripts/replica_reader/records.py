@@ -84,9 +84,9 @@ class Record:
         self.signatures = [(self.writers, source.sized()), (self.device, source.sized())]
         source.finish()
 
-    def verify(self, folder: bytes, number: int, anchor: bytes) -> None:
-        if (self.folder, self.number) != (folder, number) or self.base > number:
-            raise Invalid("wrong folder, number or base")
+    def verify(self, number: int, anchor: bytes) -> None:
+        if self.number != number or self.base > number:
+            raise Invalid("wrong number or base")
         if sha256(self.writers)[:16] != anchor:
             raise Invalid("its writers do not match the recovery code")
         try:
