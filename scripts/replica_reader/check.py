@@ -162,23 +162,23 @@ def check(lab: Lab) -> None:
     check_old_layout(lab, third, files)
     check_times(lab, third, max(lab.history(second).records), second_files)
 
-    # Damage beyond parity causes a checkpoint at once, and unlike a short --keep it lets no history expire.
-    flip(last_pack(lab.store, "data"), -1, -1 - SECTOR)
-    flip(last_pack(lab.store, "log"), length, length + SECTOR, length + 2 * SECTOR)
+    # After a large deletion, verify causes a checkpoint. Unlike a short --keep, it lets no history expire.
+    (lab.folder / "large").unlink()
+    lab.sync()
     lab.member.run("folder", "verify", "notes")
     last = max(lab.history(third).records)
     checkpoint = lab.history(lab.capture_when("a checkpoint", lambda copy: lab.history(copy).last([]).base >= last))
     (lab.folder / "small").write_text("milk and bread\n")
-    store, files = upload(lab, "after a repair and a checkpoint")
+    store, files = upload(lab, "after a checkpoint")
     lab.expect("at an earlier time", store, first_files, at_ms=lab.history(first).last([]).arrival_ms)
     arrival = lab.history(store).last([]).arrival_ms
-    lab.expect("soon after a gap in the log", store, files, at_ms=arrival)
-    lab.expect("long after a gap in the log", store, files, "uncertain", arrival + 2 * HOUR_MS)
+    gap = rewrite(lab.copy(store), {last: None})
+    lab.expect("soon after a gap in the log", gap, files, at_ms=arrival)
+    lab.expect("long after a gap in the log", gap, files, "uncertain", arrival + 2 * HOUR_MS)
 
-    # With the log from before the damage, the earlier records have all that the checkpoint has repeated.
+    # The earlier records have all that the checkpoint has repeated.
     end = checkpoint.last([])
-    log = last_pack(rewrite(store, dict.fromkeys(range(end.base + 1, end.number + 1))), "log")
-    log.write_bytes(last_pack(third, "log").read_bytes() + log.read_bytes())
+    rewrite(store, dict.fromkeys(range(end.base + 1, end.number + 1)))
     lab.expect("a lost checkpoint", store, files, "are missing")
 
 

@@ -16,13 +16,13 @@ const REDIAL_EVERY: Duration = Duration::from_secs(1);
 pub struct Redial<C, D> {
     call: Result<C, ReplicaError>,
     dial: D,
-    on_break: fn(&ReplicaError),
+    on_break: fn(),
     unanswered: VecDeque<ReplicaRequest>,
 }
 
 impl<C: Conversation, D: Fn() -> Result<C, ReplicaError>> Redial<C, D> {
     /// Continues a conversation that has no open request.
-    pub fn new(call: C, dial: D, on_break: fn(&ReplicaError)) -> Self {
+    pub fn new(call: C, dial: D, on_break: fn()) -> Self {
         Redial { call: Ok(call), dial, on_break, unanswered: VecDeque::new() }
     }
 }
@@ -47,7 +47,7 @@ impl<C: Conversation, D: Fn() -> Result<C, ReplicaError>> Conversation for Redia
                 return answer;
             };
             if broken_at.is_none() {
-                (self.on_break)(&error);
+                (self.on_break)();
             }
             if broken_at.get_or_insert_with(Instant::now).elapsed() >= REDIAL_FOR {
                 return Err(error);

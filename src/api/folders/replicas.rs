@@ -293,6 +293,7 @@ impl From<&ReplicaStatus> for ReplicaDetails {
                 trouble,
                 ReplicaTrouble::Failing(_)
                     | ReplicaTrouble::Lost(..)
+                    | ReplicaTrouble::Unvouched(..)
                     | ReplicaTrouble::OlderVersion
             )
         });

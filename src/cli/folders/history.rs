@@ -13,6 +13,7 @@ use crate::api::op;
 use crate::cli::args::RestoreArgs;
 use crate::cli::client::Client;
 use crate::cli::error::{CliError, Exit};
+use crate::cli::letters::print_note;
 use crate::cli::table;
 use crate::cli::terminal_style::TerminalStyle;
 use crate::cli::time_zone::local_zone;
@@ -90,6 +91,9 @@ fn restore_path(
     };
     let reply = client.reply(&op::restore_file(&ask))?;
     let report = reply.body()?;
+    if ask.at_ms.is_some() && !report.unasked.is_empty() && !args.json {
+        print_note("warning: changes that had not reached this device by that time may be missing");
+    }
     let paths = report.restored + report.deleted + report.unchanged + report.failed + report.edited;
     if args.removed && paths == 0 {
         return Ok(false);

@@ -1,4 +1,4 @@
-//! `folder verify` and `rekey`, and `set`, `purge` and `leave` for the replicas that this device stores.
+//! `folder verify` and `rekey`, and `set`, `purge` and `leave` for replicas on this device.
 
 use std::time::Duration;
 
@@ -104,7 +104,10 @@ pub fn after_removal(client: &Client) -> Result<(), CliError> {
             on: None,
         };
         if let Err(error) = control(client, &args, ReplicaAction::Rekey) {
-            print_note(&error.in_short());
+            print_note(&format!(
+                "{}; a new code takes effect at the next contact",
+                error.in_short()
+            ));
         }
     }
     Ok(())
@@ -130,13 +133,21 @@ fn act(
         replica_results(done, action) + &new_codes(done)
     })?;
     // Sound storage is not yet a complete backup.
-    let notices = whole(client, folder.key())?.notices;
-    for notice in
-        notices.iter().filter(|notice| notice.kind == NoticeKind::Replica && !args.one.json)
-    {
-        print_note(&notice.text);
+    if !args.one.json {
+        print_notices(&whole(client, folder.key())?);
     }
     Ok(done)
+}
+
+/// Says what is wrong with the replicas of a folder, and what helps.
+pub fn print_notices(folder: &Folder) {
+    for notice in folder.notices.iter().filter(|notice| notice.kind == NoticeKind::Replica) {
+        print_note(&notice.text);
+        notice
+            .fixes
+            .iter()
+            .for_each(|fix| print_note(&format!("  to {}: {}", fix.effect, fix.command)));
+    }
 }
 
 fn verdict(done: &ReplicaResults, action: ReplicaAction) -> Result<(), CliError> {

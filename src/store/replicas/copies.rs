@@ -1,4 +1,4 @@
-//! This node's copies of the logs of its folders' replicas. They can be deleted while it is stopped.
+//! This node's copies of the logs of its folders' replicas.
 
 use std::collections::BTreeMap;
 use std::io;

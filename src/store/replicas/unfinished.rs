@@ -51,8 +51,8 @@ impl Unfinished {
         file.sync_all()
     }
 
-    /// Removes the note.
+    /// Removes the note, if there is one.
     pub fn end(dir: &Path) -> io::Result<()> {
-        std::fs::remove_file(note(dir))
+        unless_missing(std::fs::remove_file(note(dir))).map(drop)
     }
 }

@@ -129,8 +129,9 @@ fn a_device_with_only_the_code_goes_on_with_the_replica_and_its_history() {
     let [mut desk, vps, new] = replicated(["desk", "vps", "new"], &[]);
     desk.write_atomically("film", noise(1, 900 * KIB));
     desk.write("deleted", "history");
+    desk.sh("mkdir notes/d");
     desk.wait_for(&[&vps]);
-    desk.sh("rm notes/deleted");
+    desk.sh("rm notes/deleted; touch notes/d/inner");
     desk.wait_for(&[&vps]);
     fs::copy(desk.at(CODE), new.at(CODE)).expect("copied");
     desk.node().tell(&["members", "promote", "new"]);
@@ -147,10 +148,11 @@ fn a_device_with_only_the_code_goes_on_with_the_replica_and_its_history() {
     visit(&new, &vps);
     assert!(disk_use(&vps.at(STORE)) < before + (100 << 10));
     assert_eq!(recover(&new, "vps", &[]), new.files());
+    assert!(!new.status()["notices"].to_string().contains("not applied"));
     new.folder(&["restore", "notes/deleted"]);
     new.until_has("deleted", "history");
     assert_refused(try_recover(&desk, &address(&vps), &[]), "newer recovery code");
-    assert_eq!(names(&take_recovered(&desk)), ["film"]);
+    assert_eq!(names(&take_recovered(&desk)), ["d/inner", "film"]);
 }
 
 #[test]

@@ -61,6 +61,6 @@ pub fn changes(
     if is_whole {
         Ok(())
     } else {
-        Err(unreadable(&args.source, GAP, "use the latest recovery code"))
+        Err(unreadable(&args.source, GAP, "use the latest recovery code or a better copy"))
     }
 }

@@ -13,7 +13,7 @@ use crate::cli::folders::naming::absolute;
 use crate::cli::folders::{lookup, membership, replicas, sharing};
 use crate::cli::table::sentence;
 use crate::cli::terminal_style::print;
-use crate::store::replicas::FolderTicket;
+use crate::store::replicas::{FolderTicket, Unfinished};
 use crate::text::in_shell;
 use crate::text::program::KITH;
 use crate::wire::bounded::Text;
@@ -34,7 +34,10 @@ pub fn rejoin(flags: &Flags, args: &RejoinArgs) -> Result<(), CliError> {
     let id = client.call(&op::why(&args.replica))?.id;
     let path = absolute(&args.dir)?;
     let source = args.from.as_deref().unwrap_or(args.replica.as_ref());
-    let Opened { archive, code, .. } = source::open(flags, source, args.folder.as_deref())?;
+    let Opened { archive, code, .. } = source::open(flags, source, args.folder.as_deref()).map_err(|error| match error.exit() {
+Exit::Failed => failure(&error.in_short(), "check the code; --from takes a forwarded HOST:PORT or a copy of the directory, and --folder chooses among codes"),
+_ => error,
+})?;
     let find = || -> Result<Option<Folder>, CliError> {
         let all = client.call(&op::folders())?.folders;
         let is_it = |folder: &Folder| {
@@ -64,6 +67,8 @@ pub fn rejoin(flags: &Flags, args: &RejoinArgs) -> Result<(), CliError> {
             FolderTicket { key, name: Text::first_of("folder"), hints: Default::default() };
         let mode = FolderMode { receive_only: false, confirm_deletes: false, gitignore: false };
         membership::join(&client, &ticket.to_string(), &args.dir, mode)?;
+        Unfinished::end(&args.dir)
+            .map_err(|error| failure(&error.to_string(), "repeat this command"))?;
     }
     let until = |is_ready: &dyn Fn(&Folder) -> bool| {
         let found = poll(LISTED_WITHIN, || Ok(find()?.filter(is_ready)))?;
@@ -95,8 +100,9 @@ pub fn rejoin(flags: &Flags, args: &RejoinArgs) -> Result<(), CliError> {
     };
     let done = client.call(&op::control_replicas(&ask))?;
     print(&replicas::new_codes(&done))?;
+    replicas::print_notices(&until(&|_| true)?);
     if let Some(why) = done.replicas.iter().find_map(|replica| replica.error.as_ref()) {
-        return Err(failure(why, "keep all codes, and repeat this command"));
+        return Err(failure(why, "keep all codes, deal with that, and repeat this command"));
     }
     let [name, replica] = [&folder.name, &args.replica].map(|text| sentence(&in_shell(text)));
     print(&format!(

@@ -76,9 +76,9 @@ pub fn open(flags: &Flags, source: &Path, folder: Option<&str>) -> Result<Opened
     })
 }
 
-/// The codes on standard input, without those whose title names another folder.
+/// The codes on standard input, without those of other folders.
 fn read_codes(folder: Option<&str>) -> Result<Vec<RecoveryCode>, CliError> {
-    let mut text = paste::read::<RecoveryCode>("Recovery code: ")?;
+    let text = paste::read::<RecoveryCode>("Recovery code: ")?;
     let refusal = |why: &str| {
         CliError::usage(
             "cannot read the recovery code",
@@ -86,15 +86,17 @@ fn read_codes(folder: Option<&str>) -> Result<Vec<RecoveryCode>, CliError> {
             "enter the code that was printed when the replica was added",
         )
     };
+    let mut codes = find_all::<RecoveryCode>(&text).map_err(|error| refusal(&error.to_string()))?;
     if let Some(folder) = folder.filter(|_| text.contains(CODE_TITLE)) {
         let title = format!("{} on ", escape(folder));
-        text = text.split(CODE_TITLE).filter(|part| part.starts_with(&title)).collect();
-        if text.is_empty() {
-            return Err(refusal(&format!("no code has the title \"{CODE_TITLE}{folder}\"")));
-        }
+        let titled: String =
+            text.split(CODE_TITLE).filter(|part| part.starts_with(&title)).collect();
+        let titled = find_all::<RecoveryCode>(&titled)
+            .map_err(|_| refusal(&format!("no code has the title \"{CODE_TITLE}{folder}\"")))?;
+        // The folder may have had another name when a later code was made.
+        codes.retain(|code| titled.iter().any(|one| one.is_sibling(code)));
     }
-    find_all(&text)
-        .map_err(|error: <RecoveryCode as std::str::FromStr>::Err| refusal(&error.to_string()))
+    Ok(codes)
 }
 
 impl Source {
@@ -110,8 +112,11 @@ impl Source {
                 let tls = Tls::new(&identity).map_err(|error| failure(&error))?;
                 let (call, addr) = Call::find(addrs.clone(), &tls, &code.key())?;
                 let dial = move || Call::dial(&[addr], &tls, &code.key()).map(|(call, _)| call);
-                Box::new(Redial::new(call, dial, |error| {
-                    say(&format!("{error}; trying again for {} s\n", REDIAL_FOR.as_secs()))
+                Box::new(Redial::new(call, dial, || {
+                    say(&format!(
+                        "the connection broke; trying again for {} s\n",
+                        REDIAL_FOR.as_secs()
+                    ))
                 }))
             }
         };

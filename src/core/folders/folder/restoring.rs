@@ -376,10 +376,9 @@ impl Folder {
         })?;
         let mut report =
             RestoreReport { unasked, undo_ms: turn.unix_ms.saturating_sub(1), ..report };
-        if catalog
-            .snapshot
-            .is_some_and(|snapshot| snapshot.at_ms < expired_ms && !snapshot.is_on_replica)
-        {
+        if catalog.snapshot.is_some_and(|snapshot| {
+            snapshot.at_ms < expired_ms && !snapshot.is_complete_for(&job.path)
+        }) {
             let why = "no history within reach is complete for that time, so files may be missing";
             report.failed(if job.path.is_empty() { "." } else { &job.path }, why);
         }

@@ -55,6 +55,11 @@ impl RecoveryCode {
         SecretKey::from_seed(&derive(&self.0, "replica-recovery"))
     }
 
+    /// Whether both are codes of one folder.
+    pub fn is_sibling(&self, other: &RecoveryCode) -> bool {
+        self.anchor() == other.anchor()
+    }
+
     pub(super) fn anchor(&self) -> Anchor {
         *self.0.last_chunk().expect("32 bytes")
     }

@@ -1,4 +1,4 @@
-//! Finds the record that was the latest at a time, although the replica's clock may have been wrong.
+//! Finds the record that was the latest at a time, even after a wrong clock.
 
 use std::ops::Range;
 

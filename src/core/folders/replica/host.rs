@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::cipher::{ObjectName, SEALED_BYTES_MAX};
 use super::contents::{Contents, FILES, Found};
 use super::encode;
+use super::pack_file::PACK_BYTES;
 use super::packs::{PARITY_SHARE, PackItem, Packs, Storage};
 use super::protocol::{
     DatedRecord, Denial, Object, PAGE_BYTES, ReplicaRequest, ReplicaResponse, ReplicaSummary, Right,
@@ -103,10 +104,13 @@ impl Host {
     fn find_head(&mut self) {
         let (found, base) = self.stock.end();
         self.base = base;
-        let rank = |head: &LogHead| (head.next, head.last != [0; 32]);
+        let known = self.contents.head;
         self.contents.head = match &self.saved {
-            Found::Read(..) => std::cmp::max_by_key(self.contents.head, found, rank),
-            Found::Missing if !self.stock.has_lost_its_end() => found,
+            // After a downgrade, the log may have outgrown the contents.
+            Found::Read(..) if known.next >= found.next => {
+                std::cmp::max_by_key(known, found, |head| (head.next, head.last != [0; 32]))
+            }
+            Found::Read(..) | Found::Missing if !self.stock.has_lost_its_end() => found,
             // At least one record counts as missing.
             _ => LogHead { next: found.next.saturating_add(1), last: [0; 32] },
         };
@@ -116,7 +120,7 @@ impl Host {
         }
     }
 
-    /// Reads the directory again if it may have changed. With `writes`, fails unless it can be changed.
+    /// Reads the directory again if it may have changed. With `writes`, it must be writable.
     fn refresh(&mut self, writes: bool) -> Result<(), Denial> {
         let is_blind = matches!(self.saved, Found::Unreadable(_));
         let must_sync = self.failed || writes && self.unwritable.is_some();
@@ -185,11 +189,13 @@ impl Host {
         right: Right,
         unix_ms: u64,
     ) -> ReplicaResponse {
-        use ReplicaRequest::{Append, Put, Scrub};
+        use ReplicaRequest::{Append, Put, Refill, Scrub};
         // A writer must not build on a record that a power failure could undo.
         let is_durable =
             matches!(&self.saved, Found::Read(saved, _) if saved.head == self.contents.head);
-        let writes = matches!(request, Put(_) | Append(_) | Scrub(_)) || self.failed || !is_durable;
+        let writes = matches!(request, Put(_) | Append(_) | Scrub(_) | Refill(_))
+            || self.failed
+            || !is_durable;
         let answer =
             self.refresh(writes && right != Right::Read).and_then(|()| match (request, right) {
                 (ReplicaRequest::Summary, _) => {
@@ -205,6 +211,7 @@ impl Host {
                 (ReplicaRequest::Get(names), _) => self.get(&names),
                 (_, Right::Read) => Err(Denial::NoAccess),
                 (Put(objects), _) => self.put(&objects),
+                (Refill(dated), _) => self.refill(&dated),
                 (Scrub(from), _) => {
                     self.write(|host| host.scrub(from, unix_ms)).map(ReplicaResponse::Scrubbed)
                 }
@@ -313,6 +320,9 @@ impl Host {
         if bytes > self.room()? || self.stock.data.items.len() >= STORED_MAX {
             return Err(Denial::Full);
         }
+        // On a small disk, a copy of a pack must fit into the reserve.
+        let disk = self.storage.room()? + self.bytes();
+        self.stock.data.pack_bytes = PACK_BYTES.min(disk / RECORDS_SHARE / 2);
         self.write(|host| host.stock.data.add(&items))?;
         Ok(ReplicaResponse::Stored)
     }
@@ -354,6 +364,23 @@ impl Host {
         self.summary(unix_ms).map(ReplicaResponse::Summary)
     }
 
+    /// Takes a lost record back, if the log after it has its hash.
+    fn refill(&mut self, dated: &DatedRecord) -> Result<ReplicaResponse, Denial> {
+        let (name, head) = (name_of(dated.record.number()), dated.record.head());
+        let next = self.stock.record(&name_of(head.next));
+        let expected = next.map_or(self.contents.head, |(next, _)| next.record.header.after);
+        let is_lost = head.next > self.contents.first && self.stock.record(&name).is_none();
+        if !(is_lost && head == expected && self.knows_its_end() && dated.record.is_valid()) {
+            return Err(Denial::Invalid);
+        }
+        let age_s =
+            self.stock.log.items.get(&name_of(head.next)).map_or(self.state.age_s, |at| at.age_s);
+        let item = [PackItem { name, age_s, children: Vec::new(), data: encode(dated) }];
+        self.write(|host| host.stock.log.add(&item))?;
+        self.base = self.base.max(dated.record.header.base);
+        Ok(ReplicaResponse::Stored)
+    }
+
     /// A position has the index of the series in its upper half, and the number of the pack in the lower one.
     fn scrub(&mut self, from: u64, unix_ms: u64) -> Result<Option<u64>, Denial> {
         let series = from >> 32;
@@ -377,6 +404,7 @@ impl Host {
     }
 
     fn survey(&mut self, unix_ms: u64) -> Result<(), Denial> {
+        self.stock.log.sync()?;
         self.reload(true)?;
         if let Found::Read(_, are_equal) = &mut self.saved {
             *are_equal = matches!(Contents::read(&*self.storage), Found::Read(_, true));

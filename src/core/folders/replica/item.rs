@@ -44,8 +44,8 @@ impl PackItem {
         pack.extend_from_slice(&payload);
     }
 
-    /// Reads the item at the start of these bytes. If it is damaged, returns how many bytes to skip:
-    /// more than there are if it is cut short.
+    /// Reads the item at the start of these bytes. If it is damaged, returns how many bytes to
+    /// skip: more than there are if it is cut short.
     pub fn read(bytes: &[u8]) -> Result<PackItem, usize> {
         let (header, rest) = bytes.split_at_checked(ITEM_HEADER_BYTES).ok_or(ITEM_HEADER_BYTES)?;
         let fields =

@@ -162,6 +162,8 @@ pub struct LogPage {
     pub(in crate::folders) records: Vec<OpenRecord>,
     /// The last of them that only this node has.
     pub(in crate::folders) lacking: Option<u64>,
+    /// Whether the replica has got lost records back.
+    pub(in crate::folders) was_refilled: bool,
 }
 
 impl ReplicaJob {
@@ -295,6 +297,7 @@ impl ReplicaJob {
                         position,
                         records,
                         lacking: None,
+                        was_refilled: false,
                     })));
                 }
                 ReplicaResponse::Has(has) => {
@@ -321,6 +324,9 @@ fn read(
     with_history: bool,
 ) -> Result<Done, ReplicaError> {
     let summary = log.begin(replica)?;
+    let refills = log.prefers_replica && from.is_none() && summary.missing > 0;
+    let refill = |copy: &LogCopy| copy.refill(replica, summary.first..summary.head.next);
+    let was_refilled = log.copy.filter(|_| refills).map_or(Ok(false), refill)?;
     log.prefers_replica |= summary.missing > 0;
     let start = if with_history { summary.first } else { summary.base };
     let mut position = from.unwrap_or(Position::at(start.min(summary.head.next)));
@@ -359,6 +365,7 @@ fn read(
         position,
         records,
         lacking: log.lacking,
+        was_refilled,
     })))
 }
 

@@ -16,6 +16,8 @@ use crate::folders::packed::PackedMap;
 const REPEATS_MAX: usize = 8_192;
 /// History begins to expire at most this share of its lifetime after it arose.
 const CHECKPOINT_SHARE: u64 = 4;
+/// About this much of a checkpoint is for one path.
+const STATE_BYTES: u64 = 100;
 
 /// The state of a path, and the record that has set it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,6 +36,7 @@ pub struct Ledger {
     statements: usize,
     /// When content was first replaced since the base, by the replica's clock, and the last record with such content.
     replaced: Option<(u64, u64)>,
+    replaced_bytes: u64,
     /// Number of paths whose content is marked as lost.
     lost: usize,
 }
@@ -97,6 +100,7 @@ impl Ledger {
         {
             let (_, last) = self.replaced.get_or_insert((at_ms, old.number));
             *last = old.number.max(*last);
+            self.replaced_bytes = self.replaced_bytes.saturating_add(old.stored.entry.kind.bytes());
         }
         match (slot.stored.entry.kind.content(), slot.stored.condition) {
             (Some(content), Condition::Sound) => {
@@ -109,8 +113,8 @@ impl Ledger {
     }
 
     /// Forgets the states that no record from `base` on has repeated. Returns their paths.
-    pub fn rebase(&mut self, base: u64) -> Vec<FolderPath> {
-        let mut keys = BTreeMap::new();
+    pub fn rebase(&mut self, base: u64, keeps_keys: bool) -> Vec<FolderPath> {
+        let mut keys = if keeps_keys { std::mem::take(&mut self.keys) } else { BTreeMap::new() };
         let mut dropped = Vec::new();
         let mut lost = 0;
         for (path, Slot { number, stored }) in self.after("") {
@@ -125,7 +129,9 @@ impl Ledger {
         self.keys = keys;
         self.lost = lost;
         self.statements = self.slots.len();
-        self.replaced.take_if(|(_, last)| *last < base);
+        if self.replaced.take_if(|(_, last)| *last < base).is_some() {
+            self.replaced_bytes = 0;
+        }
         dropped
     }
 
@@ -133,9 +139,9 @@ impl Ledger {
         self.lost > 0
     }
 
-    /// Whether a record since the base names content that is not current.
-    pub fn has_replaced(&self) -> bool {
-        self.replaced.is_some()
+    /// Whether the replaced content since the base is larger than a checkpoint.
+    pub fn has_replaced_much(&self) -> bool {
+        self.replaced_bytes > STATE_BYTES * self.slots.len() as u64
     }
 
     /// Whether all states should be repeated, so that the records so far can expire.

@@ -6,7 +6,9 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::packs::{PackItem, Packs, Storage};
-use super::protocol::{DatedRecord, Denial, PAGE_BYTES};
+use super::protocol::{
+    Conversation, DatedRecord, Denial, PAGE_BYTES, ReplicaError, ReplicaRequest, ReplicaResponse,
+};
 use super::record::LogHead;
 use super::stock::{name_of, number_of};
 use super::{decode, encode};
@@ -91,6 +93,41 @@ impl LogCopy {
             let items = Vec::from_iter(items.filter(|item| !packs.has(&item.name)));
             packs.add(&items)
         })
+    }
+
+    /// Gives a replica those of these records that it has lost, and returns whether it took any. It
+    /// checks each by the next one, so a gap is filled from its end.
+    pub(super) fn refill(
+        &self,
+        replica: &mut dyn Conversation,
+        mut numbers: std::ops::Range<u64>,
+    ) -> Result<bool, ReplicaError> {
+        let mut has_taken = false;
+        while !numbers.is_empty() {
+            let page = match replica
+                .call(ReplicaRequest::Records { from: numbers.start, only_keys: false })?
+            {
+                ReplicaResponse::Records(page) => page,
+                other => return Err(other.unexpected()),
+            };
+            let present = page.iter().map(|dated| dated.record.number());
+            for end in present.chain(page.is_empty().then_some(numbers.end)) {
+                for dated in
+                    (numbers.start..end).rev().map_while(|lost| self.page(lost..lost + 1).pop())
+                {
+                    if replica.call(ReplicaRequest::Refill(Box::new(dated)))?
+                        != ReplicaResponse::Stored
+                    {
+                        break;
+                    }
+                    has_taken = true;
+                }
+                numbers.start = numbers.start.max(end).saturating_add(1);
+            }
+            // A replica that invents numbers must not keep this going.
+            numbers.end = numbers.end.min(self.head().map_or(0, |head| head.next));
+        }
+        Ok(has_taken)
     }
 
     pub(super) fn forget_before(&self, number: u64) {

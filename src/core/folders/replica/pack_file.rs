@@ -14,7 +14,7 @@ use super::parity::{self, ENTRY, Entry, SECTOR, STRIPE};
 use super::protocol::{Denial, MESSAGE_BYTES_MAX};
 use super::{decode, encode};
 
-/// A pack is finished once it has this many bytes.
+/// The usual length of a pack.
 pub const PACK_BYTES: u64 = 16 << 20;
 /// No pack or index is longer.
 const FILE_BYTES_MAX: u64 = PACK_BYTES + 2 * MESSAGE_BYTES_MAX as u64;

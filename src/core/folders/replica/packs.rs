@@ -52,6 +52,8 @@ pub(super) struct Packs {
     lengths: BTreeMap<u32, u64>,
     /// The number of the next pack.
     pub next: u32,
+    /// A pack is finished once it has this many bytes.
+    pub pack_bytes: u64,
     open: Option<OpenPack>,
     unsynced: BTreeSet<u32>,
     /// The packs that were not sound when they were last read whole.
@@ -77,6 +79,7 @@ impl Packs {
             items: NameMap::new(),
             lengths: BTreeMap::new(),
             next,
+            pack_bytes: PACK_BYTES,
             open: None,
             unsynced: BTreeSet::new(),
             flawed: BTreeMap::new(),
@@ -241,7 +244,11 @@ impl Packs {
         if items.is_empty() {
             return Ok(());
         }
-        if self.open.as_ref().is_some_and(|open| self.length(open.number) >= PACK_BYTES) {
+        if self.open.as_ref().is_some_and(|open| self.flawed.contains_key(&open.number)) {
+            self.sync()?;
+            self.open = None;
+        }
+        if self.open.as_ref().is_some_and(|open| self.length(open.number) >= self.pack_bytes) {
             self.finish()?;
         }
         let mut open =
@@ -267,7 +274,7 @@ impl Packs {
         Ok(())
     }
 
-    /// Makes all items durable, and then their parity, which so never covers more than a crash leaves.
+    /// Makes all items durable, and then their parity. It must not cover more than a crash leaves.
     pub fn sync(&mut self) -> Result<(), Denial> {
         while let Some(number) = self.unsynced.pop_first() {
             self.storage.sync(&self.file(number).name("pack"))?;
@@ -322,8 +329,14 @@ impl Packs {
         });
         let Some(items) = items.collect::<Option<Vec<_>>>() else { return Ok(()) };
         self.open.take_if(|open| open.number == number);
-        self.add(&items)?;
-        self.sync()?;
+        // A copy that does not fit must not use up the rest of the disk.
+        if self.storage.room()? / 2 < items.iter().map(PackItem::bytes).sum() {
+            self.open = None;
+        }
+        let new = self.next;
+        if let Err(error) = self.add(&items).and_then(|()| self.sync()) {
+            return self.remove(new).and(Err(error));
+        }
         self.was_repaired |= scan.soundness == Soundness::Mended;
         self.remove(number)
     }

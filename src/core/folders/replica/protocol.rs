@@ -129,6 +129,8 @@ pub enum ReplicaRequest {
     Append(Box<LogRecord>),
     /// Checks the checksums of the first pack at or after this position.
     Scrub(u64),
+    /// Puts a lost record back. Answered by `Stored`; version 0.4 refuses it as invalid.
+    Refill(Box<DatedRecord>),
 }
 
 /// What a replica answers.

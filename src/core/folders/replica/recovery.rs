@@ -9,7 +9,7 @@ use super::log::LogReader;
 use super::protocol::{Conversation, Denial, ReplicaError};
 use super::record::{Condition, StoredEntry};
 use crate::folders::conflict_path;
-use crate::folders::entry::Entry;
+use crate::folders::entry::{Entry, Kind};
 use crate::folders::index::FolderPath;
 use crate::folders::layout::Part;
 
@@ -127,7 +127,7 @@ impl Recovery {
         })?;
         self.is_whole = position.is_whole();
         if self.is_whole {
-            self.ledger.rebase(position.base);
+            self.ledger.rebase(position.base, false);
         }
         Ok(())
     }
@@ -141,7 +141,10 @@ impl Recovery {
     pub fn unvouched(&self) -> impl Iterator<Item = FolderPath> {
         self.ledger
             .after("")
-            .filter(|(_, slot)| slot.stored.condition == Condition::Unvouched)
+            .filter(|(_, slot)| {
+                slot.stored.condition == Condition::Unvouched
+                    && slot.stored.entry.kind != Kind::Directory
+            })
             .map(|(path, _)| path)
     }
 

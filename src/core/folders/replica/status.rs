@@ -10,7 +10,7 @@ use super::keys::PublicKey;
 use super::protocol::{Denial, ReplicaError, ReplicaSummary};
 use super::record::LogHead;
 use crate::mesh::NodeId;
-use crate::text::{first_few, quantity};
+use crate::text::{ITEMS_NAMED, quantity};
 
 /// What a member saves about a replica. Everything else is read from its log. Times are Unix milliseconds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,20 +87,26 @@ impl ReplicaTrouble {
     }
 }
 
+/// The first few of so many paths.
+fn some_of(count: usize, paths: &[String]) -> String {
+    let named = paths[..paths.len().min(ITEMS_NAMED)].join(", ");
+    if count > ITEMS_NAMED { format!("{named} and {} more", count - ITEMS_NAMED) } else { named }
+}
+
 impl fmt::Display for ReplicaTrouble {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             ReplicaTrouble::Failing(error) => error.fmt(f),
-            ReplicaTrouble::Lost(count, paths) => write!(f, "it has lost the latest version of {}, which other members may have: {}", quantity(*count as u64, "file"), first_few(paths)),
+            ReplicaTrouble::Lost(count, paths) => write!(f, "it has lost the latest version of {}, which other members may have: {}", quantity(*count as u64, "file"), some_of(*count, paths)),
             ReplicaTrouble::Removed => f.write_str("it was removed, replaced or dropped with its admin, so the folder has no replica until it is shared with --encrypted again"),
             ReplicaTrouble::OlderVersion => f.write_str("it runs an older version, and gets nothing until it is upgraded"),
-            ReplicaTrouble::Unreadable(count, paths) => write!(f, "it lacks {} that cannot be read here: {}", quantity(*count as u64, "file"), first_few(paths)),
+            ReplicaTrouble::Unreadable(count, paths) => write!(f, "it lacks {} that cannot be read here: {}", quantity(*count as u64, "file"), some_of(*count, paths)),
             ReplicaTrouble::Unvouched(count, paths) => write!(
-                f, "it has {} of a removed or restricted device, not applied here: {}", quantity(*count as u64, "change"), first_few(paths)),
+                f, "it has {} of a removed or restricted device, not applied here: {}", quantity(*count as u64, "change"), some_of(*count, paths)),
             ReplicaTrouble::Incident(Incident::RolledBack) => f.write_str(
                 "its storage was rolled back or cut short. Members upload their files again, but some history is lost; check its disk"),
             ReplicaTrouble::Incident(Incident::Damaged) => f.write_str(
-                "its storage was damaged; check its disk. Repairs are automatic, and a verification says whether anything is lost"),
+                "its storage was damaged, and is repaired as far as possible; check its disk"),
         }
     }
 }

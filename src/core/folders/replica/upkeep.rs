@@ -103,6 +103,8 @@ pub struct Upkeep {
     /// The packs to rewrite, each with the index of its series.
     wasteful: Vec<(usize, Wasteful)>,
     is_scrubbing: bool,
+    /// Key records are not copied before this age. The disk may spoil each new copy.
+    duplicates_s: u32,
 }
 
 impl Upkeep {
@@ -125,7 +127,9 @@ impl Upkeep {
         let census = count.back_to(kept_from);
         self.report.oldest_ms = count.oldest_ms;
         // Without the contents, a new pack could take the place of one that is missing.
-        for name in count.single.iter().filter(|_| site.knows_its_end) {
+        let duplicates = site.knows_its_end && site.state.age_s >= self.duplicates_s;
+        for name in count.single.iter().filter(|_| duplicates) {
+            self.duplicates_s = site.state.age_s.saturating_add(RETRY_S);
             site.stock.duplicate(name)?;
         }
         self.wasteful.clear();

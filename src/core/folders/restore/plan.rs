@@ -209,7 +209,17 @@ fn elsewhere<'a>(
     let snapshot = catalog.snapshot.as_ref()?;
     match snapshot.of(path) {
         Then::AsHere => None,
-        Then::Unrecorded => (snapshot.is_on_replica && !is_tracked).then_some(Choice::Nothing),
+        // It may have arrived here since this node's history was read.
+        Then::Later
+            if is_tracked
+                && candidates.is_empty()
+                && row.is_some_and(|row| row.kind().content().is_some()) =>
+        {
+            Some(Choice::Nothing)
+        }
+        Then::Unrecorded | Then::Later => {
+            (snapshot.is_on_replica && !is_tracked).then_some(Choice::Nothing)
+        }
         Then::Deleted => Some(Choice::Nothing),
         Then::Was(seen) if row.is_some_and(|row| row.seen() == *seen) => Some(Choice::Current),
         Then::Was(seen) => {

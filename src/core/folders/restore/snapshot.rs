@@ -25,8 +25,10 @@ struct State {
 pub enum Then<'a> {
     /// Nothing that this node's own records do not.
     AsHere,
-    /// No history has it by that time.
+    /// No history has it.
     Unrecorded,
+    /// The histories have it only after that time.
+    Later,
     Deleted,
     Was(&'a Seen),
 }
@@ -51,6 +53,9 @@ impl Snapshot {
         let has_ended = record.fate != Fate::Current && record.until_ms <= at_ms;
         let has_begun = record.since_ms <= at_ms && (record.since_ms > 0 || device.is_none());
         if !has_begun && !has_ended {
+            if record.since_ms > 0 {
+                self.paths.entry(path.into()).or_default();
+            }
             return;
         }
         let states = self.paths.entry(path.into()).or_insert_with(|| Vec::with_capacity(2));
@@ -75,6 +80,12 @@ impl Snapshot {
         self.paths.len()
     }
 
+    /// Whether the state of a path is known, even if the members' histories have expired.
+    pub fn is_complete_for(&self, scope: &str) -> bool {
+        let mut states = self.paths.get(scope).into_iter().flatten();
+        self.is_on_replica || states.any(|one| !one.has_ended && one.seen.kind.has_content())
+    }
+
     pub fn of(&self, path: &str) -> Then<'_> {
         let Some(states) = self.paths.get(path) else { return Then::Unrecorded };
         let held_by = |device| states.iter().find(|one| one.device == device && !one.has_ended);
@@ -94,7 +105,7 @@ impl Snapshot {
         let first_ms = |state: &&State| {
             states.iter().filter(|one| one.seen == state.seen).map(|one| one.since_ms).min()
         };
-        let Some(latest) = states.iter().max_by_key(first_ms) else { return Then::Unrecorded };
+        let Some(latest) = states.iter().max_by_key(first_ms) else { return Then::Later };
         match end_of(&latest.seen).map(|end| (held_by(end.device), end.fate)) {
             None => Then::Was(&latest.seen),
             Some((Some(successor), _)) => Then::Was(&successor.seen),

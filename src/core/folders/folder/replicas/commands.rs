@@ -38,6 +38,11 @@ impl Waiting {
     }
 }
 
+/// Whether a command may make old versions current. Their keys are only in the history.
+fn revives(command: ReplicaCommand) -> bool {
+    matches!(command, ReplicaCommand::Unlock(_) | ReplicaCommand::Vouch { accept: false })
+}
+
 impl Replica {
     pub(super) fn refuse_commands(&mut self, why: &str, turn: &mut Turn) {
         self.audit.iter_mut().for_each(|audit| audit.command = None);
@@ -65,6 +70,10 @@ impl Replica {
 
     pub(super) fn is_asked_to_rekey(&self) -> bool {
         self.commands.iter().any(Waiting::rekeys)
+    }
+
+    pub(super) fn needs_old_keys(&self) -> bool {
+        self.commands.iter().any(|waiting| revives(waiting.command))
     }
 
     /// The recovery code that a command has brought.
@@ -105,7 +114,7 @@ impl Folder {
             }
             Some(replica) => {
                 // The log may yield more now.
-                if matches!(command, ReplicaCommand::Unlock(_)) || replica.log.doubt().is_some() {
+                if revives(command) || replica.log.doubt().is_some() {
                     replica.restart(turn);
                 }
                 replica.commands.push(Waiting {

@@ -19,9 +19,12 @@ const GRANTS_EVERY: Duration = Duration::from_secs(2);
 
 impl Replica {
     pub(super) fn needs_checkpoint(&self) -> bool {
-        let is_due = self.memo.contact.is_some_and(|(_, summary)| {
-            self.log.ledger.needs_checkpoint(summary.now_ms, summary.keep_s)
-        });
+        // The versions before a disputed change must not expire before they are current again.
+        let is_settled = self.comparison.disputed.is_empty() && !self.comparison.has_uploads();
+        let is_due = is_settled
+            && self.memo.contact.is_some_and(|(_, summary)| {
+                self.log.ledger.needs_checkpoint(summary.now_ms, summary.keep_s)
+            });
         self.log.whole_state().is_some()
             && (is_due || self.log.is_damaged() || self.outgoing.needs_checkpoint)
     }

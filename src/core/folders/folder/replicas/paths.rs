@@ -123,9 +123,11 @@ impl Folder {
         let theirs = &slot.stored.entry;
         let is_ignored = || self.is_ignored(path, theirs.kind == Kind::Directory);
         if slot.stored.condition != Condition::Sound {
-            let is_news = row.as_ref().map_or(theirs.kind.is_live(), |row| {
-                theirs.version > row.entry.version && theirs.kind != row.entry.kind
-            });
+            let is_implied = theirs.kind == Kind::Directory && self.index.has_below(path);
+            let is_news = !is_implied
+                && row.as_ref().map_or(theirs.kind.is_live(), |row| {
+                    theirs.version > row.entry.version && theirs.kind != row.entry.kind
+                });
             return match slot.stored.condition {
                 Condition::Lost if is_news => Step::Lost,
                 _ if !is_news || is_ignored() => row.map_or(Step::Nothing, Step::Upload),
@@ -250,7 +252,11 @@ impl Folder {
                         .is_none_or(|order| order.is_le())
             }),
             Step::Absorb(_) | Step::Upload(_) | Step::Lost => true,
-            Step::Nothing | Step::Ask => false,
+            // Until the user decides, this node's file is not the one that a recovery gives.
+            Step::Ask => {
+                self.index.get(path).is_some_and(|row| row.is_shared() && row.kind().has_content())
+            }
+            Step::Nothing => false,
         };
         mark(&mut comparison.behind, path, is_behind);
         mark(&mut comparison.disputed, path, step == Step::Ask);

@@ -130,7 +130,7 @@ impl Folder {
             let task = Task::Read {
                 from: replica.log.position,
                 seen: replica.memo.seen,
-                with_history: replica.log.with_history,
+                with_history: replica.log.with_history || replica.needs_old_keys(),
                 audits: replica.audit.is_some(),
                 code: replica.code().filter(|_| replica.log.position.is_none()),
             };
@@ -173,10 +173,16 @@ impl Folder {
         }
     }
 
+    fn note_damaged_log(&mut self, replica: &mut Replica, turn: &mut Turn) {
+        self.note_incident(replica, Incident::Damaged, turn);
+        replica.audit.iter_mut().for_each(|audit| audit.report.log_repaired = true);
+    }
+
     pub(super) fn log_read(&mut self, replica: &mut Replica, page: LogPage, turn: &mut Turn) {
-        let LogPage { summary, keyring, position, records, lacking } = page;
+        let LogPage { summary, keyring, position, records, lacking, was_refilled } = page;
         let opens_more = keyring.keys.len() > replica.keyring.keys.len()
-            && !(replica.log.is_whole() && position.is_whole());
+            && !(replica.log.is_whole() && position.is_whole())
+            && position.whole_from > replica.log.given_up;
         replica.outgoing.has_granted &= keyring.latest == replica.keyring.latest;
         replica.keyring = Arc::new(keyring);
         replica.reading = Retry::default();
@@ -188,6 +194,9 @@ impl Folder {
             if old.damaged_ms < summary.damaged_ms && old.missing == 0 && summary.missing == 0 {
                 self.note_incident(replica, Incident::Damaged, turn);
             }
+        }
+        if was_refilled {
+            self.note_damaged_log(replica, turn);
         }
         if opens_more {
             return replica.restart(turn);
@@ -203,7 +212,7 @@ impl Folder {
         if replica.log.position.replace(position).is_none_or(|old| old.base < position.base) {
             // A checkpoint with a gap may have repeated any of the earlier states.
             if position.is_whole() {
-                for path in replica.log.ledger.rebase(position.base) {
+                for path in replica.log.ledger.rebase(position.base, replica.needs_old_keys()) {
                     replica.comparison.touch(&path);
                 }
             }
@@ -232,8 +241,7 @@ impl Folder {
             replica.comparison.sweep();
         }
         if replica.log.is_damaged() && (position.is_whole() || !position.is_undecryptable) {
-            self.note_incident(replica, Incident::Damaged, turn);
-            replica.audit.iter_mut().for_each(|audit| audit.report.log_repaired = true);
+            self.note_damaged_log(replica, turn);
         }
         self.connect(replica, turn);
     }

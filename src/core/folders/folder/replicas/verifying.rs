@@ -94,7 +94,19 @@ impl Folder {
         };
         let mut task = match &audit.stage {
             Stage::Packs(from) => Some(Task::Scrub(*from)),
-            Stage::Files(after) => next_check(replica, &after.clone(), &mut audit, turn),
+            Stage::Files(after) => {
+                let task = next_check(replica, &after.clone(), &mut audit, turn);
+                // A replica can purge only the versions from before the last checkpoint.
+                if task.is_none()
+                    && audit.command.is_some()
+                    && replica.comparison.disputed.is_empty()
+                    && replica.log.ledger.has_replaced_much()
+                {
+                    replica.outgoing.needs_checkpoint = true;
+                    self.write_replica(replica, turn);
+                }
+                task
+            }
             Stage::Finished if !replica.is_reading() => {
                 return self.end_audit(replica, audit, turn);
             }
@@ -133,7 +145,6 @@ impl Folder {
             }
             Done::Checked(flaws) => {
                 let (files, last, decrypted) = std::mem::take(&mut audit.checking);
-                let is_first = matches!(&audit.stage, Stage::Files(after) if after.is_empty());
                 audit.stage = Stage::Files(last);
                 audit.report.decrypted += decrypted;
                 for (path, content) in files {
@@ -158,16 +169,6 @@ impl Folder {
                         );
                     }
                 }
-                // A replica can purge only the versions from before the last checkpoint.
-                let is_tight = !replica.outgoing.unfitting.is_empty()
-                    || replica
-                        .memo
-                        .contact
-                        .is_some_and(|(_, summary)| summary.room < summary.bytes);
-                replica.outgoing.needs_checkpoint |= is_first
-                    && audit.command.is_some()
-                    && is_tight
-                    && replica.log.ledger.has_replaced();
                 if !flaws.is_empty() {
                     self.note_incident(replica, Incident::Damaged, turn);
                 }

@@ -179,6 +179,21 @@ fn damage_from_before_the_upgrade_is_read_around_and_reported() {
 }
 
 #[test]
+fn contents_from_before_a_downgrade_do_not_hide_a_damaged_end() {
+    let mut older = Bench::new().disk.lock().files.clone();
+    older.retain(|name, _| !name.ends_with(".pack"));
+    let mut sweep = Sweep::of_release();
+    for flip in [0, 1] {
+        sweep.damage(true, |disk| {
+            disk.files.extend(older.clone());
+            *disk.files.get_mut("log-00000000.pack").unwrap().bytes.last_mut().unwrap() ^= flip;
+        });
+        sweep.bench.pass(1).unwrap();
+        assert_eq!(sweep.bench.recover(None).unwrap().1, flip == 0);
+    }
+}
+
+#[test]
 fn larger_damage_costs_only_the_files_in_it_and_stops_expiry() {
     let mut bench = Bench::new();
     for (seed, path) in (0..).zip(["a", "a", "b", "c"]) {

@@ -1,7 +1,10 @@
 //! History expires by the replica's policy, and no writer can hasten that.
 
 use super::bench::{Bench, KEEP_S, PIECE, content_of, noise};
-use crate::folders::replica::protocol::{Denial, Object, ReplicaRequest, ReplicaResponse, Right};
+use crate::folders::replica::packs::Storage;
+use crate::folders::replica::protocol::{
+    DatedRecord, Denial, Object, ReplicaRequest, ReplicaResponse, Right,
+};
 use crate::folders::replica::record::RecordHeader;
 use crate::folders::replica::recovery::RecoveryError;
 use crate::mesh::NodeId;
@@ -187,5 +190,40 @@ fn a_purge_frees_a_period_and_keeps_the_history_before_it() {
         assert_eq!((bench.summary().bytes as usize / PIECE, bench.summary().missing), (pieces, 0));
     }
     bench.check_recovers(Some(before_ms), &files);
+    bench.check_recovers(None, &bench.files.clone());
+}
+
+#[test]
+fn a_small_disk_has_room_for_its_rewrites_and_one_that_does_not_fit_takes_none() {
+    for has_shrunk in [false, true] {
+        let mut bench = Bench::new();
+        bench.disk.lock().capacity = (!has_shrunk).then_some(4_800_000);
+        for seed in 0..80 {
+            bench.save(&format!("file{}", seed / 2), &noise(seed, 50_000)).unwrap();
+        }
+        bench.checkpoint().unwrap();
+        bench.disk.lock().capacity = Some(4_800_000);
+        let room = bench.disk.room().unwrap();
+        assert_eq!(bench.pass(KEEP_S + 1).is_err(), has_shrunk);
+        assert!(bench.disk.room().unwrap() >= room + if has_shrunk { 0 } else { 1_800_000 });
+        bench.check_recovers(None, &bench.files.clone());
+    }
+}
+
+#[test]
+fn only_the_very_record_that_was_lost_is_put_back() {
+    let [mut bench, mut other] = [Bench::new(), Bench::new()];
+    let [lost, foreign] = [(&mut bench, "a"), (&mut other, "b")].map(|(bench, path)| {
+        bench.save(path, b"").unwrap();
+        let Some((ReplicaRequest::Append(record), _)) = bench.transcript.pop() else {
+            panic!("no record")
+        };
+        ReplicaRequest::Refill(Box::new(DatedRecord { at_ms: 1_000, record: *record }))
+    });
+    bench.disk.lock().files.retain(|name, _| !name.starts_with("log"));
+    assert_eq!(
+        [foreign, lost.clone(), lost].map(|one| is_taken(bench.ask(one))),
+        [false, true, false]
+    );
     bench.check_recovers(None, &bench.files.clone());
 }

@@ -19,6 +19,8 @@ pub struct Directory {
     pub changes_left: Option<usize>,
     /// Number of changes so far.
     pub changes: u64,
+    /// The size of the disk.
+    pub capacity: Option<u64>,
     /// The parts of files that cannot be read, until the file is removed.
     pub unreadable: Vec<(String, Range<u64>)>,
 }
@@ -81,6 +83,11 @@ impl Storage for Memory {
     }
 
     fn write(&self, name: &str, offset: u64, bytes: &[u8]) -> Result<(), Denial> {
+        let fitting =
+            (self.room()? + self.length(name)?.unwrap_or(0)).saturating_sub(offset) as usize;
+        if fitting < bytes.len() {
+            return self.write(name, offset, &bytes[..fitting]).and(Err(Denial::Full));
+        }
         let mut directory = self.change()?;
         if offset > 0 && !directory.files.contains_key(name) {
             return Err(failure());
@@ -108,6 +115,8 @@ impl Storage for Memory {
     }
 
     fn room(&self) -> Result<u64, Denial> {
-        Ok(1 << 40)
+        let directory = self.lock();
+        let used: usize = directory.files.values().map(|file| file.bytes.len()).sum();
+        Ok(directory.capacity.map_or(1 << 40, |capacity| capacity.saturating_sub(used as u64)))
     }
 }

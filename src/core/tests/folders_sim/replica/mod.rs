@@ -118,7 +118,9 @@ impl Replica {
                 Err(error) => return assert_eq!(self.disk.lock().changes_left, Some(0), "{error}"),
             }
         }
-        panic!("the housekeeping never ends");
+        let disk = self.disk.lock().clone();
+        let files = Vec::from_iter(disk.files.iter().map(|(name, file)| (name, file.bytes.len())));
+        panic!("the housekeeping never ends: {files:?}, unreadable: {:?}", disk.unreadable);
     }
 
     pub fn session(&mut self, right: Result<Right, Denial>, unix_ms: u64) -> Session<'_> {

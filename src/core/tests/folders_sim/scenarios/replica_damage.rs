@@ -7,7 +7,7 @@ use kith_core::folders::replica::status::{Incident, ReplicaCommand, ReplicaTroub
 use kith_core::folders::restore::Refusal;
 
 use super::replicas::{apart, play};
-use crate::world::{SECOND, Setup, World};
+use crate::world::{SECOND, Setup, World, id_of};
 
 const DATA: &str = "data-00000000.pack";
 const LOG: &str = "log-00000000.pack";
@@ -178,6 +178,10 @@ fn a_member_that_cannot_know_the_lost_records_writes_nothing_until_they_are_back
             let sound = world.replicas[0].disk.lock().files[LOG].clone();
             world.tamper(LOG, |pack| pack.truncate(known));
             let head = world.replicas[0].summary().head;
+            // The removal makes the decision begin with a new key.
+            if gives_up {
+                world.change_list(|roster| _ = roster.removed.insert(id_of(0)));
+            }
             world.boot(1);
             world.write(1, "new");
             world.wait();
@@ -213,5 +217,16 @@ fn excluded_files_outlast_the_history_while_their_pack_is_away() {
         world.replicas[0].disk.lock().files.insert(DATA.into(), sound);
         world.run_for(900 * SECOND);
         assert_eq!(world.recovered_files(), files);
+    });
+}
+
+#[test]
+fn a_member_puts_lost_records_back_with_their_history() {
+    play(apart(1), |world| {
+        world.write(0, "a");
+        world.wait();
+        world.tamper(LOG, Vec::clear);
+        let report = world.verify();
+        assert_eq!((report.missing, world.replicas[0].summary().first), (0, 0));
     });
 }

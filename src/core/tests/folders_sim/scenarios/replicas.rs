@@ -448,3 +448,18 @@ fn a_restore_beyond_the_own_history_uses_the_replica_or_says_that_it_cannot() {
         });
     }
 }
+
+#[test]
+fn a_file_that_a_removed_writer_has_replaced_is_behind_and_returns_without_an_upload() {
+    play(Setup { keep_s: Some(600), ..apart(3) }, |world| {
+        remove_after_changes(world);
+        world.run_for(2_000 * SECOND);
+        assert_eq!((world.replica_backlog(0), world.replicas[0].summary().first), (Some(2), 0));
+        world.crash(1, 0);
+        world.restart(0);
+        world.wait();
+        world.replicas[0].objects = 0;
+        world.ask_replica(0, ReplicaCommand::Vouch { accept: false }).unwrap();
+        assert_eq!((world.recovered_files(), world.replicas[0].objects), (world.files(0), 0));
+    });
+}
