@@ -15,6 +15,7 @@ from history import History
 from keys import RecoveryCode
 from objects import Objects
 from output import write_tree
+from times import is_later
 
 
 def time_ms(text: str) -> int:
@@ -28,7 +29,10 @@ def recover(directory: Path, target: Path, at_ms: int | None) -> list[str]:
     for warning in history.warnings:
         print(f"warning: {warning}", file=sys.stderr)
     problems: list[str] = []
-    state = history.state(history.last(problems) if at_ms is None else history.at(at_ms, problems), problems)
+    last = history.last(problems) if at_ms is None else history.at(at_ms, problems)
+    state = history.state(last, problems)
+    if at_ms is not None and any(is_later(change.modified_ns, last.arrival_ms, at_ms) for change in state):
+        problems.append("the time is uncertain: files were modified after it")
     target.mkdir(mode=0o700, parents=True, exist_ok=True)
     if any(target.iterdir()):
         raise Invalid(f"{target} is not empty")

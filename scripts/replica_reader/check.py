@@ -129,7 +129,7 @@ def check_old_layout(lab: Lab, store: Path, files: Snapshot) -> None:
 def check_times(lab: Lab, store: Path, number: int, files: Snapshot) -> None:
     """Record `number` has these `files`. At least three records precede it, and two follow."""
     now = round(time.time() * 1000)
-    at, future = now - 24 * HOUR_MS, now + 24 * HOUR_MS
+    at, future = now, now + 24 * HOUR_MS
     arrivals = {other: at + (other - number) * 1000 for other in lab.history(store).records}
     cases: list[tuple[str, dict[int, int | None], str]] = [
         ("a right clock", {}, ""),
@@ -137,11 +137,14 @@ def check_times(lab: Lab, store: Path, number: int, files: Snapshot) -> None:
         ("an earlier record that contradicts", {1: at + 1}, "contradict"),
         ("a later record that contradicts, in a tie", {number + 2: at}, "contradict"),
         ("the next record in the future", {number + 1: future}, "uncertain"),
+        ("the next record ahead of a later one", {number + 1: at + HOUR_MS // 2}, "out of order"),
         ("the next record missing", {number + 1: None}, "uncertain"),
     ]
     for what, wrong, error in cases:
         lab.expect(what, rewrite(lab.copy(store), {**arrivals, **wrong}), files, error, at)
-    lab.expect("before the first record", store, {}, "no record from that time", at)
+    behind = {other: arrival - HOUR_MS for other, arrival in arrivals.items()}
+    lab.expect("a clock that was behind", rewrite(lab.copy(store), behind), files, "modified after", at - HOUR_MS)
+    lab.expect("before the first record", store, {}, "no record from that time", at - HOUR_MS)
 
 
 def check(lab: Lab) -> None:

@@ -5,6 +5,7 @@ import time
 from encoding import Invalid
 
 HOUR_MS = 3_600_000
+SLACK_MS = 300_000
 
 
 def possible(arrivals: dict[int, int]) -> dict[int, int]:
@@ -31,4 +32,13 @@ def choose(arrivals: dict[int, int], expected: range, at_ms: int, problems: list
         problems.append(f"the time is uncertain: record {chosen + 1} is missing or has an impossible time")
     if arrivals[chosen] < at_ms - HOUR_MS and any(number not in arrivals for number in range(expected.start, chosen)):
         problems.append(f"the time is uncertain: a record before {chosen} is missing")
+    before = [arrival for number, arrival in usable.items() if number <= chosen]
+    after = [arrival for number, arrival in usable.items() if number > chosen]
+    if max(before) - before[-1] > SLACK_MS or (after and after[0] - min(after) > SLACK_MS):
+        problems.append(f"the time is uncertain: the records around {chosen} are out of order")
     return chosen
+
+
+def is_later(modified_ns: int, arrival_ms: int, at_ms: int) -> bool:
+    """Whether the date of a file shows that its state is not that of the time."""
+    return max(at_ms, arrival_ms + SLACK_MS) < modified_ns // 1_000_000 <= time.time() * 1000

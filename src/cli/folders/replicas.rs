@@ -253,7 +253,7 @@ pub fn purge(
     if bytes == 0 {
         let why = "no version since that time is known to be replaced".into();
         let remedy = format!(
-            "on a member, restore or delete the files, and then run {KITH} folder verify NAME"
+            "on a member, restore or delete the files, let that sync, and then run {KITH} folder verify NAME"
         );
         return Err(CliError::new(Exit::Failed, what, why, &remedy));
     }

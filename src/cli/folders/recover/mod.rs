@@ -217,7 +217,8 @@ fn report(args: &RecoverArgs, recovery: &Recovery, tally: &RecoveryTally) -> Res
 
 /// Fails unless the result is certainly complete.
 fn verdict(recovery: &Recovery, tally: &RecoveryTally) -> Result<(), CliError> {
-    let undated = "the replica's clock was wrong or a record is missing, so this may not be the state of that time";
+    let undated =
+        "a clock was wrong or a record is missing, so this may not be the state of that time";
     let doubts = [(recovery.is_whole, GAP), (recovery.is_dated, undated)].into_iter();
     let mut reasons =
         Vec::from_iter(doubts.filter(|(holds, _)| !holds).map(|(_, why)| why.to_owned()));

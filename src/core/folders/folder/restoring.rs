@@ -160,7 +160,7 @@ impl Folder {
                 if let Some(RestoreOptions { select: Select::At(at_ms), .. }) = job.options
                     && self.state.mass_changes.iter().all(|change| change.before_ms != at_ms)
                 {
-                    catalog.snapshot = Some(Snapshot::new(at_ms));
+                    catalog.snapshot = Some(Snapshot::new(at_ms, turn.unix_ms));
                 }
                 job.step = Step::Gathering { catalog, queries };
                 None

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::cipher::{KeyId, StorageKey};
 use super::code::RecoveryCode;
-use super::dating::{Cut, Dating};
+use super::dating::{Cut, Dating, is_anachronism};
 use super::ledger::{Ledger, Slot};
 use super::log::LogReader;
 use super::protocol::{Conversation, ReplicaError, ReplicaSummary};
@@ -144,6 +144,13 @@ impl Archive {
         if !recovery.is_whole {
             // The history may have what a damaged record had repeated.
             recovery.read(replica, self.summary.first)?;
+        }
+        if let Moment::Time { at_ms, now_ms } = moment {
+            let is_later = |(_, stored): (_, StoredEntry)| {
+                is_anachronism(stored.entry.modified_ns, recovery.changed_ms, at_ms, now_ms)
+            };
+            let has_later = recovery.paths().any(is_later);
+            recovery.is_dated &= !has_later;
         }
         Ok(recovery)
     }

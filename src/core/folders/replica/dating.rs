@@ -6,6 +6,20 @@ use super::protocol::DatedRecord;
 
 /// A time that is this far before the first record, or in the future, is certainly wrong.
 const TOLERANCE_MS: u64 = 3_600_000;
+/// Clocks that work may differ by this much, or be set back by it.
+const SLACK_MS: u64 = 300_000;
+
+/// Whether a file was modified well after it is said to have arrived, and after the time of
+/// interest. Then some clock was wrong. A date in the future says nothing.
+pub(in crate::folders) fn is_anachronism(
+    modified_ns: i64,
+    arrived_ms: u64,
+    at_ms: u64,
+    now_ms: u64,
+) -> bool {
+    u64::try_from(modified_ns / 1_000_000)
+        .is_ok_and(|ms| ms > at_ms.max(arrived_ms.saturating_add(SLACK_MS)) && ms <= now_ms)
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Arrival {
@@ -65,7 +79,11 @@ impl Dating {
         // A missing record might have shown that the clock was far behind.
         let may_be_later = self.missing < number && at_ms - arrived_ms > TOLERANCE_MS;
         let next = self.arrivals.get(index + 1).map_or(self.numbers.end, |next| next.number);
-        let is_certain = against == 0 && next <= number + 1 && !may_be_later;
+        let (before, after) = self.arrivals.split_at(index + 1);
+        let is_out_of_order =
+            before.iter().any(|one| one.at_ms.saturating_sub(arrived_ms) > SLACK_MS)
+                || after.iter().any(|one| after[0].at_ms.saturating_sub(one.at_ms) > SLACK_MS);
+        let is_certain = against == 0 && next <= number + 1 && !may_be_later && !is_out_of_order;
         (base >= self.numbers.start).then_some(Cut { numbers: base..number + 1, is_certain })
     }
 

@@ -198,6 +198,7 @@ impl Catalog {
 
     /// Orders the versions, after all records are added.
     pub fn finish(&mut self) {
+        self.snapshot.iter_mut().for_each(Snapshot::finish);
         self.paths.retain(|_, candidates| {
             candidates.retain(|candidate| candidate.vouched);
             candidates.sort_by_key(|candidate| candidate.record.until_ms);

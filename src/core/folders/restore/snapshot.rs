@@ -1,9 +1,10 @@
 //! What the folder was at a time, where this node had not received that yet or has forgotten it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::folders::history::{Fate, Record};
 use crate::folders::index::{FolderPath, Seen};
+use crate::folders::replica::dating::is_anachronism;
 use crate::mesh::NodeId;
 
 /// Maximum number of states of one path. Those that began first make room.
@@ -39,12 +40,21 @@ pub struct Snapshot {
     pub at_ms: u64,
     /// Whether a replica has the whole state of that time.
     pub is_on_replica: bool,
+    now_ms: u64,
+    /// The devices whose clocks were behind at that time.
+    misdated: BTreeSet<NodeId>,
     paths: BTreeMap<FolderPath, Vec<State>>,
 }
 
 impl Snapshot {
-    pub fn new(at_ms: u64) -> Snapshot {
-        Snapshot { at_ms, is_on_replica: false, paths: BTreeMap::new() }
+    pub fn new(at_ms: u64, now_ms: u64) -> Snapshot {
+        Snapshot {
+            at_ms,
+            is_on_replica: false,
+            now_ms,
+            misdated: BTreeSet::new(),
+            paths: BTreeMap::new(),
+        }
     }
 
     /// `ahead_ms`: how far the device's clock is ahead of ours.
@@ -60,6 +70,11 @@ impl Snapshot {
         }
         let states = self.paths.entry(path.into()).or_insert_with(|| Vec::with_capacity(2));
         let since_ms = record.since_ms.saturating_sub_signed(ahead_ms);
+        if record.since_ms > 0
+            && is_anachronism(record.seen.modified_ns, since_ms, self.at_ms, self.now_ms)
+        {
+            self.misdated.extend(device);
+        }
         states.push(State {
             device,
             seen: record.seen.clone(),
@@ -73,6 +88,14 @@ impl Snapshot {
             );
             states.sort_by_key(|one| (!held.contains(&one.seen), std::cmp::Reverse(one.since_ms)));
             states.truncate(OF_PATH_MAX);
+        }
+    }
+
+    /// Leaves out the misdated devices, after all records are added.
+    pub fn finish(&mut self) {
+        self.is_on_replica &= self.misdated.is_empty();
+        for states in self.paths.values_mut() {
+            states.retain(|one| one.device.is_none_or(|id| !self.misdated.contains(&id)));
         }
     }
 

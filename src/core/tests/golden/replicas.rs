@@ -91,6 +91,10 @@ fn replica_frames_and_messages_keep_their_bytes() {
             ("put", ReplicaRequest::Put(list([object]))),
             ("append", ReplicaRequest::Append(Box::new(record()))),
             ("scrub", ReplicaRequest::Scrub(300)),
+            (
+                "refill",
+                ReplicaRequest::Refill(Box::new(DatedRecord { at_ms: 1, record: record() })),
+            ),
         ],
     );
     check_postcard(

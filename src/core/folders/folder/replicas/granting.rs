@@ -46,7 +46,14 @@ impl Folder {
         if self.is_locked(replica) {
             return Some(ReplicaError::Locked);
         }
-        let is_exposed = self.access.is_code_exposed(&self.id.0, &replica.id);
+        // A node that has missed a removal must not bring the earlier code back.
+        let is_outdated = replica.keyring.latest.as_ref().is_some_and(|latest| {
+            latest.recovery != replica.listed.recovery
+                && self.trusts_signer(&latest.signer)
+                && latest.barred.iter().any(|id| !self.access.is_outsider(id))
+        });
+        let is_exposed = self.access.is_code_exposed(&self.id.0, &replica.id)
+            || is_outdated && !replica.is_asked_to_rekey();
         is_exposed.then_some(ReplicaError::ExposedCode).or(replica.log.doubt())
     }
 

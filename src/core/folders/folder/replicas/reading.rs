@@ -41,8 +41,8 @@ pub(super) struct LogView {
     /// Whether the last job has reached its end, and whether any job has.
     pub is_at_end: bool,
     pub was_read: bool,
-    /// Whether it is read from its oldest record, because it has a gap.
-    with_history: bool,
+    /// Where a gap has ended, because of which it is read from its oldest record.
+    gap_end: Option<u64>,
     /// The last record that only this node's copy had.
     lacking: Option<u64>,
     /// The user has given up the unreadable records before this number.
@@ -130,7 +130,7 @@ impl Folder {
             let task = Task::Read {
                 from: replica.log.position,
                 seen: replica.memo.seen,
-                with_history: replica.log.with_history || replica.needs_old_keys(),
+                with_history: replica.log.gap_end.is_some() || replica.needs_old_keys(),
                 audits: replica.audit.is_some(),
                 code: replica.code().filter(|_| replica.log.position.is_none()),
             };
@@ -232,9 +232,9 @@ impl Folder {
             replica.is_stale = true;
             return;
         }
-        if !position.is_whole() && !replica.log.with_history && !self.is_locked(replica) {
+        if !position.is_whole() && replica.log.gap_end.is_none() && !self.is_locked(replica) {
             replica.restart(turn);
-            replica.log.with_history = true;
+            replica.log.gap_end = Some(position.whole_from);
             return;
         }
         if !std::mem::replace(&mut replica.log.was_read, true) {
@@ -270,7 +270,8 @@ impl Folder {
         }
         // An old log may have files whose deletion this node has forgotten.
         let may_revive = self.state.horizon_ns.is_some()
-            && (replica.memo.incident == Some(Incident::RolledBack) || replica.log.with_history)
+            && (replica.memo.incident == Some(Incident::RolledBack)
+                || replica.log.gap_end > Some(number))
             && !replica.log.was_read;
         replica.log.ledger.count_record();
         for (path, mut stored) in content.changes.into_vec() {

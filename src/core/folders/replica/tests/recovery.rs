@@ -74,7 +74,7 @@ fn a_resumed_upload_and_an_edit_store_only_the_missing_pieces() {
 fn a_clock_that_was_wrong_once_spoils_only_the_times_that_it_leaves_open() {
     const DAY_MS: u64 = 86_400_000;
     // The third save is on day 130. Each case has the date that it gets, and the doubtful days.
-    for (wrong, doubtful) in [(900, 120..140), (0, 120..140), (145, 140..145)] {
+    for (wrong, doubtful) in [(900, 120..140), (0, 120..140), (145, 120..150)] {
         let mut bench = Bench::new();
         bench.unix_ms = 100 * DAY_MS;
         bench.checkpoint().unwrap();
@@ -86,6 +86,7 @@ fn a_clock_that_was_wrong_once_spoils_only_the_times_that_it_leaves_open() {
         for day in [111, 121, 141, 146, 151] {
             let (files, is_certain) = bench.recover(Some(day * DAY_MS)).unwrap();
             assert_eq!(is_certain, !doubtful.contains(&day), "{wrong} {day}");
+            assert_eq!(bench.host.purge(day * DAY_MS, true, bench.unix_ms).is_ok(), is_certain);
             assert!(!is_certain || files["a"] == [(day / 10 * 10) as u8], "{wrong} {day}");
         }
     }

@@ -3,6 +3,8 @@
 use kith_core::folders::entry::Kind;
 use kith_core::folders::event::{Answer, Command};
 use kith_core::folders::is_conflict;
+use kith_core::folders::replica::archive::Moment;
+use kith_core::folders::replica::code::RecoveryCode;
 use kith_core::folders::replica::protocol::{Denial, ReplicaError};
 use kith_core::folders::replica::record::ITEMS_MAX;
 use kith_core::folders::replica::status::{ReplicaCommand, ReplicaTrouble};
@@ -11,7 +13,7 @@ use kith_core::folders::restore::{Refusal, RestoreOptions, Select};
 use super::{Files, members, synced};
 use crate::for_seeds;
 use crate::replica::CODE;
-use crate::world::{SECOND, Setup, World, id_of, replica_id};
+use crate::world::{KEY, SECOND, Setup, World, id_of, replica_id};
 
 const SEEDS: u64 = 3;
 
@@ -461,5 +463,46 @@ fn a_file_that_a_removed_writer_has_replaced_is_behind_and_returns_without_an_up
         world.replicas[0].objects = 0;
         world.ask_replica(0, ReplicaCommand::Vouch { accept: false }).unwrap();
         assert_eq!((world.recovered_files(), world.replicas[0].objects), (world.files(0), 0));
+    });
+}
+
+#[test]
+fn a_member_that_has_missed_a_removal_grants_nothing_to_the_earlier_code() {
+    play(apart(3), |world| {
+        let old_list = world.machines[1].access.clone();
+        (1..3).for_each(|i| world.crash(i, 0));
+        // The laws recover with the earlier code.
+        world.replicas[0].is_tampered = true;
+        world.change_list(|roster| {
+            roster.removed.insert(id_of(2));
+            let recovery = RecoveryCode::new(&KEY, [8; 32]).key().public();
+            roster.replicas.values_mut().flatten().for_each(|keys| keys.recovery = recovery);
+        });
+        world.wait();
+        world.crash(0, 0);
+        let head = world.replicas[0].summary().head;
+        world.machines[1].access = old_list;
+        world.boot(1);
+        world.wait();
+        assert_eq!(world.replica_troubles(1), [ReplicaTrouble::Failing(ReplicaError::ExposedCode)]);
+        assert_eq!(world.replicas[0].summary().head, head);
+    });
+}
+
+#[test]
+fn a_replica_whose_clock_was_always_behind_passes_no_later_state_for_an_earlier_one() {
+    play(members(1), |world| {
+        world.add_replica();
+        world.replicas[0].skew_ms = -1_800_000;
+        world.wait();
+        let (files, at_ms) = (world.files(0), world.unix_ms(0));
+        world.wait();
+        world.write(0, "a");
+        world.wait();
+        world.replicas[0].skew_ms = 0;
+        let moment = Moment::Time { at_ms, now_ms: world.unix_ms(0) };
+        assert!(!world.replicas[0].recovery(moment).unwrap().is_dated);
+        world.ask(0, restore("", Select::At(at_ms))).unwrap();
+        assert_eq!(world.files(0), files);
     });
 }
