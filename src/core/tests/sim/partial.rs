@@ -110,22 +110,26 @@ fn a_network_that_is_there_already_is_as_one_that_has_grown() {
 
 #[test]
 fn nodes_that_start_together_do_not_all_ping_together() {
-    for seed in seeds(100) {
-        let mut w = network("nodes_that_start_together", seed, 100, PLAN);
-        w.policies.topology.period = None;
-        w.start_all(Duration::from_secs(1), 2);
-        w.run_until(Duration::from_secs(30), LOOK, at_rest);
-        let (mut heard, mut most) = (0, 0);
-        for _ in 0..200 {
-            let before = w.counts.casts;
-            w.run_for(Duration::from_secs(15));
-            heard += w.counts.casts - before;
-            most = most.max(w.counts.casts - before);
-        }
-        // On average each node hears a ping every 30 seconds. A few may come at once by chance.
-        let each = |heard: u64| heard / 100;
-        if each(most) > 5 || !(70..150).contains(&each(heard)) {
-            w.broken(format!("heard by each in 15 s: {}, in all {}", each(most), each(heard)));
+    // On average a node hears a ping every 30 seconds, and a service every two minutes.
+    for (quiet, expected) in [(false, 70..150), (true, 18..37)] {
+        for seed in seeds(100) {
+            let mut w = network("nodes_that_start_together", seed, 100, PLAN);
+            w.policies.topology.period = None;
+            w.policies.topology.quiet = quiet;
+            w.start_all(Duration::from_secs(1), 2);
+            w.run_until(Duration::from_secs(30), LOOK, at_rest);
+            let (mut heard, mut most) = (0, 0);
+            for _ in 0..200 {
+                let before = w.counts.casts;
+                w.run_for(Duration::from_secs(15));
+                heard += w.counts.casts - before;
+                most = most.max(w.counts.casts - before);
+            }
+            // A few may come at once by chance.
+            let each = |heard: u64| heard / 100;
+            if each(most) > 5 || !expected.contains(&each(heard)) {
+                w.broken(format!("heard by each in 15 s: {}, in all {}", each(most), each(heard)));
+            }
         }
     }
 }
