@@ -24,6 +24,8 @@ use crate::wire::bounded::Text;
 /// The file that says which folder the directory stores, and in which format.
 const MARKER: &str = "kith-replica";
 const MARKER_BYTES_MAX: usize = 256;
+/// A new file system may have this directory, and still counts as empty.
+pub(super) const LOST_AND_FOUND: &str = "lost+found";
 
 /// Why a directory cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -133,7 +135,20 @@ impl ReplicaDirectory {
 
     /// Reads the directory without a daemon. Nothing is written to it.
     pub fn converse(self) -> Result<impl Conversation, Denial> {
-        Ok(Offline(Host::open(Arc::new(self), HostState::default())?, VecDeque::new()))
+        // Its running time is unknown, so any of its history may have expired.
+        let state = HostState { age_s: u32::MAX, ..HostState::default() };
+        Ok(Offline(Host::open(Arc::new(self), state)?, VecDeque::new()))
+    }
+
+    /// Whether the records are those of another folder.
+    fn has_other_folder(&self, folder: &FolderId) -> io::Result<bool> {
+        let mut replica = self.clone().converse().map_err(io::Error::other)?;
+        let request = ReplicaRequest::Records { from: 0, only_keys: false };
+        let answer = replica.send(request).and_then(|()| replica.receive());
+        let ReplicaResponse::Records(page) = answer.map_err(io::Error::other)? else {
+            return Err(io::Error::other("its records cannot be read"));
+        };
+        Ok(page.iter().any(|dated| dated.record.header.folder != *folder))
     }
 
     /// Marks a new or empty directory. One that stores this folder already is used as it is.
@@ -144,8 +159,9 @@ impl ReplicaDirectory {
         private::create_dir_all(&self.0)?;
         match self.check(folder) {
             Err(DirectoryError::Missing)
-                if names_in(&self.0)?.iter().all(|name| name == "lost+found") => {}
+                if names_in(&self.0)?.iter().all(|name| name == LOST_AND_FOUND) => {}
             Err(DirectoryError::Missing) => return Err(DirectoryError::Occupied),
+            Ok(false) if self.has_other_folder(folder)? => return Err(DirectoryError::Occupied),
             result => return result.map(drop),
         }
         write_marker(&self.0.join(MARKER), Open::MakeNew, folder)?;

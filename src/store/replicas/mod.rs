@@ -299,6 +299,13 @@ impl ReplicaStore {
                 .claim(&folder)
                 .map_err(|error| HostError::Directory(path.clone(), error))?;
         }
+        // The policy can also be set while the directory is away, which its row reports.
+        if let HostChange::Set { keep_s: Some(keep_s), .. } = change
+            && let Ok(host) = self.opened(folder, &mut running)
+            && keep_s < host.state.keep_s
+        {
+            host.record_policy()?;
+        }
         self.save(folder, None, |hosted| {
             hosted.state = running.as_ref().map_or(hosted.state, |(host, _)| host.state);
             hosted.declined = change == HostChange::Decline;

@@ -1,14 +1,17 @@
 //! The note with which an interrupted or incomplete recovery can go on in its directory.
 
+use std::collections::BTreeSet;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use super::directory::unless_missing;
+use super::directory::{LOST_AND_FOUND, unless_missing};
 use crate::folders::FolderId;
 use crate::folders::filter::TEMPORARY_PREFIX;
-use crate::os::private;
+use crate::folders::index::FolderPath;
+use crate::os::{path_from, private};
+use crate::pieces::names::real_path;
 use crate::store::checked;
 
 const HEADER: &[u8] = b"kith recovery 1\n";
@@ -18,12 +21,13 @@ const HEADER: &[u8] = b"kith recovery 1\n";
 pub struct Unfinished {
     /// The folder.
     pub folder: FolderId,
-    /// The number of the state's last record.
-    pub change: u64,
+    /// The number of the state's last record. None if the state was in doubt, so that another
+    /// source or code may yield another one.
+    pub change: Option<u64>,
     /// How the user has chosen the state. A time such as "2d ago" means another one each time.
     pub choice: String,
-    /// Whether the state is certainly that of the chosen time.
-    pub is_dated: bool,
+    /// The paths that the user has asked for.
+    pub paths: String,
 }
 
 fn note(dir: &Path) -> PathBuf {
@@ -37,7 +41,7 @@ impl Unfinished {
             return checked::decode(HEADER, &bytes).map(Some).map_err(io::Error::other);
         }
         for entry in unless_missing(dir.read_dir())?.into_iter().flatten() {
-            if entry?.file_name() != "lost+found" {
+            if entry?.file_name() != LOST_AND_FOUND {
                 return Err(io::Error::other("it is not empty"));
             }
         }
@@ -51,8 +55,35 @@ impl Unfinished {
         file.sync_all()
     }
 
-    /// Removes the note, if there is one.
-    pub fn end(dir: &Path) -> io::Result<()> {
-        unless_missing(std::fs::remove_file(note(dir))).map(drop)
+    /// Removes the note. Returns whether there was one.
+    pub fn end(dir: &Path) -> io::Result<bool> {
+        unless_missing(std::fs::remove_file(note(dir))).map(|removed| removed.is_some())
+    }
+
+    /// What a directory has besides these paths of a folder and their parents.
+    pub fn leftovers(
+        dir: &Path,
+        paths: impl Iterator<Item = FolderPath>,
+    ) -> io::Result<BTreeSet<PathBuf>> {
+        let mut known = BTreeSet::from([PathBuf::from(LOST_AND_FOUND)]);
+        for path in paths {
+            known.extend(path_from(&real_path(&path)).ancestors().map(Path::to_path_buf));
+        }
+        let mut leftovers = BTreeSet::new();
+        let mut unvisited = vec![PathBuf::new()];
+        while let Some(parent) = unvisited.pop() {
+            for entry in dir.join(&parent).read_dir()? {
+                let entry = entry?;
+                let path = parent.join(entry.file_name());
+                if known.contains(&path) {
+                    let is_entered =
+                        entry.file_type()?.is_dir() && path != Path::new(LOST_AND_FOUND);
+                    unvisited.extend(is_entered.then_some(path));
+                } else if !entry.file_name().to_string_lossy().starts_with(TEMPORARY_PREFIX) {
+                    leftovers.insert(path);
+                }
+            }
+        }
+        Ok(leftovers)
     }
 }

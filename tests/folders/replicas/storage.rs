@@ -5,6 +5,10 @@ use std::fs;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
+use kith::folders::FolderId;
+use kith::mesh::NodeId;
+use kith::store::replicas::{HostChange, ReplicaStore};
+
 use super::{
     KIB, STORE, address, directory, hosted, recover, replicate, replicated, share_encrypted,
     take_recovered, try_recover, until_notice, visit,
@@ -209,6 +213,11 @@ fn every_confirmed_file_survives_crashes_during_uploads_and_compactions() {
 
 #[test]
 fn an_older_version_replaces_a_lost_one_only_when_the_user_says_so() {
+    check_giving_up(&["dismiss", "notes"]);
+    check_giving_up(&["verify", "notes", "--give-up", "--yes"]);
+}
+
+fn check_giving_up(command: &[&str]) {
     let [mut desk, vps, mut lap] = replicated(["desk", "vps", "lap"], &[]);
     desk.write("report", "old");
     lap.folder(&["join", desk.folder(&["ticket", "notes"]).trim(), "notes"]);
@@ -226,7 +235,7 @@ fn an_older_version_replaces_a_lost_one_only_when_the_user_says_so() {
     assert_refused(try_recover(&desk, &address(&vps), &[]), "report: it is damaged");
     assert!(take_recovered(&desk).is_empty());
     assert_refused(lap.try_folder(&["verify", "notes", "--give-up"]), "Giving up drops");
-    lap.folder(&["dismiss", "notes"]);
+    lap.folder(command);
     lap.wait_for(&[&vps]);
     assert_eq!(recover(&desk, &address(&vps), &[]), lap.files());
 }
@@ -249,4 +258,18 @@ fn a_replica_that_is_offline_or_removed_does_not_pass_for_a_backup() {
     until_notice(&desk, "the folder has no replica");
     desk.folder(&["dismiss", "notes"]);
     assert!(!mentions(&desk.status()["notices"], "replica"));
+}
+
+#[test]
+fn a_directory_with_a_damaged_marker_is_not_taken_for_another_folder() {
+    let [_desk, mut vps] = replicated(["desk", "vps"], &[]);
+    vps.stop();
+    fs::write(vps.at(STORE).join("kith-replica"), "").expect("written");
+    let (store, other) = (ReplicaStore::open(None), FolderId([1; 16]));
+    store.greeted(other, "other", NodeId([2; 32]), [3; 32]).expect("an offer");
+    let accept = HostChange::Set { directory: Some(vps.at(STORE)), keep_s: None, max_bytes: None };
+    let refusal = store.change(other, accept).expect_err("it is occupied").to_string();
+    assert!(refusal.contains("no replica of this folder"), "{refusal}");
+    vps.start();
+    vps.folder(&["accept", "notes", STORE]);
 }

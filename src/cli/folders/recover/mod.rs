@@ -64,7 +64,7 @@ pub fn recover(flags: &Flags, args: &RecoverArgs) -> Result<(), CliError> {
             &io::Error::other("it is not empty: another recovery has begun there"),
         ));
     }
-    let moment = earlier.as_ref().map_or(moment, |earlier| Moment::Change(earlier.change));
+    let moment = earlier.as_ref().and_then(|earlier| earlier.change).map_or(moment, Moment::Change);
     let mut recovery = archive.state(&mut *replica, moment).map_err(|error| {
         let remedy = match error {
             RecoveryError::TooEarly(oldest_ms) => {
@@ -75,15 +75,14 @@ pub fn recover(flags: &Flags, args: &RecoverArgs) -> Result<(), CliError> {
         };
         unreadable(&args.source, error, remedy)
     })?;
-    recovery.is_dated &= earlier.as_ref().is_none_or(|earlier| earlier.is_dated);
     let mut tally = count(args, &recovery)?;
     if args.list {
         let verdict = verdict(&recovery, &tally);
         return listing::files(args, &recovery, verdict.is_ok()).and(verdict);
     }
     if let Some(dir) = args.dir.as_deref().filter(|_| !args.dry_run) {
-        let note =
-            Unfinished { folder, change: recovery.change, choice, is_dated: recovery.is_dated };
+        let change = (recovery.is_whole && recovery.is_dated).then_some(recovery.change);
+        let note = Unfinished { folder, change, choice, paths: format!("{:?}", args.paths) };
         let mut tree = RecoveredTree::create(dir).map_err(|error| unwritable(dir, &error))?;
         tree.resumes = earlier.is_some();
         if !tree.resumes {
@@ -91,6 +90,13 @@ pub fn recover(flags: &Flags, args: &RecoverArgs) -> Result<(), CliError> {
         }
         tree.on_progress = progress(tally.bytes);
         tally = fetch(args, dir, tree, &mut recovery, &mut *replica)?;
+        if earlier.as_ref().is_some_and(|earlier| earlier.change.is_none()) {
+            name_leftovers(dir, &recovery, &mut tally).map_err(|error| unwritable(dir, &error))?;
+        }
+        let has_all = args.paths.is_empty() || earlier.is_none_or(|old| old.paths == note.paths);
+        if has_all && recovery.is_whole && tally.failed == 0 {
+            Unfinished::end(dir).map_err(|error| unwritable(dir, &error))?;
+        }
     }
     report(args, &recovery, &tally)
 }
@@ -150,13 +156,17 @@ fn fetch(
     written.map_err(|error| {
         unreadable(&args.source, error, "repeat this command; it goes on where it has stopped")
     })?;
-    let finished = tree.finish().and_then(|tally| {
-        if recovery.is_whole && tally.failed == 0 {
-            Unfinished::end(dir)?;
-        }
-        Ok(tally)
-    });
-    finished.map_err(|error| unwritable(dir, &error))
+    tree.finish().map_err(|error| unwritable(dir, &error))
+}
+
+/// An attempt that lacked records may have written files that this state does not have.
+fn name_leftovers(dir: &Path, recovery: &Recovery, tally: &mut RecoveryTally) -> io::Result<()> {
+    for path in Unfinished::leftovers(dir, recovery.paths().map(|(path, _)| path))? {
+        let why = "it is not part of this state; move it away";
+        tally.failed += 1;
+        tally.failures.push((path.display().to_string(), why.into()));
+    }
+    Ok(())
 }
 
 fn unwritable(dir: &Path, error: &io::Error) -> CliError {

@@ -11,6 +11,7 @@ use crate::cli::daemon;
 use crate::cli::error::{CliError, Exit};
 use crate::cli::folders::naming::absolute;
 use crate::cli::folders::{lookup, membership, replicas, sharing};
+use crate::cli::letters::print_note;
 use crate::cli::table::sentence;
 use crate::cli::terminal_style::print;
 use crate::store::replicas::{FolderTicket, Unfinished};
@@ -20,6 +21,10 @@ use crate::wire::bounded::Text;
 
 /// How long the folder may take to appear, and to learn of the replica.
 const LISTED_WITHIN: Duration = Duration::from_secs(30);
+const OTHER_SOURCES: &str = "check the code; --from takes a forwarded HOST:PORT or a copy of the \
+    directory, and --folder chooses among codes";
+const UNFINISHED: &str = "warning: the recovery into this directory is unfinished. `folder verify \
+    --removed keep` fetches the missing files; `--removed discard` would move them to the history";
 
 pub fn rejoin(flags: &Flags, args: &RejoinArgs) -> Result<(), CliError> {
     let failure = |why: &str, remedy: &str| {
@@ -34,10 +39,11 @@ pub fn rejoin(flags: &Flags, args: &RejoinArgs) -> Result<(), CliError> {
     let id = client.call(&op::why(&args.replica))?.id;
     let path = absolute(&args.dir)?;
     let source = args.from.as_deref().unwrap_or(args.replica.as_ref());
-    let Opened { archive, code, .. } = source::open(flags, source, args.folder.as_deref()).map_err(|error| match error.exit() {
-Exit::Failed => failure(&error.in_short(), "check the code; --from takes a forwarded HOST:PORT or a copy of the directory, and --folder chooses among codes"),
-_ => error,
-})?;
+    let opened = source::open(flags, source, args.folder.as_deref());
+    let Opened { archive, code, .. } = opened.map_err(|error| match error.exit() {
+        Exit::Failed => failure(&error.in_short(), OTHER_SOURCES),
+        _ => error,
+    })?;
     let find = || -> Result<Option<Folder>, CliError> {
         let all = client.call(&op::folders())?.folders;
         let is_it = |folder: &Folder| {
@@ -67,8 +73,11 @@ _ => error,
             FolderTicket { key, name: Text::first_of("folder"), hints: Default::default() };
         let mode = FolderMode { receive_only: false, confirm_deletes: false, gitignore: false };
         membership::join(&client, &ticket.to_string(), &args.dir, mode)?;
-        Unfinished::end(&args.dir)
+        let was_unfinished = Unfinished::end(&args.dir)
             .map_err(|error| failure(&error.to_string(), "repeat this command"))?;
+        if was_unfinished {
+            print_note(UNFINISHED);
+        }
     }
     let until = |is_ready: &dyn Fn(&Folder) -> bool| {
         let found = poll(LISTED_WITHIN, || Ok(find()?.filter(is_ready)))?;

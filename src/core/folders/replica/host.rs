@@ -115,8 +115,10 @@ impl Host {
             _ => LogHead { next: found.next.saturating_add(1), last: [0; 32] },
         };
         if !self.knows_its_end() {
-            self.contents.first =
-                self.stock.log.items.keys().next().map_or(base, number_of).min(base);
+            // A record that is not there has expired only if the policy allows that.
+            let kept_since_s = self.state.age_s.saturating_sub(self.contents.keep_s);
+            let oldest = self.stock.log.items.keys().next().map_or(base, number_of);
+            self.contents.first = self.stock.needed_from(kept_since_s).min(oldest).min(base);
         }
     }
 
@@ -425,6 +427,14 @@ impl Host {
             }
             upkeep.step(site)
         })
+    }
+
+    /// Makes sure that the directory has the policy in force, so that a shorter one has to wait.
+    pub fn record_policy(&mut self) -> Result<(), Denial> {
+        match self.saved {
+            Found::Missing => self.write(Host::save_contents),
+            Found::Read(..) | Found::Unreadable(_) => Ok(()),
+        }
     }
 
     /// Lets a shorter policy take effect without its day of grace.

@@ -49,14 +49,17 @@ impl LogCopy {
         })
     }
 
-    /// The end of the copy, unless it is empty.
+    /// The end of what can be read of the copy, unless that is nothing.
     pub(super) fn head(&self) -> Option<LogHead> {
         self.with(|packs| {
-            let last = packs.items.keys().next_back().map(number_of);
-            Ok(last.map(|last| {
-                let unknown = LogHead { next: u64::MAX, last: [0; 32] };
-                record(packs, last).map_or(unknown, |(dated, _)| dated.record.head())
-            }))
+            let mut end = name_of(u64::MAX);
+            while let Some(last) = packs.items.last_before(&end) {
+                if let Some((dated, _)) = record(packs, number_of(&last)) {
+                    return Ok(Some(dated.record.head()));
+                }
+                end = last;
+            }
+            Ok(None)
         })
     }
 

@@ -11,13 +11,14 @@ use super::cipher::ObjectName;
 use super::item::{Location, PackItem, checked, with_checksum};
 use super::packs::Storage;
 use super::parity::{self, ENTRY, Entry, SECTOR, STRIPE};
-use super::protocol::{Denial, MESSAGE_BYTES_MAX};
+use super::protocol::Denial;
 use super::{decode, encode};
 
 /// The usual length of a pack.
 pub const PACK_BYTES: u64 = 16 << 20;
-/// No pack or index is longer.
-const FILE_BYTES_MAX: u64 = PACK_BYTES + 2 * MESSAGE_BYTES_MAX as u64;
+/// No pack or index is longer. Version 0.4 adds all that is left of one pack to another, so its
+/// packs can have more than eight times the usual length.
+const FILE_BYTES_MAX: u64 = 32 * PACK_BYTES;
 
 pub type Listing = Vec<(ObjectName, Location)>;
 
@@ -155,8 +156,13 @@ impl PackFile {
         self.replace("index", &with_checksum(encode(&(self.name("pack"), length, items)))).map(drop)
     }
 
+    /// Whether the parity has the length that the pack needs.
+    pub fn has_parity(&self) -> bool {
+        self.length("parity") == parity::file_bytes(self.length("pack"))
+    }
+
     /// Makes sure of the parity. The pack must be sound and durable. A disk that is nearly
-    /// full, which the replica reports, keeps its room for rewriting packs.
+    /// full, which the replica reports, keeps its room for rewriting packs until the next survey.
     pub fn protect(&self, bytes: &[u8]) -> Result<(), Denial> {
         let has_room = self.storage.room()? / 2 >= bytes.len() as u64;
         if has_room && self.replace("parity", &parity::of(bytes))? {

@@ -92,9 +92,7 @@ impl Packs {
             let file = packs.file(number);
             if let Some(items) = file.read_index() {
                 packs.items.extend(items);
-                packs.unchecked.extend(
-                    (file.length("parity") != parity::file_bytes(length)).then_some(number),
-                );
+                packs.unchecked.extend((!file.has_parity()).then_some(number));
                 continue;
             }
             let Scan { bytes, items, soundness } = file.scan();
@@ -125,7 +123,7 @@ impl Packs {
     }
 
     /// Follows the packs that have vanished, changed or come back. `retries`: also reads those
-    /// again that were damaged. It writes nothing.
+    /// again that were damaged, and queues those without parity. It writes nothing.
     pub fn reload(&mut self, retries: bool) -> Result<(), Denial> {
         let mut found = self.list()?;
         self.lengths.keys().for_each(|number| _ = found.entry(*number).or_default());
@@ -138,6 +136,8 @@ impl Packs {
             if differs || retries && self.flawed.contains_key(&number) {
                 let is_damaged = matches!(self.scan(number).soundness, Soundness::Damaged { .. });
                 self.unchecked.extend((!is_damaged).then_some(number));
+            } else if retries && !self.is_open(number) && !self.file(number).has_parity() {
+                self.unchecked.insert(number);
             }
         }
         Ok(())
@@ -145,6 +145,10 @@ impl Packs {
 
     fn file(&self, number: u32) -> PackFile {
         PackFile { storage: self.storage.clone(), series: self.series, number }
+    }
+
+    fn is_open(&self, number: u32) -> bool {
+        self.open.as_ref().is_some_and(|open| open.number == number)
     }
 
     fn length(&self, number: u32) -> u64 {
@@ -181,9 +185,7 @@ impl Packs {
         self.unchecked.remove(&number);
         let (file, scan) = (self.file(number), self.scan(number));
         match scan.soundness {
-            Soundness::Sound if self.open.as_ref().is_some_and(|open| open.number == number) => {
-                file.protect(&scan.bytes)
-            }
+            Soundness::Sound if self.is_open(number) => file.protect(&scan.bytes),
             Soundness::Sound => {
                 file.protect(&scan.bytes)?;
                 file.write_index(scan.bytes.len() as u64, &scan.items)
@@ -240,10 +242,15 @@ impl Packs {
     }
 
     /// Adds items, which replace those of the same names. After an error, the packs must be opened again.
-    pub fn add(&mut self, items: &[PackItem]) -> Result<(), Denial> {
-        if items.is_empty() {
-            return Ok(());
+    pub fn add(&mut self, mut items: &[PackItem]) -> Result<(), Denial> {
+        while !items.is_empty() {
+            items = &items[self.fill(items)?..];
         }
+        Ok(())
+    }
+
+    /// Adds items until one pack is full. Returns their number, which is at least one.
+    fn fill(&mut self, items: &[PackItem]) -> Result<usize, Denial> {
         if self.open.as_ref().is_some_and(|open| self.flawed.contains_key(&open.number)) {
             self.sync()?;
             self.open = None;
@@ -261,7 +268,11 @@ impl Packs {
             open.items
                 .push((item.name, Location::of(item, open.number, start + bytes.len() as u64)));
             item.write(&mut bytes);
+            if start + bytes.len() as u64 >= self.pack_bytes {
+                break;
+            }
         }
+        let count = open.items.len() - known;
         if start == 0 {
             file.remove("index")?;
         }
@@ -271,7 +282,7 @@ impl Packs {
         self.items.extend(open.items[known..].iter().copied());
         self.unsynced.insert(open.number);
         self.open = Some(OpenPack { has_grown: true, ..open });
-        Ok(())
+        Ok(count)
     }
 
     /// Makes all items durable, and then their parity. It must not cover more than a crash leaves.
@@ -306,13 +317,19 @@ impl Packs {
             self.flawed.contains_key(pack)
                 || self.length(*pack).saturating_sub(*bytes) * UNUSED_SHARE >= self.length(*pack)
         });
-        let mut packs = Vec::from_iter(used.keys().copied().map(Wasteful));
-        packs.sort_by_key(|pack| std::cmp::Reverse(used[&pack.0]));
+        let mut packs =
+            Vec::from_iter(used.into_iter().map(|(number, used)| Wasteful { number, used }));
+        packs.sort_by_key(|pack| std::cmp::Reverse(pack.used));
         packs
     }
 
+    /// Whether the disk has room for a copy of what a pack still holds.
+    pub fn has_room_for(&self, pack: &Wasteful) -> Result<bool, Denial> {
+        Ok(self.storage.room()? >= pack.used + parity::file_bytes(pack.used))
+    }
+
     /// Frees the unused part of a pack.
-    pub fn rewrite(&mut self, Wasteful(number): Wasteful) -> Result<(), Denial> {
+    pub fn rewrite(&mut self, Wasteful { number, .. }: Wasteful) -> Result<(), Denial> {
         self.sync()?;
         // What it might regain is not needed.
         self.flawed.remove(&number);
@@ -335,7 +352,7 @@ impl Packs {
         }
         let new = self.next;
         if let Err(error) = self.add(&items).and_then(|()| self.sync()) {
-            return self.remove(new).and(Err(error));
+            return (new..self.next).try_for_each(|copy| self.remove(copy)).and(Err(error));
         }
         self.was_repaired |= scan.soundness == Soundness::Mended;
         self.remove(number)
@@ -365,7 +382,11 @@ impl Packs {
 }
 
 /// A pack that a census allows to be rewritten.
-pub(super) struct Wasteful(u32);
+pub(super) struct Wasteful {
+    number: u32,
+    /// How many of its bytes are needed.
+    used: u64,
+}
 
 fn number_of(file: &str, series: &str) -> Option<u32> {
     let (digits, ending) = file.strip_prefix(series)?.strip_prefix('-')?.split_once('.')?;

@@ -154,10 +154,21 @@ impl Upkeep {
     }
 
     /// Rewrites or checks one pack. Returns whether there was anything to do.
-    pub fn step(&mut self, site: Site) -> Result<bool, Denial> {
-        if let Some((series, pack)) = self.wasteful.pop() {
-            return site.stock.series()[series].rewrite(pack).map(|()| true);
+    pub fn step(&mut self, mut site: Site) -> Result<bool, Denial> {
+        let fits = self
+            .wasteful
+            .last()
+            .map_or(Ok(false), |(series, pack)| site.stock.series()[*series].has_room_for(pack))?;
+        // A rewrite that is bound to fail must not keep the packs from being checked.
+        if !fits && self.check(&mut site)? {
+            return Ok(true);
         }
+        let Some((series, pack)) = self.wasteful.pop() else { return Ok(false) };
+        site.stock.series()[series].rewrite(pack).map(|()| true)
+    }
+
+    /// Checks one pack, or begins to read all. Returns whether either was due.
+    fn check(&mut self, site: &mut Site) -> Result<bool, Denial> {
         for packs in site.stock.series().into_iter().rev() {
             if let Some(&pack) = packs.unchecked.last() {
                 return packs.check(pack).map(|()| true);

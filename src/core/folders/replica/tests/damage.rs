@@ -17,8 +17,21 @@ struct Sweep {
 
 impl Sweep {
     fn new() -> Sweep {
+        Sweep::keeping(365 * DAY_S)
+    }
+
+    /// Its first state expires while it is damaged.
+    fn expiring() -> Sweep {
+        let mut sweep = Sweep::keeping(20 * DAY_S);
+        sweep.states.remove(0);
+        sweep
+    }
+
+    fn keeping(keep_s: u32) -> Sweep {
         let mut bench = Bench::new();
-        bench.host.state.keep_s = 365 * DAY_S;
+        bench.host.state.keep_s = keep_s;
+        // A small disk gets small packs, so there are several, and the finished ones have indexes.
+        bench.disk.lock().capacity = Some(4_000_000);
         let mut states = Vec::new();
         for (step, length) in (0..).zip([2 * PIECE + 9, 5_000, 1, 9_000, 300, 0, 70]) {
             bench.pass(10).unwrap();
@@ -32,6 +45,7 @@ impl Sweep {
             states.extend((step % 3 == 2).then(|| (Some(bench.unix_ms), bench.files.clone())));
         }
         states.push((None, bench.files.clone()));
+        assert!(bench.disk.lock().files.contains_key("data-00000001.index"));
         let sound = (bench.disk.lock().clone(), bench.host.state);
         Sweep { bench, sound, states }
     }
@@ -114,6 +128,13 @@ fn no_bad_sector_and_no_flipped_bit_costs_anything_and_the_replica_repairs_each_
 }
 
 #[test]
+fn neither_costs_anything_while_history_expires() {
+    let mut sweep = Sweep::expiring();
+    sweep.check_each_sector();
+    assert!(sweep.bench.summary().first > 0);
+}
+
+#[test]
 fn a_directory_of_the_last_release_gains_the_same_parity_without_a_change_of_its_packs() {
     let mut sweep = Sweep::of_release();
     sweep.damage(true, |_| {});
@@ -127,7 +148,15 @@ fn a_directory_of_the_last_release_gains_the_same_parity_without_a_change_of_its
 
 #[test]
 fn a_removed_or_truncated_file_is_no_success_and_can_be_put_back() {
-    let mut sweep = Sweep::new();
+    check_each_length(Sweep::new());
+}
+
+#[test]
+fn it_can_also_be_put_back_while_history_expires() {
+    check_each_length(Sweep::expiring());
+}
+
+fn check_each_length(mut sweep: Sweep) {
     for (name, start, at) in sweep.sectors() {
         let lengths = [Some(start), Some(at)].into_iter().chain((start == 0).then_some(None));
         for (length, restarts) in lengths.flat_map(|length| [(length, true), (length, false)]) {
@@ -176,6 +205,50 @@ fn damage_from_before_the_upgrade_is_read_around_and_reported() {
         *disk.files.get_mut("log-00000000.pack").unwrap().bytes.last_mut().unwrap() ^= 1
     });
     assert!(!sweep.bench.recover(None).unwrap().1);
+}
+
+#[test]
+fn a_sector_that_is_unreadable_during_the_upgrade_expires_no_history() {
+    let mut sweep = Sweep::of_release();
+    for (name, start, _) in sweep.sectors() {
+        println!("{name} at {start}");
+        sweep.damage(true, |disk| {
+            disk.unreadable.push((name, start as u64..(start + SECTOR) as u64))
+        });
+        sweep.bench.pass(50 * DAY_S).unwrap();
+        sweep.bench.disk.lock().unreadable.clear();
+        sweep.bench.pass(DAY_S).unwrap();
+        sweep.check_all();
+    }
+}
+
+#[test]
+fn a_shorter_policy_waits_although_an_unfinished_upload_has_kept_the_contents_from_being_written() {
+    let mut sweep = Sweep::of_release();
+    sweep.damage(true, |_| {});
+    sweep.bench.host.state.age_s += 1;
+    sweep.bench.upload(b"unfinished").unwrap();
+    sweep.bench.pass(1).unwrap();
+    assert!(!sweep.bench.disk.lock().files.contains_key("contents-0"));
+    sweep.bench.host.record_policy().unwrap();
+    sweep.bench.host.state.keep_s = 1;
+    sweep.bench.reopen();
+    assert_eq!(sweep.bench.host.report().grace_s, Some(DAY_S));
+    sweep.bench.rekey().unwrap();
+    sweep.bench.pass(DAY_S - 1).unwrap();
+    sweep.check_all();
+}
+
+#[test]
+fn parity_that_has_not_fitted_is_added_once_there_is_room() {
+    let mut sweep = Sweep::of_release();
+    sweep.damage(true, |disk| disk.capacity = Some(400_000));
+    for (capacity, is_protected) in [(400_000, false), (4_000_000, true)] {
+        sweep.bench.disk.lock().capacity = Some(capacity);
+        sweep.bench.pass(DAY_S).unwrap();
+        let files = &sweep.bench.disk.lock().files;
+        assert_eq!(files.contains_key("data-00000000.parity"), is_protected);
+    }
 }
 
 #[test]

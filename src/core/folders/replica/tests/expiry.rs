@@ -1,6 +1,7 @@
 //! History expires by the replica's policy, and no writer can hasten that.
 
 use super::bench::{Bench, KEEP_S, PIECE, content_of, noise};
+use crate::folders::replica::host::PurgeError;
 use crate::folders::replica::packs::Storage;
 use crate::folders::replica::protocol::{
     DatedRecord, Denial, Object, ReplicaRequest, ReplicaResponse, Right,
@@ -208,6 +209,34 @@ fn a_small_disk_has_room_for_its_rewrites_and_one_that_does_not_fit_takes_none()
         assert!(bench.disk.room().unwrap() >= room + if has_shrunk { 0 } else { 1_800_000 });
         bench.check_recovers(None, &bench.files.clone());
     }
+}
+
+#[test]
+fn a_rewrite_that_does_not_fit_keeps_no_other_pack_from_being_repaired() {
+    let mut bench = Bench::new();
+    for seed in 0..20 {
+        bench.save(&format!("file{}", seed / 2), &noise(seed, 50_000)).unwrap();
+    }
+    bench.checkpoint().unwrap();
+    bench.disk.lock().capacity = Some(1_300_000);
+    assert!(bench.pass(KEEP_S + 1).is_err());
+    bench
+        .disk
+        .lock()
+        .files
+        .retain(|name, _| !(name.starts_with("log") && name.ends_with("parity")));
+    assert!(bench.pass(1).is_err());
+    let files = &bench.disk.lock().files;
+    assert!(files.keys().any(|name| name.starts_with("log") && name.ends_with("parity")));
+}
+
+#[test]
+fn a_purge_is_refused_unless_the_time_and_all_needs_are_known() {
+    let mut bench = Bench::new();
+    bench.save("a", b"good").unwrap();
+    assert_eq!(bench.host.purge(0, false, bench.unix_ms), Err(PurgeError::Undated));
+    bench.disk.lock().files.retain(|name, _| !name.starts_with("data"));
+    assert_eq!(bench.host.purge(bench.unix_ms, false, bench.unix_ms), Err(PurgeError::Damaged));
 }
 
 #[test]

@@ -5,6 +5,7 @@ mod damage;
 mod durability;
 mod expiry;
 mod memory;
+mod packs;
 mod parsers;
 mod recovery;
 
