@@ -117,6 +117,9 @@ pub struct Restored {
     /// Members whose history is missing, because they are offline, too old or did not answer.
     #[serde(default)]
     pub unasked: Vec<FolderMember>,
+    /// Devices whose history cannot tell the state at `at_ms`: it is too short or damaged, or a clock was wrong.
+    #[serde(default)]
+    pub undated: Vec<FolderMember>,
 }
 
 /// A daemon that does not report the number has restored exactly one file.
@@ -245,6 +248,7 @@ async fn restore_file(
         failures: failures.collect(),
         undo_ms: (report.replaced > 0 && !body.dry_run).then_some(report.undo_ms),
         unasked: members(&report.unasked, &view),
+        undated: members(&report.undated, &view),
     })
 }
 

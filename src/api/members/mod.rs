@@ -269,6 +269,7 @@ async fn remove_member(
         invited: removal.invited,
         dropped: removal.dropped,
         restored: removal.restored,
+        need_new_code: removal.need_new_code,
         revoked_invitations: removal.revoked,
         list: report.list.map(|list| list.to_string()).unwrap_or_default(),
         members: others.map(|row| Member::of(row, &report)).collect(),

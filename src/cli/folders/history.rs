@@ -91,7 +91,8 @@ fn restore_path(
     };
     let reply = client.reply(&op::restore_file(&ask))?;
     let report = reply.body()?;
-    if ask.at_ms.is_some() && !report.unasked.is_empty() && !args.json {
+    let is_in_doubt = !(report.unasked.is_empty() && report.undated.is_empty());
+    if ask.at_ms.is_some() && is_in_doubt && !args.json {
         print_note("warning: changes that had not reached this device by that time may be missing");
     }
     let paths = report.restored + report.deleted + report.unchanged + report.failed + report.edited;

@@ -53,6 +53,7 @@ fn cost_of_giving_up(replica: &ReplicaResult) -> Option<String> {
     if gaps.iter().any(|gap| replica.error == Some(gap.to_string())) {
         return Some(format!(
             "Giving up drops all changes in the unreadable part of the list on {name}. Their names are unknown.\n\
+             It also drops any lost files that are named above.\n\
              To see what remains: {KITH} folder recover {name} --list"
         ));
     }
@@ -103,11 +104,17 @@ pub fn after_removal(client: &Client) -> Result<(), CliError> {
             one: OneFolder { folder: folder.key().to_owned(), json: false },
             on: None,
         };
-        if let Err(error) = control(client, &args, ReplicaAction::Rekey) {
-            print_note(&format!(
-                "{}; a new code takes effect at the next contact",
-                error.in_short()
-            ));
+        let done = act(client, &args, ReplicaAction::Rekey);
+        let has_code = |one: &ReplicaResult| one.error.is_none() || one.recovery_code.is_some();
+        let outlook = if done.as_ref().is_ok_and(|done| done.replicas.iter().all(has_code)) {
+            "the new code takes effect at the next contact".to_owned()
+        } else {
+            format!(
+                "the backup stays stopped until this succeeds on an admin: {KITH} folder rekey {name}"
+            )
+        };
+        if let Err(error) = done.and_then(|done| verdict(&done, ReplicaAction::Rekey)) {
+            print_note(&format!("{}; {outlook}", error.in_short()));
         }
     }
     Ok(())

@@ -109,6 +109,10 @@ pub fn restored(ask: &AskRestore, report: &Restored) -> String {
         text += &format!("no history has the exact version of {files}; an older one is used\n");
     }
     text += &unasked(&report.unasked);
+    if !report.undated.is_empty() {
+        let names = Vec::from_iter(labels(&report.undated)).join(", ");
+        text += &format!("the history on {names} cannot tell the state at that time\n");
+    }
     if report.replaced > 0 {
         let files = quantity(report.replaced, "existing file");
         text += &match report.undo_ms {
@@ -278,6 +282,7 @@ mod tests {
             failures: vec![RestoreFailure { path: "big".into(), why: "the disk is full".into() }],
             undo_ms: Some(AT_MS),
             unasked: vec![bob()],
+            undated: vec![bob()],
             ..Restored::default()
         };
         insta::assert_snapshot!(restored(&ask, &report), @r#"
@@ -291,6 +296,7 @@ mod tests {
         to see who wrote each version: kith folder versions FILE
         no history has the exact version of 1 file; an older one is used
         could not query bob; more versions may exist there
+        the history on bob cannot tell the state at that time
         replaced 2 existing files; to undo that: kith folder restore '/srv/bob'\''s notes' --at 2027-01-15T08:00:00.120Z
         "#);
     }

@@ -143,6 +143,13 @@ fn consequences(removed: &RemovedMember) -> Vec<String> {
             quantity(removed.revoked_invitations as u64, "open invitation")
         ));
     }
+    if !removed.need_new_code.is_empty() {
+        lines.push(format!(
+            "! Backups on {} stop until they have a new recovery code. An admin that has the folder makes it with: \
+             {KITH} folder rekey NAME",
+            names(&removed.need_new_code)
+        ));
+    }
     if removed.has_owner_key {
         lines.push(format!(
             "! The owner key is on the disk of {name}, and whoever reads it can undo this. Afterwards, run: \

@@ -1,6 +1,9 @@
 //! Commands that may need the owner key: changing the admins, and removing a node.
 
-use super::list::{Entry, MemberList};
+use std::collections::BTreeSet;
+
+use super::list::{Entry, MemberList, Merged};
+use super::replicas::after_undo;
 use super::statement::{Charter, Signed, Statement, StatementId};
 use super::{Effect, Members, Outcome, OwnerKey, Refusal, Removal};
 use crate::mesh::NodeId;
@@ -132,7 +135,7 @@ impl Members {
             let is_void = |entry: &Entry| {
                 entry.signer() == id
                     && since_ms.is_some_and(|since| entry.seen_ms >= since)
-                    && !entry.statement.founds_replica()
+                    && !list.founds_replica(entry)
             };
             let voided = list.changes().filter(|entry| is_void(entry));
             if let Some(absence) = since_ms.and_then(|ms| self.absences.obscuring(ms, voided, list))
@@ -140,7 +143,11 @@ impl Members {
                 return Err(Refusal::Undated(absence));
             }
             let charter = Statement::Charter(self.next_charter(admins, is_void)?);
-            vec![Signed::new(list.id(), &charter, &key), Signed::new(list.id(), &remove, &key)]
+            let sign = |statement: &Statement| Signed::new(list.id(), statement, &key);
+            let mut statements = vec![sign(&charter), sign(&remove)];
+            let (after, _) = self.with_statements(list, &statements);
+            statements.extend(after_undo(id, &list.roster(), &after.roster()).iter().map(sign));
+            statements
         } else if id == self.me {
             vec![Signed::new(
                 list.id(),
@@ -157,11 +164,16 @@ impl Members {
         Ok((statements, removal))
     }
 
-    fn foresee(&self, list: &MemberList, id: NodeId, statements: &[Signed]) -> Removal {
+    /// The list as it would be with further statements.
+    fn with_statements(&self, list: &MemberList, statements: &[Signed]) -> (MemberList, Merged) {
         let mut after = list.clone();
-        let added = after
-            .merge(statements.iter().map(|signed| (signed.clone(), 0)), &*self.home.crypto)
-            .added;
+        let merged =
+            after.merge(statements.iter().map(|signed| (signed.clone(), 0)), &*self.home.crypto);
+        (after, merged)
+    }
+
+    fn foresee(&self, list: &MemberList, id: NodeId, statements: &[Signed]) -> Removal {
+        let (after, Merged { added, .. }) = self.with_statements(list, statements);
         let revokes = after.entries().any(|(statement, entry)| {
             added.contains(statement)
                 && matches!(entry.statement, Statement::Remove { revokes: true, .. })
@@ -178,6 +190,8 @@ impl Members {
         let invited = after.current_admits().into_values().filter(|admit| admit.invited_by == id);
         let open =
             self.invitations.iter().filter(|issued| issued.check(None, self.now_ms()).is_ok());
+        let exposed = new.exposed_codes.difference(&old.exposed_codes).map(|(_, replica)| replica);
+        let exposed = BTreeSet::from_iter(exposed.filter_map(|id| new.members.get(id).cloned()));
         Removal {
             name: self.name(&id),
             was_admin: self.is_admin(&id),
@@ -186,6 +200,7 @@ impl Members {
             invited: invited.filter_map(|admit| new.members.get(&admit.id).cloned()).collect(),
             dropped: only_in(&old, &new),
             restored: only_in(&new, &old),
+            need_new_code: exposed.into_iter().collect(),
             revoked: if revokes { open.count() } else { 0 },
         }
     }

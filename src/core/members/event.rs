@@ -230,6 +230,8 @@ pub struct Removal {
     pub dropped: Vec<String>,
     /// The members whose removal is void.
     pub restored: Vec<String>,
+    /// The encrypted replicas that get no data until they have a new recovery code.
+    pub need_new_code: Vec<String>,
     /// Number of open invitations that are revoked on this node.
     pub revoked: usize,
 }

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Members;
 use super::event::{Effect, Outcome, Refusal};
-use super::list::MemberList;
+use super::list::{Entry, MemberList};
 use super::statement::{Statement, hash};
 use crate::mesh::NodeId;
 use crate::mesh::access::{FolderRole, ReplicaKeys, Roster};
@@ -35,6 +35,30 @@ fn maker_tag(recovery: &[u8; 32]) -> [u8; 16] {
     [&PREFIX[..], &[3], &hash::<8>(&[recovery])].concat().try_into().expect("16 bytes")
 }
 
+/// Says that a device has made a recovery key, or has otherwise spoiled it.
+fn made_by(recovery: &[u8; 32], id: NodeId) -> Statement {
+    Statement::Folder { folder: maker_tag(recovery), id, serial: 1, role: FolderRole::Write }
+}
+
+/// The tag under which a list names the devices whose removal was undone.
+const READMITTED: [u8; 16] = *b"replica\x04\0\0\0\0\0\0\0\0";
+
+/// What replicas must know once the changes of an admin are undone. An earlier recovery code counts
+/// again, but its owner may have discarded it. And their logs still bar the restored devices.
+pub(super) fn after_undo(admin: NodeId, old: &Roster, new: &Roster) -> Vec<Statement> {
+    let changed =
+        new.replicas.iter().filter(|(replica, keys)| old.replicas.get(*replica) != Some(*keys));
+    let codes = changed.filter_map(|(_, keys)| Some(made_by(&keys.as_ref()?.recovery, admin)));
+    // The serial 0 is for invitations, and 1 could not be undone.
+    let readmitted = old.removed.difference(&new.removed).map(|id| Statement::Folder {
+        folder: READMITTED,
+        id: *id,
+        serial: 2,
+        role: FolderRole::Write,
+    });
+    codes.chain(readmitted).collect()
+}
+
 fn permanent_exclusion(folder: [u8; 16], id: NodeId) -> Statement {
     Statement::Folder { folder, id, serial: PERMANENT, role: FolderRole::Excluded }
 }
@@ -46,12 +70,6 @@ impl Statement {
         folder.starts_with(PREFIX).then_some((*folder, (*serial, id.0)))
     }
 
-    /// Whether this has made a device a replica. Undoing it would make that device trusted.
-    pub(super) fn founds_replica(&self) -> bool {
-        self.replica().is_some()
-            || self.as_replica_key().is_some_and(|(_, (serial, _))| serial == 1)
-    }
-
     /// The folder and the device, if this is the exclusion of a replica.
     pub(super) fn replica(&self) -> Option<([u8; 16], NodeId)> {
         let &Statement::Folder { folder, id, .. } = self else { return None };
@@ -61,6 +79,21 @@ impl Statement {
 }
 
 impl MemberList {
+    /// Whether a statement has made a device a replica, or has resumed a sharing that others had
+    /// ended. Undoing it would make that device trusted, or end the backup.
+    pub(super) fn founds_replica(&self, entry: &Entry) -> bool {
+        let Some((tag, (serial, _))) = entry.statement.as_replica_key() else {
+            return entry.statement.replica().is_some();
+        };
+        let end = serial.checked_sub(1).map(|before| (tag, (before, NO_KEY)));
+        let is_end = |other: &Entry| {
+            end.is_some()
+                && other.statement.as_replica_key() == end
+                && other.signed.key != entry.signed.key
+        };
+        serial == 1 || self.entries().any(|(_, other)| is_end(other))
+    }
+
     /// The serial and key that count for each tag.
     fn replica_keys(&self) -> BTreeMap<[u8; 16], StatedKey> {
         let mut keys = BTreeMap::new();
@@ -79,10 +112,13 @@ impl MemberList {
             statement.as_replica_key().is_some_and(|(of, (_, stated))| (of, stated) == (tag, key))
         };
         let entries = self.changes().filter(|entry| states(&entry.statement));
-        let maker_tag = maker_tag(&key);
-        let named = self.changes().filter_map(|entry| entry.statement.as_replica_key());
-        let named = named.filter(|(of, _)| *of == maker_tag).map(|(_, (_, id))| NodeId(id));
-        entries.map(|entry| entry.signer()).chain(named).collect()
+        entries.map(|entry| entry.signer()).chain(self.named(maker_tag(&key))).collect()
+    }
+
+    /// The devices that the list names under a tag.
+    fn named(&self, tag: [u8; 16]) -> impl Iterator<Item = NodeId> {
+        let stated = self.changes().filter_map(|entry| entry.statement.as_replica_key());
+        stated.filter(move |(of, _)| *of == tag).map(|(_, (_, id))| NodeId(id))
     }
 
     /// What a new list needs beyond the statements that count: the disowned exclusions, and who
@@ -93,12 +129,7 @@ impl MemberList {
         for ((folder, id), keys) in &roster.replicas {
             let Some(ReplicaKeys { recovery, .. }) = *keys else { continue };
             let makers = self.makers(tags(folder, id)[2], recovery).into_iter();
-            statements.extend(makers.map(|id| Statement::Folder {
-                folder: maker_tag(&recovery),
-                id,
-                serial: 1,
-                role: FolderRole::Write,
-            }));
+            statements.extend(makers.map(|id| made_by(&recovery, id)));
         }
         statements
     }
@@ -106,6 +137,7 @@ impl MemberList {
     /// Adds the replicas to a roster. The replacement of one is no more trusted, and must be shared with again. A replica
     /// that is an admin could state its own recovery key, so it gets nothing.
     pub(super) fn add_replicas(&self, roster: &mut Roster) {
+        roster.readmitted = self.named(READMITTED).collect();
         let stated = self.replica_keys();
         let roles = self.folder_roles().into_iter();
         for ((folder, id), _) in

@@ -45,6 +45,8 @@ pub struct Roster {
     pub exposed_codes: BTreeSet<([u8; 16], NodeId)>,
     /// The replicas that the list has lost with the admin that had added them.
     pub disowned_replicas: BTreeSet<([u8; 16], NodeId)>,
+    /// The nodes whose removal was undone at some time.
+    pub readmitted: BTreeSet<NodeId>,
 }
 
 impl Roster {

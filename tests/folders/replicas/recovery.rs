@@ -11,7 +11,7 @@ use super::{
     CODE, KIB, STORE, address, directory, given_code, recover, replicated, take_recovered,
     try_recover, until_notice, visit, with_code,
 };
-use crate::common::wait_until;
+use crate::common::{Done, terminal, wait_until};
 use crate::contents;
 use crate::machine::{disk_use, files_in, list, names, noise};
 use crate::sharing::assert_refused;
@@ -166,6 +166,7 @@ fn the_code_of_a_removed_admin_opens_no_later_file() {
         visit(&lap, &vps);
         fs::write(lap.at(CODE), lap.folder(&["rekey", "notes", "--new-code"])).expect("written");
         visit(&desk, &vps);
+        assert_refused(desk.node().ask(&["remove", "lap"]), "Backups on vps stop");
         let mut said =
             desk.node().tell(&["remove", "lap", "--yes", "--json"][..3 + usize::from(is_scripted)]);
         if is_scripted {
@@ -181,4 +182,35 @@ fn the_code_of_a_removed_admin_opens_no_later_file() {
         assert_refused(try_recover(&lap, &address(&vps), &[]), "newer recovery code");
         assert_eq!(names(&take_recovered(&lap)), ["old"]);
     }
+}
+
+#[test]
+fn a_second_attempt_with_a_better_source_names_what_the_first_has_left() {
+    let [desk, vps] = replicated(["desk", "vps"], &[]);
+    desk.sh("mkdir notes/d; printf kept >notes/kept; printf gone >notes/d/gone; touch notes/d/x");
+    desk.wait_for(&[&vps]);
+    let new = desk.folder(&["rekey", "notes", "--new-code"]);
+    desk.sh("rm notes/d/gone");
+    desk.wait_for(&[&vps]);
+    assert_refused(try_recover(&desk, &address(&vps), &[]), "newer recovery code");
+    fs::write(desk.at(CODE), new).expect("written");
+    desk.write("later", "new");
+    desk.wait_for(&[&vps]);
+    assert_refused(try_recover(&desk, &address(&vps), &[]), "d/gone: it is not part of this state");
+    desk.sh("rm recovered/d/gone");
+    // One urgent file does not end the recovery of all.
+    assert_eq!(try_recover(&desk, &address(&vps), &["--path", "kept"]).code, Some(0));
+    assert_eq!(recover(&desk, &address(&vps), &[]), desk.files());
+}
+
+#[test]
+fn a_recovery_shows_its_progress_on_a_terminal() {
+    let [desk, vps] = replicated(["desk", "vps"], &[]);
+    desk.write_atomically("film", noise(1, 512 * KIB));
+    desk.wait_for(&[&vps]);
+    let like = given_code(&desk, &[]);
+    let (program, source) = (like.get_program().display(), address(&vps));
+    let line = format!("stty cols 80; '{program}' folder recover '{source}' recovered <{CODE}");
+    let done = Done::of(terminal(&line, &like).output().expect("it starts"));
+    assert!(done.code == Some(0) && done.stdout.contains(" of 512.00 KiB"), "{done:?}");
 }

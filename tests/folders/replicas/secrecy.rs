@@ -161,3 +161,21 @@ fn a_replica_gets_another_folder_in_plain_text_only_on_purpose() {
     assert!(desk.folder(&["members", "photos"]).contains("no other members"));
     assert!(desk.folder(&["share", "photos", "--with", "vps", "--plain"]).contains("offered"));
 }
+
+#[test]
+fn a_replica_runs_only_the_handlers_that_name_it() {
+    let [mut desk, mut vps, mut lap] = stopped(["desk", "vps", "lap"]);
+    let handlers = [("all", "*"), ("named", "vps")].map(|(name, allow)| {
+        format!(
+            "[[hooks]]\nevent = 'query'\nname = '{name}'\nallow = ['{allow}']\ncommand = 'true'\n"
+        )
+    });
+    fs::create_dir_all(desk.at("config/network")).expect("created");
+    fs::write(desk.at("config/network/default.toml"), handlers.concat()).expect("written");
+    [&mut desk, &mut vps, &mut lap].into_iter().for_each(Machine::start);
+    replicate(&[&desk, &vps, &lap], &[]);
+    let runs = |caller: &Machine, name| {
+        caller.node().ask(&["query", name, "--to", "desk"]).code == Some(0)
+    };
+    assert!(runs(&lap, "all") && runs(&vps, "named") && !runs(&vps, "all"));
+}

@@ -68,7 +68,7 @@ export const unaskedLine = (members: FolderMember[] = []): string =>
 
 /** The result of a restore, or its plan. */
 export function restoreLine(report: Restored, preview: boolean): string {
-  const { restored = 1, bytes = 0, replaced = 0, unchanged = 0, approximate = 0, failed = 0 } = report;
+  const { restored = 1, bytes = 0, replaced = 0, unchanged = 0, approximate = 0, failed = 0, undated = [] } = report;
   const parts = [
     `${preview ? "Would restore" : "Restored"} ${count(restored, "file")} (${size(bytes)}).`,
     replaced > 0 && `${count(replaced, "existing file")} ${preview ? "would go" : "went"} to the history.`,
@@ -76,6 +76,7 @@ export function restoreLine(report: Restored, preview: boolean): string {
     approximate > 0 && `No history has the exact version of ${count(approximate, "file")}; an older one is used.`,
     failed > 0 && `${count(failed, "path")} cannot be restored.`,
     unaskedLine(report.unasked),
+    undated.length > 0 && `The history on ${undated.map((member) => nameOf(member)).join(", ")} cannot tell the state at that time, so changes may be missing.`,
   ];
   return parts.filter(Boolean).join(" ");
 }

@@ -59,6 +59,7 @@ export function unenforced(members: readonly Member[], list: string): Advice[] {
 /** What else a removal changes. */
 function consequences(removed: RemovedMember): Advice[] {
   const name = visible(removed.name);
+  const replicas = removed.need_new_code ?? [];
   const listed = (label: string, members: string[]): Advice | false => members.length > 0 && { text: `${label}: ${names(members)}.` };
   return present([
     removed.becomes_admin && { text: `This device takes over as admin, because ${name} was the last one.` },
@@ -66,6 +67,7 @@ function consequences(removed: RemovedMember): Advice[] {
     listed("Removal undone", removed.restored),
     listed(`Invited by ${name} and still members (remove any that you do not know)`, removed.invited),
     removed.revoked_invitations > 0 && { text: `${removed.dry_run ? "Revokes" : "Revoked"} ${count(removed.revoked_invitations, "open invitation")}.` },
+    replicas.length > 0 && { text: `Backups on ${names(replicas)} stop until they have a new recovery code. On an admin that has the folder, run:`, command: "kith folder rekey NAME", warning: true },
     removed.has_owner_key && { text: `The owner key is on the disk of ${name}, and whoever reads it can undo this. Reset the member list afterwards.`, warning: true },
   ]);
 }

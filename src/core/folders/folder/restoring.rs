@@ -11,6 +11,7 @@ use crate::folders::event::{Answer, Effect, Reader};
 use crate::folders::frame::FolderFrame;
 use crate::folders::history::{Cursor, Listed, Page};
 use crate::folders::index::{FolderPath, is_within};
+use crate::folders::replica::job::ReplicaHistory;
 use crate::folders::restore::catalog::{Catalog, Source};
 use crate::folders::restore::plan::{Plan, plan};
 use crate::folders::restore::snapshot::Snapshot;
@@ -253,24 +254,24 @@ impl Folder {
         }
     }
 
-    /// Notes whether the listing that a replica is about to give `covers` the time of a restore.
-    pub(super) fn date_listing(
-        &mut self,
-        query: u64,
-        now_ms: u64,
-        covers: impl Fn(u64) -> bool,
-        turn: &Turn,
-    ) {
-        for job in self.jobs.values_mut() {
+    /// Notes what the history that a replica is about to list is worth for the time of a restore.
+    pub(super) fn date_listing(&mut self, query: u64, history: &ReplicaHistory, turn: &Turn) {
+        let mut jobs = std::mem::take(&mut self.jobs);
+        for job in jobs.values_mut() {
             if let Step::Gathering { catalog, queries } = &mut job.step
-                && let Some((snapshot, query)) =
-                    catalog.snapshot.as_mut().zip(queries.get_mut(&query))
+                && let Some(snapshot) = &mut catalog.snapshot
+                && let Some(Query { peer: Some(replica), is_dated, .. }) = queries.get_mut(&query)
             {
+                let now_ms = history.now_ms;
                 let at_ms = snapshot.at_ms.saturating_add(now_ms).saturating_sub(turn.unix_ms);
-                query.is_dated = now_ms.abs_diff(turn.unix_ms) <= SKEW_MS_MAX && covers(at_ms);
-                snapshot.is_on_replica |= query.is_dated;
+                *is_dated = now_ms.abs_diff(turn.unix_ms) <= SKEW_MS_MAX && history.covers(at_ms);
+                if *is_dated {
+                    let unvouched = history.unvouched_at(at_ms, |id| self.trusts_signer(id));
+                    snapshot.add_replica(*replica, unvouched);
+                }
             }
         }
+        self.jobs = jobs;
     }
 
     fn take_page(
@@ -374,8 +375,10 @@ impl Folder {
             Refusal::NoVersion if !unasked.is_empty() => Refusal::NoVersionInReach,
             other => other,
         })?;
+        let undated = catalog.snapshot.iter().flat_map(Snapshot::undated);
+        let undated = undated.map(|id| self.replicas.device(id)).collect();
         let mut report =
-            RestoreReport { unasked, undo_ms: turn.unix_ms.saturating_sub(1), ..report };
+            RestoreReport { unasked, undated, undo_ms: turn.unix_ms.saturating_sub(1), ..report };
         if catalog.snapshot.is_some_and(|snapshot| {
             snapshot.at_ms < expired_ms && !snapshot.is_complete_for(&job.path)
         }) {
@@ -383,7 +386,7 @@ impl Folder {
             report.failed(if job.path.is_empty() { "." } else { &job.path }, why);
         }
         if let RestoreOptions { select: Select::At(at_ms), to: Some(_), .. } = options {
-            self.report_absent(&job.path, *at_ms, &plan, &mut report);
+            self.report_absent(&job.path, *at_ms, &mut plan, &mut report);
         }
         if options.dry_run {
             for (path, version) in plan.items {
@@ -462,18 +465,20 @@ impl Folder {
         Ok((undo.plan, undo.report))
     }
 
-    /// Reports the files that a copy of `scope` at a time lacks, because they wait and have never been on this disk.
-    fn report_absent(&self, scope: &str, at_ms: u64, plan: &Plan, report: &mut RestoreReport) {
+    /// Reports the files that a copy of `scope` at a time lacks, because they have not reached this disk.
+    fn report_absent(&self, scope: &str, at_ms: u64, plan: &mut Plan, report: &mut RestoreReport) {
+        const ABSENT: &str = "it has not arrived on this device";
         for (path, why) in self.wants.troubles().filter(|(path, _)| is_within(path, scope)) {
             let existed = self.wants.get(path).is_some_and(|want| {
                 want.entry.kind.has_content()
                     && want.entry.modified_ns / 1_000_000 <= at_ms.cast_signed()
             });
             let is_here = self.index.get(path).is_some_and(|row| row.kind().is_live());
-            if existed && !is_here && !plan.items.contains_key(path) {
-                report.failed(path, &format!("it has not arrived on this device: {why}"));
+            if plan.absent.remove(path) || existed && !is_here && !plan.items.contains_key(path) {
+                report.failed(path, &format!("{ABSENT}: {why}"));
             }
         }
+        plan.absent.iter().for_each(|path| report.failed(path, ABSENT));
     }
 
     fn job_of(&self, path: &str) -> Option<u64> {

@@ -7,18 +7,30 @@ use super::dating::Dating;
 use super::log::OpenRecord;
 use super::record::Condition;
 use crate::folders::history::{Fate, Listed, Record};
-use crate::folders::index::{Seen, is_within};
+use crate::folders::index::{FolderPath, Seen, is_within};
+use crate::mesh::NodeId;
 
 /// Only this many versions of a path are listed, the newest ones.
 const OF_PATH_MAX: usize = 1_024;
 /// Beyond this many versions in all, each further one displaces the oldest of its path.
 const VERSIONS_MAX: usize = 1 << 20;
 
+/// A version of a path in the log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::folders) struct LoggedVersion {
+    pub listed: Listed,
+    /// The key of its content.
+    pub key: KeyId,
+    /// The signers of the changes that have begun and ended it. None if a change is unvouched.
+    begun_by: Option<NodeId>,
+    ended_by: Option<NodeId>,
+}
+
 /// The history of some paths. Times are Unix milliseconds by the replica's clock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicaHistory {
     pub(in crate::folders) now_ms: u64,
-    pub(in crate::folders) versions: Vec<(Listed, KeyId)>,
+    pub(in crate::folders) versions: Vec<LoggedVersion>,
     dating: Dating,
     /// All records from this number on were read.
     whole_from: u64,
@@ -35,13 +47,26 @@ impl ReplicaHistory {
                 && cut.numbers.end > self.listed_from
         })
     }
+
+    /// The paths whose state at a time is the work of a device that may not write any more.
+    pub(in crate::folders) fn unvouched_at(
+        &self,
+        at_ms: u64,
+        trusts: impl Fn(&NodeId) -> bool,
+    ) -> impl Iterator<Item = FolderPath> {
+        self.versions.chunk_by(|a, b| a.listed.path == b.listed.path).filter_map(move |versions| {
+            let last = versions.iter().rfind(|one| one.listed.record.since_ms <= at_ms)?;
+            let has_ended = last.listed.record.until_ms <= at_ms;
+            let signer = if has_ended { last.ended_by } else { last.begun_by };
+            signer.is_none_or(|id| !trusts(&id)).then(|| FolderPath::from(&*last.listed.path))
+        })
+    }
 }
 
-/// The versions of each path, oldest first, with the keys of their contents. Numbers of
-/// records stand for their times.
+/// The versions of each path, oldest first. Numbers of records stand for their times.
 #[derive(Default)]
 pub(super) struct Timeline {
-    paths: BTreeMap<String, VecDeque<(Listed, KeyId)>>,
+    paths: BTreeMap<String, VecDeque<LoggedVersion>>,
     count: usize,
     listed_from: u64,
 }
@@ -57,14 +82,16 @@ impl Timeline {
             let seen = Seen::of(&stored.entry);
             let exists = seen.kind.is_live() && stored.condition != Condition::Dropped;
             let available = stored.condition != Condition::Lost;
-            if let Some((last, key)) =
-                versions.back_mut().filter(|(last, _)| last.record.fate == Fate::Current)
+            let signer = (stored.condition != Condition::Unvouched).then_some(record.signer);
+            if let Some(LoggedVersion { listed: last, key, ended_by, .. }) =
+                versions.back_mut().filter(|last| last.listed.record.fate == Fate::Current)
             {
                 if exists && last.record.seen == seen {
                     last.available = available;
                     *key = stored.key;
                     continue;
                 }
+                *ended_by = signer;
                 last.record.until_ms = record.number;
                 last.record.fate = match last.record.seen.kind.content() {
                     _ if exists => Fate::Replaced,
@@ -75,7 +102,7 @@ impl Timeline {
             if exists {
                 if versions.len() >= OF_PATH_MAX || self.count >= VERSIONS_MAX && versions.len() > 1
                 {
-                    let ended = versions.pop_front().map_or(0, |(old, _)| old.record.until_ms);
+                    let ended = versions.pop_front().map_or(0, |old| old.listed.record.until_ms);
                     self.listed_from = self.listed_from.max(ended);
                 } else {
                     self.count += 1;
@@ -87,14 +114,19 @@ impl Timeline {
                     until_ms: u64::MAX,
                     fate: Fate::Current,
                 };
-                versions.push_back((Listed { path: path.clone(), record, available }, stored.key));
+                versions.push_back(LoggedVersion {
+                    listed: Listed { path: path.clone(), record, available },
+                    key: stored.key,
+                    begun_by: signer,
+                    ended_by: None,
+                });
             }
         }
     }
 
     pub fn finish(self, dating: Dating, whole_from: u64, now_ms: u64) -> ReplicaHistory {
         let mut versions = Vec::from_iter(self.paths.into_values().flatten());
-        for (Listed { record, .. }, _) in &mut versions {
+        for record in versions.iter_mut().map(|version| &mut version.listed.record) {
             record.since_ms = dating.time_of(record.since_ms);
             if record.fate != Fate::Current {
                 record.until_ms = dating.time_of(record.until_ms);

@@ -13,6 +13,7 @@ use super::code::{RecoveryCode, anchor_of};
 use super::dating::Dating;
 use super::download::Download;
 pub use super::download::{Flaw, StoredPart};
+pub(in crate::folders) use super::history::LoggedVersion;
 pub use super::history::ReplicaHistory;
 use super::history::Timeline;
 use super::keys::{KeyGrant, PublicKey, SecretKey, shared_secret};

@@ -19,6 +19,8 @@ pub struct Keyring {
     pub folder: Option<FolderId>,
     pub keys: BTreeMap<KeyId, StorageKey>,
     pub latest: Option<KeyRecord>,
+    /// The recovery keys of all key records.
+    pub recoveries: BTreeSet<PublicKey>,
 }
 
 /// What a key record says.
@@ -272,6 +274,9 @@ impl LogReader<'_> {
             .and_then(|cipher| record.open(cipher, &mut self.unsealer));
         let keyring = &mut self.ciphers.keyring;
         content.iter().flat_map(|content| content.keys.iter()).for_each(|key| keyring.add(*key));
+        let has_room = keyring.recoveries.len() < ITEMS_MAX;
+        let recovery = header.grants.first().filter(|_| has_room);
+        keyring.recoveries.extend(recovery.map(|grant| grant.recipient));
         if let Some((recovery, devices)) = header.grants.split_first()
             && keyring.latest.as_ref().is_none_or(|latest| latest.number <= record.number())
         {

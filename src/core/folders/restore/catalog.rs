@@ -98,6 +98,9 @@ impl Catalog {
         source: Source,
         records: impl Iterator<Item = Listed>,
     ) -> Result<(), Refusal> {
+        if let Source::Member { id, trusted: true, is_dated: false, .. } = source {
+            self.snapshot.iter_mut().for_each(|snapshot| snapshot.leave_out(id));
+        }
         for listed in records {
             let kind = &listed.record.seen.kind;
             let valid = kind.is_live() && kind.content().is_none_or(|content| content.is_valid());

@@ -3,17 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::catalog::{Candidate, Catalog, describe_current};
-use super::snapshot::Then;
+use super::snapshot::{Snapshot, Then};
 use super::{FileVersion, LISTED_MAX, Refusal, RestoreOptions, RestoreReport, Select};
 use crate::folders::entry::Kind;
 use crate::folders::history::Fate;
 use crate::folders::index::{FolderPath, Index, Row, is_within};
 use crate::folders::status::PATHS_SHOWN;
 
+const UNVOUCHED: &str =
+    "a removed device had changed it by then; choose an earlier time, or a version by its number";
+
 /// The versions to bring back.
 #[derive(Debug)]
 pub struct Plan {
     pub items: BTreeMap<FolderPath, FileVersion>,
+    /// The files whose version of the requested time is still on its way to this node.
+    pub absent: BTreeSet<FolderPath>,
     /// The length of the part of each path that `--to` replaces.
     prefix: usize,
 }
@@ -25,7 +30,7 @@ impl Plan {
             _ if !scope.is_empty() && !is_file(catalog, index, scope) => scope.len() + 1,
             slash => slash.map_or(0, |slash| slash + 1),
         };
-        Plan { items: BTreeMap::new(), prefix }
+        Plan { items: BTreeMap::new(), absent: BTreeSet::new(), prefix }
     }
 
     /// Where a path goes in the target directory.
@@ -77,6 +82,10 @@ enum Choice<'a> {
     Older(&'a Candidate),
     /// Nobody who is connected has the version.
     Unavailable,
+    /// The version is current on other devices.
+    Absent,
+    /// Only the user can say whether the change of a removed device counts.
+    Unvouched,
 }
 
 /// Plans a restore of `scope`. The report counts the paths that are not in the plan. `tracked_since_ms`: since when this
@@ -101,6 +110,8 @@ pub fn plan(
             Select::At(at_ms) => {
                 let since_ms = catalog.current_since_ms.get(path).copied().unwrap_or(0);
                 elsewhere(catalog, path, candidates, row, at_ms >= tracked_since_ms)
+                    // The folder itself gets that version by syncing.
+                    .filter(|choice| options.to.is_some() || !matches!(choice, Choice::Absent))
                     .unwrap_or_else(|| at(candidates, row, since_ms, at_ms, tracked_since_ms))
             }
             // This is planned by `Undo`.
@@ -121,6 +132,14 @@ pub fn plan(
                 report.failed(path, "no connected member has this version");
                 continue;
             }
+            Choice::Absent => {
+                plan.absent.insert(path.clone());
+                continue;
+            }
+            Choice::Unvouched => {
+                report.failed(path, UNVOUCHED);
+                continue;
+            }
             Choice::Exact(candidate) | Choice::Older(candidate) if !candidate.is_current(row) => {
                 Some(candidate.describe(path, catalog.number_of(path, row, candidate)))
             }
@@ -136,7 +155,7 @@ pub fn plan(
             None => report.unchanged += 1,
         }
     }
-    if plan.items.is_empty() && report.unchanged + report.failed == 0 {
+    if plan.items.is_empty() && plan.absent.is_empty() && report.unchanged + report.failed == 0 {
         return Err(if matches!(options.select, Select::At(_)) {
             Refusal::NothingAtThatTime
         } else {
@@ -170,7 +189,8 @@ fn paths_below(catalog: &Catalog, index: &Index, scope: &str) -> BTreeSet<Folder
     let live = index
         .starting_with(scope)
         .filter(|(path, row)| is_within(path, scope) && row.kind().is_live());
-    live.map(|(path, _)| path).chain(catalog.paths.keys().cloned()).collect()
+    let elsewhere = catalog.snapshot.iter().flat_map(Snapshot::paths);
+    live.map(|(path, _)| path).chain(catalog.paths.keys().chain(elsewhere).cloned()).collect()
 }
 
 /// The newest earlier version of a file, preferably one with other content.
@@ -207,7 +227,18 @@ fn elsewhere<'a>(
     is_tracked: bool,
 ) -> Option<Choice<'a>> {
     let snapshot = catalog.snapshot.as_ref()?;
-    match snapshot.of(path) {
+    let then = snapshot.of(path);
+    let mut own = candidates.iter().filter(|one| one.local).map(|one| &one.record);
+    let has_come_here = match then {
+        Then::Was(seen) => {
+            row.is_some_and(|row| row.seen() == *seen) || own.any(|one| one.seen == *seen)
+        }
+        _ => row.is_none_or(|row| !row.kind().is_live()) || own.any(|one| one.fate.left_nothing()),
+    };
+    if is_tracked && !has_come_here && snapshot.is_unvouched(path, &then) {
+        return Some(Choice::Unvouched);
+    }
+    match then {
         Then::AsHere => None,
         // It may have arrived here since this node's history was read.
         Then::Later
@@ -218,13 +249,15 @@ fn elsewhere<'a>(
             Some(Choice::Nothing)
         }
         Then::Unrecorded | Then::Later => {
-            (snapshot.is_on_replica && !is_tracked).then_some(Choice::Nothing)
+            (snapshot.is_on_replica() && !is_tracked).then_some(Choice::Nothing)
         }
         Then::Deleted => Some(Choice::Nothing),
         Then::Was(seen) if row.is_some_and(|row| row.seen() == *seen) => Some(Choice::Current),
         Then::Was(seen) => {
-            let position = candidates.iter().rposition(|one| one.record.seen == *seen)?;
-            Some(available(candidates, position))
+            let position = candidates.iter().rposition(|one| one.record.seen == *seen);
+            let is_absent =
+                seen.kind.has_content() && row.is_none_or(|row| !row.kind().is_like(&seen.kind));
+            position.map(|at| available(candidates, at)).or(is_absent.then_some(Choice::Absent))
         }
     }
 }

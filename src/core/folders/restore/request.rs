@@ -96,6 +96,8 @@ pub struct RestoreReport {
     pub undo_ms: u64,
     /// As [`Versions::unasked`].
     pub unasked: Vec<NodeId>,
+    /// The devices whose histories cannot tell the state at the requested time.
+    pub undated: Vec<NodeId>,
 }
 
 /// Why a request about a folder is refused. Nothing has changed.

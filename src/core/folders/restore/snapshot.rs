@@ -38,11 +38,15 @@ pub enum Then<'a> {
 #[derive(Debug)]
 pub struct Snapshot {
     pub at_ms: u64,
-    /// Whether a replica has the whole state of that time.
-    pub is_on_replica: bool,
     now_ms: u64,
     /// The devices whose clocks were behind at that time.
     misdated: BTreeSet<NodeId>,
+    /// Those whose times were known to be of no use.
+    left_out: BTreeSet<NodeId>,
+    /// The replicas that have the whole state of that time.
+    replicas: BTreeSet<NodeId>,
+    /// The paths whose state on a replica is the work of a device that may not write any more.
+    unvouched: BTreeSet<FolderPath>,
     paths: BTreeMap<FolderPath, Vec<State>>,
 }
 
@@ -50,11 +54,50 @@ impl Snapshot {
     pub fn new(at_ms: u64, now_ms: u64) -> Snapshot {
         Snapshot {
             at_ms,
-            is_on_replica: false,
             now_ms,
             misdated: BTreeSet::new(),
+            left_out: BTreeSet::new(),
+            replicas: BTreeSet::new(),
+            unvouched: BTreeSet::new(),
             paths: BTreeMap::new(),
         }
+    }
+
+    /// The records of this replica will describe the whole state.
+    pub fn add_replica(&mut self, id: NodeId, unvouched: impl Iterator<Item = FolderPath>) {
+        self.replicas.insert(id);
+        self.unvouched.extend(unvouched);
+    }
+
+    pub fn leave_out(&mut self, device: NodeId) {
+        self.left_out.insert(device);
+    }
+
+    /// Whether a replica has the whole state of that time.
+    pub fn is_on_replica(&self) -> bool {
+        !self.replicas.is_empty() && self.misdated.is_empty()
+    }
+
+    /// The devices that might have shown another state, if their times could be used.
+    pub fn undated(&self) -> impl Iterator<Item = NodeId> {
+        self.misdated.union(&self.left_out).copied().filter(|_| !self.is_on_replica())
+    }
+
+    pub fn paths(&self) -> impl Iterator<Item = &FolderPath> {
+        self.paths.keys()
+    }
+
+    /// Whether the state of a path is the work of a removed device, and no member had taken it by then.
+    pub fn is_unvouched(&self, path: &str, then: &Then) -> bool {
+        let states = self.paths.get(path).into_iter().flatten();
+        let mut of_members =
+            states.filter(|one| one.device.is_none_or(|id| !self.replicas.contains(&id)));
+        self.unvouched.contains(path)
+            && match then {
+                Then::Was(seen) => !of_members.any(|one| one.seen == **seen),
+                Then::Deleted => !of_members.any(|one| one.has_ended && one.fate.left_nothing()),
+                Then::AsHere | Then::Unrecorded | Then::Later => false,
+            }
     }
 
     /// `ahead_ms`: how far the device's clock is ahead of ours.
@@ -93,7 +136,6 @@ impl Snapshot {
 
     /// Leaves out the misdated devices, after all records are added.
     pub fn finish(&mut self) {
-        self.is_on_replica &= self.misdated.is_empty();
         for states in self.paths.values_mut() {
             states.retain(|one| one.device.is_none_or(|id| !self.misdated.contains(&id)));
         }
@@ -106,7 +148,7 @@ impl Snapshot {
     /// Whether the state of a path is known, even if the members' histories have expired.
     pub fn is_complete_for(&self, scope: &str) -> bool {
         let mut states = self.paths.get(scope).into_iter().flatten();
-        self.is_on_replica || states.any(|one| !one.has_ended && one.seen.kind.has_content())
+        self.is_on_replica() || states.any(|one| !one.has_ended && one.seen.kind.has_content())
     }
 
     pub fn of(&self, path: &str) -> Then<'_> {

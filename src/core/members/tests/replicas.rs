@@ -3,7 +3,7 @@
 use super::invitations::{ONCE, invite, join};
 use super::world::World;
 use super::{id, key, remove, set_admin};
-use crate::members::{Command, Refusal};
+use crate::members::{Command, Outcome, Refusal};
 use crate::mesh::access::{FolderRole, ReplicaKeys};
 
 const FOLDER: [u8; 16] = [1; 16];
@@ -136,4 +136,34 @@ fn a_removal_by_an_owner_that_has_never_heard_of_a_replica_does_not_make_it_trus
     w.crash(1);
     check(&w, 2, None);
     assert!(w.hosts[1].access.roster.as_ref().unwrap().lost_replica(FOLDER, &id(2)).is_some());
+}
+
+#[test]
+fn undoing_a_later_code_or_a_second_sharing_needs_a_new_code_and_says_so() {
+    for was_ended in [false, true] {
+        let mut w = World::new(4, 1);
+        w.command(0, set_admin(3, true)).unwrap();
+        w.command(0, share(2, Some(KEYS))).unwrap();
+        if was_ended {
+            w.command(0, share(2, None)).unwrap();
+        }
+        let later = ReplicaKeys { recovery: [1; 32], ..KEYS };
+        w.command(3, share(2, Some(later))).unwrap();
+        let done = w.command(0, super::remove_with_code(3, Some(0)));
+        let Ok(Outcome::Removed(removal)) = done else { panic!("{done:?}") };
+        assert_eq!(removal.need_new_code.len(), 1);
+        check(&w, 2, Some(if was_ended { later } else { KEYS }));
+        assert!(w.hosts[1].access.is_code_exposed(&FOLDER, &id(2)));
+    }
+}
+
+#[test]
+fn a_removal_that_is_undone_stays_known_as_that_after_a_reset() {
+    let mut w = World::new(4, 1);
+    w.command(0, set_admin(3, true)).unwrap();
+    w.command(3, remove(2)).unwrap();
+    w.command(0, super::remove_with_code(3, Some(0))).unwrap();
+    w.command(1, Command::Reset { key: key(50) }).unwrap();
+    let roster = w.hosts[1].access.roster.clone().unwrap();
+    assert_eq!(Vec::from_iter(&roster.readmitted), [&id(2)]);
 }

@@ -21,6 +21,7 @@ const LINK_AWAITED: Duration = Duration::from_secs(10);
 const INTERRUPTIONS_MAX: u32 = 3;
 /// Maximum number of commands for one replica.
 const COMMANDS_MAX: usize = 8;
+const MORE_LOST: &str = "further files are lost; repeat this command to see them and give them up";
 
 /// A command that is not answered yet.
 #[derive(Debug)]
@@ -153,21 +154,20 @@ impl Folder {
             }
             ReplicaCommand::GiveUp if !has_begun && obstacle != Some(ReplicaError::ExposedCode) => {
                 replica.commands[0].has_begun = true;
-                // A verification names lost files only once the log is whole.
-                if obstacle.is_some() {
-                    replica.log.give_up()
-                } else {
-                    replica.amend_all(|comparison| &comparison.lost, Condition::Dropped)
-                }
+                replica.log.give_up();
+                replica.amend_all(|comparison| &comparison.lost, Condition::Dropped);
                 self.serve_commands(replica, turn);
             }
             _ if obstacle.is_some() => {
                 obstacle.iter().for_each(|why| replica.fail_commands(why, turn))
             }
-            ReplicaCommand::GiveUp if !replica.is_writing() => {
-                replica.answer(job, Answer::Done(1), turn)
+            ReplicaCommand::GiveUp if replica.is_writing() => {}
+            // The user has not seen the files whose loss has shown only now.
+            ReplicaCommand::GiveUp if replica.log.whole_state().is_none() => {
+                replica.refuse_commands(MORE_LOST, turn)
             }
-            ReplicaCommand::Rekey | ReplicaCommand::Unlock(_) | ReplicaCommand::GiveUp => {}
+            ReplicaCommand::GiveUp => replica.answer(job, Answer::Done(1), turn),
+            ReplicaCommand::Rekey | ReplicaCommand::Unlock(_) => {}
             ReplicaCommand::Vouch { .. } if replica.comparison.disputed.is_empty() => {
                 replica.answer(job, Answer::Done(0), turn)
             }

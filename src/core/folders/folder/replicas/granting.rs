@@ -52,8 +52,10 @@ impl Folder {
                 && self.trusts_signer(&latest.signer)
                 && latest.barred.iter().any(|id| !self.access.is_outsider(id))
         });
-        let is_exposed = self.access.is_code_exposed(&self.id.0, &replica.id)
-            || is_outdated && !replica.is_asked_to_rekey();
+        let brings_new_code = replica.is_asked_to_rekey()
+            && !replica.keyring.recoveries.contains(&replica.listed.recovery);
+        let is_exposed =
+            self.access.is_code_exposed(&self.id.0, &replica.id) || is_outdated && !brings_new_code;
         is_exposed.then_some(ReplicaError::ExposedCode).or(replica.log.doubt())
     }
 
@@ -99,20 +101,23 @@ impl Folder {
     fn plan_grants(&self, replica: &Replica, is_forced: bool, turn: &Turn) -> GrantPlan {
         // Local pins and bans do not count, or members would disagree.
         let has_access = |id: &NodeId| own_role(&self.access, &self.id, id) != FolderRole::Excluded;
-        let trusted = replica
-            .keyring
-            .latest
-            .as_ref()
-            .filter(|latest| !is_forced && self.trusts_signer(&latest.signer));
+        let trusted =
+            replica.keyring.latest.as_ref().filter(|latest| self.trusts_signer(&latest.signer));
         let kept = trusted.filter(|latest| {
-            latest.recovery == replica.listed.recovery
+            !is_forced
+                && latest.recovery == replica.listed.recovery
                 && latest.devices.iter().all(|key| has_access(&NodeId::of_key(key)))
         });
         let roster = self.access.roster.iter();
         let removed = roster.clone().flat_map(|roster| &roster.removed);
-        let barred = BTreeSet::from_iter(
-            removed.chain(trusted.iter().flat_map(|latest| &latest.barred)).copied(),
-        );
+        // The log may know of a removal that this node has missed.
+        let is_readmitted = |id: &NodeId| {
+            replica.is_asked_to_rekey()
+                && roster.clone().any(|roster| roster.readmitted.contains(id))
+        };
+        let logged = trusted.iter().flat_map(|latest| &latest.barred);
+        let barred =
+            BTreeSet::from_iter(removed.chain(logged.filter(|id| !is_readmitted(id))).copied());
         let members = roster
             .flat_map(|roster| roster.members.keys())
             .filter(|id| has_access(id) && !barred.contains(id));

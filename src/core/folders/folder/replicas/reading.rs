@@ -10,7 +10,7 @@ use crate::folders::folder::{Folder, Turn};
 use crate::folders::frame::MEMBERS_MAX;
 use crate::folders::history::Fate;
 use crate::folders::problem::FolderProblem;
-use crate::folders::replica::job::{Done, LogPage, Task};
+use crate::folders::replica::job::{Done, LogPage, LoggedVersion, Task};
 use crate::folders::replica::ledger::{Ledger, Slot};
 use crate::folders::replica::log::{OpenRecord, Position};
 use crate::folders::replica::protocol::ReplicaError;
@@ -99,7 +99,7 @@ impl LogView {
 
 impl Folder {
     /// Whether a device's records count. That it has the `Write` key is proved by their other signature.
-    pub(super) fn trusts_signer(&self, id: &NodeId) -> bool {
+    pub(in crate::folders::folder) fn trusts_signer(&self, id: &NodeId) -> bool {
         FolderRole::Write == if *id == self.me { self.own_role } else { self.role(id) }
     }
 
@@ -326,21 +326,24 @@ impl Folder {
             return self.listed(reader, 0, Err(String::new()), turn);
         };
         let now_ms = history.now_ms;
-        self.date_listing(query, now_ms, |at_ms| history.covers(at_ms), turn);
-        let versions = history.versions.into_iter().map(|(mut listed, key)| {
-            if let Some(content) = listed.record.seen.kind.content().filter(|_| listed.available) {
-                replica.log.ledger.note_key(&content, key);
-                replica.listed_keys.insert(content, key);
-            }
-            // What is not applied here can still be restored.
-            if listed.record.fate == Fate::Current
-                && replica.comparison.disputed.get(&listed.path).is_some()
-            {
-                listed.record.fate = Fate::Conflict;
-                listed.record.until_ms = listed.record.since_ms;
-            }
-            listed
-        });
+        self.date_listing(query, &history, turn);
+        let versions =
+            history.versions.into_iter().map(|LoggedVersion { mut listed, key, .. }| {
+                if let Some(content) =
+                    listed.record.seen.kind.content().filter(|_| listed.available)
+                {
+                    replica.log.ledger.note_key(&content, key);
+                    replica.listed_keys.insert(content, key);
+                }
+                // What is not applied here can still be restored.
+                if listed.record.fate == Fate::Current
+                    && replica.comparison.disputed.get(&listed.path).is_some()
+                {
+                    listed.record.fate = Fate::Conflict;
+                    listed.record.until_ms = listed.record.since_ms;
+                }
+                listed
+            });
         let versions = versions.collect();
         self.listed(reader, now_ms, Ok((versions, None)), turn);
     }

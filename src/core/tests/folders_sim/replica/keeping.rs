@@ -3,16 +3,17 @@
 //! It is checked on a copy of the directory in which the passing faults are over: files that were
 //! away are back, and only the lasting damage remains.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use kith_core::folders::entry::Kind;
 use kith_core::folders::replica::archive::Moment;
 use kith_core::folders::replica::protocol::{DatedRecord, ReplicaRequest, ReplicaResponse, Right};
 use kith_core::folders::replica::record::Condition;
+use kith_core::mesh::seeded_rng::SeededRng;
 
 use super::Replica;
-use super::memory::File;
+use super::memory::{Directory, File};
 
 type Files = BTreeMap<String, Kind>;
 
@@ -35,8 +36,8 @@ pub struct Keeping {
     pub bad_sector: Option<(String, Range<u64>)>,
     /// The latest save of each path that was recoverable.
     reached: BTreeMap<String, usize>,
-    /// The paths whose latest save a person has given up.
-    pub given_up: BTreeSet<String>,
+    /// The paths that a person has given up, each with its number of saves then.
+    given_up: BTreeMap<String, usize>,
     /// Whether a person has just decided to go on without some of the latest state.
     pub is_giving_up: bool,
     pub keep_s: u32,
@@ -62,10 +63,11 @@ impl Replica {
 
     /// The files at a time, and whether one is marked as lost. None if a recovery reports a doubt.
     fn files_at(&mut self, at_ms: Option<u64>, now_ms: u64) -> Option<(Files, bool)> {
-        let found = self
-            .recovery(at_ms.map_or(Moment::Latest, |at_ms| Moment::Time { at_ms, now_ms }))
-            .ok();
-        let found = found.filter(|found| found.is_whole && found.is_dated)?;
+        self.files_of(at_ms.map_or(Moment::Latest, |at_ms| Moment::Time { at_ms, now_ms }))
+    }
+
+    fn files_of(&mut self, moment: Moment) -> Option<(Files, bool)> {
+        let found = self.recovery(moment).ok().filter(|found| found.is_whole && found.is_dated)?;
         let files = found.paths().map(|(path, stored)| (path.to_string(), stored.entry.kind));
         let has_lost = found.paths().any(|(_, stored)| stored.condition == Condition::Lost);
         Some((files.filter(|(_, kind)| kind.has_content()).collect(), has_lost))
@@ -82,45 +84,88 @@ impl Replica {
     }
 
     /// Despite all faults, a recovery that reports no doubt has the state of its time.
-    pub fn check_recoveries(&mut self, now_ms: u64) {
+    pub fn check_recoveries(&mut self, now_ms: u64, rng: &mut SeededRng) {
         let keeping = self.keeping.as_ref().expect("the law is checked");
         let mut copy = self.copy();
         if let Some((files, _)) = copy.files_at(None, now_ms) {
             keeping.progress(&files);
         }
-        let time = |promise: &Promise| promise.records.last().unwrap().at_ms;
-        let is_true = |promise: &&Promise| time(promise).abs_diff(now_ms) < 86_400_000;
-        let Some(at_ms) = keeping.promises.iter().find(is_true).map(time) else { return };
+        let Some(at_ms) = keeping.some_time(now_ms, rng) else { return };
         if let Some((files, false)) = copy.files_at(Some(at_ms), now_ms) {
-            let promise = keeping.promises.iter().rfind(|promise| time(promise) == at_ms);
+            let promise = keeping.promises.iter().rfind(|promise| promise.time() == at_ms);
             assert_eq!(files, promise.unwrap().files, "the state at {at_ms}");
         }
     }
 
+    /// The code opens a state that was promised, with exactly its files.
+    pub fn check_a_promise(&mut self, rng: &mut SeededRng) {
+        let keeping = self.keeping.as_ref().expect("the law is checked");
+        let promise = &keeping.promises[rng.index(keeping.promises.len())];
+        let number = promise.records.last().unwrap().record.number();
+        let found = keeping.mended(self).files_of(Moment::Change(number));
+        assert_eq!(found, Some((promise.files.clone(), false)), "the state after {number}");
+    }
+
+    /// The user purges the versions after a time. That ends only the states between it and the
+    /// last checkpoint.
+    pub fn purge(&mut self, now_ms: u64, rng: &mut SeededRng) {
+        let keeping = self.keeping.as_mut().expect("the law is checked");
+        let Some(since_ms) = keeping.some_time(now_ms, rng) else { return };
+        if self.host.purge(since_ms, false, now_ms.saturating_add_signed(self.skew_ms)).is_ok() {
+            let base = self.host.summary(0).unwrap().base;
+            keeping.promises.retain(|promise| {
+                promise.records[0].record.number() >= base
+                    || promise.time() <= since_ms && promise.has_true_time(now_ms)
+            });
+        }
+    }
+
     fn copy(&self) -> Replica {
+        self.copy_of(self.disk.lock().clone())
+    }
+
+    fn copy_of(&self, directory: Directory) -> Replica {
         let mut copy = Replica::new(self.host.state);
-        *copy.disk.lock() = self.disk.lock().clone();
-        copy.disk.lock().changes_left = None;
+        *copy.disk.lock() = Directory { changes_left: None, ..directory };
+        copy.codes.clone_from(&self.codes);
         copy.reopen();
         copy
     }
 }
 
+impl Promise {
+    fn time(&self) -> u64 {
+        self.records.last().unwrap().at_ms
+    }
+
+    fn has_true_time(&self, now_ms: u64) -> bool {
+        self.time().abs_diff(now_ms) < 86_400_000
+    }
+}
+
 impl Keeping {
     fn mended(&self, replica: &Replica) -> Replica {
-        let mut copy = Replica::new(replica.host.state);
         let mut directory = replica.disk.lock().clone();
-        directory.changes_left = None;
         directory.files.extend(self.away.clone());
         directory.unreadable.retain(|fault| Some(fault) == self.bad_sector.as_ref());
-        *copy.disk.lock() = directory;
-        copy.reopen();
-        copy
+        replica.copy_of(directory)
+    }
+
+    /// The time of a promise that was made while the clock was right.
+    fn some_time(&self, now_ms: u64, rng: &mut SeededRng) -> Option<u64> {
+        let dated = Vec::from_iter(self.promises.iter().filter(|one| one.has_true_time(now_ms)));
+        (!dated.is_empty()).then(|| dated[rng.index(dated.len())].time())
+    }
+
+    /// A person gives up the saves of a path so far. They must still stay in the history.
+    pub fn give_up(&mut self, path: String) {
+        let saves = self.saves.get(&path).map_or(0, Vec::len);
+        self.given_up.insert(path, saves);
     }
 
     /// Which save of each path these files have. None may be earlier than one that was recoverable.
     fn progress(&self, files: &Files) -> BTreeMap<String, usize> {
-        let kept = self.saves.iter().filter(|(path, _)| !self.given_up.contains(*path));
+        let kept = self.saves.iter().filter(|(path, _)| !self.given_up.contains_key(*path));
         let reached = kept.map(|(path, saves)| {
             let found = files.get(path).unwrap_or(&Kind::Deleted);
             let from = self.reached.get(path).copied().unwrap_or(0);
@@ -148,6 +193,14 @@ impl Keeping {
         if self.is_giving_up {
             self.reached.clear();
         }
+        // A later save is under the law again.
+        self.given_up.retain(|path, count| {
+            let found = files.get(path);
+            !self
+                .saves
+                .get(path)
+                .is_some_and(|saves| saves[*count..].iter().any(|save| Some(save) == found))
+        });
         self.reached = self.progress(&files);
         if !has_lost {
             self.promises.iter_mut().for_each(|old| _ = old.replaced_s.get_or_insert(age_s));

@@ -47,6 +47,8 @@ pub struct Replica {
     /// How far its clock is ahead.
     pub skew_ms: i64,
     pub keeping: Option<keeping::Keeping>,
+    /// Its recovery codes, the latest one last.
+    pub codes: Vec<RecoveryCode>,
     /// The length of the log at the last trial recovery.
     recovered_at: u64,
 }
@@ -67,6 +69,7 @@ impl Replica {
             is_tampered: false,
             skew_ms: 0,
             keeping: None,
+            codes: vec![*CODE],
             recovered_at: 0,
         }
     }
@@ -83,8 +86,12 @@ impl Replica {
     }
 
     pub fn recovery(&mut self, moment: Moment) -> Result<Recovery, RecoveryError> {
+        let codes = self.codes.clone();
         let session = &mut self.session(Ok(Right::Read), 0);
-        Archive::open(session, &CODE)?.state(session, moment)
+        let opened = Vec::from_iter(codes.iter().map(|code| Archive::open(session, code)));
+        let keys = |archive: &Archive| archive.keys().len();
+        let best = opened.into_iter().max_by_key(|opened| opened.as_ref().map_or(0, keys));
+        best.expect("there is a code")?.state(session, moment)
     }
 
     pub fn reopen(&mut self) {
@@ -167,6 +174,10 @@ impl Conversation for Session<'_> {
             Err(denial) => ReplicaResponse::Denied(denial),
         });
         self.replica.check_keeping();
+        // The housekeeping does not wait for the end of a conversation.
+        if self.replica.keeping.is_some() && self.unix_ms % 2 == 1 {
+            self.replica.tidy(self.unix_ms);
+        }
         Ok(())
     }
 

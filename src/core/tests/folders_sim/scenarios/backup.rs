@@ -2,14 +2,15 @@
 
 use kith_core::folders::entry::Kind;
 use kith_core::folders::event::Command;
+use kith_core::folders::replica::code::RecoveryCode;
 use kith_core::folders::replica::status::{ReplicaCommand, ReplicaTrouble};
+use kith_core::folders::restore::{RestoreOptions, Select};
 
 use super::replicas::apart;
 use super::synced;
 use crate::for_seeds;
-use crate::replica::CODE;
 use crate::replica::keeping::Keeping;
-use crate::world::{SECOND, Setup, World, id_of, replica_id};
+use crate::world::{KEY, SECOND, Setup, World, id_of, replica_id};
 
 const KEEP_S: u32 = 200;
 const YEAR_MS: i64 = 365 * 86_400_000;
@@ -107,7 +108,7 @@ impl Backup {
         let status = self.world.replica_status(i, 0).and_then(|status| status.replica);
         let troubles = status.into_iter().flat_map(|status| status.troubles);
         let paths = troubles.flat_map(|trouble| match trouble {
-            ReplicaTrouble::Lost(_, paths) | ReplicaTrouble::Unvouched(_, paths) => paths,
+            ReplicaTrouble::Lost(_, paths) => paths,
             _ => Vec::new(),
         });
         paths.collect()
@@ -115,28 +116,50 @@ impl Backup {
 
     fn command(&mut self, i: usize) {
         let on_replica = |command| Command::Replica(replica_id(0), command);
+        let select = Select::At(self.world.unix_ms(i).saturating_sub(30_000));
+        let copy = RestoreOptions { select, to: Some("/copy".into()), dry_run: false };
         let commands = [
             (on_replica(ReplicaCommand::Rekey), false),
             (on_replica(ReplicaCommand::Verify { all: false }), false),
             (on_replica(ReplicaCommand::Verify { all: true }), false),
             (on_replica(ReplicaCommand::Vouch { accept: true }), false),
-            (on_replica(ReplicaCommand::Unlock(*CODE)), false),
+            (on_replica(ReplicaCommand::Unlock(self.code())), false),
             (Command::Versions("".into()), false),
+            (Command::Restore("".into(), copy), false),
             (Command::Rescan { verify: false }, false),
             (Command::Dismiss, true),
         ];
         let (command, gives_up) = commands[self.world.rng.index(commands.len())].clone();
-        // What a person gives up must still stay in the history.
-        for path in self.at_stake(i).iter().filter(|_| gives_up) {
-            self.keeping().given_up.insert(path.clone());
+        for path in self.at_stake(i).into_iter().filter(|_| gives_up) {
+            self.keeping().give_up(path);
         }
         self.world.command(i, command);
     }
 
+    fn code(&self) -> RecoveryCode {
+        *self.world.replicas[0].codes.last().unwrap()
+    }
+
+    fn new_code(&mut self) {
+        let codes = &mut self.world.replicas[0].codes;
+        codes.push(RecoveryCode::new(&KEY, [100 + codes.len() as u8; 32]));
+        let recovery = self.code().key().public();
+        self.world.change_list(|roster| {
+            roster.replicas.values_mut().flatten().for_each(|keys| keys.recovery = recovery)
+        });
+    }
+
+    /// `set --keep --now`
+    fn shorten(&mut self) {
+        let host = &mut self.world.replicas[0].host;
+        host.state.keep_s = KEEP_S / 2;
+        if host.shorten_now().is_ok() {
+            self.keeping().keep_s = KEEP_S / 2;
+        }
+    }
+
     /// A person gives up what is damaged or unvouched. That may change any path, but no history.
-    fn give_up(&mut self, i: usize) {
-        let commands = [ReplicaCommand::GiveUp, ReplicaCommand::Vouch { accept: false }];
-        let command = commands[self.world.rng.index(2)];
+    fn give_up(&mut self, i: usize, command: ReplicaCommand) {
         let job = self.world.command(i, Command::Replica(replica_id(0), command));
         self.keeping().is_giving_up = true;
         self.world.run_for(60 * SECOND);
@@ -147,7 +170,8 @@ impl Backup {
     fn step(&mut self) {
         let i = self.members[self.world.rng.index(self.members.len())];
         let world = &mut self.world;
-        match world.rng.below(24) {
+        let now_ms = world.true_ms();
+        match world.rng.below(28) {
             0..=5 => self.save(i),
             6..=9 => self.fail_disk(),
             10 | 11 => self.end_passing_faults(),
@@ -161,12 +185,35 @@ impl Backup {
             19 => world.replicas[0].skew_ms = [0, 0, YEAR_MS, -YEAR_MS][world.rng.index(4)],
             20 => world.replicas[0].host.state.keep_s = [1, KEEP_S][world.rng.index(2)],
             21 if world.machines.len() < 4 => self.replace(i),
-            22 if world.rng.below(3) == 0 => self.give_up(i),
+            22 => match world.rng.below(6) {
+                0 => self.give_up(i, ReplicaCommand::GiveUp),
+                1 => self.give_up(i, ReplicaCommand::Vouch { accept: false }),
+                2 => self.shorten(),
+                _ => self.new_code(),
+            },
+            23 => world.machines[i].skew_ms = [0, 0, YEAR_MS, -YEAR_MS][world.rng.index(4)],
+            24 => world.replicas[0].purge(now_ms, &mut world.rng),
             _ => world.run_for(400 * SECOND),
         }
         // After a short pause, the next step meets running jobs.
         let pause = [SECOND / 50, SECOND, 20 * SECOND][self.world.rng.index(3)];
         self.world.run_for(pause);
+    }
+
+    /// Whatever has happened, the commands that kith offers get the backup going again.
+    fn go_on(&mut self) {
+        self.end_passing_faults();
+        self.world.run_for(4_000 * SECOND);
+        let i = self.members[0];
+        for code in self.world.replicas[0].codes.clone() {
+            self.world.command(i, Command::Replica(replica_id(0), ReplicaCommand::Unlock(code)));
+            self.world.run_for(60 * SECOND);
+        }
+        (0..2).for_each(|_| self.give_up(i, ReplicaCommand::GiveUp));
+        self.world.restart(i);
+        let last = self.world.write(i, "last");
+        self.world.run_for(400 * SECOND);
+        assert_eq!(self.world.recovered_files().get("last"), Some(&last));
     }
 }
 
@@ -174,12 +221,13 @@ impl Backup {
 fn whatever_was_recoverable_stays_recoverable_until_keep_ends_it() {
     for_seeds(30, |seed| {
         let mut backup = Backup::new(seed);
-        for step in 0..40 {
+        for _ in 0..40 {
             backup.step();
-            if step % 4 == 3 {
-                let now_ms = backup.world.unix_ms(0);
-                backup.world.replicas[0].check_recoveries(now_ms);
-            }
+            let now_ms = backup.world.true_ms();
+            let World { replicas, rng, .. } = &mut backup.world;
+            replicas[0].check_recoveries(now_ms, rng);
+            replicas[0].check_a_promise(rng);
         }
+        backup.go_on();
     });
 }

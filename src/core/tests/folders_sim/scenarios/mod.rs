@@ -14,6 +14,7 @@ mod privacy;
 mod progress;
 mod removal;
 mod replica_damage;
+mod replica_times;
 mod replicas;
 mod restore;
 mod tombstones;

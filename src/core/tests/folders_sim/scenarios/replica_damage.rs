@@ -204,6 +204,35 @@ fn a_member_that_cannot_know_the_lost_records_writes_nothing_until_they_are_back
 }
 
 #[test]
+fn a_gap_and_lost_files_are_given_up_one_after_the_other() {
+    play(apart(2), |world| {
+        world.take_turns();
+        world.exclude(1, "d");
+        world.wait();
+        world.crash(1, 0);
+        let known = world.replicas[0].disk.lock().files[LOG].bytes.len();
+        world.write(0, "unseen");
+        world.wait();
+        world.crash(0, 0);
+        world.tamper(LOG, |pack| pack.truncate(known));
+        world.tamper(DATA, Vec::clear);
+        world.boot(1);
+        world.wait();
+        for is_last in [false, true] {
+            world.ask_replica(1, ReplicaCommand::Verify { all: false }).unwrap_err();
+            assert_eq!(world.ask_replica(1, ReplicaCommand::GiveUp).is_ok(), is_last);
+            let troubles = world.replica_troubles(1);
+            let is_named = |trouble| matches!(trouble, &ReplicaTrouble::Lost(2, _));
+            assert_eq!(troubles.iter().any(is_named), !is_last, "{troubles:?}");
+        }
+        world.restart(1);
+        let new = world.write(1, "new");
+        world.wait();
+        assert_eq!(world.recovered_files()["new"], new);
+    });
+}
+
+#[test]
 fn excluded_files_outlast_the_history_while_their_pack_is_away() {
     play(Setup { keep_s: Some(60), ..apart(1) }, |world| {
         let files = world.files(0);

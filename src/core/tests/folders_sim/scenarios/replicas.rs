@@ -230,6 +230,13 @@ fn a_removed_device_cannot_open_later_changes_even_if_the_replica_serves_it() {
         world.take_turns();
         assert_eq!(world.files(2), theirs);
         assert_eq!(world.replica_troubles(2), [ReplicaTrouble::Failing(ReplicaError::Locked)]);
+        // Not even with a new key, unless its list says that the removal was undone.
+        for is_undone in [false, true] {
+            world.change_list(|roster| roster.readmitted.extend(is_undone.then_some(id_of(2))));
+            world.ask_replica(1, ReplicaCommand::Rekey).unwrap();
+            world.take_turns();
+            assert_eq!(world.files(2).contains_key("secret"), is_undone);
+        }
     });
 }
 
@@ -483,6 +490,9 @@ fn a_member_that_has_missed_a_removal_grants_nothing_to_the_earlier_code() {
         let head = world.replicas[0].summary().head;
         world.machines[1].access = old_list;
         world.boot(1);
+        world.run_for(SECOND / 100);
+        let refusal = Refusal::Replica(ReplicaError::ExposedCode.to_string());
+        assert_eq!(world.ask_replica(1, ReplicaCommand::Rekey), Err(refusal));
         world.wait();
         assert_eq!(world.replica_troubles(1), [ReplicaTrouble::Failing(ReplicaError::ExposedCode)]);
         assert_eq!(world.replicas[0].summary().head, head);

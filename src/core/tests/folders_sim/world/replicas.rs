@@ -49,6 +49,11 @@ impl World {
         self.tell(i, Event::Access(self.machines[i].access.clone()));
     }
 
+    /// What a clock that is right shows.
+    pub fn true_ms(&self) -> u64 {
+        BEGIN_MS + self.now / 1_000
+    }
+
     pub fn replica_number(&self, id: &NodeId) -> Option<usize> {
         (0..self.replicas.len()).find(|r| replica_id(*r) == *id)
     }
@@ -152,7 +157,7 @@ impl World {
         let right = if self.mishap(50) { Err(Denial::Busy) } else { right.map(|(_, right)| right) };
         let seed = std::array::from_fn(|_| self.rng.below(256) as u8);
         let unreadable = self.fails(i, Operation::Read).then(Store::default);
-        let unix_ms = (BEGIN_MS + self.now / 1_000).saturating_add_signed(self.replicas[r].skew_ms);
+        let unix_ms = self.true_ms().saturating_add_signed(self.replicas[r].skew_ms);
         let replica = &mut self.replicas[r];
         let before = replica.summary();
         replica.users.extend((right.is_ok() && messages > 0).then_some(i));
