@@ -192,3 +192,14 @@ fn a_resumed_recovery_keeps_what_is_right_and_overwrites_nothing() {
     assert_eq!((tally.files, tally.failures[0].0.as_str(), names(&dir).len()), (2, "edited", 3));
     assert!(fs::read(dir.path().join("begun")).unwrap() == piece.repeat(2));
 }
+
+#[test]
+fn a_recovery_stays_in_doubt_once_any_attempt_was() {
+    let dir = TempDir::new().unwrap();
+    for (change, noted) in [(Some(7), Some(7)), (None, None), (Some(9), None)] {
+        let note =
+            Unfinished { folder: FOLDER, change, choice: String::new(), paths: String::new() };
+        note.leave(dir.path(), Unfinished::read(dir.path()).unwrap().as_ref()).unwrap();
+        assert_eq!(Unfinished::read(dir.path()).unwrap().unwrap().change, noted);
+    }
+}

@@ -48,8 +48,17 @@ impl Unfinished {
         Ok(None)
     }
 
-    /// Leaves the note in a directory that has none.
-    pub fn write(&self, dir: &Path) -> io::Result<()> {
+    /// Leaves the note in a directory. An earlier one stays, but must show if this attempt is in doubt.
+    pub fn leave(&self, dir: &Path, earlier: Option<&Unfinished>) -> io::Result<()> {
+        let Some(earlier) = earlier else { return self.write(dir) };
+        if earlier.change.is_some() && self.change.is_none() {
+            Unfinished::end(dir)?;
+            Unfinished { change: None, ..earlier.clone() }.write(dir)?;
+        }
+        Ok(())
+    }
+
+    fn write(&self, dir: &Path) -> io::Result<()> {
         let mut file = private::create_new(&note(dir))?;
         file.write_all(&checked::encode(HEADER, self))?;
         file.sync_all()

@@ -85,9 +85,7 @@ pub fn recover(flags: &Flags, args: &RecoverArgs) -> Result<(), CliError> {
         let note = Unfinished { folder, change, choice, paths: format!("{:?}", args.paths) };
         let mut tree = RecoveredTree::create(dir).map_err(|error| unwritable(dir, &error))?;
         tree.resumes = earlier.is_some();
-        if !tree.resumes {
-            note.write(dir).map_err(|error| unwritable(dir, &error))?;
-        }
+        note.leave(dir, earlier.as_ref()).map_err(|error| unwritable(dir, &error))?;
         tree.on_progress = progress(tally.bytes);
         tally = fetch(args, dir, tree, &mut recovery, &mut *replica)?;
         if earlier.as_ref().is_some_and(|earlier| earlier.change.is_none()) {
