@@ -145,7 +145,7 @@ fn consequences(removed: &RemovedMember) -> Vec<String> {
     }
     if !removed.need_new_code.is_empty() {
         lines.push(format!(
-            "! Backups on {} stop until they have a new recovery code. An admin that has the folder makes it with: \
+            "! Backups on {} stop until they have a new recovery code. For a folder that this device lacks, another admin makes it with: \
              {KITH} folder rekey NAME",
             names(&removed.need_new_code)
         ));

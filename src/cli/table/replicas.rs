@@ -80,7 +80,7 @@ fn shortening(replica: &HostedReplica) -> Option<String> {
     let hours = quantity(replica.grace_s?.div_ceil(3_600).into(), "hour");
     let (new, duration) = (keep(replica.keep_s.into()), keep(replica.former_keep_s?));
     let oldest = replica.oldest_ms.map(|ms| local_time(ms.cast_signed(), &local_zone()));
-    let oldest = oldest.map_or(String::new(), |time| format!(", back to {time}"));
+    let oldest = oldest.map_or(String::new(), |time| format!("; its history begins {time}"));
     Some(format!(
         "! {name}: in {hours}, it will delete all versions that were replaced or deleted more than {new} ago{oldest}\n  \
          to take that back: {KITH} folder set {name} --keep {duration}\n"

@@ -65,6 +65,7 @@ fn files_and_changes_are_listed_and_one_path_is_fetched_with_the_best_of_several
     desk.write_atomically("d/a", "two");
     desk.wait_for(&[&vps]);
     assert_refused(try_recover(&desk, &address(&vps), &["--dry-run"]), "newer recovery code");
+    assert_refused(with_code(&desk, &["rejoin", "vps", "notes"]), "has replaced this one");
     let foreign = RecoveryCode::new(&FolderKey::Write([7; 32]), Default::default());
     fs::write(desk.at(CODE), format!("{foreign}\n{new}\n{old}")).expect("written");
     for source in [address(&vps), directory(&vps)] {

@@ -234,10 +234,12 @@ fn verdict(recovery: &Recovery, tally: &RecoveryTally) -> Result<(), CliError> {
     if reasons.is_empty() {
         return Ok(());
     }
-    let remedy = if recovery.is_dated {
-        "repeat this with the latest recovery code or a better copy; --at with an earlier time may find older versions"
-    } else {
+    let remedy = if !recovery.is_dated {
         BY_CHANGE
+    } else if recovery.is_whole {
+        "repeat this into an empty directory, or with a better copy; --at with an earlier time may find older versions"
+    } else {
+        "repeat this with the latest recovery code or a better copy; --at with an earlier time may find older versions"
     };
     Err(CliError::new(Exit::Failed, "the recovery is incomplete", String::new(), remedy)
         .because(reasons))

@@ -44,6 +44,12 @@ pub fn rejoin(flags: &Flags, args: &RejoinArgs) -> Result<(), CliError> {
         Exit::Failed => failure(&error.in_short(), OTHER_SOURCES),
         _ => error,
     })?;
+    if !archive.is_current() {
+        let remedy = format!(
+            "enter the latest code; without it, begin a new backup with {KITH} folder add DIR"
+        );
+        return Err(failure("a newer recovery code has replaced this one", &remedy));
+    }
     let find = || -> Result<Option<Folder>, CliError> {
         let all = client.call(&op::folders())?.folders;
         let is_it = |folder: &Folder| {

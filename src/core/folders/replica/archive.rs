@@ -89,6 +89,11 @@ impl Archive {
         &self.log.ciphers.keyring.keys
     }
 
+    /// Whether the code opens the latest key record. It does not once it was replaced.
+    pub fn is_current(&self) -> bool {
+        self.log.ciphers.keyring.current().is_some()
+    }
+
     /// The key of the folder. None if only version 0.4 has written for this code.
     pub fn folder_key(&self) -> Option<FolderKey> {
         self.log.folder_key

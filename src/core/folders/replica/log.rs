@@ -19,8 +19,8 @@ pub struct Keyring {
     pub folder: Option<FolderId>,
     pub keys: BTreeMap<KeyId, StorageKey>,
     pub latest: Option<KeyRecord>,
-    /// The recovery keys of all key records.
-    pub recoveries: BTreeSet<PublicKey>,
+    /// The recovery keys of all key records, each with the number of its first one.
+    pub recoveries: BTreeMap<PublicKey, u64>,
 }
 
 /// What a key record says.
@@ -39,6 +39,18 @@ impl Keyring {
     /// The key for new data, if this device has it.
     pub fn current(&self) -> Option<KeyId> {
         Some(self.latest.as_ref()?.key).filter(|key| self.keys.contains_key(key))
+    }
+
+    /// Whether a later recovery key has taken the place of this one.
+    pub fn has_replaced(&self, recovery: &PublicKey) -> bool {
+        let latest = self.latest.as_ref().and_then(|latest| self.recoveries.get(&latest.recovery));
+        self.recoveries.get(recovery).zip(latest).is_some_and(|(first, latest)| first < latest)
+    }
+
+    /// Forgets the key records, so that they can be read again. The keys stay.
+    pub fn rewind(&mut self) {
+        self.latest = None;
+        self.recoveries.clear();
     }
 
     fn add(&mut self, key: StorageKey) {
@@ -274,9 +286,11 @@ impl LogReader<'_> {
             .and_then(|cipher| record.open(cipher, &mut self.unsealer));
         let keyring = &mut self.ciphers.keyring;
         content.iter().flat_map(|content| content.keys.iter()).for_each(|key| keyring.add(*key));
-        let has_room = keyring.recoveries.len() < ITEMS_MAX;
-        let recovery = header.grants.first().filter(|_| has_room);
-        keyring.recoveries.extend(recovery.map(|grant| grant.recipient));
+        if let Some(recovery) = header.grants.first()
+            && keyring.recoveries.len() < ITEMS_MAX
+        {
+            keyring.recoveries.entry(recovery.recipient).or_insert(record.number());
+        }
         if let Some((recovery, devices)) = header.grants.split_first()
             && keyring.latest.as_ref().is_none_or(|latest| latest.number <= record.number())
         {

@@ -234,9 +234,9 @@ pub enum ReplicaError {
         "this device cannot decrypt a part of its list of files, so it writes nothing to it. Start the other members"
     )]
     Undecryptable,
-    /// A device that has lost access has made the recovery code.
+    /// A device that has lost access has made the recovery code, or a later one.
     #[error(
-        "a device that has lost access knows its recovery code, so it gets no new data until it has a new code"
+        "a device that has lost access knows its recovery code or has replaced it, so it gets no new data until it has a new code"
     )]
     ExposedCode,
     /// Content is missing, or does not decrypt.

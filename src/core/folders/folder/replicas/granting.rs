@@ -52,10 +52,10 @@ impl Folder {
                 && self.trusts_signer(&latest.signer)
                 && latest.barred.iter().any(|id| !self.access.is_outsider(id))
         });
-        let brings_new_code = replica.is_asked_to_rekey()
-            && !replica.keyring.recoveries.contains(&replica.listed.recovery);
-        let is_exposed =
-            self.access.is_code_exposed(&self.id.0, &replica.id) || is_outdated && !brings_new_code;
+        // Neither must a list that has lost the later code with the admin that made it.
+        let is_exposed = self.access.is_code_exposed(&self.id.0, &replica.id)
+            || is_outdated && !replica.is_asked_to_rekey()
+            || replica.keyring.has_replaced(&replica.listed.recovery);
         is_exposed.then_some(ReplicaError::ExposedCode).or(replica.log.doubt())
     }
 

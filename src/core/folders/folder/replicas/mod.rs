@@ -245,7 +245,7 @@ impl Replica {
     /// Forgets what the log has said, and reads it again. The keys stay.
     fn restart(&mut self, turn: &mut Turn) {
         self.cancel(|purpose| !matches!(purpose, Purpose::History | Purpose::Fetch(_)), turn);
-        Arc::make_mut(&mut self.keyring).latest = None;
+        Arc::make_mut(&mut self.keyring).rewind();
         self.log = LogView::default();
         self.comparison = Comparison::default();
         self.outgoing = Outgoing::default();

@@ -516,3 +516,31 @@ fn a_replica_whose_clock_was_always_behind_passes_no_later_state_for_an_earlier_
         assert_eq!(world.files(0), files);
     });
 }
+
+#[test]
+fn a_code_that_a_later_one_has_replaced_gets_no_key_although_the_list_has_it_again() {
+    play(apart(2), |world| {
+        let use_code = |world: &mut World, code: RecoveryCode| {
+            world.replicas[0].codes.push(code);
+            world.change_list(|roster| {
+                let keys = roster.replicas.values_mut().flatten();
+                keys.for_each(|keys| keys.recovery = code.key().public())
+            });
+            world.wait();
+        };
+        world.crash(0, 0);
+        use_code(world, RecoveryCode::new(&KEY, [8; 32]));
+        world.crash(1, 0);
+        world.change_list(|roster| _ = roster.removed.insert(id_of(1)));
+        use_code(world, *CODE);
+        let head = world.replicas[0].summary().head;
+        world.boot(0);
+        world.write(0, "later");
+        world.wait();
+        let refusal = Refusal::Replica(ReplicaError::ExposedCode.to_string());
+        assert_eq!(world.ask_replica(0, ReplicaCommand::Rekey), Err(refusal));
+        assert_eq!(world.replicas[0].summary().head, head);
+        use_code(world, RecoveryCode::new(&KEY, [7; 32]));
+        assert_eq!(world.recovered_files(), world.files(0));
+    });
+}
