@@ -1,5 +1,7 @@
 //! Random histories of a backup, under the law of `replica::keeping`.
 
+use std::collections::BTreeMap;
+
 use kith_core::folders::entry::Kind;
 use kith_core::folders::event::Command;
 use kith_core::folders::replica::code::RecoveryCode;
@@ -87,6 +89,24 @@ impl Backup {
         }
     }
 
+    /// The other members are off during a save, and find its record neither on the replica nor
+    /// with its author.
+    fn miss_a_save(&mut self, i: usize) {
+        let others = Vec::from_iter(self.members.iter().copied().filter(|other| *other != i));
+        others.iter().for_each(|other| self.world.crash(*other, 0));
+        self.save(i);
+        self.world.run_for(20 * SECOND);
+        self.world.crash(i, 0);
+        let disk = self.world.replicas[0].disk.clone();
+        let files = std::mem::take(&mut disk.lock().files);
+        let (log, rest) = files.into_iter().partition(|(name, _)| name.starts_with("log"));
+        disk.lock().files = rest;
+        self.keeping().away.extend::<BTreeMap<_, _>>(log);
+        others.iter().for_each(|other| self.world.boot(*other));
+        self.world.run_for(20 * SECOND);
+        self.world.boot(i);
+    }
+
     fn end_passing_faults(&mut self) {
         let disk = self.world.replicas[0].disk.clone();
         let (mut disk, keeping) = (disk.lock(), self.keeping());
@@ -171,7 +191,7 @@ impl Backup {
         let i = self.members[self.world.rng.index(self.members.len())];
         let world = &mut self.world;
         let now_ms = world.true_ms();
-        match world.rng.below(28) {
+        match world.rng.below(30) {
             0..=5 => self.save(i),
             6..=9 => self.fail_disk(),
             10 | 11 => self.end_passing_faults(),
@@ -193,6 +213,7 @@ impl Backup {
             },
             23 => world.machines[i].skew_ms = [0, 0, YEAR_MS, -YEAR_MS][world.rng.index(4)],
             24 => world.replicas[0].purge(now_ms, &mut world.rng),
+            25 | 26 => self.miss_a_save(i),
             _ => world.run_for(400 * SECOND),
         }
         // After a short pause, the next step meets running jobs.
