@@ -327,24 +327,23 @@ impl Folder {
         };
         let now_ms = history.now_ms;
         self.date_listing(query, &history, turn);
-        let versions =
-            history.versions.into_iter().map(|LoggedVersion { mut listed, key, .. }| {
-                if let Some(content) =
-                    listed.record.seen.kind.content().filter(|_| listed.available)
-                {
-                    replica.log.ledger.note_key(&content, key);
-                    replica.listed_keys.insert(content, key);
-                }
-                // What is not applied here can still be restored.
-                if listed.record.fate == Fate::Current
-                    && replica.comparison.disputed.get(&listed.path).is_some()
-                {
-                    listed.record.fate = Fate::Conflict;
-                    listed.record.until_ms = listed.record.since_ms;
-                }
-                listed
-            });
-        let versions = versions.collect();
+        let mut versions = Vec::with_capacity(history.versions.len());
+        for LoggedVersion { listed, key, .. } in history.versions {
+            if let Some(content) = listed.record.seen.kind.content().filter(|_| listed.available) {
+                replica.log.ledger.note_key(&content, key);
+                replica.listed_keys.insert(content, key);
+            }
+            // What is not applied here can be restored like an earlier version.
+            if listed.record.fate == Fate::Current
+                && replica.comparison.disputed.get(&listed.path).is_some()
+            {
+                let mut earlier = listed.clone();
+                earlier.record.fate = Fate::Conflict;
+                earlier.record.until_ms = listed.record.since_ms;
+                versions.push(earlier);
+            }
+            versions.push(listed);
+        }
         self.listed(reader, now_ms, Ok((versions, None)), turn);
     }
 }

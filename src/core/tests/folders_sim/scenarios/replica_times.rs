@@ -1,10 +1,12 @@
 //! A restore by time says so if it cannot give the state of that time.
 
 use kith_core::folders::event::{Answer, Command};
+use kith_core::folders::replica::status::ReplicaCommand;
 use kith_core::folders::restore::{RestoreOptions, RestoreReport, Select};
 
 use super::members;
 use super::replicas::{apart, play};
+use crate::replica::CODE;
 use crate::world::{SECOND, World, id_of, replica_id};
 
 fn restore_at(world: &mut World, i: usize, at_ms: u64, to: Option<&str>) -> RestoreReport {
@@ -62,11 +64,29 @@ fn what_only_a_removed_device_has_had_is_not_restored_by_its_time() {
         world.wait();
         world.write(1, "a");
         world.wait();
+        let last_ms = world.unix_ms(1);
         world.crash(1, 0);
         world.change_list(|roster| _ = roster.removed.insert(id_of(1)));
         world.boot(0);
         world.wait();
-        assert_eq!(failed_paths(&restore_at(world, 0, at_ms, None)), ["a", "b.txt"]);
+        for at_ms in [at_ms, last_ms] {
+            assert_eq!(failed_paths(&restore_at(world, 0, at_ms, None)), ["a", "b.txt"]);
+        }
         assert_eq!(world.files(0), before);
+    });
+}
+
+#[test]
+fn a_successor_gets_the_state_from_before_its_time_while_the_changes_are_undecided() {
+    play(apart(1), |world| {
+        let (files, at_ms) = (world.files(0), world.unix_ms(0));
+        world.wait();
+        world.crash(0, 0);
+        world.add_machine(0);
+        world.change_list(|roster| _ = roster.removed.insert(id_of(0)));
+        world.ask_replica(1, ReplicaCommand::Unlock(*CODE)).unwrap();
+        let report = restore_at(world, 1, at_ms, Some("/copy"));
+        let restored = report.files.into_iter().map(|file| (file.path, file.kind));
+        assert_eq!(files, restored.filter(|(_, kind)| kind.has_content()).collect());
     });
 }
