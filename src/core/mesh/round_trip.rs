@@ -8,10 +8,10 @@ pub(super) const NOISE_US: u32 = 250;
 pub(super) const PARTIAL_NOISE_US: u32 = 1_000;
 /// Replaces [`NOISE_US`] if an announcement would wake a node in low-power mode.
 pub(super) const LOW_POWER_NOISE_US: u32 = 20_000;
-/// In a partial mesh, a smaller rise has to last for [`SMALL_RISE_PAUSES`] pauses. Announcements
+/// In a partial mesh, a smaller rise gets a pause of at least [`SMALL_RISE_PAUSE`]. Announcements
 /// cause such rises on busy machines, and would otherwise keep each other going.
 const SMALL_RISE_US: u32 = 5_000;
-const SMALL_RISE_PAUSES: u32 = 30;
+const SMALL_RISE_PAUSE: Duration = Duration::from_secs(25);
 /// See [`pause`].
 const PAUSE_PER_PAIR: Duration = Duration::from_millis(4);
 const PAIRS_PER_NODE_MAX: u32 = 150;
@@ -35,7 +35,7 @@ impl RoundTrip {
     pub fn pause(&self, live: usize, is_partial: bool) -> Duration {
         let rise = self.us.checked_sub(self.announced_us);
         let is_small = is_partial && rise.is_some_and(|rise| rise < SMALL_RISE_US);
-        pause(live) * if is_small { SMALL_RISE_PAUSES } else { 1 }
+        pause(live).max(if is_small { SMALL_RISE_PAUSE } else { Duration::ZERO })
     }
 
     /// Whether the two differ by more than a sixteenth, and by more than `noise_us`.

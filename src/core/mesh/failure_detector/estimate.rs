@@ -7,6 +7,8 @@ use std::time::Duration;
 
 /// Maximum time between the samples of a series.
 pub(super) const SAMPLE_EVERY: Duration = Duration::from_millis(750);
+/// Time from a rise to the next sample. On a resting link, a brief one would look like a lasting one.
+pub(super) const RECHECK_AFTER: Duration = Duration::from_secs(6);
 /// The length of a series.
 const SERIES: usize = 6;
 /// A sample agrees with the estimate if it is within an eighth of it, or within this many
@@ -20,12 +22,13 @@ pub(super) struct Estimate {
     samples: usize,
     /// The latest samples, if they are all too long or all too short.
     series: Vec<u32>,
+    has_risen: bool,
 }
 
 impl Estimate {
     /// Starts with the round trip of the handshake, or with 0 if there is none.
     pub fn new(us: u32) -> Estimate {
-        Estimate { us, samples: 0, series: Vec::new() }
+        Estimate { us, samples: 0, series: Vec::new(), has_risen: false }
     }
 
     pub fn us(&self) -> u32 {
@@ -37,7 +40,13 @@ impl Estimate {
         !self.series.is_empty()
     }
 
+    /// Whether the last sample has ended a series that raised the estimate.
+    pub fn has_risen(&self) -> bool {
+        self.has_risen
+    }
+
     pub fn add(&mut self, sample: u32) {
+        self.has_risen = false;
         let sample = sample.max(1);
         self.samples = self.samples.saturating_add(1);
         // Both ends of a new link are busy, which makes samples longer and never shorter.
@@ -56,6 +65,7 @@ impl Estimate {
             let median = self.series[(SERIES - 1) / 2];
             let jitter = median - self.series[0];
             if median.abs_diff(self.us) / 2 > jitter {
+                self.has_risen = median > self.us;
                 self.us = median;
             }
             self.series.clear();

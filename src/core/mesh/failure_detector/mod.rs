@@ -16,7 +16,7 @@ mod schedule;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use self::estimate::{Estimate, SAMPLE_EVERY};
+use self::estimate::{Estimate, RECHECK_AFTER, SAMPLE_EVERY};
 use self::pace::Pace;
 use crate::mesh::gossip::HeartbeatMessage;
 use crate::mesh::record::Direction;
@@ -208,6 +208,8 @@ impl FailureDetector {
                     // Series that began together would delay each other's samples.
                     let wait = self.rng.between(SAMPLE_EVERY * 2 / 3, SAMPLE_EVERY);
                     link.next_ping = link.next_ping.min(link.pinged.unwrap_or(now) + wait);
+                } else if link.rtt.has_risen() && !saves_power {
+                    link.next_ping = link.next_ping.min(now + RECHECK_AFTER);
                 }
             }
             (Direction::Out, Beat::Ping(_)) => {

@@ -149,10 +149,10 @@ fn in_a_large_network_a_small_rise_is_announced_only_if_it_lasts() {
     let load = |w: &mut World, delay| (0..50).for_each(|host| w.net.slow_down(host, delay));
     let before = w.counts.announcements;
     load(&mut w, SECOND / 1000);
-    w.run_for(60 * SECOND);
+    w.run_for(5 * SECOND);
     load(&mut w, Duration::ZERO);
     w.run_for(330 * SECOND);
     assert_eq!(w.counts.announcements, before);
     load(&mut w, SECOND / 1000);
-    w.run_until(330 * SECOND, 10 * SECOND, round_trips_are_true);
+    w.run_until(60 * SECOND, SECOND, round_trips_are_true);
 }
