@@ -39,6 +39,8 @@ pub struct Contents {
     pub scrubbed_s: u32,
     /// The records whose content the user has given up.
     pub purged: List<Range<u64>, PURGED_MAX>,
+    /// The base of the last record. It must not go back while that record is missing.
+    pub base: u64,
 }
 
 /// What the two copies yield.

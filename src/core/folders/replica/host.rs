@@ -56,7 +56,6 @@ pub struct Host {
     contents: Contents,
     /// What the directory has of that.
     saved: Found,
-    base: u64,
     upkeep: Upkeep,
     /// Whether a write has failed, so that the packs may differ from what is known of them.
     failed: bool,
@@ -82,7 +81,6 @@ impl Host {
             stock,
             contents,
             saved,
-            base: 0,
             upkeep,
             failed: false,
             unwritable: None,
@@ -103,7 +101,6 @@ impl Host {
 
     fn find_head(&mut self) {
         let (found, base) = self.stock.end();
-        self.base = base;
         let known = self.contents.head;
         self.contents.head = match &self.saved {
             // After a downgrade, the log may have outgrown the contents.
@@ -114,6 +111,8 @@ impl Host {
             // At least one record counts as missing.
             _ => LogHead { next: found.next.saturating_add(1), last: [0; 32] },
         };
+        let has_last = self.contents.head == found && found.last != [0; 32];
+        self.contents.base = if has_last { base } else { base.max(self.contents.base) };
         if !self.knows_its_end() {
             // A record that is not there has expired only if the policy allows that.
             let kept_since_s = self.state.age_s.saturating_sub(self.contents.keep_s);
@@ -235,8 +234,8 @@ impl Host {
         let HostState { max_bytes, missing, damaged_ms, .. } = self.state;
         let (bytes, room) = (self.bytes(), self.room()?);
         Ok(ReplicaSummary {
-            first: self.contents.first.min(self.base),
-            base: self.base,
+            first: self.contents.first.min(self.contents.base),
+            base: self.contents.base,
             head: self.contents.head,
             now_ms: unix_ms,
             keep_s: self.contents.keep_s.into(),
@@ -331,7 +330,7 @@ impl Host {
 
     fn append(&mut self, record: LogRecord, unix_ms: u64) -> Result<ReplicaResponse, Denial> {
         // A base that went back would let records expire that members still count on.
-        if record.header.after != self.contents.head || record.header.base < self.base {
+        if record.header.after != self.contents.head || record.header.base < self.contents.base {
             return Err(Denial::Outdated);
         }
         let has = self.has(&record.header.roots);
@@ -360,7 +359,7 @@ impl Host {
                 packs.sync()?;
             }
             host.contents.head = dated.record.head();
-            host.base = dated.record.header.base;
+            host.contents.base = dated.record.header.base;
             host.save_contents()
         })?;
         self.summary(unix_ms).map(ReplicaResponse::Summary)
@@ -378,8 +377,8 @@ impl Host {
         let age_s =
             self.stock.log.items.get(&name_of(head.next)).map_or(self.state.age_s, |at| at.age_s);
         let item = [PackItem { name, age_s, children: Vec::new(), data: encode(dated) }];
+        self.contents.base = self.contents.base.max(dated.record.header.base);
         self.write(|host| host.stock.log.add(&item))?;
-        self.base = self.base.max(dated.record.header.base);
         Ok(ReplicaResponse::Stored)
     }
 
@@ -401,8 +400,8 @@ impl Host {
 
     fn site(&mut self) -> (&mut Upkeep, Site<'_>) {
         let knows_its_end = self.knows_its_end();
-        let Host { upkeep, stock, contents, state, base, .. } = self;
-        (upkeep, Site { stock, contents, state, base: *base, knows_its_end })
+        let Host { upkeep, stock, contents, state, .. } = self;
+        (upkeep, Site { stock, contents, state, knows_its_end })
     }
 
     fn survey(&mut self, unix_ms: u64) -> Result<(), Denial> {

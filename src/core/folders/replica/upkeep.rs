@@ -51,7 +51,6 @@ pub struct Site<'a> {
     pub stock: &'a mut Stock,
     pub contents: &'a mut Contents,
     pub state: &'a mut HostState,
-    pub base: u64,
     pub knows_its_end: bool,
 }
 
@@ -62,7 +61,7 @@ impl Site<'_> {
 
     /// The first record that the policy still needs.
     fn kept_from(&mut self) -> u64 {
-        self.stock.needed_from(self.kept_since_s()).min(self.base).max(self.contents.first)
+        self.stock.needed_from(self.kept_since_s()).min(self.contents.base).max(self.contents.first)
     }
 
     fn expire(&mut self, census: &Census, first: u64) {
@@ -87,7 +86,8 @@ impl Site<'_> {
         let cut = self.stock.dating(first..head.next, now_ms).cut(since_ms);
         let start = cut.filter(|cut| cut.is_certain).ok_or(PurgeError::Undated)?.numbers.end;
         let earlier = self.contents.purged.iter().filter(|old| old.start < start).cloned();
-        let purged = earlier.chain((start < self.base).then_some(start..self.base));
+        let purged =
+            earlier.chain((start < self.contents.base).then_some(start..self.contents.base));
         let purged = List::new(purged.collect()).map_err(|_| PurgeError::TooMany)?;
         let census = Count::new(self.stock, head.next, &purged).back_to(first).ok();
         let census = census.filter(|_| self.knows_its_end).ok_or(PurgeError::Damaged)?;
@@ -122,8 +122,9 @@ impl Upkeep {
     /// Counts what is missing. Only if nothing is, forgets what the policy does not need.
     pub fn survey(&mut self, mut site: Site, unix_ms: u64) -> Result<(), Denial> {
         let kept_from = site.kept_from();
+        let base = site.contents.base;
         let mut count = Count::new(site.stock, site.contents.head.next, &site.contents.purged);
-        self.report.lacks_recent = count.back_to(site.base.max(kept_from)).is_err();
+        self.report.lacks_recent = count.back_to(base.max(kept_from)).is_err();
         let census = count.back_to(kept_from);
         self.report.oldest_ms = count.oldest_ms;
         // Without the contents, a new pack could take the place of one that is missing.

@@ -256,3 +256,18 @@ fn only_the_very_record_that_was_lost_is_put_back() {
     );
     bench.check_recovers(None, &bench.files.clone());
 }
+
+#[test]
+fn the_base_does_not_go_back_to_expired_records_while_the_log_is_away() {
+    let mut bench = Bench::new();
+    bench.save("a", b"old").unwrap();
+    bench.save("a", b"new").unwrap();
+    bench.checkpoint().unwrap();
+    bench.pass(KEEP_S + 1).unwrap();
+    let before = bench.summary();
+    bench.disk.lock().files.retain(|name, _| !name.starts_with("log"));
+    bench.reopen();
+    assert_eq!((bench.summary().first, bench.summary().base), (before.first, before.base));
+    let answer = bench.craft(|header, _| header.base = 0);
+    assert_eq!(answer, ReplicaResponse::Denied(Denial::Outdated));
+}
