@@ -48,7 +48,7 @@ impl Unfinished {
         Ok(None)
     }
 
-    /// Leaves the note in a directory. An earlier one stays, but must show if this attempt is in doubt.
+    /// Leaves the note in a directory. An earlier one stays, but takes on this attempt's doubt.
     pub fn leave(&self, dir: &Path, earlier: Option<&Unfinished>) -> io::Result<()> {
         let Some(earlier) = earlier else { return self.write(dir) };
         if earlier.change.is_some() && self.change.is_none() {

@@ -465,7 +465,7 @@ impl Folder {
         Ok((undo.plan, undo.report))
     }
 
-    /// Reports the files that a copy of `scope` at a time lacks, because they have not reached this disk.
+    /// Reports the files that a copy of `scope` at a time lacks, because they have not arrived.
     fn report_absent(&self, scope: &str, at_ms: u64, plan: &mut Plan, report: &mut RestoreReport) {
         const ABSENT: &str = "it has not arrived on this device";
         for (path, why) in self.wants.troubles().filter(|(path, _)| is_within(path, scope)) {

@@ -87,7 +87,7 @@ impl Snapshot {
         self.paths.keys()
     }
 
-    /// Whether the state of a path is the work of a removed device, and no member had taken it by then.
+    /// Whether a removed device has made the state of a path, and no member had taken it by then.
     pub fn is_unvouched(&self, path: &str, then: &Then) -> bool {
         let states = self.paths.get(path).into_iter().flatten();
         let mut of_members =

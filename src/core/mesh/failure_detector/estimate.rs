@@ -7,7 +7,7 @@ use std::time::Duration;
 
 /// Maximum time between the samples of a series.
 pub(super) const SAMPLE_EVERY: Duration = Duration::from_millis(750);
-/// Time from a rise to the next sample. On a resting link, a brief one would look like a lasting one.
+/// Time from a rise to the next sample. On a resting link, a brief rise would seem to last.
 pub(super) const RECHECK_AFTER: Duration = Duration::from_secs(6);
 /// The length of a series.
 const SERIES: usize = 6;
