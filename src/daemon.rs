@@ -235,6 +235,7 @@ pub(crate) fn boot(flags: &Flags) -> Result<Boot, CliError> {
     let store = open_pieces(settings, state.as_deref())?;
     let folders =
         open_folders(state.as_deref(), private_paths(&sources, &loaded, state.as_deref()))?;
+    folders.identify(id);
     let replicas = ReplicaStore::open(state.clone());
     let downloads = state.as_ref().map(|state| default_download_dir(state.path(), &sources.env));
     let voice = StdoutPrinter::new(settings.network.prints_pings())
@@ -460,6 +461,9 @@ fn listen(settings: &Settings, any_port: bool) -> Result<(TcpListener, SocketAdd
         let other = listen.port.checked_add(1).unwrap_or(1024);
         let remedy = match error.kind() {
             std::io::ErrorKind::AddrInUse => format!("-s network.controller.listen.port={other}"),
+            std::io::ErrorKind::PermissionDenied => {
+                "use a port from 1024 up, or give kith the capability CAP_NET_BIND_SERVICE".into()
+            }
             _ => "-s network.controller.listen.addr=ADDRESS with an address of this machine".into(),
         };
         failed(&format!("cannot listen on {wanted}"), &error, &remedy)

@@ -1,9 +1,13 @@
 //! Databases, open files and damaged files.
 
+use std::fs;
 use std::io::{BufRead, BufReader, Write};
+use std::os::unix::fs::FileExt;
 use std::process::{Child, Command, Stdio};
 
-use crate::common::wait_until;
+use kith::folders::sqlite::{Soundness, soundness};
+
+use crate::common::{Done, wait_until};
 use crate::machine::{
     Machine, converge, mentions, names, noise, running, share, sharing, stopped, sync, texts,
 };
@@ -200,4 +204,90 @@ fn a_member_that_ignores_a_file_is_not_known_to_have_everything() {
     desk.write("1.raw", "the only copy");
     desk.wait_for(&[&nas]);
     assert_eq!(desk.status()["members"][0]["partial"], true);
+}
+
+#[test]
+fn a_corrupt_database_does_not_replace_a_sound_one() {
+    let [desk, nas] = sharing(["desk", "nas"]);
+    let mut program = Program::create(&desk, "a.db", "delete");
+    program.run(INSERT);
+    let old = fs::read(desk.path("a.db")).unwrap();
+    program.run(INSERT);
+    drop(program);
+    sync(&[&desk, &nas]);
+    let sound = fs::read(desk.path("a.db")).unwrap();
+    nas.write_atomically("a.db", [&sound[..4096], &old[4096..], &sound[old.len()..]].concat());
+    desk.until("it is refused", |status| mentions(status, "corrupt database"));
+    assert_eq!(rows(&desk, "a.db"), 2);
+
+    nas.write_atomically("a.db", &old);
+    sync(&[&nas, &desk]);
+    assert_eq!(rows(&desk, "a.db"), 1);
+}
+
+/// Writes databases of many shapes, and mixtures of two of their states. Prints SQLite's verdicts.
+const SHAPES: &str = r#"import random, sqlite3
+rng = random.Random(1)
+for n in range(24):
+    db = sqlite3.connect(f"{n}.db", isolation_level=None)
+    size = rng.choice([512, 1024, 4096, 65536])
+    db.executescript(f"""pragma synchronous=0; pragma page_size={size}; pragma auto_vacuum={n % 3};
+        pragma encoding="{rng.choice(['UTF-8', 'UTF-16le', 'UTF-16be'])}";
+        create table t (a unique, b /* {'long ' * 400} */); create index some on t (b) where a % 2;
+        create table w (k primary key, v) without rowid; create index every on w (v);
+        create view v as select * from t; create virtual table f using fts5(text)""")
+    states = []
+    for _ in range(2):
+        db.execute("begin")
+        for _ in range(200):
+            key, text = rng.randrange(-2**62, 2**62), "x" * rng.choice([1, 90, 700, 9000])
+            db.execute("insert into t (rowid, a, b) values (?, ?, ?)", [key, key, text])
+            db.execute("insert into w values (?, ?)", [key, text])
+        db.executescript("delete from t where a % 3 = 0; delete from w where k % 5 = 0")
+        states.append(open(f"{n}.db", "rb").read())
+    print(f"{n}.db ok")
+    old, new = states
+    pages = [rng.choice([old[at:at + size] or new[at:at + size], new[at:at + size]]) for at in range(0, len(new), size)]
+    open(f"{n}.mixed", "wb").write(b"".join(pages))
+    try:
+        verdict = sqlite3.connect(f"{n}.mixed").execute("pragma integrity_check").fetchall()
+    except sqlite3.DatabaseError:
+        verdict = None
+    print(f"{n}.mixed", "ok" if verdict == [("ok",)] else "corrupt")
+"#;
+
+#[test]
+fn the_check_of_databases_agrees_with_sqlite() {
+    let dir = tempfile::tempdir().unwrap();
+    let made =
+        Done::of(Command::new("python3").args(["-c", SHAPES]).current_dir(&dir).output().unwrap());
+    assert_eq!(made.stdout.lines().count(), 48, "{made:?}");
+    for (name, verdict) in made.stdout.lines().filter_map(|line| line.split_once(' ')) {
+        let file = fs::File::open(dir.path().join(name)).unwrap();
+        let found =
+            soundness(file.metadata().unwrap().len(), |part, at| file.read_exact_at(part, at));
+        let expected = if verdict == "ok" { Soundness::Sound } else { Soundness::Corrupt };
+        assert_eq!(found.unwrap(), expected, "{name}");
+    }
+}
+
+#[test]
+fn only_its_author_deletes_a_companion_that_was_synced() {
+    for author in 0..2 {
+        let machines = sharing(["desk", "nas"]);
+        let [desk, nas] = &machines;
+        // Without its database, it is an ordinary file.
+        machines[author].write("a.db-shm", "index");
+        sync(&[desk, nas]);
+        drop(Program::create(desk, "a.db", "delete"));
+        sync(&[desk, nas]);
+        for machine in &machines {
+            machine.folder(&["rescan", "notes"]);
+        }
+        sync(&[desk, nas]);
+        for machine in &machines {
+            machine.until("it has left the index", |status| status["files"] == 1);
+        }
+        assert_eq!(machines[author].read("a.db-shm").as_deref(), Some("index"));
+    }
 }

@@ -55,8 +55,13 @@ struct Life {
 }
 
 impl Life {
-    fn new(seed: u64, disk: Option<&str>) -> Life {
+    /// `old`: the program with which all machines begin, if not the one under test.
+    fn new(seed: u64, disk: Option<&str>, old: Option<&str>) -> Life {
         let mut machines = stopped(["desk", "nas", "lap"]);
+        if let Some(old) = old {
+            let run = format!("exec {} \"$@\"", kith::text::in_shell(old)).leak();
+            machines.iter_mut().for_each(|machine| machine.within = vec!["sh", "-c", run]);
+        }
         machines[LAP].windows = std::env::var_os("KITH_LIFE_WINDOWS").map(Into::into);
         machines[LAP].env.extend(disk.map(|profile| ("KITH_TEST_DISK", profile.into())));
         let nas = &machines[NAS];
@@ -319,10 +324,10 @@ fn set_rules(machine: &Machine, extra: &str) {
 }
 
 /// Runs a test with the seed and the duration that the environment sets.
-fn live(disk: Option<&str>, test: fn(&mut Life, u64, Duration)) {
+fn live(disk: Option<&str>, old: Option<&str>, test: fn(&mut Life, u64, Duration)) {
     let number = |name| std::env::var(name).ok().and_then(|text| text.parse().ok());
     let seed = number("KITH_LIFE_SEED").unwrap_or(1);
-    let mut life = Life::new(seed, disk);
+    let mut life = Life::new(seed, disk, old);
     let duration = Duration::from_secs(number("KITH_LIFE_SECONDS").unwrap_or(15));
     let outcome = catch_unwind(AssertUnwindSafe(|| test(&mut life, seed, duration)));
     eprintln!("seed {seed}: {}", life.people.summary());
@@ -335,7 +340,7 @@ fn live(disk: Option<&str>, test: fn(&mut Life, u64, Duration)) {
 }
 
 fn people_live(disk: Option<&str>) {
-    live(disk, |life, _, duration| {
+    live(disk, None, |life, _, duration| {
         life.run(duration);
         judge::judge(life);
     });

@@ -101,19 +101,19 @@ impl Rules {
         if bytes.len() > RULES_BYTES_MAX {
             return Err(BadRules::TooLarge);
         }
-        let text = match decode(bytes) {
+        let mut text = match decode(bytes) {
             Ok(text) => text.into_bytes(),
             Err(_) if matches!(bytes, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) => {
                 return Err(BadRules::NotText);
             }
-            Err(_) => bytes.split(|byte| *byte == b'\n').flat_map(readings).collect(),
+            Err(_) => bytes.split(|byte| b"\r\n".contains(byte)).flat_map(readings).collect(),
         };
         if text.contains(&0) {
             return Err(BadRules::NotText);
         }
-        // Git drops a carriage return at the very end, too.
-        let text = text.strip_suffix(b"\r").unwrap_or(&text);
-        Ok(Rules { text: bytes.into(), patterns: Arc::new(Patterns::parse(text)) })
+        // No synced name has a control character, so a carriage return can only end a line.
+        text.iter_mut().filter(|byte| **byte == b'\r').for_each(|byte| *byte = b'\n');
+        Ok(Rules { text: bytes.into(), patterns: Arc::new(Patterns::parse(&text)) })
     }
 
     fn text(&self) -> &[u8] {
@@ -255,6 +255,14 @@ impl Filter {
         self.rules.verdict(path, directory).unwrap_or_else(is_litter)
     }
 
+    /// Whether a file is left out because it is a lock or litter, and not by a rule of the user.
+    pub fn is_transient(&self, path: &str) -> bool {
+        let is_litter = self.ignoring.litter && litter::is_litter(split(path).1, false);
+        (is_litter || litter::is_git_lock(path))
+            && !is_covered(path, &self.excluded)
+            && self.rules.verdict(path, false).is_none()
+    }
+
     /// Whether the user leaves anything out.
     pub fn has_rules(&self) -> bool {
         !self.excluded.is_empty() || !self.rules.is_empty()
@@ -286,6 +294,17 @@ mod tests {
 
     fn ignores(rules: &[u8], path: &str) -> bool {
         Rules::parse(rules).expect("readable").ignores(path, false)
+    }
+
+    #[test]
+    fn all_line_ends_give_the_same_rules() {
+        for end in [&b"\n"[..], b"\r\n", b"\r"] {
+            for comment in [&b"# keys"[..], b"# cl\xe9s"] {
+                let rules = [comment, b"*.key", b"!pub.key", b"private/", b""].join(end);
+                let ignored = ["a.key", "pub.key", "private/a"].map(|path| ignores(&rules, path));
+                assert_eq!(ignored, [true, false, true], "{end:?}");
+            }
+        }
     }
 
     #[test]

@@ -104,6 +104,8 @@ pub struct ScanReport {
     pub rescan: bool,
     /// Files and directories that could not be read.
     pub unreadable: Vec<FolderPath>,
+    /// Paths in the index that belong to a database. Only version 0.3 and older sync such files.
+    pub companions: Vec<FolderPath>,
     /// Why notifications do not cover everything that was scanned.
     pub polling: Option<Polling>,
 }

@@ -3,7 +3,11 @@
 //! The state of a database is its main file, with the committed pages of its write-ahead log written over it. While its
 //! rollback journal is hot, the main file is in the middle of a transaction.
 
+mod soundness;
+
 use std::collections::BTreeMap;
+
+pub use self::soundness::{Soundness, soundness};
 
 /// The endings that SQLite adds to the name of a database for its write-ahead log.
 pub const LOG: &str = "-wal";

@@ -136,6 +136,12 @@ impl Version {
         self.latest_beyond(&Version::default())
     }
 
+    /// Whether another node is known to have made the last change.
+    pub fn is_by_other_than(&self, node: &NodeId) -> bool {
+        let latest = self.latest();
+        latest > FINGERPRINT && self.counters_of(node).all(|(_, time)| time < latest)
+    }
+
     /// Number of authors.
     pub fn authors(&self) -> usize {
         self.0.len()

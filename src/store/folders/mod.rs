@@ -22,6 +22,7 @@ mod guard;
 mod hash;
 mod history;
 mod leftovers;
+mod mapped;
 mod offers;
 mod partial;
 mod root;
@@ -117,12 +118,24 @@ impl FolderStore {
         faults: Faults,
     ) -> Result<(FolderStore, Option<String>), DbError> {
         let (tables, folders, aside) = Tables::open(dir)?;
-        let shared = Arc::new(Shared { tables, watcher: Watcher::default(), faults, private });
+        let shared = Arc::new(Shared {
+            tables,
+            watcher: Watcher::default(),
+            faults,
+            private,
+            mapped: Default::default(),
+            me: Default::default(),
+        });
         let site = |(id, folder): (FolderId, Folder)| {
             Ok((id, Arc::new(Site::load(folder, Arc::clone(&shared))?)))
         };
         let sites = RwLock::new(folders.into_iter().map(site).collect::<Result<_, DbError>>()?);
         Ok((FolderStore(Arc::new(Inner { shared, sites, placing: Mutex::default() })), aside))
+    }
+
+    /// Says which node this is, so that its own files can be told from those of others.
+    pub fn identify(&self, me: crate::mesh::NodeId) {
+        self.0.shared.me.get_or_init(|| me);
     }
 
     /// Closes the list properly, so that it opens fast the next time.

@@ -3,13 +3,14 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use serde::{Deserialize, Serialize};
 
 use super::applier::Unfinished;
 use super::guard::{Guard, resolved};
 use super::history::{History, HistoryState};
+use super::mapped::MappedFiles;
 use super::partial::Partials;
 use super::root::Abilities;
 use super::skipped::Skipped;
@@ -20,6 +21,7 @@ use crate::folders::event::RowUpdate;
 use crate::folders::filter::Ignoring;
 use crate::folders::state::FolderState;
 use crate::folders::{FolderId, OWN_DIRECTORY};
+use crate::mesh::NodeId;
 use crate::os::watch::Watcher;
 use crate::os::{Dir, Faults};
 use crate::pieces::names::{portable_path, real};
@@ -48,6 +50,9 @@ pub(super) struct Shared {
     pub faults: Faults,
     /// kith's own state and configuration, which no folder may sync.
     pub private: Vec<PathBuf>,
+    pub mapped: MappedFiles,
+    /// This node. While it is unknown, no file counts as another node's.
+    pub me: OnceLock<NodeId>,
 }
 
 /// A folder on this machine. It holds no file open, so that its disk can be unmounted.

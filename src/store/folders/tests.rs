@@ -2,6 +2,7 @@
 
 mod applying;
 mod deltas;
+mod foreign;
 mod formats;
 mod history;
 mod privacy;

@@ -8,6 +8,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use kith::folders::is_conflict;
+use kith::folders::sqlite::database_of;
 
 use super::{LAP, Life, NAS, judge, live};
 use crate::machine::{Machine, list, noise, sync, walk};
@@ -110,18 +111,54 @@ impl Life {
         self.machines.iter().for_each(await_alert);
         drop(programs);
         judge::judge_files(self);
-        self.check_work(&records);
+        self.check_work(&records, 8);
+    }
+
+    /// Upgrades the machines in a random order. No database is opened on two of them, because
+    /// version 0.3 cannot sync that.
+    fn upgrade(&mut self, seed: u64, duration: Duration) {
+        let records = self.machines[NAS].at("records");
+        fs::create_dir(&records).expect("made");
+        let writers =
+            [DESK, LAP].into_iter().flat_map(|i| ["wal", "rollback", "git"].map(|one| (one, i)));
+        let start =
+            |(program, i): (_, usize)| Program::start(program, &self.machines[i], &records, seed);
+        let mut programs: Vec<Program> = writers.map(start).collect();
+        let mut old = vec![DESK, NAS, LAP];
+        while !old.is_empty() {
+            thread::sleep(duration.mul_f64((1 + self.people.rng.below(4)) as f64 / 10.0));
+            let i = old.remove(self.people.rng.index(old.len()));
+            self.say(i, "is upgraded");
+            let machine = &mut self.machines[i];
+            machine.stop();
+            machine.within.clear();
+            machine.start();
+            programs.iter_mut().for_each(Program::check);
+        }
+        thread::sleep(duration / 4);
+        drop(programs);
+        judge::judge_files(self);
+        self.check_work(&records, 6);
+        for machine in &self.machines {
+            let mut left = walk(&machine.path(""));
+            left.retain(|(name, _)| database_of(name).is_some() || name.ends_with(".lock"));
+            assert!(left.is_empty(), "{} keeps {left:#?}", machine.label);
+        }
     }
 
     /// Nothing that was committed is lost, and only the database with two writers has conflicts.
-    fn check_work(&self, records: &Path) {
+    fn check_work(&self, records: &Path, writers: usize) {
         let mut conflicts = walk(&self.machines[DESK].path(""));
         conflicts.retain(|(name, _)| is_conflict(name) && !name.starts_with("apps/shared/"));
         assert!(conflicts.is_empty(), "one writer has caused conflicts: {conflicts:#?}");
         for machine in &self.machines {
             let script = format!("python3 '{SCRIPT}' check \"$PWD/notes\" '{}'", records.display());
             let counts = machine.sh(&script);
-            assert_eq!(counts.lines().count(), 8, "a program has committed nothing: {counts}");
+            assert_eq!(
+                counts.lines().count(),
+                writers,
+                "a program has committed nothing: {counts}"
+            );
             eprintln!("{} has all rows and commits: {}", machine.label, counts.replace('\n', ", "));
         }
     }
@@ -129,5 +166,12 @@ impl Life {
 
 #[test]
 fn real_programs_lose_nothing_and_raise_no_alert_but_ransomware_does() {
-    live(None, Life::work);
+    live(None, None, Life::work);
+}
+
+#[test]
+#[ignore = "KITH_LIFE_OLD must name the program of an older release"]
+fn real_programs_lose_nothing_while_the_devices_are_upgraded() {
+    let old = fs::canonicalize(std::env::var("KITH_LIFE_OLD").expect("KITH_LIFE_OLD"));
+    live(None, old.expect("it exists").to_str(), Life::upgrade);
 }

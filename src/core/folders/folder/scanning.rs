@@ -10,7 +10,7 @@ use crate::folders::contact::Urgency;
 use crate::folders::entry::Kind;
 use crate::folders::event::{Answer, Command, Effect, RowUpdate};
 use crate::folders::frame::Absence;
-use crate::folders::index::{FolderPath, is_within};
+use crate::folders::index::{FolderPath, Row, Seen, is_within};
 use crate::folders::problem::FolderProblem;
 use crate::folders::scan::{Conditions, Found, Notice, ScanReport, Scope};
 use crate::folders::status::{Hold, HoldReason, Stop};
@@ -101,6 +101,9 @@ impl Folder {
             *probe_at = Some(turn.now + PROBE_EVERY * 10);
             return turn.out.push(Effect::Reopen(self.id));
         }
+        for path in &report.companions {
+            self.retire_companion(path, turn);
+        }
         let put_off = report.moving.iter().chain(&report.large);
         let put_off = put_off.map(|target| target.path.clone()).collect();
         let unreadable = report.unreadable.iter().cloned().collect();
@@ -119,6 +122,22 @@ impl Folder {
         }
         if self.doubts().any(|doubt| doubt.reason == HoldReason::Unmounted) {
             self.schedule.poll_within(PROBE_EVERY, turn.now);
+        }
+    }
+
+    /// Ends the entry of a database's log or journal. Its author publishes a deletion, so that
+    /// older versions drop their copies. Any other node must not: the author may still be writing
+    /// to it.
+    fn retire_companion(&mut self, path: &FolderPath, turn: &mut Turn) {
+        let row = self.index.get(path).filter(|_| !self.wants.is_applying(path));
+        let Some(row) = row.filter(|row| !row.is_tombstone()) else { return };
+        let is_own = row.entry.version.counters_of(turn.me).next().is_some()
+            && !row.entry.version.is_by_other_than(turn.me);
+        if is_own && !self.receive_only {
+            let entry = turn.successor(Some(&row), Seen::deleted(turn.unix_ms));
+            self.put(path, Row::new(entry, None), turn);
+        } else {
+            self.park(path, turn);
         }
     }
 

@@ -13,6 +13,7 @@ use super::super::history::{History, surface};
 use super::super::root::{CASE_CLASH, NO_LINKS, Place};
 use super::super::site::locked;
 use super::super::stamp::{DIRECTORY, is_as_it_was, provisional, stamp, stamp_of_placed};
+use super::in_use::judge;
 use super::journal::Planned;
 use super::stage::{Location, Role, temporary_name};
 use super::{Applier, Done, Failure, USES_MAX};
@@ -20,7 +21,7 @@ use crate::folders::entry::Kind;
 use crate::folders::event::Apply;
 use crate::folders::filter::RULES_FILE;
 use crate::folders::index::is_within;
-use crate::folders::sqlite::database_of;
+use crate::folders::sqlite::{Soundness, database_of};
 use crate::os::{CAPABILITIES, Dir, Meta, is_gone, unless_gone};
 use crate::pieces::names::{DEPTH_MAX, real};
 use crate::store::paths;
@@ -47,6 +48,7 @@ impl Applier<'_> {
                 Err(Failure::Changed)
             };
         };
+        super::foreign::make_way(self.site, &place, change)?;
         if is_companion(&place.dir, &change.path)? && (kind.has_content() || change.known.is_some())
         {
             // A deletion only ends the entry. The file belongs to the database on this disk.
@@ -200,7 +202,16 @@ impl Applier<'_> {
             let open = |old| self.open_outgoing(change, (place, name), &old);
             let outgoing = old.map(open).transpose()?.flatten();
             let mut lease = None;
+            let mut is_corrupt = false;
             if let Some(outgoing) = &outgoing {
+                if outgoing.is_database()
+                    && staged.is_some()
+                    && matches!(change.row.kind(), Kind::File { .. })
+                {
+                    // This takes long, so it is done only if it can succeed, and without a lease.
+                    self.programs.keep_out(self.site, (place, &change.path), outgoing)?;
+                    is_corrupt = judge(&dir.open_file(&new_name)?)? == Soundness::Corrupt;
+                }
                 lease = self.programs.keep_out(self.site, (place, &change.path), outgoing)?;
                 old = Some(self.release_companions(change, (place, name), outgoing)?);
             }
@@ -209,6 +220,9 @@ impl Applier<'_> {
                 && holds_pages(dir, &new_name)?
             {
                 return Err(Failure::Refused(COMPANION));
+            }
+            if let Some(outgoing) = outgoing.as_ref().filter(|_| is_corrupt) {
+                outgoing.check_expendable()?;
             }
             self.clear_orphans(change, place, name)?;
             if old.is_some() && staged.is_some() && dir.exchange(&new_name, &place.dir, name)? {

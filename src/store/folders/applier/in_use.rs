@@ -12,7 +12,7 @@ use super::super::root::{Place, Root};
 use super::super::site::Site;
 use super::{Applier, Failure};
 use crate::folders::event::Apply;
-use crate::folders::sqlite::may_be_database;
+use crate::folders::sqlite::{Soundness, may_be_database, soundness};
 use crate::os::lease::{Lease, Tolerate, Use, has_locks};
 use crate::os::processes::{self, OpenFile};
 use crate::os::{File, FileType, Meta, unless_gone};
@@ -23,6 +23,8 @@ use crate::store::pieces::place::split;
 /// A file that no known program has open is tried this often. This node may be reading it for a member.
 const TRIES: u32 = 3;
 const TRY_AFTER: Duration = Duration::from_millis(10);
+const CORRUPT: &str = "its new version is a corrupt database, so the sound one stays; restore it on \
+    the device that has changed it, or move this one away";
 
 /// The programs that use the files of a folder. They are looked up when they are first needed.
 #[derive(Default)]
@@ -50,6 +52,20 @@ impl Outgoing {
         let tolerate = if database.is_one(meta)? { Tolerate::Nobody } else { Tolerate::Readers };
         Ok(Some(Outgoing { file, tolerate, has_log: database.log(meta)?.is_some() }))
     }
+
+    pub fn is_database(&self) -> bool {
+        self.tolerate == Tolerate::Nobody
+    }
+
+    /// Fails unless a corrupt database may take its place. It must be whole without its companions.
+    pub fn check_expendable(&self) -> Result<(), Failure> {
+        if judge(&self.file)? == Soundness::Sound { Err(Failure::Refused(CORRUPT)) } else { Ok(()) }
+    }
+}
+
+/// Reads a whole database, to check its structure.
+pub(super) fn judge(file: &File) -> io::Result<Soundness> {
+    soundness(file.meta()?.bytes, |buffer, offset| file.read_at(buffer, offset))
 }
 
 impl Programs {

@@ -3,6 +3,7 @@
 
 mod change;
 mod export;
+pub(super) mod foreign;
 mod in_use;
 mod journal;
 mod litter;

@@ -8,6 +8,7 @@ use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::Duration;
 
+use super::super::applier::foreign;
 use super::super::database::{Database, is_companion, stamp_with_log};
 use super::super::hash::{self, Piece, PieceHasher};
 use super::super::root::{NO_LINKS, Place, Root};
@@ -18,6 +19,7 @@ use crate::folders::entry::{Content, Kind};
 use crate::folders::index::{Row, Seen, Stamp};
 use crate::folders::layout::FILE_BYTES_MAX;
 use crate::folders::scan::{Damage, Found, Notice, Target};
+use crate::folders::sqlite::database_of;
 use crate::os::{CAPABILITIES, File, FileType, Meta, is_gone, processes, unless_gone};
 use crate::pieces::names::real;
 use crate::pieces::sha256::Method;
@@ -50,6 +52,8 @@ pub(super) enum Outcome {
     Moving,
     /// The file takes long to hash.
     Large,
+    /// The path belongs to a database, and has to leave the index.
+    Companion,
     /// The path is ignored or cannot be synced.
     Unreported,
 }
@@ -167,9 +171,17 @@ impl Inspector<'_> {
         if filter.ignores(path, row.as_ref().is_some_and(|row| row.entry.kind == Kind::Directory)) {
             return Ok(Step::Done(Outcome::Unreported));
         }
-        let Some((place, meta)) =
-            self.locate(path)?.filter(|(_, meta)| !filter.ignores(path, meta.is_dir()))
-        else {
+        let located = self.locate(path)?.filter(|(_, meta)| !filter.ignores(path, meta.is_dir()));
+        let is_indexed = row.as_ref().is_some_and(|row| row.entry.kind.content().is_some());
+        if located.as_ref().map_or(is_indexed, |(_, meta)| meta.is_file())
+            && self.is_companion(path)?
+        {
+            let stays = |(place, _): (Arc<Place>, _)| foreign::stays_indexed(site, &place, path);
+            let ends =
+                row.is_some_and(|row| !row.is_tombstone()) && !located.map_or(Ok(false), stays)?;
+            return Ok(Step::Done(if ends { Outcome::Companion } else { Outcome::Unreported }));
+        }
+        let Some((place, meta)) = located else {
             let settling =
                 row.as_ref().is_some_and(|row| row.stray.is_some() && row.stamp.is_none());
             if settling && self.is_removal_under_way() {
@@ -177,7 +189,7 @@ impl Inspector<'_> {
             }
             return Ok(Step::Done(missing(target, row)));
         };
-        if meta.is_file() && is_companion(&place.dir, path)? {
+        if !foreign::clear_outdated(site, &place, path, &meta)? {
             return Ok(Step::Done(Outcome::Unreported));
         }
         let name = real(split(path).1);
@@ -210,6 +222,14 @@ impl Inspector<'_> {
             None => self.skip(path, "it is a socket, a pipe or a device"),
         };
         Ok(Step::Done(outcome))
+    }
+
+    fn is_companion(&self, path: &str) -> io::Result<bool> {
+        if database_of(path).is_none() {
+            return Ok(false);
+        }
+        let place = unless_gone(self.root.place(split(path).0))?;
+        place.map_or(Ok(false), |place| is_companion(&place.dir, path))
     }
 
     /// Whether a path need not be read.

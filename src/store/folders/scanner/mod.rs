@@ -9,11 +9,13 @@ mod privacy;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use self::inspect::{Inspector, Outcome};
 use self::lists::{Stamps, Targets};
 use self::lookalikes::Missed;
 use self::privacy::Observed;
+use super::applier::foreign;
 use super::guard::{Covered, Replaced};
 use super::root::{Place, Root, is_barred};
 use super::site::{Site, locked};
@@ -25,7 +27,7 @@ use crate::folders::index::{FolderPath, Row, Stamp, above};
 use crate::folders::scan::{Found, Notice, ScanReport, Scope, Target};
 use crate::folders::sqlite::database_of;
 use crate::folders::status::{Polling, Stop};
-use crate::os::{Meta, is_gone, name, processes, unless_gone};
+use crate::os::{Meta, is_gone, name, unless_gone};
 use crate::pieces::names::{check_path, portable, real};
 use crate::store::database::DbError;
 use crate::store::paths;
@@ -33,6 +35,8 @@ use crate::store::pieces::place::split;
 
 /// Maximum number of paths that are reported at once.
 const BATCH: usize = 512;
+/// The routine checks of all folders begin at the same time, and share one look at other processes.
+const MAPS_SHARED_FOR: Duration = Duration::from_secs(20);
 
 /// One scan of a folder.
 pub(super) struct Scanner<'a> {
@@ -103,7 +107,7 @@ impl<'a> Scanner<'a> {
                 scanner.survey_all()?;
             }
             Scope::Full { .. } => scanner.survey_all()?,
-            Scope::Mapped => scanner.survey_unnoticed(),
+            Scope::Mapped => scanner.survey_unnoticed(MAPS_SHARED_FOR),
             Scope::Scrub(paths) => paths.iter().for_each(|path| scanner.add_changed(path)),
             Scope::Paths(targets) => scanner.survey(targets)?,
             Scope::Large(target) => scanner.survey(vec![target])?,
@@ -171,12 +175,13 @@ impl<'a> Scanner<'a> {
         self.walk(&self.root.top.clone());
         self.load_up_to(None);
         std::mem::replace(&mut self.loaded, Ok(None)).map_err(index_stop)?;
-        self.survey_unnoticed();
+        self.survey_unnoticed(Duration::ZERO);
         Ok(())
     }
 
     /// Checks what changes without a notice: mounts, and files that are written through memory maps.
-    fn survey_unnoticed(&mut self) {
+    /// `max_age` is for the list of those files.
+    fn survey_unnoticed(&mut self, max_age: Duration) {
         let mounts = locked(&self.site().guard).saved.anchors.mounts_within("");
         for mount in mounts {
             if self.root.conditions.filter.ignores(&mount, true) {
@@ -185,7 +190,7 @@ impl<'a> Scanner<'a> {
                 log::debug!("cannot enter {mount}: {error}");
             }
         }
-        self.add_mapped();
+        self.add_mapped(max_age);
     }
 
     fn survey(&mut self, targets: Vec<Target>) -> Result<(), Stop> {
@@ -230,8 +235,8 @@ impl<'a> Scanner<'a> {
     }
 
     /// Writes through a memory map change neither the stamp nor cause a notice.
-    fn add_mapped(&mut self) {
-        let mapped = processes::mapped_for_writing(&self.site().root);
+    fn add_mapped(&mut self, max_age: Duration) {
+        let mapped = self.site().shared.mapped.below(&self.site().root, max_age);
         for path in mapped
             .iter()
             .filter_map(|file| paths::shared(file).ok())
@@ -292,6 +297,9 @@ impl<'a> Scanner<'a> {
                 Some(meta) if self.compare(&path, &meta) => {
                     unless_gone(self.root.enter(place, &path))
                 }
+                Some(meta) if meta.is_file() && self.root.conditions.filter.is_transient(&path) => {
+                    foreign::clear_transient(site, place, &path).map(|()| None)
+                }
                 _ => Ok(None),
             });
             match entered {
@@ -317,7 +325,9 @@ impl<'a> Scanner<'a> {
             if meta.links > 1 {
                 self.polls(Polling::HardLinks);
             }
-            if self.unseen.remove(path) != Some(stamp(meta)) || self.verify_all {
+            // A companion that is in the index has to leave it, even if it is unchanged.
+            let is_new = self.unseen.remove(path) != Some(stamp(meta));
+            if is_new || self.verify_all || database_of(path).is_some() {
                 self.add_changed(path);
             }
         }
@@ -419,6 +429,7 @@ impl<'a> Scanner<'a> {
                     }
                     Ok(Outcome::Moving) => self.report.moving.push(target.clone()),
                     Ok(Outcome::Large) => self.report.large.push(target.clone()),
+                    Ok(Outcome::Companion) => self.report.companions.push(target.path.clone()),
                     Ok(Outcome::Unreported) => {}
                     Err(error) => self.leave_alone(&target.path, &error),
                 }
