@@ -249,3 +249,49 @@ fn an_unusable_download_directory_is_named_with_the_file() {
     assert_eq!(failed.code, Some(1), "{failed:?}");
     assert!(failed.stderr.contains("cannot receive cv.txt into /dev/null/in"), "{failed:?}");
 }
+
+#[test]
+fn receive_finds_a_file_behind_more_messages_than_one_page_holds() {
+    let (laptop, desk) = pair();
+    send(&laptop, "report.txt", b"important");
+    assert!(desk.tell(&["receive", "--list"]).contains("report.txt"));
+    let text = "x".repeat(60_000);
+    for _ in 0..80 {
+        laptop.tell(&["msg", "desk", &text]);
+    }
+    send(&laptop, "later.txt", b"too");
+    wait_until("the messages", || desk.json("letters")["conversations"][0]["received"] == 82);
+    let desk = node("desk").at(desk.kill()).joins(laptop.addr).start();
+    let said = desk.tell(&["receive"]);
+    assert!(said.contains("report.txt") && said.contains("later.txt"), "{said}");
+}
+
+#[test]
+fn a_file_that_was_received_and_deleted_is_released_at_both_ends() {
+    let (laptop, desk) = pair();
+    send(&laptop, "gone.txt", b"one");
+    send(&laptop, "kept.txt", b"two");
+    desk.tell(&["receive"]);
+    wait_sent(&laptop, &["received", "received"]);
+    send(&laptop, "open.txt", b"three");
+    for file in
+        [path(&laptop, "gone.txt"), path(&laptop, "open.txt"), path(&desk, "Downloads/gone.txt")]
+    {
+        fs::remove_file(file).expect("it is there");
+    }
+    let stopped = |mut node: Node| {
+        node.signal("TERM");
+        node.end();
+        node.kill()
+    };
+    let laptop = node("laptop").at(stopped(laptop)).start();
+    let desk = node("desk").at(stopped(desk)).joins(laptop.addr).start();
+    for end in [&laptop, &desk] {
+        wait_until("the release", || {
+            let files = end.tell(&["pieces"]);
+            files.contains("kept.txt") && !files.contains("gone.txt")
+        });
+    }
+    assert!(laptop.tell(&["pieces"]).contains("open.txt"));
+    wait_sent(&laptop, &["received", "received", "failed"]);
+}

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use actix::{ActorFutureExt, Context, Handler, ResponseActFuture, ResponseFuture, WrapFuture};
+use actix::{
+    ActorFutureExt, AsyncContext, Context, Handler, ResponseActFuture, ResponseFuture, WrapFuture,
+};
 use tokio::sync::oneshot;
 
 use super::super::messages::{
@@ -26,6 +28,8 @@ use crate::wiring;
 const CHECKED_WITHIN: Duration = Duration::from_secs(1);
 /// After a round of checks, requests start no new round for this many times its duration.
 const CHECK_PAUSE_FACTOR: u32 = 10;
+/// How often finished transfers are released. It may wake their disks.
+const RELEASE_EVERY: Duration = Duration::from_secs(3600);
 
 type Saved = oneshot::Sender<Result<(), Refused>>;
 
@@ -158,6 +162,30 @@ impl Exchange {
                 log::warn!("cannot remove a failed download: {error}");
             }
             exchange.show_files(ctx);
+        });
+    }
+
+    /// Forgets the private files and the records that finished deliveries no longer need, now and
+    /// regularly.
+    pub(super) fn release_finished(&mut self, ctx: &mut Context<Self>) {
+        let now_ms = unix_ms();
+        let finished = self.deliveries.finished_files(now_ms);
+        let call = move |store: &PieceStore| store.release(finished);
+        self.ports.files.long.run(ctx, call, move |exchange, released, ctx| {
+            ctx.run_later(RELEASE_EVERY, Exchange::release_finished);
+            let released = match released {
+                Ok(released) => released,
+                Err(error) => return log::warn!("cannot release finished transfers: {error}"),
+            };
+            let running = exchange.core.rows().into_iter().filter(|row| !row.phase.is_over());
+            let wanted_again = BTreeSet::from_iter(running.filter_map(|row| row.file));
+            for file in released {
+                if !wanted_again.contains(&file) && exchange.place.store.info(&file).is_none() {
+                    exchange.handle_event(Event::Forget { file }, ctx);
+                }
+                exchange.show_files(ctx);
+            }
+            exchange.with_deliveries(ctx, |all, _| all.expire(now_ms));
         });
     }
 

@@ -64,6 +64,7 @@ impl Exchange {
             Ok(((whole, unfinished), queue)) => {
                 exchange.recalled(whole, unfinished, ctx);
                 exchange.requeue(queue, ctx);
+                exchange.release_finished(ctx);
             }
             Err(error) => log::error!("cannot read the list of shares and downloads: {error}"),
         });

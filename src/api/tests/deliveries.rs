@@ -5,7 +5,7 @@ use crate::api::files::deliveries::TicketCache;
 use crate::pieces::ticket::Ticket;
 
 #[actix::test]
-async fn a_conversation_is_searched_again_only_after_it_has_changed() {
+async fn a_conversation_is_searched_from_its_start_again_only_after_a_deletion() {
     let fake = Fake::default();
     let services = services(&fake);
     let cache = TicketCache::default();
@@ -15,20 +15,20 @@ async fn a_conversation_is_searched_again_only_after_it_has_changed() {
     };
     let names_and_searches = async || {
         let received = fake.mail.came.lock().unwrap().len() as u64;
-        let tickets = cache.tickets_from(&services, id(2), received).await.unwrap();
+        let tickets = cache.tickets_from(&services, id(2), received, 0).await.unwrap();
         let names: Vec<String> = tickets.into_iter().map(|sent| sent.name).collect();
         let asked = fake.asked.lock().unwrap();
-        (names.join(" "), asked.iter().filter(|asked| asked.starts_with("conversation")).count())
+        (names.join(" "), asked.iter().filter(|asked| asked.ends_with(" 0 1000")).count())
     };
     send(1, "a");
     assert_eq!(names_and_searches().await, ("a".into(), 1));
     assert_eq!(names_and_searches().await, ("a".into(), 1));
     send(2, "b");
-    assert_eq!(names_and_searches().await, ("a b".into(), 2));
+    assert_eq!(names_and_searches().await, ("a b".into(), 1));
     // One message arrives and one is deleted, so their number is the same.
     send(3, "c");
     fake.mail.came.lock().unwrap().remove(0);
-    assert_eq!(names_and_searches().await, ("b c".into(), 3));
+    assert_eq!(names_and_searches().await, ("b c".into(), 2));
     fake.mail.came.lock().unwrap().remove(0);
-    assert_eq!(names_and_searches().await, ("c".into(), 4));
+    assert_eq!(names_and_searches().await, ("c".into(), 3));
 }

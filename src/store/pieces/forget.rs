@@ -1,5 +1,6 @@
 //! Removes files from the list, even while they are read.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::PathBuf;
@@ -69,6 +70,34 @@ impl PieceStore {
             }
         }
         self.unlist(file, item)
+    }
+
+    /// Removes private, complete files from the list, and returns them: those that are marked as
+    /// old, and those that are gone from the disk.
+    pub fn release(&self, files: BTreeMap<FileId, bool>) -> Result<Vec<FileId>, DbError> {
+        let is_spent = |item: &Item, is_old: bool| {
+            // Without its directory, the file may be on a disk that is not mounted.
+            let is_gone = || {
+                Meta::of_path(item.row.root()).is_err_and(|e| e.kind() == ErrorKind::NotFound)
+                    && item.row.root().parent().is_some_and(|dir| dir.is_dir())
+            };
+            item.whole() && !item.row.audience.is_public() && (is_old || is_gone())
+        };
+        let spent = files.into_iter().filter_map(|(file, is_old)| {
+            Some((file, self.item(&file).filter(|item| is_spent(item, is_old))?))
+        });
+        // The disks are asked first, because one that hangs must not hold the lock.
+        let mut spent = Vec::from_iter(spent);
+        let _adding = locked(&self.0.adding);
+        spent.retain(|(file, item)| self.item(file).is_some_and(|now| Arc::ptr_eq(&now, item)));
+        let files = Vec::from_iter(spent.into_iter().map(|(file, _)| file));
+        if !files.is_empty() {
+            self.0.catalog.remove(&files)?;
+        }
+        for file in &files {
+            self.take_item(file);
+        }
+        Ok(files)
     }
 
     /// Removes a file from the list on disk. If that fails, the file stays known, so that it can be forgotten again.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::OtherEnds;
-use super::tickets::{CONVERSATIONS_MAX, SentTicket, UNREADABLE};
+use super::tickets::{SentTicket, UNREADABLE};
 use crate::actors::messages::{DeliveryFilter, LettersWanted};
 use crate::api::common::answers::ask;
 use crate::api::common::context::ApiContext;
@@ -103,12 +103,12 @@ pub(super) async fn recent_tickets(
     let conversations = done(UNREADABLE, listed)?.conversations;
     let recent = conversations.iter().filter(|with| with.received > 0 && with.last_ms >= since_ms);
     let mut tickets = Vec::new();
-    for talk in recent.take(CONVERSATIONS_MAX) {
-        tickets.extend(context.tickets.tickets_from(services, talk.with, talk.received).await?);
+    for talk in recent {
+        tickets.extend(
+            context.tickets.tickets_from(services, talk.with, talk.received, since_ms).await?,
+        );
     }
-    tickets.retain(|sent| {
-        sent.received_ms >= since_ms && message.is_none_or(|message| message == sent.message)
-    });
+    tickets.retain(|sent| message.is_none_or(|message| message == sent.message));
     tickets.sort_by_key(|sent| sent.received_ms);
     Ok(in_written_order(tickets, |sent| Some((sent.from, sent.order))))
 }

@@ -1,9 +1,9 @@
-//! Finds the tickets in received messages, and remembers them until their conversation changes.
+//! Finds the tickets in received messages, and remembers them, so that each message is read once.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use crate::actors::messages::{ConversationLetter, ConversationWanted, Place, Pull};
+use crate::actors::messages::Pull;
 use crate::actors::services::Services;
 use crate::api::common::answers::ask;
 use crate::api::common::failure::Failure;
@@ -15,9 +15,9 @@ use crate::pieces::ticket::Ticket;
 use crate::text::size;
 
 /// Maximum number of conversations that are remembered.
-pub(super) const CONVERSATIONS_MAX: usize = 100;
-/// Maximum number of messages that are searched in one conversation, newest first.
-const MESSAGES_MAX: usize = 1000;
+const CONVERSATIONS_MAX: usize = 4096;
+/// Number of messages that are read at once.
+const PAGE_MESSAGES: usize = 1000;
 pub(super) const UNREADABLE: &str = "cannot read the messages";
 
 /// A ticket in a received message.
@@ -34,77 +34,84 @@ pub(in crate::api) struct SentTicket {
 }
 
 /// The result of searching one conversation.
+#[derive(Clone, Default)]
 struct Search {
-    /// The number of received messages at that time.
-    received: u64,
+    /// The number of messages that were searched.
+    messages: u64,
     /// The sequence number of the last of them.
     newest: Option<u64>,
+    /// Whether it was from a stranger.
+    is_request: bool,
     tickets: Vec<SentTicket>,
+}
+
+impl Search {
+    /// Searches the messages that have come since. Returns false if the last one that was searched
+    /// has changed: it is deleted, a ban hides it, or its sender is no stranger any more.
+    async fn advance(&mut self, services: &Services, from: NodeId) -> Result<bool, Failure> {
+        if let Some(newest) = self.newest {
+            let last = read(services, from, newest.saturating_sub(1), 1).await?;
+            if last.first().is_none_or(|last| (last.seq, last.request) != (newest, self.is_request))
+            {
+                return Ok(false);
+            }
+        }
+        loop {
+            let page = read(services, from, self.newest.unwrap_or(0), PAGE_MESSAGES).await?;
+            let Some(last) = page.last() else { return Ok(true) };
+            self.newest = Some(last.seq);
+            self.is_request = last.request;
+            self.messages += page.len() as u64;
+            self.tickets.extend(page.iter().filter(|letter| !letter.request).flat_map(tickets_in));
+        }
+    }
 }
 
 /// The last search of each conversation.
 #[derive(Default)]
-pub(in crate::api) struct TicketCache(Mutex<BTreeMap<NodeId, Arc<Search>>>);
+pub(in crate::api) struct TicketCache(Mutex<BTreeMap<NodeId, Search>>);
 
 impl TicketCache {
-    /// The tickets in the recent messages from a node, in the order of arrival. Strangers' messages are left out.
-    /// `received`: the present number of messages from that node.
+    /// The tickets that a node has sent since a time, in the order of arrival. Strangers' messages
+    /// are left out. `received`: the present number of messages from that node.
     pub async fn tickets_from(
         &self,
         services: &Services,
         from: NodeId,
         received: u64,
+        since_ms: u64,
     ) -> Result<Vec<SentTicket>, Failure> {
-        let last = self.searches().get(&from).cloned();
-        // Sequence numbers are never reused, so the same count and the same last message mean the same messages.
-        if let Some(last) = last.filter(|last| last.received == received)
-            && ends_with(services, from, last.newest).await?
-        {
-            return Ok(last.tickets.clone());
+        let mut search = self.searches().get(&from).cloned().unwrap_or_default();
+        // Sequence numbers are never reused, so only a deletion or a race gives another count.
+        let was_searched = search.newest.is_some();
+        if !search.advance(services, from).await? || was_searched && search.messages != received {
+            search = Search::default();
+            search.advance(services, from).await?;
         }
-        let search = Arc::new(search(services, from, received).await?);
+        let recent = search.tickets.iter().filter(|sent| sent.received_ms >= since_ms);
+        let recent = recent.cloned().collect();
         let mut searches = self.searches();
-        searches.insert(from, Arc::clone(&search));
-        if searches.len() > 2 * CONVERSATIONS_MAX {
+        if searches.len() >= CONVERSATIONS_MAX {
             searches.clear();
         }
-        Ok(search.tickets.clone())
+        searches.insert(from, search);
+        Ok(recent)
     }
 
-    fn searches(&self) -> MutexGuard<'_, BTreeMap<NodeId, Arc<Search>>> {
+    fn searches(&self) -> MutexGuard<'_, BTreeMap<NodeId, Search>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Whether the last message from a node has this sequence number. A ban hides all its messages.
-async fn ends_with(
+/// The messages from a node after a sequence number, oldest first.
+async fn read(
     services: &Services,
     from: NodeId,
-    newest: Option<u64>,
-) -> Result<bool, Failure> {
-    let after = newest.map_or(0, |seq| seq.saturating_sub(1));
-    let pull = Pull { with: Some(from), peek: true, after, limit: 2, bytes_max: INBOX_BYTES };
-    let last = done(UNREADABLE, ask("courier", &services.pull, pull).await?)?;
-    Ok(last.letters.iter().map(|letter| letter.seq).eq(newest))
-}
-
-async fn search(services: &Services, with: NodeId, received: u64) -> Result<Search, Failure> {
-    let wanted = ConversationWanted {
-        with,
-        before: Place::END,
-        limit: MESSAGES_MAX,
-        bytes_max: INBOX_BYTES,
-    };
-    let page = done(UNREADABLE, ask("courier", &services.conversation, wanted).await?)?;
-    let mut search = Search { received, newest: None, tickets: Vec::new() };
-    for letter in page.letters.into_iter().rev() {
-        let ConversationLetter::Came(letter) = letter else { continue };
-        search.newest = Some(letter.seq);
-        if !letter.request {
-            search.tickets.extend(tickets_in(&letter));
-        }
-    }
-    Ok(search)
+    after: u64,
+    limit: usize,
+) -> Result<Vec<InLetter>, Failure> {
+    let pull = Pull { with: Some(from), peek: true, after, limit, bytes_max: INBOX_BYTES };
+    Ok(done(UNREADABLE, ask("courier", &services.pull, pull).await?)?.letters)
 }
 
 /// The tickets in a message, one for each file.

@@ -103,9 +103,13 @@ impl Ledger {
             group.map(|(key, record)| (record.is_open(), record.at_ms, *key)).collect();
         ranked.sort_unstable();
         for (.., key) in ranked.into_iter().take(count.div_ceil(10)) {
-            self.records.remove(&key);
-            self.unsaved.insert(key);
+            self.remove(key);
         }
+    }
+
+    pub(super) fn remove(&mut self, key: DeliveryKey) {
+        self.records.remove(&key);
+        self.unsaved.insert(key);
     }
 
     /// Changes a record, if there is one. Returns whether it differs afterwards.

@@ -39,6 +39,9 @@ use crate::mesh::view::{NodeState, View};
 
 /// Maximum number of offers or receipts in one frame.
 pub const STATEMENTS_MAX: usize = 256;
+/// How long a finished delivery is remembered. Its message may travel for 30 days, and `receive`
+/// then lists it for 30 more.
+pub const KEPT_MS: u64 = 60 * 24 * 3_600_000;
 
 /// What must be done.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -168,6 +171,25 @@ impl Deliveries {
         wanted.map(row).collect()
     }
 
+    /// The files whose deliveries have all ended, and whether those are all past [`KEPT_MS`].
+    pub fn finished_files(&self, unix_ms: u64) -> BTreeMap<FileId, bool> {
+        let mut files = BTreeMap::new();
+        for (key, record) in self.ledger.iter() {
+            *files.entry(key.file).or_insert(true) &= is_expired(record, unix_ms);
+        }
+        for (key, _) in self.ledger.iter().filter(|(_, record)| record.is_open()) {
+            files.remove(&key.file);
+        }
+        files
+    }
+
+    /// Drops the records of the deliveries that have ended and are past [`KEPT_MS`].
+    pub fn expire(&mut self, unix_ms: u64) {
+        for key in self.ledger.select(|_, record| is_expired(record, unix_ms)) {
+            self.ledger.remove(key);
+        }
+    }
+
     /// Whether records have changed since [`Deliveries::take_unsaved`].
     pub fn has_unsaved(&self) -> bool {
         self.ledger.has_unsaved()
@@ -177,6 +199,10 @@ impl Deliveries {
     pub fn take_unsaved(&mut self) -> Vec<(DeliveryKey, Option<DeliveryRecord>)> {
         self.ledger.take_unsaved()
     }
+}
+
+fn is_expired(record: &DeliveryRecord, unix_ms: u64) -> bool {
+    !record.is_open() && unix_ms.saturating_sub(record.at_ms) > KEPT_MS
 }
 
 /// Whether a node is online and understands offers and receipts.

@@ -334,3 +334,23 @@ fn the_frames_keep_their_bytes() {
         );
     }
 }
+
+#[test]
+fn only_finished_deliveries_are_released_and_their_records_outlive_their_messages() {
+    let mut pair = Pair::linked(true);
+    pair.send(1);
+    pair.send(2);
+    let late = KEPT_MS + 1;
+    let receipt =
+        |message| FileReceipt { message: [message; 16], file: FILE, outcome: Outcome::Received };
+    pair.sender.receipts(NOW, RECIPIENT, &[receipt(1)]);
+    assert_eq!(pair.sender.finished_files(late), BTreeMap::new());
+    pair.sender.expire(KEPT_MS);
+    assert_eq!(pair.sender.rows(None).len(), 2);
+    pair.sender.expire(late);
+    assert_eq!(pair.sender.rows(None).len(), 1);
+
+    pair.sender.receipts(NOW, RECIPIENT, &[receipt(2)]);
+    assert_eq!(pair.sender.finished_files(KEPT_MS), [(FILE, false)].into());
+    assert_eq!(pair.sender.finished_files(late), [(FILE, true)].into());
+}
