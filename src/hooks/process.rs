@@ -116,6 +116,19 @@ impl From<Run> for QueryAnswer {
     }
 }
 
+/// The system does not find the interpreter of a script whose first line ends in a carriage return.
+fn explained(error: io::Error, command: &HookCommand) -> io::Error {
+    let HookCommand::Program(program, _) = command else { return error };
+    let mut start = Vec::new();
+    let read = std::fs::File::open(program)
+        .and_then(|file| io::Read::read_to_end(&mut io::Read::take(file, 256), &mut start));
+    let end = start.iter().find(|byte| b"\r\n".contains(byte));
+    if read.is_ok() && start.starts_with(b"#!") && end == Some(&b'\r') {
+        return io::Error::other("the script has carriage returns; save it with LF line ends");
+    }
+    error
+}
+
 /// A command that has been started.
 pub(super) struct Process {
     job: Job,
@@ -142,7 +155,7 @@ impl Process {
         let home = std::env::home_dir().filter(|home| home.is_dir());
         command.current_dir(home.unwrap_or_else(|| PathBuf::from("/")));
         Ok(Process {
-            job: job::spawn(command)?,
+            job: job::spawn(command).map_err(|error| explained(error, &hook.command))?,
             started: Instant::now(),
             event: event.event,
             input: format!("{}\n", event.json()),

@@ -475,7 +475,8 @@ fn event(name: &str) -> Result<EventKind, Mistake> {
 }
 
 fn command(value: &Value, source: &Source) -> Result<HookCommand, Mistake> {
-    let mut words = strings(value)?;
+    // A text of several lines has the line ends of its file, which a shell would take for letters.
+    let mut words = Vec::from_iter(strings(value)?.iter().map(|word| word.replace("\r\n", "\n")));
     let first = words.remove(0);
     if value.is_str() {
         Ok(HookCommand::Shell(first))

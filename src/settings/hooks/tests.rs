@@ -162,3 +162,13 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_command_of_several_lines_is_the_same_with_any_line_ends() {
+    let profile = "[[hooks]]\nevent = 'node-down'\ncommand = '''\nset -e\necho > list\n'''\n";
+    let read = |end| load(&config(&profile.replace('\n', end)).1);
+    for end in ["\n", "\r\n", "\r"] {
+        let command = read(end).unwrap().hooks.remove(0).command.clone();
+        assert!(command == HookCommand::Shell("set -e\necho > list\n".into()), "{end:?}");
+    }
+}
