@@ -23,6 +23,7 @@ usage: scripts/bench.sh targets                     the mesh beside serf, and me
        scripts/bench.sh path [--rounds R]          a file over a path with delay and loss
        scripts/bench.sh start [--stock N]          a daemon with N letters and N files (100,000)
        scripts/bench.sh folders [--help for more]   synced folders: home line, fast link, scale, idle cost
+       scripts/bench.sh idle-folders [--help for more]   processor time with 100 idle folders
        scripts/bench.sh replicas [--help for more]   encrypted replicas: uploads, recovery, latency, memory
        scripts/bench.sh tunnels [--help for more]   forwarded ports: latency, throughput, memory, outages
        scripts/bench.sh members [--help for more]   the member list: join time, removal time, memory
@@ -146,12 +147,13 @@ if [[ $1 == folders ]]; then
     with_named_networks python3 "$ROOT/scripts/bench_folders" "$@"
 fi
 
-if [[ $1 == members ]]; then
+if [[ $1 == members || $1 == idle-folders ]]; then
+    program=$ROOT/scripts/bench_${1/-/_}
     shift
     command -v python3 >/dev/null || die 'python3 is missing'
-    [[ "$*" != *--help* ]] || exec python3 "$ROOT/scripts/bench_members" --help
+    [[ "$*" != *--help* ]] || exec python3 "$program" --help
     build
-    in_own_network python3 "$ROOT/scripts/bench_members" "$@"
+    in_own_network python3 "$program" "$@"
 fi
 
 if [[ $1 == tunnels || $1 == offline || $1 == replicas ]]; then
